@@ -1,7 +1,7 @@
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Endpoint, Service, VirtualIp } from '#proto/types/objects.ts';
 import { networkIdsOf, type PortConfig } from '#proto/types/specs.ts';
-import type { Controller, Usage } from '../orchestrator/controller.ts';
+import type { Controller, Scope, Usage } from '../orchestrator/controller.ts';
 import type { Change } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
@@ -19,9 +19,7 @@ export const serviceAllocator: Controller = {
   plan(view, { scope, usage }) {
     const endpoints = new Endpoints(view, usage);
     const changes: Change[] = [];
-    for (const service of view.services.all()) {
-      const isInScope = scope === 'all' || scope.services.has(service.id);
-      if (service.endpoint !== undefined && !isInScope) continue;
+    for (const service of servicesToCheck(view, scope)) {
       const endpoint = endpoints.choose(service);
       if (endpoint === undefined || typeof endpoint === 'string') continue;
       if (sameValue(endpoint, service.endpoint)) continue;
@@ -30,6 +28,13 @@ export const serviceAllocator: Controller = {
     return { changes };
   },
 };
+
+/** Services without an endpoint are checked in every pass: an address or a port may have become free. */
+function servicesToCheck({ services }: StoreView, scope: Scope): Iterable<Service> {
+  if (scope === 'all') return services.all();
+  const ids = new Set([...services.withoutEndpoint()].map(({ id }) => id)).union(scope.services);
+  return [...ids].sort().flatMap((id) => services.get(id) ?? []);
+}
 
 /** Why a service has no endpoint yet; undefined if it has one. */
 export function whyNoEndpoint(view: StoreView, service: Service, usage: Usage): string | undefined {

@@ -1,7 +1,7 @@
 import { revision as revisionConverter } from '#proto/convert/service.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { ClusterId, FileId, NetworkId, ServiceId } from '#proto/types/ids.ts';
-import type { Cluster, Network, Revision, Service, StoredFile } from '#proto/types/objects.ts';
+import type { Cluster, Network, Revision, StoredFile } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
 import { applyTransaction } from './apply/transaction.ts';
 import type { Change } from './changes.ts';
@@ -11,6 +11,7 @@ import type {
   Draft,
   NamedTable,
   NodeTable,
+  ServiceTable,
   StoreView,
   TableView,
   TaskTable,
@@ -39,7 +40,7 @@ export class TablesView implements StoreView {
     return this.tables.nodes;
   }
 
-  get services(): NamedTable<ServiceId, Service> {
+  get services(): ServiceTable {
     return this.tables.services;
   }
 

@@ -1,6 +1,6 @@
 import type { TaskPage } from '#proto/gen/shoal.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
-import type { AttachmentId, ClusterId, FileId, NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { ClusterId, FileId, NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type {
   Cluster,
   ContainerAttachment,
@@ -12,15 +12,12 @@ import type {
   Task,
 } from '#proto/types/objects.ts';
 import type { TableName } from './changes.ts';
+import { AttachmentRows, NamedRows, NodeRows, RevisionRows, RowTable, ServiceRows } from './row-tables.ts';
 import type { PageLoader } from './tasks/page-loader.ts';
 import { TaskRows } from './tasks/task-rows.ts';
-import { compareTexts, Tree } from './tree.ts';
-import type { AttachmentTable, NamedTable, NodeTable, TableView, TaskTable } from './view.ts';
+import type { AttachmentTable, NamedTable, NodeTable, ServiceTable, TableView, TaskTable } from './view.ts';
 
-/*
- * The rows of all tables and their indexes. Other files read them as TableViews, and put and remove complete, frozen
- * rows.
- */
+/* All tables. Other files read them as TableViews, and put and remove complete, frozen rows. */
 
 export interface TableRows {
   readonly cluster: Cluster;
@@ -54,165 +51,6 @@ export function keyOf<Table extends TableName>(table: Table, row: TableRows[Tabl
   return revisionKey(serviceId, specVersion);
 }
 
-class RowTable<Id extends string, Row> implements TableView<Id, Row> {
-  protected readonly rows: Tree<string, Row>;
-
-  constructor(from?: RowTable<Id, Row>) {
-    this.rows = from ? from.rows.copy() : new Tree(compareTexts);
-  }
-
-  get size(): number {
-    return this.rows.size;
-  }
-
-  get(id: Id): Row | undefined {
-    return this.rows.get(id);
-  }
-
-  all(): Iterable<Row> {
-    return this.rows.values();
-  }
-
-  put(id: Id, row: Row): void {
-    this.rows.set(id, row);
-  }
-
-  remove(id: Id): void {
-    this.rows.delete(id);
-  }
-
-  copy(): RowTable<Id, Row> {
-    return new RowTable(this);
-  }
-}
-
-interface NamedRow {
-  readonly id: string;
-  readonly spec: { readonly name: string };
-  readonly pendingDelete?: boolean;
-}
-
-class NamedRows<Id extends string, Row extends NamedRow>
-  extends RowTable<Id, Row>
-  implements NamedTable<Id, Row>
-{
-  /** Rows that are not pendingDelete, by name. Among these, names are unique. */
-  readonly #byName: Tree<string, Row>;
-
-  constructor(from?: NamedRows<Id, Row>) {
-    super(from);
-    this.#byName = from ? from.#byName.copy() : new Tree(compareTexts);
-  }
-
-  byName(name: string): Row | undefined {
-    return this.#byName.get(name);
-  }
-
-  byPrefix(prefix: string): readonly Row[] {
-    return this.#byName.between(prefix, `${prefix}\uffff`);
-  }
-
-  override put(id: Id, row: Row): void {
-    this.#removeName(id);
-    super.put(id, row);
-    if (!row.pendingDelete) this.#byName.set(row.spec.name, row);
-  }
-
-  override remove(id: Id): void {
-    this.#removeName(id);
-    super.remove(id);
-  }
-
-  override copy(): NamedRows<Id, Row> {
-    return new NamedRows(this);
-  }
-
-  #removeName(id: Id): void {
-    const name = this.get(id)?.spec.name;
-    if (name !== undefined && this.#byName.get(name)?.id === id) this.#byName.delete(name);
-  }
-}
-
-/** Controllers look up the node of every task that they read. */
-class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
-  /** The nodes found so far, shared by the copies until a node changes: a map is faster than the tree. */
-  #found: Map<NodeId, Node>;
-
-  constructor(from?: NodeRows) {
-    super(from);
-    this.#found = from ? from.#found : new Map();
-  }
-
-  get edition(): object {
-    return this.#found;
-  }
-
-  override get(id: NodeId): Node | undefined {
-    const known = this.#found.get(id);
-    if (known !== undefined) return known;
-    const node = super.get(id);
-    if (node !== undefined) this.#found.set(id, node);
-    return node;
-  }
-
-  override put(id: NodeId, node: Node): void {
-    this.#found = new Map();
-    super.put(id, node);
-  }
-
-  override remove(id: NodeId): void {
-    this.#found = new Map();
-    super.remove(id);
-  }
-
-  override copy(): NodeRows {
-    return new NodeRows(this);
-  }
-}
-
-class AttachmentRows extends RowTable<AttachmentId, ContainerAttachment> implements AttachmentTable {
-  /** By node and id, separated by a space. */
-  readonly #byNode: Tree<string, ContainerAttachment>;
-
-  constructor(from?: AttachmentRows) {
-    super(from);
-    this.#byNode = from ? from.#byNode.copy() : new Tree(compareTexts);
-  }
-
-  byNode(nodeId: NodeId): readonly ContainerAttachment[] {
-    // In the order of characters, `!` follows the space.
-    return this.#byNode.between(`${nodeId} `, `${nodeId}!`);
-  }
-
-  override put(id: AttachmentId, row: ContainerAttachment): void {
-    this.remove(id);
-    super.put(id, row);
-    this.#byNode.set(`${row.nodeId} ${id}`, row);
-  }
-
-  override remove(id: AttachmentId): void {
-    const row = this.get(id);
-    if (row !== undefined) this.#byNode.delete(`${row.nodeId} ${id}`);
-    super.remove(id);
-  }
-
-  override copy(): AttachmentRows {
-    return new AttachmentRows(this);
-  }
-}
-
-class RevisionRows extends RowTable<string, Revision> {
-  /** Returns the revisions of a service, the oldest first. */
-  byService(id: ServiceId): readonly Revision[] {
-    // In the order of characters, `0` follows the slash of a revisionKey().
-    return this.rows.between(`${id}/`, `${id}0`).sort((a, b) => a.specVersion - b.specVersion);
-  }
-
-  override copy(): RevisionRows {
-    return new RevisionRows(this);
-  }
-}
-
 /** The methods that all row tables have in common. */
 interface WritableTable<Row> extends TableView<string, Row> {
   put(key: string, row: Row): void;
@@ -222,7 +60,7 @@ interface WritableTable<Row> extends TableView<string, Row> {
 interface AllTables {
   readonly cluster: RowTable<ClusterId, Cluster>;
   readonly node: NodeRows;
-  readonly service: NamedRows<ServiceId, Service>;
+  readonly service: ServiceRows;
   readonly network: NamedRows<NetworkId, Network>;
   readonly revision: RevisionRows;
   readonly task: TaskRows;
@@ -235,7 +73,7 @@ function emptyTables(): AllTables {
   return {
     cluster: new RowTable(),
     node: new NodeRows(),
-    service: new NamedRows(),
+    service: new ServiceRows(),
     network: new NamedRows(),
     revision: new RevisionRows(),
     task: new TaskRows(),
@@ -283,7 +121,7 @@ export class Tables {
     return this.#tables.node;
   }
 
-  get services(): NamedTable<ServiceId, Service> {
+  get services(): ServiceTable {
     return this.#tables.service;
   }
 

@@ -42,6 +42,11 @@ export interface NamedTable<Id extends string, Row> extends TableView<Id, Row> {
   byPrefix(prefix: string): readonly Row[];
 }
 
+export interface ServiceTable extends NamedTable<ServiceId, Service> {
+  /** Returns the services that have no endpoint yet, in order of id. Usually there is none. */
+  withoutEndpoint(): Iterable<Service>;
+}
+
 export interface AttachmentTable extends TableView<AttachmentId, ContainerAttachment> {
   /** Returns the attachments of a node's containers, ordered by id. */
   byNode(nodeId: NodeId): readonly ContainerAttachment[];
@@ -106,7 +111,7 @@ export interface StoreView {
   readonly cluster: Cluster | undefined;
   readonly clusters: TableView<ClusterId, Cluster>;
   readonly nodes: NodeTable;
-  readonly services: NamedTable<ServiceId, Service>;
+  readonly services: ServiceTable;
   readonly networks: NamedTable<NetworkId, Network>;
   readonly secrets: NamedTable<FileId, StoredFile>;
   readonly configs: NamedTable<FileId, StoredFile>;
