@@ -4,7 +4,8 @@ import { type Demand, demandOf } from './demand.ts';
 import { encryptedNetworksOf } from './demands.ts';
 import { fits, type Refusal, refusalsOf } from './filters.ts';
 import { isPlaced, type NeighbourFacts, neighboursOf } from './neighbours.ts';
-import { NodeLoad } from './node-load.ts';
+import type { NodeLoad } from './node-load.ts';
+import { NodeLoads } from './node-loads.ts';
 import { type ClusterFacts, type CountedNodes, holdersOf } from './place.ts';
 
 /** Which nodes could run one more task of a revision now, and why the others could not. */
@@ -25,7 +26,9 @@ export function examine(
   revision: Revision,
   isGlobal: boolean,
 ): Examination {
-  const loads = [...facts.nodes.all()].map((node) => new NodeLoad(node, usage.nodes.of(node.id)));
+  const nodes = new NodeLoads();
+  nodes.begin(facts.nodes, (id) => usage.nodes.of(id));
+  const loads = nodes.all;
   const byNode = new Map(loads.map((load) => [load.node.id, load]));
   for (const task of facts.tasks.byService(revision.serviceId))
     if (isPlaced(task)) byNode.get(task.nodeId as NodeId)?.countOf(task.serviceId);

@@ -8,7 +8,7 @@ import { closestOf } from './resource-remedy.ts';
 /** One requirement that a node must meet to run a task. */
 interface Filter {
   meetsRequirements(load: NodeLoad, demand: Demand): boolean;
-  /** Whether the answer depends on the tasks of the node. */
+  /** Whether the answer depends on the tasks of the node. Such a filter must be in `stillFits`, too. */
   readonly dependsOnTasks?: true;
   readonly explain: Explanation;
 }
@@ -20,7 +20,7 @@ const FILTERS: readonly Filter[] = [
     explain: explanations.ready,
   },
   {
-    meetsRequirements: (load, demand) => load.hasFree(demand.amounts),
+    meetsRequirements: hasResources,
     dependsOnTasks: true,
     explain: explanations.resources,
   },
@@ -47,18 +47,17 @@ const FILTERS: readonly Filter[] = [
     explain: explanations.neighbours,
   },
   {
-    meetsRequirements: (load, demand) => load.hasPortsFree(demand.hostPorts),
+    meetsRequirements: hasPorts,
     dependsOnTasks: true,
     explain: explanations.hostPorts,
   },
   {
-    meetsRequirements: (load, demand) =>
-      demand.maxReplicas === 0 || load.tasksOf(demand.serviceId) < demand.maxReplicas,
+    meetsRequirements: isBelowMaxReplicas,
     dependsOnTasks: true,
     explain: explanations.maxReplicas,
   },
   {
-    meetsRequirements: (load) => load.tasks < load.tasksMax,
+    meetsRequirements: isBelowTasksMax,
     dependsOnTasks: true,
     explain: explanations.tasks,
   },
@@ -66,16 +65,42 @@ const FILTERS: readonly Filter[] = [
   { meetsRequirements: (_load, demand) => !demand.clusterVolumes, explain: explanations.clusterVolumes },
 ];
 
-const TASK_FILTERS = FILTERS.filter(({ dependsOnTasks }) => dependsOnTasks);
+const NODE_FILTERS = FILTERS.filter(({ dependsOnTasks }) => !dependsOnTasks);
 
 /** Whether a node meets all requirements of a task with its current load. */
 export function fits(load: NodeLoad, demand: Demand): boolean {
   return FILTERS.every((filter) => filter.meetsRequirements(load, demand));
 }
 
-/** Like `fits`, for a node that did fit and got more tasks since. */
+/** Whether a node meets the requirements that do not depend on its tasks. */
+export function suits(load: NodeLoad, demand: Demand): boolean {
+  return NODE_FILTERS.every((filter) => filter.meetsRequirements(load, demand));
+}
+
+/** Like `fits`, for a node that suits. Runs for every placed task, so it calls the filters by name, which V8 can inline. */
 export function stillFits(load: NodeLoad, demand: Demand): boolean {
-  return TASK_FILTERS.every((filter) => filter.meetsRequirements(load, demand));
+  return (
+    hasResources(load, demand) &&
+    hasPorts(load, demand) &&
+    isBelowMaxReplicas(load, demand) &&
+    isBelowTasksMax(load)
+  );
+}
+
+function hasResources(load: NodeLoad, { amounts }: Demand): boolean {
+  return load.hasFree(amounts);
+}
+
+function hasPorts(load: NodeLoad, { hostPorts }: Demand): boolean {
+  return load.hasPortsFree(hostPorts);
+}
+
+function isBelowMaxReplicas(load: NodeLoad, { maxReplicas, serviceId }: Demand): boolean {
+  return maxReplicas === 0 || load.tasksOf(serviceId) < maxReplicas;
+}
+
+function isBelowTasksMax(load: NodeLoad): boolean {
+  return load.tasks < load.tasksMax;
 }
 
 /**

@@ -1,24 +1,38 @@
-/** The column of the active tasks. The others are free resources, by the names of `Amounts`. */
-export const TASKS = 'tasks';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Amounts } from './demand.ts';
+
+/** An amount of a resource, with the column of what nodes have free of it. */
+interface Claim {
+  readonly free: Float64Array;
+  readonly amount: number;
+}
 
 /**
- * The numbers that change while tasks are placed: one row for each node, with a column for each name. They are in one array,
- * because placement reads thousands of nodes in random order: objects for each node would be several reads of memory.
+ * The numbers that change while tasks are placed, with one row for each node. They are columns, because placement searches
+ * thousands of nodes: objects for each node would be several reads of memory.
  */
 export class LoadTable {
-  /** The first column is read for all nodes at each placement, so it has a fixed place. */
-  readonly #columns = new Map([[TASKS, 0]]);
-  readonly #rows: number;
-  #width = 8;
-  #values: Float64Array;
+  /** The active tasks of each node. */
+  readonly tasks: Int32Array;
+  /** Returns a node's tasks of the service being placed that were not counted one by one. */
+  steadyTasksOn: ((id: NodeId) => number) | undefined;
+  /** Free resources, by the names of `Amounts`. */
+  readonly #free = new Map<string, Float64Array>();
+  /** Stands for every resource that no node has. */
+  readonly #none: Float64Array;
+  /** The latest result of `#claimsOf`: tasks with the same demand follow each other. */
+  #claimed: Amounts | undefined;
+  #claims: readonly Claim[] = [];
   #rowsUsed = 0;
   #pass = 0;
   /** The rows that have to be set again before the next placement. */
-  #outdated = new Set<number>();
+  #outdated: number[] = [];
+  readonly #isOutdated: Uint8Array;
 
   constructor(rows: number) {
-    this.#rows = rows;
-    this.#values = new Float64Array(rows * this.#width);
+    this.tasks = new Int32Array(rows);
+    this.#none = new Float64Array(rows);
+    this.#isOutdated = new Uint8Array(rows);
   }
 
   /** Returns the number of a new row, whose values are 0. */
@@ -32,52 +46,56 @@ export class LoadTable {
   }
 
   outdate(row: number): void {
-    this.#outdated.add(row);
+    if (this.#isOutdated[row] === 0) this.#outdated.push(row);
+    this.#isOutdated[row] = 1;
   }
 
   /** Begins a placement, and returns the rows that have to be set again. */
-  beginPass(): Iterable<number> {
+  beginPass(): readonly number[] {
     const outdated = this.#outdated;
-    this.#outdated = new Set();
+    for (const row of outdated) this.#isOutdated[row] = 0;
+    this.#outdated = [];
     this.#pass += 1;
+    this.steadyTasksOn = undefined;
     return outdated;
   }
 
-  /** Sets all values of a row to 0. */
-  clear(row: number): void {
-    this.#values.fill(0, row * this.#width, (row + 1) * this.#width);
+  /** Sets the free resources of a row. */
+  setFree(row: number, capacity: Amounts, reserved: Amounts): void {
+    for (const free of this.#free.values()) free[row] = 0;
+    for (const [name, amount] of capacity) this.#columnOf(name)[row] = amount;
+    for (const [name, amount] of reserved) (this.#columnOf(name)[row] as number) -= amount;
   }
 
-  /** The active tasks of a node. */
-  tasks(row: number): number {
-    return this.#values[row * this.#width] as number;
+  freeOf(row: number, name: string): number {
+    return this.#free.get(name)?.[row] ?? 0;
   }
 
-  get(row: number, name: string): number {
-    const column = this.#columns.get(name);
-    return column === undefined ? 0 : (this.#values[row * this.#width + column] as number);
+  hasFree(row: number, amounts: Amounts): boolean {
+    for (const { free, amount } of this.#claimsOf(amounts)) if ((free[row] as number) < amount) return false;
+    return true;
   }
 
-  add(row: number, name: string, amount: number): void {
-    const at = row * this.#width + this.#columnOf(name);
-    (this.#values[at] as number) += amount;
+  reserve(row: number, amounts: Amounts): void {
+    for (const { free, amount } of this.#claimsOf(amounts))
+      if (free !== this.#none) (free[row] as number) -= amount;
   }
 
-  #columnOf(name: string): number {
-    const known = this.#columns.get(name);
+  #claimsOf(amounts: Amounts): readonly Claim[] {
+    if (amounts === this.#claimed) return this.#claims;
+    const claims: Claim[] = [];
+    for (const [name, amount] of amounts) claims.push({ free: this.#free.get(name) ?? this.#none, amount });
+    this.#claimed = amounts;
+    this.#claims = claims;
+    return claims;
+  }
+
+  #columnOf(name: string): Float64Array {
+    const known = this.#free.get(name);
     if (known !== undefined) return known;
-    if (this.#columns.size === this.#width) this.#widen();
-    this.#columns.set(name, this.#columns.size);
-    return this.#columns.size - 1;
-  }
-
-  #widen(): void {
-    const wider = new Float64Array(this.#rows * this.#width * 2);
-    for (let row = 0; row < this.#rowsUsed; row++) {
-      const values = this.#values.subarray(row * this.#width, (row + 1) * this.#width);
-      wider.set(values, row * this.#width * 2);
-    }
-    this.#width *= 2;
-    this.#values = wider;
+    const column = new Float64Array(this.tasks.length);
+    this.#free.set(name, column);
+    this.#claimed = undefined;
+    return column;
   }
 }

@@ -2,7 +2,7 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { type Amounts, amountsOf, type Demand } from './demand.ts';
-import { LoadTable, TASKS } from './load-table.ts';
+import { LoadTable } from './load-table.ts';
 import type { NodeUsage } from './node-counters.ts';
 
 const UNUSED: NodeUsage = { tasks: 0, reserved: new Map(), hostPorts: new Map() };
@@ -17,8 +17,9 @@ export class NodeLoad {
   #node: Node;
   #tasksMax = 0;
   readonly #table: LoadTable;
-  readonly #row: number;
-  #hostPorts: Set<string> = new Set();
+  readonly row: number;
+  /** Undefined without any, as on most nodes. */
+  #hostPorts: Set<string> | undefined;
   /** The placement to which the fields below belong. */
   #pass = 0;
   /** Undefined before the first one: most nodes have none. */
@@ -31,7 +32,7 @@ export class NodeLoad {
   constructor(node: Node, usage?: NodeUsage, table = new LoadTable(1)) {
     this.#node = node;
     this.#table = table;
-    this.#row = table.addRow();
+    this.row = table.addRow();
     this.set(node, usage);
   }
 
@@ -51,16 +52,14 @@ export class NodeLoad {
     this.#tasksMax = resources?.memoryBytes
       ? Math.max(TASKS_MIN, Math.floor(resources.memoryBytes / MEMORY_PER_TASK_MIN))
       : Number.POSITIVE_INFINITY;
-    this.#table.clear(this.#row);
-    this.#table.add(this.#row, TASKS, usage.tasks);
-    for (const [name, amount] of amountsOf(resources)) this.#table.add(this.#row, name, amount);
-    for (const [name, amount] of usage.reserved) this.#table.add(this.#row, name, -amount);
-    this.#hostPorts = new Set(usage.hostPorts.keys());
+    this.#table.tasks[this.row] = usage.tasks;
+    this.#table.setFree(this.row, amountsOf(resources), usage.reserved);
+    this.#hostPorts = usage.hostPorts.size === 0 ? undefined : new Set(usage.hostPorts.keys());
   }
 
   /** The load must be set again before the next placement: its tasks have changed, or some were added here. */
   outdate(): void {
-    this.#table.outdate(this.#row);
+    this.#table.outdate(this.row);
   }
 
   /** Forgets what an earlier placement noted for a service. */
@@ -73,11 +72,15 @@ export class NodeLoad {
 
   /** Active tasks. For the service being placed, only the newest active task of each slot counts. */
   get tasks(): number {
-    return this.#table.tasks(this.#row);
+    return this.#table.tasks[this.row] as number;
   }
 
   /** Active tasks of a service, one per slot. Only known for the service that is being placed. */
   tasksOf(serviceId: ServiceId): number {
+    return this.#countedOf(serviceId) + (this.#table.steadyTasksOn?.(this.#node.id) ?? 0);
+  }
+
+  #countedOf(serviceId: ServiceId): number {
     const isCounted = this.#service === serviceId && this.#pass === this.#table.pass;
     return isCounted ? this.#tasksOfService : 0;
   }
@@ -90,35 +93,35 @@ export class NodeLoad {
 
   /** The free amount of a resource, by the names of `Amounts`; negative if tasks reserve more than the node has. */
   freeOf(name: string): number {
-    return this.#table.get(this.#row, name);
+    return this.#table.freeOf(this.row, name);
   }
 
   hasFree(amounts: Amounts): boolean {
-    for (const [name, amount] of amounts) if (this.#table.get(this.#row, name) < amount) return false;
-    return true;
+    return this.#table.hasFree(this.row, amounts);
   }
 
   hasPortsFree(ports: readonly string[]): boolean {
-    return ports.every((port) => !this.#hostPorts.has(port));
+    const taken = this.#hostPorts;
+    return taken === undefined || ports.every((port) => !taken.has(port));
   }
 
   /** Reserves the resources and host ports of one task. */
   reserve(demand: Demand): void {
     this.outdate();
-    for (const [name, amount] of demand.amounts) this.#table.add(this.#row, name, -amount);
-    for (const port of demand.hostPorts) this.#hostPorts.add(port);
+    this.#table.reserve(this.row, demand.amounts);
+    for (const port of demand.hostPorts) this.#hostPorts = (this.#hostPorts ?? new Set<string>()).add(port);
   }
 
   /** Changes the number of active tasks. */
   countTask(by: number): void {
     this.outdate();
-    this.#table.add(this.#row, TASKS, by);
+    (this.#table.tasks[this.row] as number) += by;
   }
 
   /** Counts an active task for its service. `countTask` must be called as well. */
   countOf(serviceId: ServiceId): void {
     this.#beginPass();
-    this.#tasksOfService = this.tasksOf(serviceId) + 1;
+    this.#tasksOfService = this.#countedOf(serviceId) + 1;
     this.#service = serviceId;
   }
 

@@ -21,11 +21,6 @@ export class NumberHeap {
     return this.#size === 0 ? undefined : this.#numbers[0];
   }
 
-  /** The sort key of the top number. */
-  get topKey(): number {
-    return this.#keys[0] as number;
-  }
-
   /** Changes the sort key of the top number, which must not become smaller. */
   raiseTop(key: number): void {
     this.#sink(0, this.#numbers[0] as number, key);
@@ -35,18 +30,6 @@ export class NumberHeap {
   pop(): void {
     const last = --this.#size;
     if (last > 0) this.#sink(0, this.#numbers[last] as number, this.#keys[last] as number);
-  }
-
-  /** Adds a number that was removed. */
-  push(number: number, key: number): void {
-    let at = this.#size++;
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      if (this.#isBefore(parent, number, key)) break;
-      this.#copy(parent, at);
-      at = parent;
-    }
-    this.#put(at, number, key);
   }
 
   /** Puts a number at a free position, or below it if smaller ones are there. */

@@ -1,7 +1,7 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Task } from '#proto/types/objects.ts';
-import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { TaskState } from '#proto/types/states.ts';
+import type { TaskSurvey } from '#proto/types/task-survey.ts';
 import type { Need } from '#proto/types/version.ts';
 import { type Demand, hostPortsOf } from './demand.ts';
 import { type DemandFacts, Demands, type KeyedDemand } from './demands.ts';
@@ -10,14 +10,12 @@ import { isPlaced, neighboursOf, type Services } from './neighbours.ts';
 import type { NodeUsage } from './node-counters.ts';
 import type { NodeLoad } from './node-load.ts';
 import { type AllNodes, NodeLoads } from './node-loads.ts';
-import { compareAge, endedAtMs, isActive, type SlotKey, slotKeyOf } from './slots.ts';
+import { hasNodes, ServiceNodes } from './service-nodes.ts';
+import { compareAge, isActive } from './slots.ts';
 import { type Spread, spreadOver } from './spread.ts';
 import { uncounted } from './uncounted.ts';
 
-/** For this long, a failed task counts against its node. */
-const FAILURE_MEMORY_MS = 5 * 60_000;
-
-/** Orders of nodes to keep for further services with the same requirements; one takes 12 bytes per node. */
+/** Orders of nodes to keep for further services with the same requirements; one takes up to 5 bytes per node. */
 const SPREADS_MAX = 100;
 
 /** The nodes, tasks and revisions that placement reads. Every StoreView has this form. */
@@ -27,7 +25,7 @@ export interface ClusterFacts extends DemandFacts {
   readonly services: Services;
   readonly tasks: {
     byService(serviceId: ServiceId): readonly Task[];
-    lazyByService(serviceId: ServiceId): readonly LazyTask[];
+    survey(serviceId: ServiceId): TaskSurvey;
     /** All tasks in this state, Pending or Assigned, of all or some services; may include other tasks. */
     unsettled(state: TaskState, services?: ReadonlySet<ServiceId>): readonly Task[];
     /** The tasks that a draft has changed; may include others. */
@@ -88,8 +86,8 @@ class PlacementPass {
   readonly #measuredCpus: CountedNodes['measuredCpus'];
   readonly #demands: Demands;
   readonly #spreads = new Map<string, Spread>();
-  /** The nodes of the running slots of each service that has pending tasks. */
-  readonly #used = new Map<ServiceId, NodeLoad[]>();
+  /** The nodes of the services that have pending tasks, unless they have none yet. */
+  readonly #used = new Map<ServiceId, ServiceNodes>();
   /** The demands of placed tasks that must run apart from other services. */
   readonly #separating: Demand[];
   readonly #placed: { task: Task; nodeId: NodeId }[] = [];
@@ -105,7 +103,10 @@ class PlacementPass {
     const needOf = this.#loads.hasOlder ? facts.needOf.bind(facts) : () => undefined;
     this.#demands = new Demands(facts, needOf);
     for (const task of uncounted(facts, usage.version, TaskState.Assigned)) this.#addUncounted(task);
-    for (const id of services) this.#addService(id, nowMs);
+    for (const id of services) {
+      const survey = facts.tasks.survey(id);
+      if (hasNodes(survey)) this.#used.set(id, new ServiceNodes(this.#loads, survey, nowMs));
+    }
   }
 
   run(pending: ReadonlyMap<ServiceId, readonly Task[]>): Placement {
@@ -126,46 +127,26 @@ class PlacementPass {
   }
 
   #placeService(id: ServiceId, tasks: readonly Task[]): void {
-    const used = this.#used.get(id) ?? [];
-    for (const load of used) load.countOf(id);
+    const before = this.#used.get(id);
+    if (before === undefined) this.#loads.beginService(undefined);
+    else before.count(id);
+    const from = this.#placed.length;
+    const used = (): NodeLoad[] => [
+      ...(before?.all() ?? []),
+      ...this.#placed.slice(from).flatMap(({ nodeId }) => this.#loads.get(nodeId) ?? []),
+    ];
     for (const group of groupsOf(tasks)) this.#placeGroup(group, used);
   }
 
   /** Adds a task that was assigned after the usage was counted. */
   #addUncounted(task: Task): void {
     const demand = this.#demands.of(task);
-    const load = this.#loadOf(task);
+    const load = this.#loads.get(task.nodeId);
     if (typeof demand === 'object') {
       load?.reserve(demand);
       this.#noteSeparation(demand);
     }
     if (isActive(task)) load?.countTask(1);
-  }
-
-  /** Counts, per node, the tasks and recent failures of a service that has pending tasks. */
-  #addService(id: ServiceId, nowMs: number): void {
-    const tasks = this.#facts.tasks.lazyByService(id);
-    if (tasks.every(({ nodeId }) => nodeId === undefined)) return;
-    const newest = new Map<SlotKey, LazyTask>();
-    for (const task of tasks) {
-      if (failedRecently(task, nowMs)) this.#loadOf(task)?.noteFailure(id, task.specVersion);
-      if (isAskedToStop(task) || isTerminal(task.state)) continue;
-      const other = newest.get(slotKeyOf(task));
-      const [newer, older] =
-        other === undefined || compareAge(other.task, task.task) < 0 ? [task, other] : [other, task];
-      newest.set(slotKeyOf(task), newer);
-      // The older task of a slot stops soon, so it does not count.
-      if (older !== undefined && older.state >= TaskState.Assigned) this.#loadOf(older)?.countTask(-1);
-    }
-    const assigned = newest.values().filter(({ state }) => state >= TaskState.Assigned);
-    this.#used.set(
-      id,
-      [...assigned].flatMap((task) => this.#loadOf(task) ?? []),
-    );
-  }
-
-  #loadOf({ nodeId }: { readonly nodeId?: NodeId | undefined }): NodeLoad | undefined {
-    return nodeId === undefined ? undefined : this.#loads.get(nodeId);
   }
 
   /** Returns the requirements of a task with the conditions that follow from the tasks of other services. */
@@ -200,42 +181,42 @@ class PlacementPass {
   }
 
   /**
-   * Places tasks of one revision. When one finds no node, the rest cannot either. `used` has the nodes of the
-   * service's tasks, to which those of the placed tasks are added.
+   * Places tasks of one revision. When one finds no node, the rest cannot either. `used` returns the node of each task of
+   * the service.
    */
-  #placeGroup(tasks: readonly Task[], used: NodeLoad[]): void {
+  #placeGroup(tasks: readonly Task[], used: () => readonly NodeLoad[]): void {
     const demand = this.#demandOf(tasks[0] as Task);
     if (typeof demand === 'string') return this.#refuse(tasks, demand);
     const spread = this.#spreadFor(demand);
     spread.begin(demand, used);
-    for (const [index, task] of tasks.entries()) {
+    for (let index = 0; index < tasks.length; index++) {
       const load = spread.choose();
       if (load === undefined) return this.#refuse(tasks.slice(index), this.#explain(this.#loads.all, demand));
-      this.#assign(task, load, demand);
-      used.push(load);
+      this.#assign(tasks[index] as Task, load, demand);
       spread.assigned();
     }
   }
 
   #spreadFor(demand: KeyedDemand): Spread {
     // Neighbours are those of one service, at this moment.
-    if (demand.neighbours !== undefined) return spreadOver(this.#inOrder(demand), demand);
+    if (demand.neighbours !== undefined)
+      return spreadOver(this.#loads.rowsFor(undefined), this.#inOrder(demand), demand);
     const known = this.#spreads.get(demand.key);
     if (known !== undefined) return known;
     if (this.#spreads.size >= SPREADS_MAX) this.#spreads.clear();
-    const spread = spreadOver(this.#inOrder(demand), demand);
+    const spread = spreadOver(this.#loads.rowsFor(demand.key), this.#inOrder(demand), demand);
     this.#spreads.set(demand.key, spread);
     return spread;
   }
 
-  /** The nodes in the order in which equally good ones are chosen: by id, or by their measured load. */
-  #inOrder({ idleFirst }: Demand): readonly NodeLoad[] {
+  /** The rows of the nodes in the order in which equally good ones are chosen: by id, or by their measured load. */
+  #inOrder({ idleFirst }: Demand): Int32Array {
     const measuredCpus = this.#measuredCpus;
-    if (!idleFirst || measuredCpus === undefined) return this.#loads.all;
+    if (!idleFirst || measuredCpus === undefined) return this.#loads.rows;
     const shareOf = ({ node }: NodeLoad): number =>
       (measuredCpus(node.id) ?? 0) / (node.description?.resources.nanoCpus || 1);
-    const shares = new Map(this.#loads.all.map((load) => [load, shareOf(load)]));
-    return this.#loads.all.toSorted((a, b) => (shares.get(a) as number) - (shares.get(b) as number));
+    const shares = this.#loads.all.map(shareOf);
+    return this.#loads.rows.toSorted((a, b) => (shares[a] as number) - (shares[b] as number));
   }
 
   #explain(loads: readonly NodeLoad[], demand: Demand): string {
@@ -274,9 +255,4 @@ export function holdersOf(facts: ClusterFacts, port: string): string[] {
     if (revision !== undefined && hostPortsOf(revision.ports).includes(port)) names.add(revision.serviceName);
   }
   return [...names].sort();
-}
-
-function failedRecently(task: LazyTask, nowMs: number): boolean {
-  const failed = task.state === TaskState.Failed || task.state === TaskState.Rejected;
-  return failed && endedAtMs(task.task) > nowMs - FAILURE_MEMORY_MS;
 }

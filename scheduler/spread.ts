@@ -1,4 +1,4 @@
-import { Candidates } from './candidates.ts';
+import { Candidates, type NodeRows } from './candidates.ts';
 import { labelOf } from './comparisons.ts';
 import type { Demand } from './demand.ts';
 import { fits, stillFits } from './filters.ts';
@@ -13,8 +13,8 @@ const FAILURES_MIN = 5;
  * placement preference, then over nodes. Services with equal requirements use the same object one after the other.
  */
 export interface Spread {
-  /** Starts with another service or revision. `used` has the node of each task of the service. */
-  begin(demand: Demand, used: readonly NodeLoad[]): void;
+  /** Starts with another service or revision. `used` returns the node of each task of the service. */
+  begin(demand: Demand, used: () => readonly NodeLoad[]): void;
   /** The best node with enough free resources; undefined if there is none. */
   choose(): NodeLoad | undefined;
   /** Must be called after the task was added to the load of the chosen node. */
@@ -25,14 +25,25 @@ export interface Spread {
  * Builds a tree with one level for each placement preference, such as `node.labels.zone`. Preferences that name no label are
  * ignored.
  */
-export function spreadOver(loads: readonly NodeLoad[], demand: Demand, levels = demand.preferences): Spread {
+export function spreadOver(
+  nodes: NodeRows,
+  rows: Int32Array,
+  demand: Demand,
+  levels = demand.preferences,
+): Spread {
   const [label, ...deeper] = levels;
-  if (label === undefined) return demand.binpack ? new Pack(loads) : new Leaf(new Candidates(loads, demand));
-  if (loads.some(({ node }) => labelOf(node, label) === undefined)) return spreadOver(loads, demand, deeper);
-  const byValue = [...Map.groupBy(loads, ({ node }) => labelOf(node, label) as string)];
-  const branches = byValue
+  const loadOf = (row: number): NodeLoad => nodes.loads[row] as NodeLoad;
+  if (label === undefined)
+    return demand.binpack ? new Pack([...rows].map(loadOf)) : new Leaf(new Candidates(nodes, rows, demand));
+  const byValue = Map.groupBy(rows, (row) => labelOf(loadOf(row).node, label));
+  if (byValue.has(undefined)) return spreadOver(nodes, rows, demand, deeper);
+  const branches = [...(byValue as Map<string, number[]>)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([value, inBranch]) => ({ value, spread: spreadOver(inBranch, demand, deeper), tasks: 0 }));
+    .map(([value, inBranch]) => ({
+      value,
+      spread: spreadOver(nodes, new Int32Array(inBranch), demand, deeper),
+      tasks: 0,
+    }));
   return new Fork(label, branches);
 }
 
@@ -55,12 +66,12 @@ class Fork implements Spread {
     this.#branches = branches;
   }
 
-  begin(demand: Demand, used: readonly NodeLoad[]): void {
-    const byValue = Map.groupBy(used, ({ node }) => labelOf(node, this.#label));
+  begin(demand: Demand, used: () => readonly NodeLoad[]): void {
+    const byValue = Map.groupBy(used(), ({ node }) => labelOf(node, this.#label));
     for (const branch of this.#branches) {
       const inBranch = byValue.get(branch.value) ?? [];
       branch.tasks = inBranch.length;
-      branch.spread.begin(demand, inBranch);
+      branch.spread.begin(demand, () => inBranch);
     }
     this.#open = this.#branches;
   }

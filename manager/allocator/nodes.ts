@@ -13,11 +13,12 @@ export const nodeAllocator: Controller = {
     const hasNodes = scope === 'all' || scope.nodes.size > 0;
     if (view.cluster === undefined || !hasNodes) return { changes: [] };
     const indexMax = meshIndexMax(view.cluster.meshPool);
-    const all = [...view.nodes.all()];
-    const taken = new Set(all.map(({ meshIndex }) => meshIndex));
+    const waiting = view.nodes.withoutMeshIndex;
+    if (waiting.size === 0 || view.nodes.size - waiting.size >= indexMax) return { changes: [] };
+    const taken = new Set([...view.nodes.all()].map(({ meshIndex }) => meshIndex));
     const changes: Change[] = [];
     let meshIndex = 1;
-    for (const node of all.filter((each) => each.meshIndex === undefined)) {
+    for (const node of waiting.all()) {
       while (taken.has(meshIndex)) meshIndex++;
       if (meshIndex > indexMax) break;
       taken.add(meshIndex);

@@ -133,7 +133,7 @@ function titleOf(node: Node): string {
 }
 
 function wantedManagers(view: StoreView): Node[] {
-  return [...view.nodes.all()].filter(({ spec }) => spec.role === 'manager');
+  return [...view.nodes.managers.all()].filter(({ spec }) => spec.role === 'manager');
 }
 
 function refused(message: string): ShoalError {

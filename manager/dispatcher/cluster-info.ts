@@ -15,7 +15,7 @@ type ClusterInfo = NonNullable<EncodableMessage<ManagerMessage>['cluster']>;
 export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
   const node = view.nodes.get(nodeId);
   return {
-    managers: [...view.nodes.all()].flatMap(({ id, manager }) =>
+    managers: [...view.nodes.managers.all()].flatMap(({ id, manager }) =>
       manager ? [{ nodeId: id, addr: manager.addr }] : [],
     ),
     role: node === undefined ? 'worker' : certificateRole(node),

@@ -6,7 +6,7 @@ import type { Random } from '#proto/base/random.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { ReconcileContext, Scope, TaskLoads } from '../orchestrator/controller.ts';
-import type { Store } from '../store/view.ts';
+import type { Store, StoreView } from '../store/view.ts';
 import { ChangeTracker } from './change-tracker.ts';
 import { commit } from './commit.ts';
 import { CONTROLLERS } from './controllers.ts';
@@ -14,6 +14,7 @@ import { type ReconcileOpts, type ReconcileResult, reconcileInSteps } from './re
 import { RequeueTimers } from './requeue-timers.ts';
 import type { ScaleAdvisor } from './scale-advisor.ts';
 import { UsageCounters } from './usage-counters.ts';
+import { workOf } from './work.ts';
 import { WorkQueue, type WorkQueueOpts } from './work-queue.ts';
 
 /** What the leader knows of the nodes' data planes. */
@@ -114,10 +115,9 @@ export class LeaderLoop {
   async #reconcileNext(signal: AbortSignal): Promise<boolean> {
     const { store } = this.#modules;
     if (this.#queue.isEmpty) this.#hasFailed = false;
-    const scope = this.#nextScope();
     // Keeps only the services: a whole view would make the store keep old rows of tasks until the commit ends.
     const { services } = store.view();
-    const result = await this.#plan(scope);
+    const { scope, ...result } = await this.#planNext();
     if (!result.converged)
       this.#recordFailure('all', new Error(`still planning changes after ${this.#opts.roundsMax} rounds`));
     if (result.truncated) this.#queue.add(scope);
@@ -135,31 +135,33 @@ export class LeaderLoop {
     return result.changes.length > 0 && !this.#hasFailed;
   }
 
-  /** Yields to the event loop between steps only if a single service has more than `tasksMax` tasks. */
-  async #plan(scope: Scope): Promise<ReconcileResult> {
-    const { store } = this.#modules;
-    const { tasks } = store.view();
-    const services = scope === 'all' ? [] : [...scope.services];
-    const isLarge = services.some((id) => tasks.serviceTaskCount(id) > this.#opts.tasksMax);
+  /** Yields to the event loop between steps only if more than `tasksMax` stored tasks of a single service must be read. */
+  async #planNext(): Promise<ReconcileResult & { readonly scope: Scope }> {
+    const draft = this.#modules.store.draft();
+    const scope = this.#nextScope(draft);
+    // The queue gives such a service a pass of its own.
+    const [first] = scope === 'all' ? [] : scope.services;
+    const isLarge =
+      first !== undefined &&
+      Math.min(workOf(draft, first), draft.tasks.serviceTaskCount(first)) > this.#opts.tasksMax;
     // Entries applied meanwhile do not change the draft, so they must not change the counters either.
     using _ = this.#usage.freeze();
-    const steps = reconcileInSteps(this.#opts, store.draft(), this.#contextFor(scope), (name, err) =>
+    const steps = reconcileInSteps(this.#opts, draft, this.#contextFor(scope), (name, err) =>
       this.#recordFailure(name, err),
     );
     for (;;) {
       const step = steps.next();
-      if (step.done) return step.value;
+      if (step.done) return { ...step.value, scope };
       if (isLarge) await yieldToEventLoop();
     }
   }
 
   /** Queues recorded changes and expired timers, and takes the scope of the next pass. */
-  #nextScope(): Scope {
-    const { store, clock } = this.#modules;
+  #nextScope(view: StoreView): Scope {
+    const { clock } = this.#modules;
     const expired = this.#timers.takeExpired(clock.wallMs());
     if (expired === 'all') this.#changes.addAll();
     else this.#changes.addServices(expired);
-    const view = store.view();
     this.#queue.add(this.#changes.take(view));
     // When the whole cluster is divided, each part sets its own timers again.
     return this.#queue.next(view, () => this.#timers.setForAll(Number.POSITIVE_INFINITY));

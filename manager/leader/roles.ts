@@ -44,7 +44,7 @@ export function lastManager(
   const [last] = members;
   const node = last && nodes.get(last.member.nodeId);
   if (members.length > 1 || node?.spec.role !== 'worker') return undefined;
-  const hasHeir = [...nodes.all()].some(
+  const hasHeir = [...nodes.managers.all()].some(
     ({ spec, status }) => spec.role === 'manager' && status.state === 'ready',
   );
   return hasHeir ? undefined : node;
@@ -88,7 +88,7 @@ function sameStanding(a: ManagerStatus | undefined, b: ManagerStatus): boolean {
 /** Clears the manager status of nodes that are no longer members. Only then can they become workers. */
 function formerManagers(view: StoreView, members: readonly MemberStatus[]): Change[] {
   const present = new Set(members.map(({ member }) => member.nodeId));
-  return [...view.nodes.all()]
+  return [...view.nodes.managers.all()]
     .filter(({ id, manager }) => manager !== undefined && !present.has(id))
     .map(({ id }) => ({ kind: 'setManagerStatus', nodeId: id }));
 }

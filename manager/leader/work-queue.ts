@@ -1,9 +1,10 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { PartialScope, Scope } from '../orchestrator/controller.ts';
 import type { StoreView } from '../store/view.ts';
+import { workOf } from './work.ts';
 
 export interface WorkQueueOpts {
-  /** Tasks in the scope of one pass: some milliseconds of work. A service with more tasks gets a pass of its own. */
+  /** Tasks that one pass reads (see `workOf`): some milliseconds of work. A service with more gets a pass of its own. */
   readonly tasksMax: number;
   /** Nodes in the scope of one pass. */
   readonly nodesMax: number;
@@ -66,12 +67,12 @@ export class WorkQueue {
     for (const id of view.tasks.nodeIds()) this.#nodes.add(id);
   }
 
-  #takePart({ tasks }: StoreView): PartialScope {
+  #takePart(view: StoreView): PartialScope {
     const services = new Set<ServiceId>();
     let work = 0;
     for (const id of this.#services) {
       // A service without tasks takes time too.
-      work += 1 + tasks.serviceTaskCount(id);
+      work += 1 + workOf(view, id);
       if (services.size > 0 && work > this.#opts.tasksMax) break;
       services.add(id);
       this.#services.delete(id);

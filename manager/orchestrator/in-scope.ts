@@ -34,7 +34,7 @@ export function stateOf(draft: StoreView, service: Service): ServiceState {
   statesOf.set(draft, states);
   const known = states.get(service.id);
   if (known?.isCurrent(service)) return known;
-  const state = new ServiceState(draft, service);
+  const state = new ServiceState(draft, service, known);
   states.set(service.id, state);
   return state;
 }

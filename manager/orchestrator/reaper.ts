@@ -30,7 +30,7 @@ export const reaper: Controller = {
 
 function planService(view: StoreView, service: Service, nowMs: number): Change[] {
   const state = stateOf(view, service);
-  const removed = state.tasks
+  const removed = state.survey.others
     .filter((task) => task.desired === TaskState.Remove && isOver(task))
     .map(({ task }) => drop(task));
   if (!service.pendingDelete) return [...removed, ...history(state, nowMs)];
@@ -43,7 +43,8 @@ function history(state: ServiceState, nowMs: number): Change[] {
   const { view, service } = state;
   const progress: Progress = { state, config: updateConfigOf(service), nowMs };
   const limit = view.cluster?.spec.taskHistoryPerSlot ?? LIMITS.taskHistoryPerSlot;
-  return state.restless.flatMap((slot) => {
+  const isSteadyAbove = limit >= 0 && state.survey.steady.endedMax > limit;
+  return (isSteadyAbove ? state.slots : state.restless).flatMap((slot) => {
     if (state.isGlobal && state.node(slot) === undefined) return slot.tasks.map(markForRemoval);
     const dead = slot.tasks.filter((task) => isDead(task) && !isStillNeeded(progress, slot, task));
     return limit < 0 ? [] : dead.slice(0, Math.max(0, dead.length - limit)).map(drop);

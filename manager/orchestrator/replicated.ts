@@ -22,13 +22,14 @@ export const replicatedController: Controller = {
 function planService(state: ServiceState): Change[] {
   const { mode } = state.service.spec;
   if (mode.kind !== 'replicated') return [];
-  const replicas = allowedSlots(mode.replicas, state.slots.length);
-  const removed = new Set(slotsToRemove(state.slots, state.slots.length - replicas));
-  const kept = removed.size === 0 ? state.slots : state.slots.filter((slot) => !removed.has(slot));
+  const missing = allowedSlots(mode.replicas, state.slotCount) - state.slotCount;
+  const removed = missing < 0 ? slotsToRemove(state.slots, -missing) : [];
+  const removedKeys = new Set(removed.map(({ key }) => key));
+  const vacant = state.restless.filter((slot) => !removedKeys.has(slot.key) && isVacant(slot));
   return [
-    ...[...removed].flatMap(remove),
-    ...kept.filter(isVacant).map((slot) => replacementTask(state, slot)),
-    ...freeNumbers(kept, Math.min(replicas - kept.length, CREATED_MAX)).map((slot) => first(state, slot)),
+    ...removed.flatMap(remove),
+    ...vacant.map((slot) => replacementTask(state, slot)),
+    ...freeNumbers(state, Math.min(missing, CREATED_MAX)).map((slot) => first(state, slot)),
   ];
 }
 
@@ -52,8 +53,11 @@ function first(state: ServiceState, slot: number): Change {
   return { kind: 'createTask', serviceId, slot, desired: TaskState.Running, ...state.versionFor() };
 }
 
-/** The lowest free slot numbers. `slots` are in order. */
-function freeNumbers(slots: readonly Slot[], count: number): number[] {
+/** The lowest free slot numbers. */
+function freeNumbers(state: ServiceState, count: number): number[] {
+  if (count <= 0) return [];
+  if (state.isGapless) return Array.from({ length: count }, (_, index) => state.slotCount + 1 + index);
+  const { slots } = state;
   const free: number[] = [];
   for (let number = 1, at = 0; free.length < count; number++)
     if (slots[at]?.key === number) at++;
@@ -66,7 +70,6 @@ function freeNumbers(slots: readonly Slot[], count: number): number[] {
  * tasks of the service, then those with the highest number.
  */
 function slotsToRemove(slots: readonly Slot[], count: number): Slot[] {
-  if (count <= 0) return [];
   const slotsOn = new Map<NodeId, number>();
   const ranked = slots.map((slot) => {
     const node = runningNode(slot);

@@ -127,17 +127,17 @@ function replaceSlots(
     busy.add(slot);
     plans.push(waitUntil(untilMs));
   }
-  const down = new Set<Slot>();
+  const down = new Set<Slot['key']>();
   for (const slot of state.slots) {
     const untilMs = busy.has(slot) ? 0 : downUntilMs(state, slot);
     if (untilMs <= nowMs) continue;
-    down.add(slot);
+    down.add(slot.key);
     plans.push(waitUntil(untilMs));
   }
   const limit = config.parallelism === 0 ? Number.POSITIVE_INFINITY : config.parallelism;
   let replacing = busy.size;
   for (const slot of slots) {
-    down.delete(slot);
+    down.delete(slot.key);
     if (replacing + (isUp(slot) ? down.size : 0) >= limit) break;
     const plan = replaceSlot(progress, slot, isUpdate);
     plans.push(plan);

@@ -4,7 +4,6 @@ import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Service, UpdateStatus } from '#proto/types/objects.ts';
 import {
-  type Platform,
   type PortConfig,
   type TaskSpec,
   type UpdateConfig,
@@ -12,17 +11,13 @@ import {
   withPinnedImage,
 } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { steadySlotsOn, type TaskSurvey } from '#proto/types/task-survey.ts';
 import { type Canary, canaryOf, deadlineMsOf } from '#proto/types/update-labels.ts';
-import {
-  type Constraint,
-  meetsConstraints,
-  meetsPlatforms,
-  parseConstraints,
-} from '#scheduler/constraints.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
 import { isGone, newestOf, type Slot, slotsOf, withLost } from './slots.ts';
+import { nodesInDoubt, type Placement, placementIn, satisfies, unfitNodes } from './unfit-nodes.ts';
 import { Deadline } from './updates/deadline.ts';
 
 const NS_PER_MS = 1_000_000;
@@ -41,15 +36,17 @@ export class ServiceState {
   readonly view: StoreView;
   readonly service: Service;
   readonly #nodes: object;
-  #tasks: readonly LazyTask[] | undefined;
+  #survey: TaskSurvey | undefined;
+  #otherSlots: readonly Slot[] | undefined;
   #slots: readonly Slot[] | undefined;
   #restless: readonly Slot[] | undefined;
   #deadline: Deadline | undefined;
   #waiting: ReadonlyMap<SlotKey, Slot> | undefined;
-  readonly #differences = new Map<number, Difference>();
-  readonly #placements = new Map<number, Placement>();
+  readonly #differences: Map<number, Difference>;
 
-  constructor(view: StoreView, service: Service) {
+  /** `earlier` is a state of the same service in the same view, whose comparisons of specs may still hold. */
+  constructor(view: StoreView, service: Service, earlier?: ServiceState) {
+    this.#differences = earlier?.service.spec === service.spec ? earlier.#differences : new Map();
     this.view = view;
     this.service = service;
     this.#nodes = view.nodes.edition;
@@ -59,24 +56,72 @@ export class ServiceState {
   isCurrent(service: Service): boolean {
     const { tasks, nodes } = this.view;
     if (service !== this.service || nodes.edition !== this.#nodes) return false;
-    return this.#tasks === undefined || this.#tasks === tasks.lazyByService(service.id);
+    return this.#survey === undefined || this.#survey === tasks.survey(service.id);
   }
 
-  /** All tasks. Read when they are needed: most controllers look at few of the services that changed. */
+  /** Read when it is needed: most controllers look at few of the services that changed. */
+  get survey(): TaskSurvey {
+    this.#survey ??= this.view.tasks.survey(this.service.id);
+    return this.#survey;
+  }
+
+  /** All tasks. Like `slots`, this takes time for each of them. */
   get tasks(): readonly LazyTask[] {
-    this.#tasks ??= this.view.tasks.lazyByService(this.service.id);
-    return this.#tasks;
+    const { steady, others } = this.survey;
+    return steady.size === 0 ? others : this.view.tasks.lazyByService(this.service.id);
   }
 
   get slots(): readonly Slot[] {
-    this.#slots ??= slotsOf(this.tasks).map((slot) => withLost(slot, this.view.nodes));
+    this.#slots ??= this.survey.steady.size === 0 ? this.#others : this.#slotsOf(this.tasks);
     return this.#slots;
   }
 
-  /** The slots that may need a change: all but those whose only task runs as it should. In a large service they are few. */
+  get slotCount(): number {
+    const { steady, changed } = this.survey;
+    return steady.size - changed.size + this.#others.length;
+  }
+
+  /** Whether the numbers of the slots are known to be 1 to `slotCount`. */
+  get isGapless(): boolean {
+    return Math.max(this.survey.steady.last, Number(this.#others.at(-1)?.key ?? 0)) === this.slotCount;
+  }
+
+  /**
+   * The slots that may need a change, in order: at least all but the steady ones with the current spec on a suitable node. In a
+   * large service they are few. Compare them with `slots` by their keys.
+   */
   get restless(): readonly Slot[] {
-    this.#restless ??= this.slots.filter(({ only }) => only === undefined || !this.#runsAsItShould(only));
+    this.#restless ??= this.#slotsInDoubt().filter(
+      ({ only }) => only === undefined || !this.#runsAsItShould(only),
+    );
     return this.#restless;
+  }
+
+  /** The number of steady slots whose node `restless` has yet to check. */
+  get uncheckedSlots(): number {
+    const { steady } = this.survey;
+    return nodesInDoubt(steady, this.view.nodes, this.#placementOf())?.length ?? steady.size;
+  }
+
+  #slotsInDoubt(): readonly Slot[] {
+    const { steady } = this.survey;
+    const hasOldSpec = steady.specVersions.some((version) => this.#differenceOf(version) === 'all');
+    if (hasOldSpec || openCanaryOf(this.service) !== undefined) return this.slots;
+    const unfit = unfitNodes(steady, this.view.nodes, this.#placementOf());
+    const numbers = unfit.flatMap((nodeId) => steadySlotsOn(this.survey, nodeId));
+    if (numbers.length === 0) return this.#others;
+    const misplaced = this.#slotsOf(numbers.flatMap((slot) => steady.tasksIn(slot)));
+    return [...this.#others, ...misplaced].sort((a, b) => Number(a.key) - Number(b.key));
+  }
+
+  /** The slots that the survey lists one by one. */
+  get #others(): readonly Slot[] {
+    this.#otherSlots ??= this.#slotsOf(this.survey.others);
+    return this.#otherSlots;
+  }
+
+  #slotsOf(tasks: readonly LazyTask[]): Slot[] {
+    return slotsOf(tasks).map((slot) => withLost(slot, this.view.nodes));
   }
 
   #runsAsItShould(task: LazyTask): boolean {
@@ -158,20 +203,14 @@ export class ServiceState {
   }
 
   /** Whether a node satisfies the placement of a spec: without a version, of the one that new tasks have. */
-  suits(node: Node, specVersion = taskVersionOf(this.service)): boolean {
-    const { constraints, platforms } = this.#placementOf(specVersion);
-    return meetsConstraints(node, constraints) && meetsPlatforms(node, platforms);
+  suits(node: Node, specVersion?: number): boolean {
+    return satisfies(node, this.#placementOf(specVersion));
   }
 
-  #placementOf(specVersion: number): Placement {
-    const cached = this.#placements.get(specVersion);
-    if (cached !== undefined) return cached;
+  #placementOf(specVersion = taskVersionOf(this.service)): Placement {
     const { service, view } = this;
-    const isCurrent = specVersion === service.specVersion;
-    const revision = isCurrent ? undefined : view.revision(service.id, specVersion);
-    const placement = placementIn(revision?.task ?? service.spec.task);
-    this.#placements.set(specVersion, placement);
-    return placement;
+    const revision = specVersion === service.specVersion ? undefined : view.revision(service.id, specVersion);
+    return placementIn(revision?.task ?? service.spec.task);
   }
 
   node(slot: Slot): Node | undefined {
@@ -197,10 +236,11 @@ export class ServiceState {
 type Difference = 'none' | 'placement' | 'all';
 
 function differenceOf(revision: Revision, { spec }: Service): Difference {
+  if (!sameValue(portsOf(revision.ports), portsOf(spec.endpoint?.ports))) return 'all';
+  if (sameValue(revision.task, spec.task)) return 'none';
   const { placement: was, ...before } = withoutAuth(withPinnedImage(revision.task));
   const { placement: is, ...now } = withoutAuth(withPinnedImage(spec.task));
   if (!sameValue(before, now)) return 'all';
-  if (!sameValue(portsOf(revision.ports), portsOf(spec.endpoint?.ports))) return 'all';
   return sameValue(was, is) ? 'none' : 'placement';
 }
 
@@ -212,25 +252,6 @@ function withoutAuth(task: TaskSpec): TaskSpec {
 
 function portsOf(ports: readonly PortConfig[] | undefined): readonly PortConfig[] {
   return ports ?? [];
-}
-
-/** What the spec of a task demands of its node, apart from resources. */
-interface Placement {
-  readonly constraints: readonly Constraint[];
-  readonly platforms: readonly Platform[];
-}
-
-function placementIn(task: TaskSpec): Placement {
-  return { constraints: readConstraints(task), platforms: withPinnedImage(task).placement?.platforms ?? [] };
-}
-
-/** Invalid constraints must not stop running tasks. The scheduler reports them for pending tasks. */
-function readConstraints(task: TaskSpec): readonly Constraint[] {
-  try {
-    return parseConstraints(task.placement?.constraints ?? []);
-  } catch {
-    return [];
-  }
 }
 
 /**

@@ -56,7 +56,7 @@ function planService(state: ServiceState, context: ReconcileContext): Plan {
   return { changes: [setStatus(state, { ...status, targetVersion: specVersion })] };
 }
 
-function isUnfinished({ state }: UpdateStatus): boolean {
+export function isUnfinished({ state }: UpdateStatus): boolean {
   return state !== 'completed' && state !== 'rollback_completed';
 }
 

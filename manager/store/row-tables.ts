@@ -1,3 +1,4 @@
+import { Edition } from '#proto/types/edition.ts';
 import type { AttachmentId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Node, Revision, Service } from '#proto/types/objects.ts';
 import { compareTexts, Tree } from './tree.ts';
@@ -114,16 +115,22 @@ export class ServiceRows extends NamedRows<ServiceId, Service> implements Servic
 
 /** Controllers look up the node of every task that they read. */
 export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
+  readonly managers: RowTable<NodeId, Node>;
+  readonly withoutMeshIndex: RowTable<NodeId, Node>;
+  #edition: Edition<NodeId>;
   /** The nodes found so far, shared by the copies until a node changes: a map is faster than the tree. */
   #found: Map<NodeId, Node>;
 
   constructor(from?: NodeRows) {
     super(from);
+    this.managers = new RowTable(from?.managers);
+    this.withoutMeshIndex = new RowTable(from?.withoutMeshIndex);
+    this.#edition = from ? from.#edition : new Edition();
     this.#found = from ? from.#found : new Map();
   }
 
-  get edition(): object {
-    return this.#found;
+  get edition(): Edition<NodeId> {
+    return this.#edition;
   }
 
   override get(id: NodeId): Node | undefined {
@@ -135,13 +142,22 @@ export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
   }
 
   override put(id: NodeId, node: Node): void {
-    this.#found = new Map();
+    this.#forget(id);
     super.put(id, node);
+    if (node.spec.role === 'manager' || node.role === 'manager' || node.manager) this.managers.put(id, node);
+    if (node.meshIndex === undefined) this.withoutMeshIndex.put(id, node);
   }
 
   override remove(id: NodeId): void {
-    this.#found = new Map();
+    this.#forget(id);
     super.remove(id);
+  }
+
+  #forget(id: NodeId): void {
+    this.#found = new Map();
+    this.#edition = this.#edition.after(id);
+    this.managers.remove(id);
+    this.withoutMeshIndex.remove(id);
   }
 
   override copy(): NodeRows {

@@ -1,3 +1,4 @@
+import type { Edition } from '#proto/types/edition.ts';
 import type {
   AttachmentId,
   ClusterId,
@@ -19,6 +20,7 @@ import type {
   Task,
 } from '#proto/types/objects.ts';
 import type { TaskState } from '#proto/types/states.ts';
+import type { TaskSurvey } from '#proto/types/task-survey.ts';
 import type { Need } from '#proto/types/version.ts';
 import type { Change, Expectation, TableName } from './changes.ts';
 import type { StoreCopy } from './store-copy.ts';
@@ -32,7 +34,10 @@ export interface TableView<Id extends string, Row> {
 
 export interface NodeTable extends TableView<NodeId, Node> {
   /** The same object in all views between which no node has changed. */
-  readonly edition: object;
+  readonly edition: Edition<NodeId>;
+  /** The nodes that are managers in any respect: by spec, certificate or membership in the Raft group. */
+  readonly managers: TableView<NodeId, Node>;
+  readonly withoutMeshIndex: TableView<NodeId, Node>;
 }
 
 export interface NamedTable<Id extends string, Row> extends TableView<Id, Row> {
@@ -68,6 +73,8 @@ export interface TaskTable extends TableView<TaskId, Task> {
   byService(serviceId: ServiceId): readonly Task[];
   /** Like byService(). Do not keep the result of a draft while the store changes: its tasks can no longer be read. */
   lazyByService(serviceId: ServiceId): readonly LazyTask[];
+  /** Like lazyByService(), but a draft sums up the steady slots. */
+  survey(serviceId: ServiceId): TaskSurvey;
   byNode(nodeId: NodeId): readonly Task[];
   /** Returns the number of tasks of a service. */
   serviceTaskCount(serviceId: ServiceId): number;

@@ -3,11 +3,12 @@ import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { type LazyTask, lazyTaskOf } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { DesiredState, TaskState } from '#proto/types/states.ts';
+import { surveyOfAll, type TaskSurvey } from '#proto/types/task-survey.ts';
 import type { LiveTasks } from './live-tasks.ts';
 import { compareBySlot } from './overlay.ts';
 
 /** A row of the live table. It can be decoded until the table changes. */
-class LiveRow implements LazyTask {
+export class LiveRow implements LazyTask {
   readonly serviceId: ServiceId;
   readonly specVersion: number;
   readonly slot: number;
@@ -41,71 +42,90 @@ class LiveRow implements LazyTask {
 }
 
 /**
- * The tasks of services as a draft shows them, ordered by slot, then id. They are read once; afterwards the draft tells what it
- * changes. Valid until the live table changes.
+ * The tasks of one service as a draft shows them, ordered by slot, then id. They are read once; afterwards the draft tells what
+ * it changes. Each result is the same object until then. Valid until the live table changes.
  */
 export class ServiceTasks {
   readonly #live: LiveTasks;
-  readonly #lists = new Map<ServiceId, readonly LazyTask[]>();
-  /** Changes that are not in the lists yet; undefined stands for a removed task. */
-  readonly #changes = new Map<ServiceId, Map<TaskId, Task | undefined>>();
-  readonly #decoded = new WeakMap<readonly LazyTask[], readonly Task[]>();
+  readonly #serviceId: ServiceId;
+  readonly #readDifferent: (() => readonly Task[]) | undefined;
+  /** All changes of the draft; undefined stands for a removed task. */
+  readonly #changes = new Map<TaskId, Task | undefined>();
+  /** The rows of the changed tasks: reading the id of a row takes longer than anything else here. */
+  readonly #changedRows = new Set<number>();
+  /** For each changed slot, its stored tasks if it was steady. */
+  readonly #changedSlots = new Map<number, readonly LazyTask[] | undefined>();
+  #storedAll: readonly LazyTask[] | undefined;
+  #storedOthers: readonly LazyTask[] | undefined;
+  #all: readonly LazyTask[] | undefined;
+  #decoded: readonly Task[] | undefined;
+  #survey: TaskSurvey | undefined;
 
-  constructor(live: LiveTasks) {
+  /** `readDifferent` returns the tasks if the draft already shows others than the live table. */
+  constructor(live: LiveTasks, serviceId: ServiceId, readDifferent?: () => readonly Task[]) {
     this.#live = live;
+    this.#serviceId = serviceId;
+    this.#readDifferent = readDifferent;
   }
 
-  /**
-   * Returns the same list until a task of the service changes. The first time, reads the live table, or `different` if the draft
-   * shows other tasks than it.
-   */
-  of(serviceId: ServiceId, different: () => readonly Task[] | undefined): readonly LazyTask[] {
-    const known = this.#lists.get(serviceId);
-    const changes = this.#changes.get(serviceId);
-    if (known !== undefined && changes === undefined) return known;
-    const list =
-      known !== undefined && changes !== undefined
-        ? this.#withChanges(known, changes)
-        : (different()?.map(lazyTaskOf) ?? this.#read(serviceId));
-    this.#changes.delete(serviceId);
-    this.#lists.set(serviceId, list);
-    return list;
+  get all(): readonly LazyTask[] {
+    this.#storedAll ??=
+      this.#readDifferent?.().map(lazyTaskOf) ?? this.#read(this.#live.rowsOf(this.#serviceId));
+    this.#all ??= this.#withChanges(this.#storedAll);
+    return this.#all;
   }
 
-  /** Returns the tasks of a list: the same for the same list. */
-  decoded(list: readonly LazyTask[]): readonly Task[] {
-    const tasks = this.#decoded.get(list) ?? list.map(({ task }) => task);
-    this.#decoded.set(list, tasks);
-    return tasks;
+  get decoded(): readonly Task[] {
+    this.#decoded ??= this.all.map(({ task }) => task);
+    return this.#decoded;
   }
 
-  /** Records what the draft has changed: without `task`, it was removed. */
-  changed(serviceId: ServiceId, id: TaskId, task: Task | undefined): void {
-    if (!this.#lists.has(serviceId)) return;
-    const changes = this.#changes.get(serviceId) ?? new Map<TaskId, Task | undefined>();
-    this.#changes.set(serviceId, changes.set(id, task));
+  get survey(): TaskSurvey {
+    this.#survey ??= this.#readDifferent === undefined ? this.#readSurvey() : surveyOfAll(this.all);
+    return this.#survey;
   }
 
-  #read(serviceId: ServiceId): LazyTask[] {
-    return this.#live.rowsOf(serviceId).map((row) => new LiveRow(this.#live, serviceId, row));
+  /** Records that the draft has put or removed a task. */
+  changed(task: Task, isRemoved: boolean): void {
+    if (!this.#changes.has(task.id)) this.#changedRows.add(this.#live.rowOf(task.id));
+    if (!this.#changedSlots.has(task.slot)) this.#changedSlots.set(task.slot, undefined);
+    this.#changes.set(task.id, isRemoved ? undefined : task);
+    this.#all = undefined;
+    this.#decoded = undefined;
+    this.#survey = undefined;
   }
 
-  #withChanges(
-    known: readonly LazyTask[],
-    changes: ReadonlyMap<TaskId, Task | undefined>,
-  ): readonly LazyTask[] {
-    // Reading an id takes longer than anything else here, so rows are compared by their numbers.
-    const rows = new Set([...changes.keys()].map((id) => this.#live.rowOf(id)));
-    const kept = known.filter((each) =>
-      each instanceof LiveRow ? !rows.has(each.row) : !changes.has(each.task.id),
+  #readSurvey(): TaskSurvey {
+    const steady = this.#live.steadySlotsOf(this.#serviceId);
+    this.#storedOthers ??= this.#read(steady.otherRows);
+    const wereSteady: LazyTask[] = [];
+    for (const [slot, known] of this.#changedSlots) {
+      const tasks = known ?? steady.tasksIn(slot);
+      this.#changedSlots.set(slot, tasks);
+      wereSteady.push(...tasks);
+    }
+    wereSteady.sort((a, b) => a.slot - b.slot);
+    const others = this.#withChanges(merged(this.#storedOthers, wereSteady));
+    return { steady, changed: new Set(wereSteady.map(({ slot }) => slot)), others };
+  }
+
+  #read(rows: readonly number[]): LazyTask[] {
+    return rows.map((row) => new LiveRow(this.#live, this.#serviceId, row));
+  }
+
+  #withChanges(stored: readonly LazyTask[]): readonly LazyTask[] {
+    if (this.#changes.size === 0) return stored;
+    const kept = stored.filter((each) =>
+      each instanceof LiveRow ? !this.#changedRows.has(each.row) : !this.#changes.has(each.task.id),
     );
-    const put = [...changes.values()].filter((task) => task !== undefined);
+    const put = [...this.#changes.values()].filter((task) => task !== undefined);
     return merged(kept, put.sort(compareBySlot).map(lazyTaskOf));
   }
 }
 
 /** Merges two lists that are ordered by slot, then id. */
-function merged(a: readonly LazyTask[], b: readonly LazyTask[]): LazyTask[] {
+function merged(a: readonly LazyTask[], b: readonly LazyTask[]): readonly LazyTask[] {
+  if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
   const all: LazyTask[] = [];
   let next = 0;
   for (const each of a) {

@@ -10,6 +10,7 @@ import { HashIndex } from './hash-index.ts';
 import type { RowSource } from './packed-tasks.ts';
 import { Slab } from './slab.ts';
 import { SortedIndex } from './sorted-index.ts';
+import { LiveSteadySlots, steadyRole } from './steady-slots.ts';
 import { RefCountedStringTable, StringTable } from './string-table.ts';
 import { decodeTask, encodeBody } from './task-body.ts';
 
@@ -55,6 +56,8 @@ export class LiveTasks implements RowSource {
   /** Number of tasks by revision key. */
   readonly #revisionCounts = new Map<string, number>();
   readonly #stateCounts = new Map<TaskState, number>();
+  /** By the number of the service; undefined until they are asked for. */
+  readonly #steadySlots: (LiveSteadySlots | undefined)[] = [];
   readonly #cachedTasks: (Task | undefined)[] = [];
   readonly #cachedRows = new Uint32Array(SMALL_TABLE_CACHE_ROWS);
   #beforeImages = new BeforeImages(this.strings);
@@ -88,14 +91,22 @@ export class LiveTasks implements RowSource {
     return this.rowsOf(serviceId).map((row) => this.taskOf(row));
   }
 
-  /** Returns the rows of a service's tasks, ordered by slot, then id. */
-  rowsOf(serviceId: ServiceId): number[] {
+  steadySlotsOf(serviceId: ServiceId): LiveSteadySlots {
+    const service = this.services.idOf(serviceId);
+    const slots = this.#steadySlots[service] ?? new LiveSteadySlots(this, serviceId);
+    if (service !== 0) this.#steadySlots[service] = slots;
+    return slots;
+  }
+
+  /** Returns the rows of a service's tasks, or those of one slot, ordered by slot, then id. */
+  rowsOf(serviceId: ServiceId, slot?: number): number[] {
     const service = this.services.idOf(serviceId);
     if (service === 0) return [];
     this.#setProbeId(FIRST_ID);
     this.columns.setService(PROBE_ROW, service);
-    this.columns.setSlot(PROBE_ROW, 0);
-    const fits = (row: number): boolean => this.columns.service(row) === service;
+    this.columns.setSlot(PROBE_ROW, slot ?? 0);
+    const fits = (row: number): boolean =>
+      this.columns.service(row) === service && (slot === undefined || this.columns.slot(row) === slot);
     return this.sortedBySlot.from(PROBE_ROW, fits);
   }
 
@@ -241,6 +252,7 @@ export class LiveTasks implements RowSource {
     this.sortedById.remove(row);
     this.sortedBySlot.remove(row);
     this.#setNode(row, undefined);
+    this.#slotChanged(row);
     this.services.release(this.columns.service(row));
     this.bodies.remove(this.columns.body(row));
     this.columns.remove(row);
@@ -265,6 +277,7 @@ export class LiveTasks implements RowSource {
     assert(this.columns.setId(row, id), `${id} is no task's id`);
     this.#beforeImages.tasks.addMissing(id);
     this.columns.setService(row, this.services.acquire(task.serviceId));
+    this.#slotChanged(row);
     this.columns.setSpecVersion(row, task.specVersion);
     this.columns.setSlot(row, task.slot);
     this.columns.setNode(row, 0);
@@ -288,6 +301,8 @@ export class LiveTasks implements RowSource {
     const before = this.isUnsettled(row);
     const after = isUnsettled(status.state, desired);
     const moves = before !== after || state !== status.state;
+    if (steadyRole(state, this.columns.desired(row)) !== steadyRole(status.state, desired))
+      this.#slotChanged(row);
     if (before && moves) this.unsettledByState.remove(row);
     this.addToStateCount(state, -1);
     this.addToStateCount(status.state, 1);
@@ -299,12 +314,17 @@ export class LiveTasks implements RowSource {
   #setNode(row: number, nodeId: NodeId | undefined): void {
     const before = this.columns.node(row);
     if (this.nodes.textOf(before) === nodeId) return;
+    this.#slotChanged(row);
     if (before !== 0) {
       this.sortedByNode.remove(row);
       this.nodes.release(before);
     }
     this.columns.setNode(row, nodeId === undefined ? 0 : this.nodes.acquire(nodeId));
     if (nodeId !== undefined) this.sortedByNode.add(row);
+  }
+
+  #slotChanged(row: number): void {
+    this.#steadySlots[this.columns.service(row)] = undefined;
   }
 
   #addToRevisionCount({ serviceId, specVersion }: Pick<Task, 'serviceId' | 'specVersion'>, by: number): void {

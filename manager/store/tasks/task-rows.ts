@@ -5,6 +5,7 @@ import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { type LazyTask, lazyTaskOf, type TaskSummary } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { TaskState } from '#proto/types/states.ts';
+import { surveyOfAll, type TaskSurvey } from '#proto/types/task-survey.ts';
 import { compareTexts } from '../tree.ts';
 import type { RevisionTaskCount, TaskTable } from '../view.ts';
 import type { BeforeImages } from './before-images.ts';
@@ -30,7 +31,7 @@ export class TaskRows implements TaskTable {
   #size: number | undefined;
   #isConsumed = false;
   /** Only in drafts. */
-  #services: ServiceTasks | undefined;
+  #services: Map<ServiceId, ServiceTasks> | undefined;
 
   constructor(live = new LiveTasks(), overlay?: Overlay, images?: BeforeImages, size?: number) {
     this.#live = live;
@@ -60,22 +61,29 @@ export class TaskRows implements TaskTable {
 
   /** Keeps the tasks of services once they were read, for callers that ask for the same services repeatedly. */
   cacheServices(): void {
-    this.#services ??= new ServiceTasks(this.#live);
+    this.#services ??= new Map();
   }
 
   byService(serviceId: ServiceId): readonly Task[] {
-    const services = this.#services;
-    return services === undefined
-      ? this.#readService(serviceId)
-      : services.decoded(this.lazyByService(serviceId));
+    return this.#cached(serviceId)?.decoded ?? this.#readService(serviceId);
   }
 
   lazyByService(serviceId: ServiceId): readonly LazyTask[] {
+    return this.#cached(serviceId)?.all ?? this.#readService(serviceId).map(lazyTaskOf);
+  }
+
+  survey(serviceId: ServiceId): TaskSurvey {
+    return this.#cached(serviceId)?.survey ?? surveyOfAll(this.lazyByService(serviceId));
+  }
+
+  #cached(serviceId: ServiceId): ServiceTasks | undefined {
     const overlay = this.#currentOverlay();
-    if (this.#services === undefined) return this.#readService(serviceId).map(lazyTaskOf);
-    return this.#services.of(serviceId, () =>
-      overlay?.mayAffect(serviceId) ? this.#readService(serviceId) : undefined,
-    );
+    const known = this.#services?.get(serviceId);
+    if (known !== undefined || this.#services === undefined) return known;
+    const readDifferent = overlay?.mayAffect(serviceId) ? () => this.#readService(serviceId) : undefined;
+    const tasks = new ServiceTasks(this.#live, serviceId, readDifferent);
+    this.#services.set(serviceId, tasks);
+    return tasks;
   }
 
   #readService(serviceId: ServiceId): readonly Task[] {
@@ -250,7 +258,7 @@ export class TaskRows implements TaskTable {
     const overlay = this.#currentOverlay();
     if (overlay === undefined) return this.#live.put(id, task);
     if (this.get(id) === undefined) this.#addToCount(overlay, task, 1);
-    this.#services?.changed(task.serviceId, id, task);
+    this.#cached(task.serviceId)?.changed(task, false);
     overlay.set(id, task, task.serviceId);
   }
 
@@ -260,7 +268,7 @@ export class TaskRows implements TaskTable {
     const task = this.get(id);
     if (task === undefined) return;
     this.#addToCount(overlay, task, -1);
-    this.#services?.changed(task.serviceId, id, undefined);
+    this.#cached(task.serviceId)?.changed(task, true);
     overlay.set(id, null, task.serviceId);
   }
 
@@ -278,7 +286,7 @@ export class TaskRows implements TaskTable {
     )
       return this.#overlay;
     const now = this.#live.currentBeforeImages();
-    if (this.#services !== undefined) this.#services = new ServiceTasks(this.#live);
+    this.#services?.clear();
     for (
       let images: BeforeImages | undefined = this.#beforeImages;
       images !== undefined && images !== now;

@@ -1,8 +1,10 @@
+import { Edition } from '#proto/types/edition.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { lazyTaskOf } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Task } from '#proto/types/objects.ts';
 import type { TaskSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { surveyOfAll } from '#proto/types/task-survey.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { type ClusterFacts, place } from '#scheduler/place.ts';
 import { median } from '../statistics.ts';
@@ -33,14 +35,14 @@ export function clusterOf({ nodes, services, replicas, specs }: Shape): ClusterF
   );
   const byId = new Map(revisions.map((revision) => [revision.serviceId, revision]));
   const pending = [...byService.values()].flat();
-  const lazy = new Map([...byService].map(([id, tasks]) => [id, tasks.map(lazyTaskOf)]));
+  const surveys = new Map([...byService].map(([id, tasks]) => [id, surveyOfAll(tasks.map(lazyTaskOf))]));
   return {
     version: 1,
-    nodes: { all: () => inCluster },
+    nodes: { edition: new Edition(), get: (id) => inCluster[Number.parseInt(id, 36)], all: () => inCluster },
     services: { get: () => undefined, byName: () => undefined },
     tasks: {
       byService: (id) => byService.get(id) ?? [],
-      lazyByService: (id) => lazy.get(id) ?? [],
+      survey: (id) => surveys.get(id) ?? surveyOfAll([]),
       unsettled: (state) => (state === TaskState.Pending ? pending : []),
       drafted: () => [],
       revisions: () => revisions,

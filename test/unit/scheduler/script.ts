@@ -1,10 +1,12 @@
 import { revision as revisionConverter } from '#proto/convert/service.ts';
+import { Edition } from '#proto/types/edition.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { lazyTaskOf } from '#proto/types/lazy-task.ts';
 import type { Network, Node, Revision, Service, Task } from '#proto/types/objects.ts';
 import type { LabelMap, Mount, PortConfig, TaskSpec } from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
+import { surveyOfAll } from '#proto/types/task-survey.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { NodeCounters } from '#scheduler/node-counters.ts';
 import { type ClusterFacts, type CountedNodes, place } from '#scheduler/place.ts';
@@ -133,11 +135,11 @@ export class Script {
   #facts(): ClusterFacts {
     return {
       version: 1,
-      nodes: { all: () => this.#nodes.values() },
+      nodes: { edition: new Edition(), get: (id) => this.#nodes.get(id), all: () => this.#nodes.values() },
       services: { get: serviceOf, byName: (name) => serviceOf(name as ServiceId) },
       tasks: {
         byService: (id) => this.#tasks.filter(({ serviceId }) => serviceId === id),
-        lazyByService: (id) => this.#tasks.filter(({ serviceId }) => serviceId === id).map(lazyTaskOf),
+        survey: (id) => surveyOfAll(this.#tasks.filter(({ serviceId }) => serviceId === id).map(lazyTaskOf)),
         unsettled: () => this.#tasks,
         drafted: () => this.#tasks,
         revisions: () => this.#tasks,

@@ -223,7 +223,7 @@ test('leader loop: a stored service has more replicas than allowed, creates no t
   await led.stop();
 });
 
-test('leader loop: a service has more than tasksMax tasks, lets the event loop run between controllers', async (t) => {
+test('leader loop: more than tasksMax tasks of a service must be read, lets the event loop run between controllers', async (t) => {
   let turns = 0;
   let turnsOfPlan = 0;
   const first = counting(() => {
@@ -242,9 +242,9 @@ test('leader loop: a service has more than tasksMax tasks, lets the event loop r
     if (turns < 1_000) setImmediate(count);
   };
   count();
-  await led.opened.store.update({ changes: [web(61)] });
+  await led.opened.store.update({ changes: [web(59)] });
   for (let waits = 0; waits < 30; waits++) await quiet();
-  t.is(tasks(led).length, 61);
+  t.is(tasks(led).filter(({ desired }) => desired === TaskState.Running).length, 59);
   t.true(Math.max(...longest) >= LEADER_LOOP_OPTS.controllers.length, `${longest}`);
   await led.stop();
 });

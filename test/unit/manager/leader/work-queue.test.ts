@@ -16,7 +16,7 @@ function viewOf(
   const total = Object.values(tasksOf).reduce((sum, tasks) => sum + tasks, 0);
   const ids = Object.keys(tasksOf).filter((id) => !removed.includes(id));
   return {
-    services: { size: ids.length, all: () => ids.map((id) => ({ id })) },
+    services: { size: ids.length, get: () => undefined, all: () => ids.map((id) => ({ id })) },
     nodes: { size: nodes.length, all: () => nodes.map((id) => ({ id })) },
     tasks: {
       size: total,
