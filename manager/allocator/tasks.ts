@@ -3,7 +3,7 @@ import type { NetworkAttachment, Service, Task } from '#proto/types/objects.ts';
 import type { NetworkAttachmentConfig } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
-import type { Controller, Usage } from '../orchestrator/controller.ts';
+import { type Controller, servedServices, type Usage } from '../orchestrator/controller.ts';
 import { whyWaiting } from '../orchestrator/dependencies/waiting.ts';
 import { type Change, withReason } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
@@ -18,10 +18,12 @@ import { whyNoEndpoint } from './services.ts';
 export const taskAllocator: Controller = {
   name: 'tasks',
   watches: ['service', 'network', 'task'],
-  plan(view, { nowMs, usage }) {
+  plan(view, context) {
+    const { nowMs, usage } = context;
+    const services = servedServices(context);
     const attachments = new Attachments(view, usage);
     const changes: Change[] = [];
-    for (const task of view.tasks.unsettled(TaskState.New)) {
+    for (const task of view.tasks.unsettled(TaskState.New, services === 'all' ? undefined : services)) {
       if (!isActive(task)) continue;
       const networks = attachments.choose(task);
       if (typeof networks !== 'string') changes.push({ kind: 'allocateTask', taskId: task.id, networks });

@@ -3,7 +3,7 @@ import type { Change, Expectation } from '../store/changes.ts';
 import type { Store, StoreView } from '../store/view.ts';
 
 /** Changes per entry: far below the size limit of an entry, and applied within some milliseconds. */
-const CHANGES_MAX = 500;
+export const CHANGES_MAX = 800;
 
 /**
  * Commits a plan and resolves when this manager has applied it. `services` are those from which the plan was made; if

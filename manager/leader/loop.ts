@@ -8,7 +8,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { ReconcileContext, Scope, TaskLoads } from '../orchestrator/controller.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { ChangeTracker } from './change-tracker.ts';
-import { commit } from './commit.ts';
+import { CHANGES_MAX, commit } from './commit.ts';
 import { CONTROLLERS } from './controllers.ts';
 import { type ReconcileOpts, type ReconcileResult, reconcileInSteps } from './reconcile.ts';
 import { RequeueTimers } from './requeue-timers.ts';
@@ -33,13 +33,10 @@ export interface LeaderLoopOpts extends ReconcileOpts, WorkQueueOpts {
   readonly backoff: { readonly firstMs: number; readonly maxMs: number };
 }
 
-/** While the work queue never runs empty, every 32nd pass also does the work that waits for the last part. */
-const PARTS_MAX = 32;
-
 export const LEADER_LOOP_OPTS: LeaderLoopOpts = {
   controllers: CONTROLLERS,
   roundsMax: 20,
-  changesMax: 500,
+  changesMax: CHANGES_MAX,
   tasksMax: 1_000,
   nodesMax: 20,
   resyncEveryMs: 60_000,
@@ -76,8 +73,6 @@ export class LeaderLoop {
    * Consecutive failures: times that the queue ran empty after a controller or a commit had failed. Sets the backoff.
    */
   #failuresInRow = 0;
-  /** Consecutive passes that left more work in the queue. */
-  #partsInRow = 0;
   /** Whether a controller has failed since the queue was last empty. */
   #hasFailed = false;
 
@@ -146,7 +141,7 @@ export class LeaderLoop {
       Math.min(workOf(draft, first), draft.tasks.serviceTaskCount(first)) > this.#opts.tasksMax;
     // Entries applied meanwhile do not change the draft, so they must not change the counters either.
     using _ = this.#usage.freeze();
-    const steps = reconcileInSteps(this.#opts, draft, this.#contextFor(scope), (name, err) =>
+    const steps = reconcileInSteps(this.#opts, draft, this.#contextFor(draft, scope), (name, err) =>
       this.#recordFailure(name, err),
     );
     for (;;) {
@@ -167,13 +162,12 @@ export class LeaderLoop {
     return this.#queue.next(view, () => this.#timers.setForAll(Number.POSITIVE_INFINITY));
   }
 
-  #contextFor(scope: Scope): ReconcileContext {
+  #contextFor(view: StoreView, scope: Scope): ReconcileContext {
     const { clock, network, scaling, loads } = this.#modules;
-    this.#partsInRow = this.#queue.isEmpty ? 0 : this.#partsInRow + 1;
     return {
       nowMs: Math.floor(clock.wallMs()),
       scope,
-      morePartsFollow: this.#partsInRow % PARTS_MAX > 0,
+      morePartsFollow: !this.#queue.takeWaiting(view),
       appliedVersions: network.versions(),
       silentMachines: network.silentMachines(),
       usage: this.#usage,

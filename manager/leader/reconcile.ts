@@ -10,7 +10,7 @@ export interface ReconcileResult {
   readonly requeueAtMs: number;
   /** False if the controllers still planned changes in round `roundsMax`. */
   readonly converged: boolean;
-  /** The pass reached `changesMax`: reconcile the same scope again. */
+  /** The pass reached `changesMax`, or would have in its next round: reconcile the same scope again. */
   readonly truncated: boolean;
 }
 
@@ -60,7 +60,9 @@ export function* reconcileInSteps(
     const changesBefore = pass.changes.length;
     const services = yield* pass.round(current);
     if (pass.isTruncated || pass.changes.length === changesBefore) return pass.result(true);
-    if (countTasks(draft, services) > opts.tasksMax) return pass.result(true);
+    // Another round like this one would be cut off, and leave tasks that are created but not assigned.
+    pass.isTruncated = 2 * pass.changes.length - changesBefore > changesMax;
+    if (pass.isTruncated || countTasks(draft, services) > opts.tasksMax) return pass.result(true);
     // The next round only has to check what this one changed.
     current = { ...context, scope: { services, nodes: new Set() } };
   }

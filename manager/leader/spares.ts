@@ -37,13 +37,16 @@ export function dueReplacement(
   nowMs: number,
   unreachedForMs: (member: NodeId) => number = () => 0,
 ): Replacement | undefined {
+  const gone = [...view.nodes.managers.all()].filter(
+    (node) => node.spec.role === 'manager' && mayGo(node, members),
+  );
+  if (gone.length === 0) return undefined;
   const nodes = [...view.nodes.all()];
   if (isMoving(nodes, members)) return undefined;
   const spares = nodes
     .filter((node) => spareAfterMs(node) !== undefined && mayManage(node))
     .sort((a, b) => Number(isOld(a)) - Number(isOld(b)));
-  for (const lost of nodes.filter(({ spec }) => spec.role === 'manager')) {
-    if (!mayGo(lost, members)) continue;
+  for (const lost of gone) {
     const spare = spares.find((candidate) => isDue(lost, candidate, nowMs, unreachedForMs));
     if (spare !== undefined) return replacing(lost, spare);
   }

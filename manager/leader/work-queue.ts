@@ -1,4 +1,5 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { TaskState } from '#proto/types/states.ts';
 import type { PartialScope, Scope } from '../orchestrator/controller.ts';
 import type { StoreView } from '../store/view.ts';
 import { workOf } from './work.ts';
@@ -10,6 +11,9 @@ export interface WorkQueueOpts {
   readonly nodesMax: number;
 }
 
+/** While the queue never runs empty, every 32nd pass also does the work that waits for the last part. */
+const PARTS_MAX = 32;
+
 /** Services and nodes that wait for a pass, first in, first out. Divides them into scopes of limited size. */
 export class WorkQueue {
   readonly #opts: WorkQueueOpts;
@@ -17,6 +21,10 @@ export class WorkQueue {
   readonly #nodes = new Set<NodeId>();
   /** The whole cluster is queued, and has not been divided yet. */
   #isAllQueued = false;
+  /** Consecutive parts that left more work in the queue. */
+  #partsInRow = 0;
+  /** The version of the store at which the services with waiting tasks were last queued. */
+  #waitingVersion = 0;
 
   constructor(opts: WorkQueueOpts) {
     this.#opts = opts;
@@ -51,6 +59,21 @@ export class WorkQueue {
       this.#divide(view);
     }
     return this.#takePart(view);
+  }
+
+  /**
+   * Returns whether the pass just taken also serves the waiting tasks of services outside its scope, as the last of several
+   * parts does. If they are too many for one pass, queues their services instead, once for each version of the store.
+   */
+  takeWaiting({ tasks, version }: StoreView): boolean {
+    this.#partsInRow = this.isEmpty ? 0 : this.#partsInRow + 1;
+    if (this.#partsInRow % PARTS_MAX > 0) return false;
+    const counts = tasks.countByState();
+    if ((counts.get(TaskState.New) ?? 0) + (counts.get(TaskState.Pending) ?? 0) <= this.#opts.tasksMax)
+      return true;
+    if (version > this.#waitingVersion) for (const id of tasks.waitingServices()) this.#services.add(id);
+    this.#waitingVersion = version;
+    return false;
   }
 
   #fitsOnePass({ tasks, nodes, services }: StoreView): boolean {

@@ -9,9 +9,11 @@ import type { StoreView } from '../store/view.ts';
 
 /** To check the node of a steady slot takes about this part of the time for a task that controllers read. */
 const CHECK_WORK = 1 / 8;
+/** With this weight, the new tasks of all services in a pass fit into one log entry. */
+const CREATION_WORK = 4;
 
 /**
- * Estimates the work of reconciling a service, as the number of tasks that controllers will read or create. Most passes skip
+ * Estimates the work of reconciling a service, as the number of tasks that controllers will read. Most passes skip
  * the steady slots. Pass the draft of the pass, so that the controllers reuse what is read here.
  */
 export function workOf(draft: StoreView, id: ServiceId): number {
@@ -21,9 +23,10 @@ export function workOf(draft: StoreView, id: ServiceId): number {
   const state = stateOf(draft, service);
   const checks = state.uncheckedSlots * CHECK_WORK;
   const missing = service.spec.mode.replicas - state.slotCount;
+  const creation = Math.max(0, missing) * CREATION_WORK;
   const isMostlySteady = state.restless.length < state.slotCount * CHECK_WORK;
-  if (missing < 0 || !isMostlySteady || hasTasksToMove(state)) return all + Math.max(0, missing);
-  return checks + missing + state.restless.reduce((sum, { tasks }) => sum + tasks.length, 0);
+  if (missing < 0 || !isMostlySteady || hasTasksToMove(state)) return all + creation;
+  return checks + creation + state.restless.reduce((sum, { tasks }) => sum + tasks.length, 0);
 }
 
 function needsAllSlots(service: Service): boolean {

@@ -22,8 +22,8 @@ export interface ReconcileContext {
   readonly nowMs: number;
   readonly scope: Scope;
   /**
-   * True if passes over other parts of the cluster follow at once. Work for services outside the scope can then wait for
-   * the last of them.
+   * True if other passes serve the waiting tasks of services outside the scope: the last of those that follow at once, or one
+   * for each such service.
    */
   readonly morePartsFollow: boolean;
   /** For each node, the version of the data plane that it has applied. */
@@ -81,4 +81,9 @@ export interface Controller {
   /** Tables whose changes require a run of this controller. */
   readonly watches: readonly TableName[];
   plan(view: Draft, context: ReconcileContext): Plan;
+}
+
+/** Returns the services whose new and pending tasks a pass serves: what they wait for may have changed in any scope. */
+export function servedServices({ scope, morePartsFollow }: ReconcileContext): 'all' | ReadonlySet<ServiceId> {
+  return scope === 'all' || !morePartsFollow ? 'all' : scope.services;
 }

@@ -29,12 +29,17 @@ function planService(state: ServiceState): Change[] {
   return [
     ...removed.flatMap(remove),
     ...vacant.map((slot) => replacementTask(state, slot)),
-    ...freeNumbers(state, Math.min(missing, CREATED_MAX)).map((slot) => first(state, slot)),
+    ...freeNumbers(state, Math.min(missing, createdMax(state))).map((slot) => first(state, slot)),
   ];
 }
 
-/** Tasks created by one plan; the next pass creates more. */
-const CREATED_MAX = 1_000;
+/** So many tasks are created, allocated and assigned in one log entry, which stores each of them once. */
+const CREATED_MAX = 250;
+
+/** Tasks created by one plan; the next pass creates more. Each pass reads the tasks that wait, so fewer passes are better then. */
+function createdMax({ restless }: ServiceState): number {
+  return Math.max(CREATED_MAX, Math.floor(restless.length / 4));
+}
 
 /**
  * The number of slots for a service. Older releases stored replica counts above the limit: such a service keeps its

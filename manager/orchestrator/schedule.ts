@@ -1,6 +1,6 @@
 import { place } from '#scheduler/place.ts';
 import { type Change, withReason } from '../store/changes.ts';
-import type { Controller } from './controller.ts';
+import { type Controller, servedServices } from './controller.ts';
 
 /**
  * Assigns pending tasks to nodes. If a task finds no node, writes the reason to its status, and again only when the
@@ -9,9 +9,9 @@ import type { Controller } from './controller.ts';
 export const scheduleController: Controller = {
   name: 'schedule',
   watches: ['node', 'service', 'task'],
-  plan(view, { nowMs, usage, scope, morePartsFollow }) {
-    const services = scope === 'all' || !morePartsFollow ? 'all' : scope.services;
-    const { placed, waiting } = place(view, nowMs, usage, services);
+  plan(view, context) {
+    const { nowMs, usage } = context;
+    const { placed, waiting } = place(view, nowMs, usage, servedServices(context));
     return {
       changes: [
         ...placed.map(({ task, nodeId }): Change => ({ kind: 'assignTask', taskId: task.id, nodeId })),

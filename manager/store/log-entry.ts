@@ -221,10 +221,10 @@ const change: Converter<Change, wire.Change> = {
   needOf: (value) => converterOf(value.kind).needOf?.(value),
   toWire: (value) => ({ [value.kind]: converterOf(value.kind).toWire(value) }),
   fromWire(message) {
-    for (const [key, body] of Object.entries(message)) {
+    for (const key of Object.keys(message)) {
       if (!Object.hasOwn(bodies, key)) continue;
       const kind = key as Kind;
-      return { kind, ...(converterOf(kind).fromWire(body) as object) } as Change;
+      return { kind, ...(converterOf(kind).fromWire(message[kind]) as object) } as Change;
     }
     throw new ShoalError(
       'INVALID_ARGUMENT',

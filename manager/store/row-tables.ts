@@ -21,6 +21,10 @@ export class RowTable<Id extends string, Row> implements TableView<Id, Row> {
     return this.rows.get(id);
   }
 
+  first(): Row | undefined {
+    return this.rows.first();
+  }
+
   all(): Iterable<Row> {
     return this.rows.values();
   }
@@ -113,9 +117,15 @@ export class ServiceRows extends NamedRows<ServiceId, Service> implements Servic
   }
 }
 
+/** Whether the agent of a node has named an address at which other nodes reach it. */
+export function isPeer({ description }: Node): boolean {
+  return Boolean(description?.dataPathAddr || description?.peerAddr);
+}
+
 /** Controllers look up the node of every task that they read. */
 export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
   readonly managers: RowTable<NodeId, Node>;
+  readonly peers: RowTable<NodeId, Node>;
   readonly withoutMeshIndex: RowTable<NodeId, Node>;
   #edition: Edition<NodeId>;
   /** The nodes found so far, shared by the copies until a node changes: a map is faster than the tree. */
@@ -124,6 +134,7 @@ export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
   constructor(from?: NodeRows) {
     super(from);
     this.managers = new RowTable(from?.managers);
+    this.peers = new RowTable(from?.peers);
     this.withoutMeshIndex = new RowTable(from?.withoutMeshIndex);
     this.#edition = from ? from.#edition : new Edition();
     this.#found = from ? from.#found : new Map();
@@ -145,6 +156,7 @@ export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
     this.#forget(id);
     super.put(id, node);
     if (node.spec.role === 'manager' || node.role === 'manager' || node.manager) this.managers.put(id, node);
+    if (isPeer(node)) this.peers.put(id, node);
     if (node.meshIndex === undefined) this.withoutMeshIndex.put(id, node);
   }
 
@@ -157,6 +169,7 @@ export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
     this.#found = new Map();
     this.#edition = this.#edition.after(id);
     this.managers.remove(id);
+    this.peers.remove(id);
     this.withoutMeshIndex.remove(id);
   }
 

@@ -28,8 +28,7 @@ export class TablesView implements StoreView {
   }
 
   get cluster(): Cluster | undefined {
-    for (const cluster of this.tables.clusters.all()) return cluster;
-    return undefined;
+    return this.tables.cluster;
   }
 
   get clusters(): TableView<ClusterId, Cluster> {

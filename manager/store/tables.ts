@@ -113,6 +113,10 @@ export class Tables {
     return this;
   }
 
+  get cluster(): Cluster | undefined {
+    return this.#tables.cluster.first();
+  }
+
   get clusters(): TableView<ClusterId, Cluster> {
     return this.#tables.cluster;
   }

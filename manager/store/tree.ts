@@ -31,6 +31,11 @@ export class Tree<Key, Value> {
     return this.#tree.get(key);
   }
 
+  first(): Value | undefined {
+    const key = this.#tree.minKey();
+    return key === undefined ? undefined : this.#tree.get(key);
+  }
+
   /** Adds or replaces an entry. The stored key is replaced as well. */
   set(key: Key, value: Value): void {
     this.#tree.set(key, value);

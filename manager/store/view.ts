@@ -37,6 +37,8 @@ export interface NodeTable extends TableView<NodeId, Node> {
   readonly edition: Edition<NodeId>;
   /** The nodes that are managers in any respect: by spec, certificate or membership in the Raft group. */
   readonly managers: TableView<NodeId, Node>;
+  /** The nodes that other nodes can reach. */
+  readonly peers: TableView<NodeId, Node>;
   readonly withoutMeshIndex: TableView<NodeId, Node>;
 }
 
@@ -90,6 +92,8 @@ export interface TaskTable extends TableView<TaskId, Task> {
    * state is Shutdown or later. `state` limits the result to tasks in that observed state, `services` to theirs.
    */
   unsettled(state?: TaskState, services?: ReadonlySet<ServiceId>): readonly Task[];
+  /** Returns the services that have new or pending tasks; the set can contain others. */
+  waitingServices(): ReadonlySet<ServiceId>;
   /** Returns the tasks that a draft has changed, in order of id. The result can contain others. */
   drafted(): readonly Task[];
   /** Returns the number of tasks by observed state, without states that have no task. */

@@ -17,6 +17,15 @@ export type MessageName = keyof Messages;
 (protobuf.util as { Long: unknown }).Long = undefined;
 protobuf.configure();
 
+// For each decoded oneof, protobufjs deletes all other fields of it, present or not: a tenth of the time to apply a log entry,
+// whose changes have 28 kinds. This setter has the same effect.
+protobuf.util.oneOfSetter = (names: string[]) =>
+  function (this: object, chosen: string | undefined): void {
+    if (names.length === 1 && names[0] === chosen) return;
+    for (const name of Object.keys(this))
+      if (name !== chosen && names.includes(name)) Reflect.deleteProperty(this, name);
+  };
+
 /** Encodes and decodes the messages of one generated file; `Messages` is its map of messages. */
 export class Codec<Messages> {
   readonly root: protobuf.Root;

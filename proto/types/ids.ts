@@ -52,15 +52,18 @@ function toId<Kind extends string>(value: bigint): Id<Kind> {
   return (value % ID_SPACE).toString(36).padStart(ID_CHARS, '0') as Id<Kind>;
 }
 
+const SEEDS = [0x9368e53c, 0x586dcd20, 0x9ae16a3b, 0x2d358dcc];
+
 /** The 128-bit finaliser of MurmurHash3 x86 over four lanes. Distributes well, but is not cryptographic. */
 function hash128(text: string): number[] {
-  const lanes = [0x9368e53c, 0x586dcd20, 0x9ae16a3b, 0x2d358dcc];
-  for (let i = 0; i < text.length; i++) {
-    for (let lane = 0; lane < 4; lane++) {
-      const mixed = Math.imul((lanes[lane] as number) ^ (text.charCodeAt(i) + lane * 0x101), 0x85ebca6b);
-      lanes[lane] = (mixed ^ (mixed >>> 13)) >>> 0;
+  const lanes = SEEDS.map((seed, lane) => {
+    let state = seed | 0;
+    for (let i = 0; i < text.length; i++) {
+      const mixed = Math.imul(state ^ (text.charCodeAt(i) + lane * 0x101), 0x85ebca6b);
+      state = mixed ^ (mixed >>> 13);
     }
-  }
+    return state;
+  });
   return lanes.map((lane, i) => finish((lane ^ Math.imul(lanes[(i + 1) % 4] as number, 0xc2b2ae35)) >>> 0));
 }
 

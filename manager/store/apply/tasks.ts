@@ -16,26 +16,28 @@ import type { Writer } from './writer.ts';
 const NO_NETWORKS: readonly NetworkAttachment[] = Object.freeze([]);
 
 export function createTask(writer: Writer, change: ChangeOf<'createTask'>): void {
-  const service = writer.tables.get('service', change.serviceId);
+  const service = writer.get('service', change.serviceId);
   if (service === undefined) return;
   writer.putCounters('service', { ...service, tasksMade: service.tasksMade + 1 });
-  const id = deriveTaskId(service.id, epochOf(writer), service.tasksMade);
+  const id = deriveTaskId(service.id, writer.epoch, service.tasksMade);
   // On the very unlikely collision of ids nothing is created; the orchestrator plans the task again.
-  if (writer.tables.get('task', id) !== undefined) return;
-  const { kind: _, specVersion = 0, ...given } = change;
-  const isStored = writer.tables.get('revision', revisionKey(service.id, specVersion)) !== undefined;
-  writer.put('task', {
+  if (writer.get('task', id) !== undefined) return;
+  const { specVersion } = change;
+  const isStored =
+    specVersion !== undefined && writer.get('revision', revisionKey(service.id, specVersion)) !== undefined;
+  const { serviceId, slot, desired, nodeId, attempt, startAfterMs } = change;
+  writer.putTask({
     id,
-    ...given,
+    serviceId,
+    slot,
+    desired,
+    nodeId,
+    attempt,
+    startAfterMs,
     specVersion: isStored ? specVersion : taskVersionOf(service),
     status: statusOf(writer, TaskState.New, 'created'),
     networks: NO_NETWORKS,
   });
-}
-
-function epochOf(writer: Writer): number {
-  for (const cluster of writer.tables.clusters.all()) return cluster.epoch;
-  return 0;
 }
 
 /** Creates a status for a state that a manager sets. The messages are Swarm's. */
@@ -44,31 +46,31 @@ function statusOf(writer: Writer, state: TaskState, message: string): TaskStatus
 }
 
 export function allocateTask(writer: Writer, id: TaskId, networks: readonly NetworkAttachment[]): void {
-  const task = writer.tables.get('task', id);
+  const task = writer.get('task', id);
   if (task?.status.state !== TaskState.New) return;
   const status = statusOf(writer, TaskState.Pending, 'pending task scheduling');
-  writer.put('task', { ...task, networks, status });
+  writer.putTask(task, { networks, status });
 }
 
 export function assignTask(writer: Writer, id: TaskId, nodeId: NodeId): void {
-  const task = writer.tables.get('task', id);
-  if (task?.status.state !== TaskState.Pending || writer.tables.get('node', nodeId) === undefined) return;
+  const task = writer.get('task', id);
+  if (task?.status.state !== TaskState.Pending || writer.get('node', nodeId) === undefined) return;
   const status = statusOf(writer, TaskState.Assigned, 'scheduler assigned task to node');
-  writer.put('task', { ...task, nodeId, status });
+  writer.putTask(task, { nodeId, status });
 }
 
 export function setDesired(writer: Writer, id: TaskId, desired: DesiredState): void {
-  const task = writer.tables.get('task', id);
+  const task = writer.get('task', id);
   if (task === undefined || task.desired >= desired) return;
   const leaves = desired >= TaskState.Shutdown && task.leavingVersion === undefined;
-  writer.put('task', { ...task, desired, ...(leaves ? { leavingVersion: writer.version } : {}) });
+  writer.putTask(task, { desired, ...(leaves ? { leavingVersion: writer.version } : {}) });
 }
 
 export function setTaskStatus(writer: Writer, id: TaskId, status: TaskStatus): void {
-  const task = writer.tables.get('task', id);
+  const task = writer.get('task', id);
   if (task === undefined || task.status.state > status.state) return;
   const next = keepStart(task, status);
-  if (!sameValue(task.status, next)) writer.put('task', { ...task, status: next });
+  if (!sameValue(task.status, next)) writer.putTask(task, { status: next });
 }
 
 /** Keeps the time of the first start if the new status does not contain it. */
@@ -78,12 +80,12 @@ function keepStart({ status: { startedAtMs } }: Task, status: TaskStatus): TaskS
 }
 
 export function releaseTask(writer: Writer, id: TaskId): void {
-  const task = writer.tables.get('task', id);
-  if (task !== undefined && !task.released) writer.put('task', { ...task, released: true });
+  const task = writer.get('task', id);
+  if (task !== undefined && !task.released) writer.putTask(task, { released: true });
 }
 
 export function deleteTask(writer: Writer, id: string): void {
-  const task = writer.tables.get('task', id);
+  const task = writer.get('task', id);
   if (task === undefined) return;
   writer.remove('task', id);
   maybeDropRevision(writer, task.serviceId, task.specVersion);

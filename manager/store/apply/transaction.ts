@@ -47,7 +47,7 @@ export function applyTransaction(tables: Tables, transaction: Transaction, versi
     writer.undo();
     return { refused: error };
   }
-  return { events: writer.events() };
+  return { events: writer.finish() };
 }
 
 function holds(tables: Tables, { table, id, version }: Expectation): boolean {

@@ -13,6 +13,14 @@ const LOW_BITS = 128;
 const SIGNED_LOW_BITS = 64;
 const SHORT_CHARS = 40;
 
+/** Up to this length a loop is faster than a call of Buffer.copy. */
+const SHORT_BYTES = 96;
+
+export function copyBytes(from: Buffer, start: number, length: number, into: Buffer, at: number): void {
+  if (length > SHORT_BYTES) from.copy(into, at, start, start + length);
+  else for (let byte = 0; byte < length; byte++) into[at + byte] = from[start + byte] as number;
+}
+
 /** Appends encoded values to a growing buffer. */
 export class ByteWriter {
   #bytes = NONE;
@@ -93,7 +101,7 @@ export class ByteWriter {
   /** Writes bytes without a length. */
   raw(bytes: Buffer, start: number, length: number): void {
     this.#room(length);
-    bytes.copy(this.#bytes, this.#at, start, start + length);
+    copyBytes(bytes, start, length, this.#bytes, this.#at);
     this.#at += length;
   }
 

@@ -136,6 +136,13 @@ export class LiveTasks implements RowSource {
     return rows.filter(isOfService).map((row) => this.taskOf(row));
   }
 
+  waitingServices(): Set<ServiceId> {
+    this.#setProbeId(FIRST_ID);
+    this.columns.setState(PROBE_ROW, 0);
+    const rows = this.unsettledByState.from(PROBE_ROW, (row) => this.columns.state(row) < TaskState.Assigned);
+    return new Set(rows.map((row) => this.services.textOf(this.columns.service(row)) as ServiceId));
+  }
+
   /** See TaskTable.forEachSummary(). Reads only the columns. */
   forEachSummary(serviceId: ServiceId, see: (task: TaskSummary) => void): void {
     const { columns } = this;

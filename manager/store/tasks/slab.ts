@@ -1,3 +1,5 @@
+import { copyBytes } from './bytes.ts';
+
 const CHUNK_BYTES = 1024 * 1024;
 /** Block sizes are multiples of this. */
 const UNIT_BYTES = 32;
@@ -94,7 +96,7 @@ export class Slab {
     const at = offsetOf(block);
     chunk[at] = length & BYTE;
     chunk[at + 1] = length >> BITS_IN_BYTE;
-    bytes.copy(chunk, at + LENGTH_BYTES, from, from + length);
+    copyBytes(bytes, from, length, chunk, at + LENGTH_BYTES);
   }
 
   #lengthOf(block: number): number {

@@ -17,7 +17,7 @@ export type TaskHead = Pick<Task, 'id' | 'serviceId' | 'specVersion' | 'slot' | 
 
 type AllPlaced<T, Placed extends keyof T> = [keyof T] extends [Placed] ? true : never;
 
-/** Fails to compile if Task has a field that this file does not encode. */
+/** Fails to compile if Task has a field that this file does not encode. `Writer.putTask` must copy it, too. */
 const ALL_PLACED: AllPlaced<
   Task,
   | Exclude<keyof TaskHead, 'state'>

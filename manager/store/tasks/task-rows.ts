@@ -171,6 +171,10 @@ export class TaskRows implements TaskTable {
     return mergeTasks(overlay, live, here, compareTaskIds);
   }
 
+  waitingServices(): ReadonlySet<ServiceId> {
+    return this.#live.waitingServices().union(new Set(this.drafted().map(({ serviceId }) => serviceId)));
+  }
+
   drafted(): readonly Task[] {
     return this.#currentOverlay()?.tasks() ?? [];
   }

@@ -209,7 +209,7 @@ test('leader loop: a plan is too long for one entry, commits it in several', asy
   for (let turns = 0; turns < 20; turns++) await quiet();
   t.is(tasks(led).length, 1_500);
   t.true(tasks(led).every(({ status }) => status.state === TaskState.Assigned));
-  t.true(led.opened.log.entries.length > 9);
+  t.is(new Set(tasks(led).map(({ version }) => version)).size, 6, 'each entry has 250 tasks');
   await led.stop();
 });
 

@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert';
 import { failedStatus, statusInState } from '#agent/task/status.ts';
 import { nextStep } from '#agent/task/step.ts';
 import { ChangeTracker } from '#manager/leader/change-tracker.ts';
@@ -18,6 +19,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node, Service, Task, TaskStatus } from '#proto/types/objects.ts';
 import type { NodeSpec, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
+import { surveyOfAll } from '#proto/types/task-survey.ts';
 import { checkUsageCounters } from './check-usage-counters.ts';
 import { clusterRow, networkRow, nodeRow } from './rows.ts';
 
@@ -201,6 +203,19 @@ export class SimulatedCluster {
     if (scope.nodes.size > 0) this.#timers.addForAll(atMs);
   }
 
+  /** A plan must equal the one that reads every task and keeps nothing of earlier placements. */
+  #checkShortcuts(result: ReconcileResult, context: ReconcileContext): void {
+    const draft = new TablesDraft(this.#tables.copy(), this.#version, this.nowMs);
+    draft.tasks.survey = (id) => surveyOfAll(draft.tasks.lazyByService(id));
+    const { version, nodes, addresses } = this.#usage;
+    const usage = {
+      version,
+      addresses,
+      nodes: { of: nodes.of.bind(nodes), separating: [...nodes.separating] },
+    };
+    deepStrictEqual(result, reconcile(LEADER_LOOP_OPTS, draft, { ...context, usage }, fail));
+  }
+
   #pass(scope: Scope): ReconcileResult {
     const draft = new TablesDraft(this.#tables.copy(), this.#version, this.nowMs);
     const context: ReconcileContext = {
@@ -213,9 +228,8 @@ export class SimulatedCluster {
       ...(this.#scaleAdvice && { scaleAdvice: this.#scaleAdvice }),
       ...(this.loads && { loads: this.loads }),
     };
-    const result = reconcile(LEADER_LOOP_OPTS, draft, context, (name, error) => {
-      throw new Error(`controller ${name} failed`, { cause: error });
-    });
+    const result = reconcile(LEADER_LOOP_OPTS, draft, context, fail);
+    this.#checkShortcuts(result, context);
     assert(result.converged, 'the controllers converge');
     const rolledBack = new Set<ServiceId>();
     for (const change of result.changes) {
@@ -303,4 +317,8 @@ export class SimulatedCluster {
 
 function maybeSpec(known: Node | undefined, spec: Partial<NodeSpec>): Partial<Node> {
   return known === undefined ? {} : { spec: { ...known.spec, ...spec } };
+}
+
+function fail(controller: string, cause: unknown): never {
+  throw new Error(`controller ${controller} failed`, { cause });
 }
