@@ -16,6 +16,14 @@ export interface KeyedDemand extends Demand {
   readonly key: string;
 }
 
+type Trait = string | number | boolean;
+
+/** A tree of demands with one level for each trait: to join the traits of each service to a text takes longer. */
+interface Known {
+  readonly next: Map<Trait, Known>;
+  demand: KeyedDemand | string | undefined;
+}
+
 /**
  * Reads the demands of tasks. Services often have equal requirements, which are parsed once: there may be a million
  * services.
@@ -23,7 +31,7 @@ export interface KeyedDemand extends Demand {
 export class Demands {
   readonly #facts: DemandFacts;
   readonly #needOf: (revision: Revision) => Need | undefined;
-  readonly #byKey = new Map<string, KeyedDemand | string>();
+  readonly #known: Known = { next: new Map(), demand: undefined };
   /** Tasks of one revision usually follow each other. */
   #last: { readonly task: Task; readonly demand: KeyedDemand | string } | undefined;
 
@@ -51,9 +59,10 @@ export class Demands {
     const { maxReplicas = 0 } = revision.task.placement ?? {};
     const need = this.#needOf(revision);
     const encrypted = encryptedNetworksOf(this.#facts, revision);
-    const key = keyOf(revision, need, encrypted);
-    const alike = this.#byKey.get(key) ?? readDemand(revision, key, { need, encrypted });
-    this.#byKey.set(key, alike);
+    const traits = traitsOf(revision, need, encrypted);
+    const known = traits.reduce(branchOf, this.#known);
+    known.demand ??= readDemand(revision, JSON.stringify(traits), { need, encrypted });
+    const alike = known.demand;
     if (typeof alike === 'string') return alike;
     const { serviceId, specVersion } = revision;
     const relations = relationsOf(revision.serviceLabels);
@@ -69,19 +78,30 @@ export function encryptedNetworksOf({ networks }: DemandFacts, { task }: Revisio
   });
 }
 
-/** Most services only have reservations and constraints; the rest is written as JSON, which takes longer. */
-function keyOf(revision: Revision, need: Need | undefined, encrypted: Demand['encrypted']): string {
+function branchOf({ next }: Known, trait: Trait): Known {
+  const found = next.get(trait);
+  if (found !== undefined) return found;
+  const added: Known = { next: new Map(), demand: undefined };
+  next.set(trait, added);
+  return added;
+}
+
+/**
+ * Returns values that are the same for all services which can run on the same nodes. Most services only have reservations and
+ * constraints; the rest is written as JSON, which takes longer.
+ */
+function traitsOf(revision: Revision, need: Need | undefined, encrypted: Demand['encrypted']): Trait[] {
   const { task, ports, serviceLabels } = revision;
   const { nanoCpus = 0, memoryBytes = 0, generic } = task.resources?.reservations ?? {};
   const { constraints = [], preferences } = task.placement ?? {};
-  let key = `${fillsNodes(serviceLabels) ? 'binpack ' : ''}${nanoCpus} ${memoryBytes}`;
-  if (prefersIdleNodes(serviceLabels)) key = `idle first ${key}`;
-  // Constraints cannot contain this character.
-  for (const constraint of constraints) key += `\0${constraint}`;
-  const others = [generic, preferences, platformsOf(task), hostPortsOf(ports), encrypted];
-  const clusterVolume = hasClusterVolume(task.container);
-  if (need === undefined && !clusterVolume && others.every((list) => !list?.length)) return key;
-  return `${key}\0\0${JSON.stringify([...others, clusterVolume, need])}`;
+  const lists = [generic, preferences, platformsOf(task), hostPortsOf(ports), encrypted];
+  const flags = [
+    fillsNodes(serviceLabels),
+    prefersIdleNodes(serviceLabels),
+    hasClusterVolume(task.container),
+  ];
+  const isUsual = need === undefined && !flags.includes(true) && lists.every((list) => !list?.length);
+  return [isUsual || JSON.stringify([lists, flags, need]), nanoCpus, memoryBytes, ...constraints];
 }
 
 function readDemand(
