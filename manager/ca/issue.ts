@@ -7,7 +7,7 @@ import type { PeerIdentity } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { RootCa } from '#proto/types/objects.ts';
 import { BACKDATED_MS, HOUR_MS, type IssuerModules, serialNumber, verifyingKey } from './root.ts';
-import { loadX509, signerOf } from './x509.ts';
+import { loadX509, type Signer, signerOf } from './x509.ts';
 
 /** Shortest lifetime of a certificate, as in Swarm: shorter ones would be renewed all the time. */
 const LIFETIME_MS_MIN = HOUR_MS;
@@ -72,41 +72,59 @@ export async function issueCertificate(
     );
   }
   const x509 = await loadX509();
-  const issuer = new x509.X509Certificate(root.certificate);
+  const issuer = issuers.get(root) ?? (await readIssuer(x509, root.certificate, root.key));
+  issuers.set(root, issuer);
   const publicKey = verifyingKey(key);
   const nowMs = modules.clock.wallMs();
   const lifetimeMs = Math.max(subject.lifetimeMs, LIFETIME_MS_MIN);
-  const expiresAtMs = Math.min(nowMs + lifetimeMs, issuer.notAfter.getTime());
+  const expiresAtMs = Math.min(nowMs + lifetimeMs, issuer.expiresAtMs);
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: serialNumber(modules.random),
     subject: [{ O: [subject.clusterId] }, { OU: [roleName(subject.role)] }, { CN: [subject.nodeId] }],
-    issuer: issuer.subjectName.toJSON(),
+    issuer: issuer.name,
     notBefore: new Date(nowMs - BACKDATED_MS),
     notAfter: new Date(expiresAtMs),
     publicKey,
-    ...signerOf(root.key),
-    extensions: await extensionsFor(x509, subject, publicKey, issuer),
+    ...issuer.signer,
+    extensions: [
+      ...issuer.extensions,
+      new x509.SubjectAlternativeNameExtension([
+        { type: 'dns', value: roleName(subject.role) },
+        { type: 'dns', value: subject.nodeId },
+      ]),
+      await x509.SubjectKeyIdentifierExtension.create(publicKey),
+    ],
   });
   return { certificate: `${certificate.toString('pem')}\n`, expiresAtMs, keyDigest: keyDigest(key) };
 }
 
 type X509 = Awaited<ReturnType<typeof loadX509>>;
 
-async function extensionsFor(
-  x509: X509,
-  subject: Subject,
-  publicKey: CryptoKey,
-  issuer: InstanceType<X509['X509Certificate']>,
-): Promise<InstanceType<X509['Extension']>[]> {
-  return [
-    new x509.BasicConstraintsExtension(false, undefined, true),
-    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-    new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
-    new x509.SubjectAlternativeNameExtension([
-      { type: 'dns', value: roleName(subject.role) },
-      { type: 'dns', value: subject.nodeId },
-    ]),
-    await x509.SubjectKeyIdentifierExtension.create(publicKey),
-    await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
-  ];
+/** What all certificates of one root have in common. */
+interface Issuer {
+  readonly name: InstanceType<X509['Name']>;
+  readonly expiresAtMs: number;
+  readonly signer: Signer;
+  readonly extensions: readonly InstanceType<X509['Extension']>[];
+}
+
+/** The library takes milliseconds to read a root, and thousands of nodes may join at once. */
+const issuers = new WeakMap<RootCa, Issuer>();
+
+async function readIssuer(x509: X509, certificate: string, key: string): Promise<Issuer> {
+  const root = new x509.X509Certificate(certificate);
+  return {
+    name: new x509.Name(root.subjectName.toJSON()),
+    expiresAtMs: root.notAfter.getTime(),
+    signer: signerOf(key),
+    extensions: [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension([
+        x509.ExtendedKeyUsage.serverAuth,
+        x509.ExtendedKeyUsage.clientAuth,
+      ]),
+      await x509.AuthorityKeyIdentifierExtension.create(root.publicKey),
+    ],
+  };
 }

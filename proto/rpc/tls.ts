@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { createSecureContext, type PeerCertificate } from 'node:tls';
+import { createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls';
 import { ChannelCredentials, experimental } from '@grpc/grpc-js';
 import { messageOf, ShoalError } from '../base/errors.ts';
 import type { ClusterId, NodeId } from '../types/ids.ts';
@@ -67,6 +67,23 @@ export function channelCredentials(
       rejectUnauthorized: false,
     });
   }
+  const { context, own } = clientContextOf(identity);
+  return ChannelCredentials.createFromSecureContext(context, {
+    checkServerIdentity: (_name, shown) => refusalReason(shown, expect, own?.clusterId),
+  });
+}
+
+interface ClientContext {
+  readonly context: SecureContext;
+  readonly own: PeerIdentity | undefined;
+}
+
+/** Reading key and certificates takes a third of the time of a handshake, so connections share the result. */
+const clientContexts = new WeakMap<TlsIdentity, ClientContext>();
+
+function clientContextOf(identity: TlsIdentity): ClientContext {
+  const known = clientContexts.get(identity);
+  if (known !== undefined) return known;
   const { certificate, key, roots } = identity;
   const own = certificate === '' ? undefined : identityOf(certificate);
   const context = createSecureContext({
@@ -74,9 +91,8 @@ export function channelCredentials(
     ca: roots,
     ...(own === undefined ? {} : { cert: certificate, key }),
   });
-  return ChannelCredentials.createFromSecureContext(context, {
-    checkServerIdentity: (_name, shown) => refusalReason(shown, expect, own?.clusterId),
-  });
+  clientContexts.set(identity, { context, own });
+  return { context, own };
 }
 
 /** Returns the server name (SNI) of a connection: the expected role. */
