@@ -14,7 +14,7 @@ import type {
 } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { Client } from '#proto/rpc/types.ts';
-import type { AssignmentDiff, NodeAssignments } from '#proto/types/assignments.ts';
+import { type AssignmentDiff, concernsNetwork, type NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
@@ -74,10 +74,13 @@ export class ManagerStream {
   /** Parts of an incomplete version. */
   #building: NodeAssignments | undefined;
   #complete = false;
+  /** The newest version whose acknowledgement the manager may wait for: changes of tasks alone need none. */
+  #awaitedVersion: number;
 
   constructor(out: OutgoingMessages, modules: ConversationModules) {
     this.#out = out;
     this.#modules = modules;
+    this.#awaitedVersion = modules.assigned().version;
   }
 
   /** Returns when the manager ends the session after a goodbye; throws otherwise. */
@@ -116,7 +119,7 @@ export class ManagerStream {
         out.areLoadsOverdue = false;
         yield { heartbeat: { load: loads && encodeLoads(loads) } };
       }
-      if (appliedVersion < out.appliedVersion) {
+      if (appliedVersion < Math.min(out.appliedVersion, this.#awaitedVersion)) {
         appliedVersion = out.appliedVersion;
         yield { networkReady: { version: appliedVersion } };
       }
@@ -190,6 +193,7 @@ export class ManagerStream {
       const found = `found version ${known.version}, the changes apply to ${diff.appliesTo}`;
       throw new ShoalError('OUT_OF_SEQUENCE', `assignments were missed: ${found}`);
     }
+    if (concernsNetwork(diff)) this.#awaitedVersion = diff.version;
     this.#building = next;
     this.#complete ||= diff.complete;
     if (more) return;

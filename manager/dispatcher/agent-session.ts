@@ -3,7 +3,7 @@ import { WakeSignal } from '#proto/base/wake.ts';
 import { assignments } from '#proto/convert/assignments.ts';
 import type { ManagerMessage } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
-import type { AssignmentDiff } from '#proto/types/assignments.ts';
+import { type AssignmentDiff, concernsNetwork } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { StoreView } from '../store/view.ts';
@@ -11,7 +11,6 @@ import { UnacknowledgedVersions } from './applied-versions.ts';
 import {
   changedAssignments,
   completeAssignments,
-  concernsNetwork,
   type DirtyRowIds,
   isEmpty,
   type SentState,
@@ -61,6 +60,8 @@ export class AgentSession {
   readonly #ended = new AbortController();
   #sent: SentState | undefined;
   #clusterInfoDue = true;
+  /** Changes wait for `wake`, also when other messages are sent. */
+  #assignmentsDue = true;
   #storedDue: number | undefined;
   #storing = false;
   #closing = false;
@@ -126,6 +127,7 @@ export class AgentSession {
   }
 
   wake(): void {
+    this.#assignmentsDue = true;
     this.#wake.up();
   }
 
@@ -164,7 +166,8 @@ export class AgentSession {
       this.#storedDue = undefined;
       yield { reportsStored: { serial } };
     }
-    const parts = this.#nextAssignments();
+    const parts = this.#assignmentsDue ? this.#nextAssignments() : [];
+    this.#assignmentsDue = false;
     for (const [i, part] of parts.entries()) {
       yield { assignments: assignments.toWire(part), more: i < parts.length - 1 };
     }

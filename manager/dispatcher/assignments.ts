@@ -1,5 +1,7 @@
 import {
+  type AssignedTask,
   type AssignmentDiff,
+  concernsNetwork,
   type EndpointId,
   type EndpointInfo,
   type RevisionKey,
@@ -14,7 +16,6 @@ import {
   type TaskId,
 } from '#proto/types/ids.ts';
 import type { Revision, Service, Task } from '#proto/types/objects.ts';
-import { type ClusterSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../store/view.ts';
 import {
@@ -32,6 +33,7 @@ import {
   networksOfNode,
   networksOfService,
   nodeSelfOf,
+  revisionForNodes,
   serviceInfo,
 } from './rows.ts';
 
@@ -70,7 +72,7 @@ export function completeAssignments(
   const { diff, sent } = changedAssignments(view, nodeId, nothing, {
     self: true,
     tasks: new Set(view.tasks.byNode(nodeId).map(({ id }) => id)),
-    peers: new Set([...view.nodes.all()].map(({ id }) => id)),
+    peers: new Set([...view.nodes.peers.all()].map(({ id }) => id)),
     networks: new Set(),
     services: new Set(ingress),
     endpoints: new Set<EndpointId>([
@@ -99,7 +101,7 @@ export function changedAssignments(
   dirty: DirtyRowIds,
 ): { diff: AssignmentDiff; sent: SentState } {
   const tasks = ownTasks(view, nodeId, dirty);
-  const { networks, revisions, files } = mayNeedOthers(dirty) ? neededBy(view, nodeId) : sent;
+  const { networks, revisions, files } = neededAfter(view, nodeId, sent, tasks, dirty);
   const moved = movedWith(view, sent.networks, networks);
   const network = networkDiff(view, nodeId, networks, {
     ...dirty,
@@ -119,19 +121,37 @@ export function changedAssignments(
   return { diff, sent: { version: view.version, networks, revisions, files } };
 }
 
-/** Whether the node may need other networks, revisions or files than before. */
-function mayNeedOthers({ tasks, endpoints }: DirtyRowIds): boolean {
-  return tasks.size > 0 || [...endpoints].some(isAttachmentId);
+type Needs = Omit<SentState, 'version'>;
+
+/** Returns the networks, revisions and files that a node needs. Reads all its tasks only if it may need less than before. */
+function neededAfter(
+  view: StoreView,
+  nodeId: NodeId,
+  sent: Needs,
+  { putTasks, removeTasks }: Pick<AssignmentDiff, 'putTasks' | 'removeTasks'>,
+  { endpoints }: DirtyRowIds,
+): Needs {
+  const mayNeedLess =
+    removeTasks.length > 0 ||
+    putTasks.some(({ state }) => isTerminal(state)) ||
+    [...endpoints].some(isAttachmentId);
+  if (mayNeedLess)
+    return neededBy(view, nodeId, view.tasks.byNode(nodeId).filter(isAssigned).map(assignedTask));
+  if (putTasks.length === 0) return sent;
+  const added = neededBy(view, nodeId, putTasks);
+  const revisions = new Map(sent.revisions);
+  for (const [name, key] of added.revisions) revisions.set(name, key);
+  return { networks: sent.networks.union(added.networks), revisions, files: sent.files.union(added.files) };
 }
 
-/** Returns what the containers of a node need. Reads its tasks once, because each must be decoded. */
-function neededBy(view: StoreView, nodeId: NodeId): Omit<SentState, 'version'> {
-  const tasks = view.tasks.byNode(nodeId).filter(isAssigned);
-  const active = tasks.filter(({ status }) => !isTerminal(status.state));
+/** Returns what these tasks, and the node's containers outside services, need. */
+function neededBy(view: StoreView, nodeId: NodeId, tasks: readonly AssignedTask[]): Needs {
+  const active = tasks.filter(({ state }) => !isTerminal(state));
+  const revisions = revisionsOf(tasks);
   return {
     networks: networksOfNode(view, nodeId, active),
-    revisions: revisionsOf(tasks),
-    files: filesOfRevisions(view, revisionsOf(active).values()),
+    revisions,
+    files: filesOfRevisions(view, (active.length < tasks.length ? revisionsOf(active) : revisions).values()),
   };
 }
 
@@ -149,21 +169,6 @@ export function isEmpty(diff: AssignmentDiff): boolean {
   );
 }
 
-/** Whether the diff changes the node's data plane, so that the node must acknowledge it once applied. */
-export function concernsNetwork(diff: AssignmentDiff): boolean {
-  const rows = [
-    diff.putPeers,
-    diff.removePeers,
-    diff.putNetworks,
-    diff.removeNetworks,
-    diff.putServices,
-    diff.removeServices,
-    diff.putEndpoints,
-    diff.removeEndpoints,
-  ];
-  return diff.complete || diff.self !== undefined || rows.some(({ length }) => length > 0);
-}
-
 function ownTasks(
   view: StoreView,
   nodeId: NodeId,
@@ -177,7 +182,7 @@ function ownTasks(
   return { putTasks: put, removeTasks: remove };
 }
 
-function revisionsOf(tasks: readonly Task[]): ReadonlyMap<string, RevisionKey> {
+function revisionsOf(tasks: readonly AssignedTask[]): ReadonlyMap<string, RevisionKey> {
   return new Map(
     tasks.map(({ serviceId, specVersion }) => [
       revisionKey(serviceId, specVersion),
@@ -197,19 +202,9 @@ function revisionDiff(
     putRevisions: added
       .map(({ serviceId, specVersion }) => view.revision(serviceId, specVersion))
       .filter((revision): revision is Revision => revision !== undefined)
-      .map(({ settings: _settings, outcome: _outcome, ...revision }) => ({
-        ...revision,
-        task: taskForNode(revision.task, view.cluster?.spec),
-      })),
+      .map((revision) => revisionForNodes(revision, view.cluster?.spec)),
     removeRevisions: [...previousRevisions].filter(([key]) => !is.has(key)).map(([, key]) => key),
   };
-}
-
-/** Returns the task spec with the pinned image, and with the cluster's default log driver if the service names none. */
-function taskForNode(spec: TaskSpec, defaults: Pick<ClusterSpec, 'defaultLogDriver'> = {}): TaskSpec {
-  const { defaultLogDriver: logDriver } = defaults;
-  const task = withPinnedImage(spec);
-  return task.logDriver || !logDriver ? task : { ...task, logDriver };
 }
 
 /** The data of a secret or config never changes, so a node gets it once. */

@@ -27,9 +27,10 @@ import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AgentSession, type Resumption } from './agent-session.ts';
 import { clusterInfoFor, clusterInfoTouched } from './cluster-info.ts';
+import { gatheringMs, isMassStart } from './gathering.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import type { Reporter } from './reporter.ts';
-import { type AgentState, rowsChangedFor, sentStateOf } from './resume.ts';
+import { type AgentState, MissedRows, sentStateOf } from './resume.ts';
 import type { Sessions } from './sessions.ts';
 import { SharedBarrier } from './shared-barrier.ts';
 import { changedRows } from './touched.ts';
@@ -55,6 +56,8 @@ export interface DispatcherModules {
 const SWEEP_MS = 1_000;
 /** How long a new session waits for a read barrier. After that it starts from the local store, which may be stale. */
 const BARRIER_MS_MAX = 2_000;
+/** How long resumed sessions share what was read of the latest log entries. */
+const MISSED_KEPT_MS = 10_000;
 const HELLO_MS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
 /** Bytes of a node's task loads: twice what agents send. */
@@ -67,12 +70,15 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   readonly #unsubscribe: () => void;
   #cancelSweep: () => void = () => undefined;
   readonly #wakeQueue: WakeQueue;
+  #missed: { readonly rows: MissedRows; readonly sinceMs: number } | undefined;
   #stopped = false;
 
   constructor(modules: DispatcherModules) {
     this.#modules = modules;
-    this.#barrier = new SharedBarrier(modules.store, modules.clock);
-    this.#wakeQueue = new WakeQueue(modules.clock, modules.sessions);
+    this.#barrier = new SharedBarrier(modules.store, modules.clock, () =>
+      gatheringMs(modules.store.view().nodes.size),
+    );
+    this.#wakeQueue = new WakeQueue(modules.clock, modules.sessions, () => isMassStart(modules.store.view()));
     this.#unsubscribe = modules.store.subscribe((batch) => this.#applied(batch));
     const gauge = modules.metrics.gauge(
       'shoal_dispatcher_sessions',
@@ -144,11 +150,9 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     const { store } = this.#modules;
     const view = store.view();
     if (known.epoch !== view.cluster?.epoch || known.version > view.version) return undefined;
-    const batches: EventBatch[] = [];
-    const unsubscribe = store.watchFrom(known.version, (batch) => void batches.push(batch));
-    if (unsubscribe === undefined) return undefined;
-    unsubscribe();
-    return { sent: sentStateOf(known), missed: rowsChangedFor(nodeId, batches, view) };
+    this.#missed ??= { rows: new MissedRows(store), sinceMs: this.#modules.livenessClock.nowMs() };
+    const missed = this.#missed.rows.since(known.version, nodeId);
+    return missed && { sent: sentStateOf(known), missed };
   }
 
   async #hello(
@@ -241,11 +245,12 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
 
   #applied(batch: EventBatch): void {
     const { store } = this.#modules;
-    for (const { scope, topic, id } of changedRows(batch, store.view())) {
+    for (const { scope, topic, id, isNewTask } of changedRows(batch, store.view())) {
       for (const session of this.#modules.sessions.in(scope)) {
         session.touch(topic, id, batch.version);
         this.#modules.reporter.appliedVersionChanged(session.opts.nodeId);
         if (topic === 'peers') this.#wakeQueue.later(session);
+        else if (isNewTask) this.#wakeQueue.paced(session);
         else this.#wakeQueue.soon(session);
       }
     }
@@ -280,6 +285,8 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   /** Ends the sessions of agents whose heartbeats stopped. */
   #sweep(): void {
     const nowMs = this.#modules.livenessClock.nowMs();
+    if (this.#missed !== undefined && nowMs - this.#missed.sinceMs >= MISSED_KEPT_MS)
+      this.#missed = undefined;
     const graceMs = this.#modules.periodMs() * LIMITS.heartbeatMissesMax;
     for (const session of [...this.#modules.sessions.all()]) {
       if (nowMs - session.heardMs < graceMs) continue;

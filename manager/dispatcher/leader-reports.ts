@@ -7,6 +7,7 @@ import type { NodeReports } from '#proto/gen/shoal.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import type { Node } from '#proto/types/objects.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AppliedVersions } from './applied-versions.ts';
@@ -42,6 +43,8 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
   #liveness: Liveness;
   readonly #unfollow: (() => void)[];
   readonly #listeners = new Set<() => void>();
+  /** Nodes that were written since the last sweep, or should have been. */
+  readonly #written = new Set<NodeId>();
   #statuses: StatusWriter;
   #leading = false;
   #cancelSweep: () => void = () => undefined;
@@ -81,10 +84,11 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     for (const node of report.nodes) this.#liveness.nodeReported(report.managerId, node, nowMs);
     for (const [nodeId, load] of report.loads ?? []) this.loads.report(nodeId, load);
     this.#updateAppliedVersions(report);
-    this.#liveness.sweep(nowMs);
     for (const { nodeId, description, addr, reports } of report.nodes) {
       for (const [taskId, status] of reports) this.#statuses.addStatus(nodeId, taskId, status);
-      this.#updateNode(nodeId, nowMs, { ...(description && { description }), ...(addr !== '' && { addr }) });
+      const node = this.#modules.store.view().nodes.get(nodeId);
+      if (node)
+        this.#updateNode(node, nowMs, { ...(description && { description }), ...(addr !== '' && { addr }) });
     }
     return { version: await this.#statuses.flushed(), resend: !known };
   }
@@ -105,16 +109,17 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
   }
 
   /** Schedules a write if the stored node differs from its current condition. */
-  #updateNode(nodeId: NodeId, nowMs: number, reported: Pick<NodeUpdate, 'description' | 'addr'>): void {
-    const node = this.#modules.store.view().nodes.get(nodeId);
+  #updateNode(node: Node, nowMs: number, reported?: Pick<NodeUpdate, 'description' | 'addr'>): void {
+    const { id: nodeId } = node;
     const condition = this.#liveness.condition(nodeId, nowMs);
-    if (node === undefined || condition === undefined) return;
-    const update = { ...condition, ...reported };
+    if (condition === undefined) return;
+    const update = reported ? { ...condition, ...reported } : condition;
     if (!isNodeChanged(node, update)) return;
     if (node.status.state !== condition.state) {
       const { state: to, message } = condition;
       this.#modules.log.info('node state changed', { node: nodeId, from: node.status.state, to, message });
     }
+    this.#written.add(nodeId);
     this.#statuses.addNode(nodeId, update);
   }
 
@@ -149,11 +154,17 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     });
   }
 
-  /** Compares every node with the store, so that a failed write is repeated by the next sweep. */
+  /** Compares silent and written nodes with the store, so that a failed write is repeated by the next sweep. */
   #sweep(): void {
     const nowMs = this.#modules.livenessClock.nowMs();
     this.#liveness.sweep(nowMs);
-    for (const { id } of this.#modules.store.view().nodes.all()) this.#updateNode(id, nowMs, {});
+    const { nodes } = this.#modules.store.view();
+    const ids = this.#written.union(this.#liveness.silentNodes);
+    this.#written.clear();
+    for (const id of ids) {
+      const node = nodes.get(id);
+      if (node !== undefined) this.#updateNode(node, nowMs);
+    }
     this.#statuses.flushed().catch((error: unknown) => {
       this.#modules.log.debug('cannot write node states, retrying', { err: error });
     });
@@ -161,6 +172,7 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
 
   #applied(batch: EventBatch): void {
     for (const event of batch.events) {
+      if (event.table === 'node' && this.#leading) this.#written.add(event.id as NodeId);
       if (event.table !== 'node' || event.row !== undefined) continue;
       this.#liveness.forget(event.id as NodeId);
       this.appliedVersions.forget(event.id as NodeId);

@@ -62,6 +62,8 @@ const INHERITED = 'Node moved to "unknown" state due to leadership change in clu
 export class Liveness {
   readonly #opts: () => LivenessOpts;
   readonly #nodes = new Map<NodeId, TrackedNode>();
+  /** Includes every node with `silentSinceMs`, so that a sweep need not read all. */
+  readonly #silent = new Set<NodeId>();
   readonly #managers = new Map<NodeId, KnownManager>();
 
   /** `opts` is called for each decision, because the heartbeat period is a cluster setting that can change. */
@@ -74,6 +76,7 @@ export class Liveness {
     for (const nodeId of nodeIds) {
       const graceMs = this.#graceMs() * EXTENDED;
       this.#nodes.set(nodeId, { holders: [], silentSinceMs: nowMs, graceMs, inherited: true });
+      this.#silent.add(nodeId);
     }
   }
 
@@ -102,10 +105,16 @@ export class Liveness {
     const others = holders.filter((holder) => holder.managerId !== managerId);
     const graceMs = this.#graceMs();
     const heardMs = nowMs - silentMs;
+    if (!alive) this.#silent.add(nodeId);
     if (alive) this.#nodes.set(nodeId, { holders: inOrder([...others, { managerId, heardMs }]), graceMs });
     else if (others.length > 0) this.#nodes.set(nodeId, { holders: others, graceMs });
     else if (gone !== undefined) this.#nodes.set(nodeId, { holders: [], graceMs: 0, down: gone });
     else if (holders.length > 0) this.#nodes.set(nodeId, { holders: [], silentSinceMs: heardMs, graceMs });
+  }
+
+  /** The nodes whose condition can change without a report, and those whose condition the last sweep has changed. */
+  get silentNodes(): ReadonlySet<NodeId> {
+    return this.#silent;
   }
 
   forget(nodeId: NodeId): void {
@@ -115,9 +124,15 @@ export class Liveness {
   /** Applies the timeouts: drops silent managers with their sessions, and marks nodes as down after their grace period. */
   sweep(nowMs: number): void {
     this.#dropSilentManagers(nowMs);
-    const silent = [...this.#nodes.values()].filter(({ silentSinceMs }) => silentSinceMs !== undefined);
-    const factor = this.#isMassDisconnect(silent.length) ? EXTENDED : 1;
-    for (const node of silent) {
+    const overdue: TrackedNode[] = [];
+    for (const nodeId of this.#silent) {
+      const node = this.#nodes.get(nodeId);
+      if (node?.silentSinceMs === undefined) this.#silent.delete(nodeId);
+      else if (nowMs - node.silentSinceMs >= node.graceMs) overdue.push(node);
+    }
+    if (overdue.length === 0) return;
+    const factor = this.#isMassDisconnect(this.#silent.size) ? EXTENDED : 1;
+    for (const node of overdue) {
       if (nowMs - (node.silentSinceMs as number) < node.graceMs * factor) continue;
       node.down = FAILED;
       delete node.silentSinceMs;
@@ -153,11 +168,13 @@ export class Liveness {
   /** Ends the sessions that these managers have reported. */
   #dropManagers(managerIds: readonly NodeId[], nowMs: number): void {
     for (const managerId of managerIds) this.#managers.delete(managerId);
-    for (const node of this.#nodes.values()) {
+    for (const [nodeId, node] of this.#nodes) {
       const holders = node.holders.filter(({ managerId }) => this.#managers.has(managerId));
       if (holders.length === node.holders.length) continue;
       node.holders = holders;
-      if (holders.length === 0) node.silentSinceMs = nowMs;
+      if (holders.length > 0) continue;
+      node.silentSinceMs = nowMs;
+      this.#silent.add(nodeId);
     }
   }
 

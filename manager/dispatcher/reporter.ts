@@ -11,6 +11,7 @@ import type { TaskStatus } from '#proto/types/objects.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { EventBatch, Store } from '../store/view.ts';
+import { gatheringMs } from './gathering.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import { type ManagerReport, reportToWire } from './manager-report.ts';
 import { type Departure, PendingReport } from './pending-report.ts';
@@ -146,17 +147,17 @@ export class Reporter implements AsyncDisposable {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
-    const { clock, random, log, periodMs } = this.#modules;
+    const { clock, random, log } = this.#modules;
     for (let attempt = 0; !signal.aborted; ) {
       const sameLeader = AbortSignal.any([signal, this.#leadership.signal]);
       const batch = this.#pending.take();
+      const sentAtMs = clock.monotonicMs();
       try {
         const { resend } = await this.#send(batch.report, sameLeader);
         for (const [, { stored }] of batch.deliveries) for (const done of stored) done();
         if (resend) this.#pending.resendAll();
         attempt = 0;
-        const pauseMs = Math.min(periodMs() / REPORTS_PER_PERIOD, REPORT_MS_MAX);
-        if (!this.#pending.any) await this.#wake.within(pauseMs, clock, signal).catch(() => undefined);
+        await this.#untilNextReport(sentAtMs, signal).catch(() => undefined);
       } catch (error) {
         this.#pending.failed(batch);
         log.debug('cannot report to the leader, retrying', { err: error });
@@ -164,6 +165,14 @@ export class Reporter implements AsyncDisposable {
         attempt += 1;
       }
     }
+  }
+
+  async #untilNextReport(sentAtMs: number, signal: AbortSignal): Promise<void> {
+    const { clock, periodMs, store } = this.#modules;
+    const pauseMs = Math.min(periodMs() / REPORTS_PER_PERIOD, REPORT_MS_MAX);
+    if (!this.#pending.any) await this.#wake.within(pauseMs, clock, signal);
+    const leftMs = sentAtMs + Math.min(gatheringMs(store.view().nodes.size), pauseMs) - clock.monotonicMs();
+    if (leftMs > 0) await clock.sleep(leftMs, signal);
   }
 
   async #send(report: ManagerReport, signal: AbortSignal): Promise<LeaderReply> {

@@ -20,9 +20,10 @@ import type {
   Service,
   Task,
 } from '#proto/types/objects.ts';
-import { filesOf, networkIdsOf } from '#proto/types/specs.ts';
+import { type ClusterSpec, filesOf, networkIdsOf, withPinnedImage } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
+import { isPeer } from '../store/row-tables.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*
@@ -57,6 +58,23 @@ export function drainOf(view: StoreView, task: Task): Pick<AssignedTask, 'drainM
   return drainMs === undefined ? {} : { drainMs };
 }
 
+/** One object for all nodes, so that it is converted for the wire only once. */
+const revisionsForNodes = new WeakMap<Revision, Revision>();
+
+/** Returns a revision with the pinned image, and with the cluster's default log driver if the service names none. */
+export function revisionForNodes(
+  stored: Revision,
+  defaults: Pick<ClusterSpec, 'defaultLogDriver'> = {},
+): Revision {
+  const logDriver = stored.task.logDriver ?? defaults.defaultLogDriver;
+  const known = revisionsForNodes.get(stored);
+  if (known !== undefined && known.task.logDriver === logDriver) return known;
+  const { settings: _settings, outcome: _outcome, ...rest } = stored;
+  const revision = { ...rest, task: { ...withPinnedImage(stored.task), ...(logDriver && { logDriver }) } };
+  revisionsForNodes.set(stored, revision);
+  return revision;
+}
+
 /** Returns the secrets and configs of these revisions. */
 export function filesOfRevisions(view: StoreView, keys: Iterable<RevisionKey>): ReadonlySet<FileId> {
   const revisions = [...keys].flatMap(
@@ -80,9 +98,9 @@ export function nodeSelfOf(node: Node, cluster: Cluster | undefined): NodeSelf {
   };
 }
 
-/** Returns the node as it is described to other nodes; undefined until its agent has sent a description. */
+/** Returns the node as it is described to other nodes; undefined if it is no peer. */
 export function networkPeerOf(node: Node): NetworkPeer | undefined {
-  if (node.description === undefined) return undefined;
+  if (node.description === undefined || !isPeer(node)) return undefined;
   const { dataPathAddr, peerAddr, addresses = [], espSession } = node.description;
   return {
     nodeId: node.id,
@@ -154,7 +172,7 @@ export function networksOfService(service: Service): ReadonlySet<NetworkId> {
 export function networksOfNode(
   view: StoreView,
   nodeId: NodeId,
-  active: readonly Task[],
+  active: readonly AssignedTask[],
 ): ReadonlySet<NetworkId> {
   const ofTasks = active.flatMap(({ networks }) => networks.map(({ networkId }) => networkId));
   return new Set([...ofTasks, ...attachmentsOfNode(view, nodeId).map(({ networkId }) => networkId)]);

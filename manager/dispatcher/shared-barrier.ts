@@ -7,8 +7,13 @@ export class SharedBarrier {
   readonly #barriers: Coalescer<void>;
   readonly #clock: Pick<Clock, 'timer'>;
 
-  constructor(store: Pick<Store, 'readBarrier'>, clock: Pick<Clock, 'timer'>) {
-    this.#barriers = new Coalescer(() => store.readBarrier());
+  /** `pauseMs` returns how long a barrier lasts longer, so that more callers share the next one. */
+  constructor(store: Pick<Store, 'readBarrier'>, clock: Pick<Clock, 'timer'>, pauseMs = (): number => 0) {
+    this.#barriers = new Coalescer(async () => {
+      await store.readBarrier();
+      const ms = pauseMs();
+      if (ms > 0) await new Promise<void>((resolve) => clock.timer(ms, resolve));
+    });
     this.#clock = clock;
   }
 

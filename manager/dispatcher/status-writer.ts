@@ -1,7 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { Histogram, Metrics } from '#proto/base/metrics.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
-import type { Node, NodeDescription, NodeStatus, TaskStatus } from '#proto/types/objects.ts';
+import type { Node, NodeDescription, NodeStatus, Task, TaskStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
@@ -86,32 +86,32 @@ export class StatusWriter {
 
   async #write({ statuses, nodes }: Batch): Promise<number> {
     const { store, clock } = this.#modules;
+    const read = (): (Task | undefined)[] => [...statuses.keys()].map((id) => store.view().tasks.get(id));
+    const reports = [...statuses.values()];
+    let tasks = read();
     // A leader with a slow disk can be behind its followers, whose nodes report tasks that its view does not have yet.
-    const isBehind = [...statuses].some(([taskId, { nodeId }]) => !this.#isOn(nodeId, taskId));
-    if (isBehind) await store.readBarrier();
+    if (reports.some(({ nodeId }, at) => tasks[at]?.nodeId !== nodeId)) {
+      await store.readBarrier();
+      tasks = read();
+    }
     const changes = [
       ...[...nodes].map(([nodeId, update]) => nodeChange(store.view(), nodeId, update, clock.wallMs())),
-      ...[...statuses].map(([taskId, { nodeId, status }]) => this.#statusChange(nodeId, taskId, status)),
+      ...reports.map(({ nodeId, status }, at) => this.#statusChange(nodeId, tasks[at], status)),
     ].filter((change) => change !== undefined);
     let version = store.view().version;
     for (const part of partsOf(changes)) version = await store.update({ changes: part });
     return version;
   }
 
-  #isOn(nodeId: NodeId, taskId: TaskId): boolean {
-    return this.#modules.store.view().tasks.get(taskId)?.nodeId === nodeId;
-  }
-
   /** Returns undefined unless the task is assigned to this node, moves forward, and is in a state that agents may set. */
-  #statusChange(nodeId: NodeId, taskId: TaskId, status: TaskStatus): Change | undefined {
-    const task = this.#modules.store.view().tasks.get(taskId);
+  #statusChange(nodeId: NodeId, task: Task | undefined, status: TaskStatus): Change | undefined {
     if (task?.nodeId !== nodeId || status.state < task.status.state) return undefined;
     if (status.state < TaskState.Accepted || status.state > TaskState.Rejected) return undefined;
     if (sameValue(status, task.status)) return undefined;
     if (status.state === TaskState.Running && task.status.state < TaskState.Running) {
       this.#delay.observe((this.#modules.clock.wallMs() - task.createdAtMs) / 1000);
     }
-    return { kind: 'setTaskStatus', taskId, status };
+    return { kind: 'setTaskStatus', taskId: task.id, status };
   }
 }
 

@@ -5,7 +5,6 @@ import { isAskedToStop, isTerminal } from '#proto/types/states.ts';
 import { sameValue } from '../store/same.ts';
 import type { EventBatch, RowEvent, StoreEvent, StoreView } from '../store/view.ts';
 import {
-  assignedTask,
   attachedEndpoint,
   balancedAs,
   isAssigned,
@@ -39,13 +38,17 @@ export interface ChangedRow {
   readonly scope: NodeScope;
   readonly topic: RowKind;
   readonly id: string;
+  /** The row is a task that was just assigned to the node. */
+  readonly isNewTask?: boolean;
 }
 
 const ALL: NodeScope = { kind: 'all' };
 
 /** Returns the rows that one applied log entry may change for nodes; `view` is the store after the entry. */
 export function changedRows(batch: EventBatch, view: StoreView): ChangedRow[] {
-  return batch.events.flatMap((event) => touches(event, view));
+  const rows: ChangedRow[] = [];
+  for (const event of batch.events) for (const row of touches(event, view)) rows.push(row);
+  return rows;
 }
 
 function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
@@ -70,27 +73,36 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
 }
 
 function taskTouches({ id, row, previous }: RowEvent<'task', Task>, view: StoreView): ChangedRow[] {
-  const own = sameValue(assignedPart(previous), assignedPart(row)) ? [] : ownScopes(previous, row);
-  const far = otherScopes(previous, row, view);
-  return [
-    ...own.map((scope) => ({ scope, topic: 'tasks', id }) as const),
-    ...far.map((scope) => ({ scope, topic: 'endpoints', id }) as const),
-  ];
+  const touched: ChangedRow[] = [];
+  if (!isSameForOwnNode(previous, row)) {
+    const isNewTask = previous === undefined || !isAssigned(previous);
+    for (const scope of ownScopes(previous, row)) touched.push({ scope, topic: 'tasks', id, isNewTask });
+  }
+  for (const scope of otherScopes(previous, row, view)) touched.push({ scope, topic: 'endpoints', id });
+  return touched;
 }
 
 /**
- * Returns the part of a task that is sent to its own node. The state is not sent back to the agent that reported it,
+ * Compares the fields of `assignedTask` that can change. The state is not sent back to the agent that reported it,
  * except for the end of the task: from then on the node no longer needs the task's networks and revision.
  */
-function assignedPart(task: Task | undefined): object | undefined {
-  if (task === undefined || !isAssigned(task)) return undefined;
-  const { state, ...assigned } = assignedTask(task);
-  return { ...assigned, nodeId: task.nodeId, ended: isTerminal(state) };
+function isSameForOwnNode(previous: Task | undefined, row: Task | undefined): boolean {
+  const was = previous && isAssigned(previous) ? previous : undefined;
+  const is = row && isAssigned(row) ? row : undefined;
+  if (was === undefined || is === undefined) return was === is;
+  return (
+    was.nodeId === is.nodeId &&
+    was.desired === is.desired &&
+    was.released === is.released &&
+    was.leavingVersion === is.leavingVersion &&
+    isTerminal(was.status.state) === isTerminal(is.status.state) &&
+    sameValue(was.networks, is.networks)
+  );
 }
 
 function ownScopes(previous: Task | undefined, row: Task | undefined): NodeScope[] {
-  const nodes = new Set([previous?.nodeId, row?.nodeId]);
-  return [...nodes].filter((id) => id !== undefined).map((id) => ({ kind: 'node', id }));
+  const nodes = previous?.nodeId === row?.nodeId ? [row?.nodeId] : [previous?.nodeId, row?.nodeId];
+  return nodes.filter((id) => id !== undefined).map((id) => ({ kind: 'node', id }));
 }
 
 /**
@@ -98,7 +110,10 @@ function ownScopes(previous: Task | undefined, row: Task | undefined): NodeScope
  * longer known: all nodes.
  */
 function otherScopes(previous: Task | undefined, row: Task | undefined, view: StoreView): NodeScope[] {
-  if (previous !== undefined && view.services.get(previous.serviceId) === undefined) return [ALL];
+  const { serviceId, networks } = (row ?? previous) as Task;
+  const service = view.services.get(serviceId);
+  if (previous !== undefined && service === undefined) return [ALL];
+  if (networks.length === 0 && !isIngress(service)) return [];
   if (sameValue(endpointPart(previous, view), endpointPart(row, view))) return [];
   return endpointScopes([previous, row], view);
 }

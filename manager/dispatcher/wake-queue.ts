@@ -8,6 +8,16 @@ const PEERS_WAIT_MS = 1;
 /** The longest wait, however many sessions there are. */
 const PEERS_WAIT_MS_MAX = 1_000;
 
+/**
+ * A message costs as much as some ten tasks in it. So when thousands of nodes get new tasks, only this many messages go out at
+ * once. After them, sessions take turns.
+ */
+const PACED_BURST = 1_000;
+/** Sessions that have their turn in one tick: during a mass start, and otherwise. */
+const MASS_TURNS = 25;
+const CALM_TURNS = 250;
+const TICK_MS = 250;
+
 interface Waiting {
   wake(): void;
 }
@@ -16,11 +26,17 @@ interface Waiting {
 export class WakeQueue implements Disposable {
   readonly #clock: Pick<Clock, 'timer'>;
   readonly #sessions: { readonly size: number };
+  readonly #isMassStart: () => boolean;
   readonly #soon = new Set<Waiting>();
   readonly #later = new Set<Waiting>();
+  /** In the order of their first waiting task. */
+  readonly #paced = new Set<Waiting>();
+  #credit = PACED_BURST;
   #cancel: () => void = () => undefined;
+  #cancelTick: (() => void) | undefined;
 
-  constructor(clock: Pick<Clock, 'timer'>, sessions: { readonly size: number }) {
+  constructor(clock: Pick<Clock, 'timer'>, sessions: { readonly size: number }, isMassStart: () => boolean) {
+    this.#isMassStart = isMassStart;
     this.#clock = clock;
     this.#sessions = sessions;
   }
@@ -29,6 +45,25 @@ export class WakeQueue implements Disposable {
   soon(session: Waiting): void {
     if (this.#soon.size === 0) setImmediate(() => wakeAll(this.#soon));
     this.#soon.add(session);
+    this.#paced.delete(session);
+  }
+
+  /** For a new task: like `soon`, unless many sessions had one just before. Any other change of the session takes the task along. */
+  paced(session: Waiting): void {
+    if (this.#soon.has(session)) return;
+    this.#cancelTick ??= this.#clock.timer(TICK_MS, () => this.#tick());
+    if (this.#credit === 0) return void this.#paced.add(session);
+    this.#credit--;
+    this.soon(session);
+  }
+
+  #tick(): void {
+    const turns = this.#isMassStart() ? MASS_TURNS : CALM_TURNS;
+    const due = this.#paced.values().take(turns).toArray();
+    for (const session of due) this.soon(session);
+    this.#credit = Math.min(PACED_BURST, this.#credit + turns - due.length);
+    this.#cancelTick =
+      this.#credit < PACED_BURST ? this.#clock.timer(TICK_MS, () => this.#tick()) : undefined;
   }
 
   /** For news of other nodes alone. Any other change of the session takes them along. */
@@ -40,6 +75,7 @@ export class WakeQueue implements Disposable {
 
   [Symbol.dispose](): void {
     this.#cancel();
+    this.#cancelTick?.();
   }
 }
 

@@ -105,6 +105,20 @@ export function optional<Domain, Wire>(field: Converter<Domain, Wire>): Optional
   return { ...field, optional: true };
 }
 
+/** Converts each object only once, for immutable values that are sent to many nodes. */
+export function remembered<Domain extends object, Wire>(
+  converter: Converter<Domain, Wire>,
+): Converter<Domain, Wire> {
+  const known = new WeakMap<Domain, Wire>();
+  return {
+    ...converter,
+    toWire(value) {
+      if (!known.has(value)) known.set(value, converter.toWire(value));
+      return known.get(value) as Wire;
+    },
+  };
+}
+
 function same<T>(): Converter<T, T> {
   return { toWire: (value) => value, fromWire: (wire) => wire };
 }

@@ -9,6 +9,8 @@ import type { Client, IdentitySource, RpcDialer, ServiceName } from './types.ts'
 export interface RpcDialerOpts {
   /** Maximum number of open connections. Beyond it, the least recently used one is closed. */
   readonly channelsMax?: number;
+  /** A dead peer is detected during a call after at most twice this time. Default: the default heartbeat period. */
+  readonly keepaliveMs?: number;
 }
 
 export interface RpcDialerModules {
@@ -21,9 +23,6 @@ const CHANNELS_MAX = 1_024;
 const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   'grpc.max_receive_message_length': LIMITS.grpcMessageBytesMax,
   'grpc.max_send_message_length': LIMITS.grpcMessageBytesMax,
-  // Detects a dead peer during a call, after at most the sum of these two times.
-  'grpc.keepalive_time_ms': LIMITS.heartbeatPeriodMs,
-  'grpc.keepalive_timeout_ms': LIMITS.heartbeatPeriodMs,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 2_000,
   'grpc.client_idle_timeout_ms': 5 * 60_000,
@@ -79,6 +78,7 @@ class Channel {
 
 class Channels implements RpcDialer, AsyncDisposable {
   readonly #channelsMax: number;
+  readonly #keepaliveMs: number;
   readonly #identity: IdentitySource | undefined;
   /** Ordered by last use, oldest first. */
   readonly #channels = new Map<string, Channel>();
@@ -87,6 +87,7 @@ class Channels implements RpcDialer, AsyncDisposable {
 
   constructor(opts: RpcDialerOpts, modules: RpcDialerModules) {
     this.#channelsMax = opts.channelsMax ?? CHANNELS_MAX;
+    this.#keepaliveMs = opts.keepaliveMs ?? LIMITS.heartbeatPeriodMs;
     this.#identity = modules.identity;
     this.#unfollow = modules.identity?.onChange(() => this.#retireAll());
   }
@@ -127,6 +128,8 @@ class Channels implements RpcDialer, AsyncDisposable {
         : channelCredentials(this.#identity?.current(), expect);
     return new grpc.Client(`dns:${addr}`, credentials, {
       ...CHANNEL_OPTIONS,
+      'grpc.keepalive_time_ms': this.#keepaliveMs,
+      'grpc.keepalive_timeout_ms': this.#keepaliveMs,
       'grpc.ssl_target_name_override': serverName(expect),
     });
   }

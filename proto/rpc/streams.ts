@@ -9,14 +9,34 @@ export function abortReason(signal: AbortSignal): ShoalError {
 }
 
 /** Settles as `promise`, or rejects if the signal aborts first. Removes its listener in both cases. */
-export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(abortReason(signal));
-    signal.addEventListener('abort', onAbort, { once: true });
-    // Handles a rejection even if the signal has aborted already: an unhandled one would end the process.
-    promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
-    if (signal.aborted) onAbort();
-  });
+export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  using wait = new AbortableWaits(signal);
+  return await wait.for(promise);
+}
+
+/** Like `untilAborted`, for one promise after the other. Adding a listener for each would cost more than a small message. */
+class AbortableWaits implements Disposable {
+  readonly #signal: AbortSignal;
+  #reject: ((reason: ShoalError) => void) | undefined;
+  readonly #onAbort = (): void => this.#reject?.(abortReason(this.#signal));
+
+  constructor(signal: AbortSignal) {
+    this.#signal = signal;
+    signal.addEventListener('abort', this.#onAbort, { once: true });
+  }
+
+  for<T>(promise: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#reject = reject;
+      // Handles a rejection even if the signal has aborted already: an unhandled one would end the process.
+      promise.then(resolve, reject);
+      if (this.#signal.aborted) this.#onAbort();
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#signal.removeEventListener('abort', this.#onAbort);
+  }
 }
 
 /**
@@ -30,11 +50,12 @@ export async function sendAll<T>(
   signal: AbortSignal,
 ): Promise<void> {
   const source = messages[Symbol.asyncIterator]();
+  using wait = new AbortableWaits(signal);
   try {
     for (;;) {
-      const next = await untilAborted(source.next(), signal);
+      const next = await wait.for(source.next());
       if (next.done) return;
-      if (!stream.write(encode(next.value))) await untilAborted(drained(stream), signal);
+      if (!stream.write(encode(next.value))) await wait.for(drained(stream));
     }
   } catch (error) {
     void source.return?.().catch(() => undefined);
@@ -56,8 +77,9 @@ export async function* receivedMessages<T>(
   signal: AbortSignal,
 ): AsyncGenerator<T, void, undefined> {
   const messages = stream.iterator({ destroyOnReturn: false });
+  using wait = new AbortableWaits(signal);
   for (;;) {
-    const next = await untilAborted(messages.next() as Promise<IteratorResult<Buffer>>, signal);
+    const next = await wait.for(messages.next() as Promise<IteratorResult<Buffer>>);
     if (next.done) return;
     yield decode(next.value);
   }

@@ -191,3 +191,18 @@ export interface RevisionKey {
 export function revisionKey(serviceId: ServiceId, specVersion: number): string {
   return `${serviceId}/${specVersion}`;
 }
+
+/** Whether the diff changes the node's data plane, so that the node must acknowledge it once applied. */
+export function concernsNetwork(diff: AssignmentDiff): boolean {
+  const rows = [
+    diff.putPeers,
+    diff.removePeers,
+    diff.putNetworks,
+    diff.removeNetworks,
+    diff.putServices,
+    diff.removeServices,
+    diff.putEndpoints,
+    diff.removeEndpoints,
+  ];
+  return diff.complete || diff.self !== undefined || rows.some(({ length }) => length > 0);
+}

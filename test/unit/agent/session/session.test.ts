@@ -309,7 +309,7 @@ test('session: assignments of a newer epoch are accepted at once, even with an o
   t.is(at.session.assigned().version, 60);
 });
 
-test('session: assignments without network changes count as applied to the data plane', async (t) => {
+test('session: assignments without network changes count as applied, which only the next manager is told', async (t) => {
   await using at = await scene();
   const line = await at.line();
   line.welcome({ complete: true, version: 7 });
@@ -321,7 +321,12 @@ test('session: assignments without network changes count as applied to the data 
   await settlePromises();
   at.session.describe(descriptionOf('again'));
   await settlePromises();
-  t.is(line.received.findLast(({ networkReady }) => networkReady)?.networkReady?.version, 9);
+  t.is(line.received.findLast(({ networkReady }) => networkReady)?.networkReady?.version, 8);
+  line.say(new ShoalError('UNAVAILABLE', 'stopping'));
+  await settlePromises();
+  const next = await at.line();
+  await settlePromises();
+  t.is(next.received.findLast(({ networkReady }) => networkReady)?.networkReady?.version, 9);
 });
 
 test('session: unconfirmed reports are sent again to the next manager', async (t) => {

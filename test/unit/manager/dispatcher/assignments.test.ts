@@ -1,8 +1,8 @@
 import test from 'ava';
-import { concernsNetwork } from '#manager/dispatcher/assignments.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import type { AssignmentDiff, NodeAssignments } from '#proto/types/assignments.ts';
+import { concernsNetwork } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
 import { clusterRow } from '../../../support/certificates.ts';

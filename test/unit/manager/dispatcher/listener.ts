@@ -2,18 +2,21 @@ import { applyDiff, NOTHING_ASSIGNED, networksOf } from '#agent/session/assigned
 import {
   changedAssignments,
   completeAssignments,
+  type DirtyRowIds,
   isEmpty,
   type SentState,
 } from '#manager/dispatcher/assignments.ts';
 import { DirtyRows } from '#manager/dispatcher/dirty-rows.ts';
-import { rowsChangedFor, sentStateOf } from '#manager/dispatcher/resume.ts';
+import { MissedRows, sentStateOf } from '#manager/dispatcher/resume.ts';
 import { changedRows } from '#manager/dispatcher/touched.ts';
 import type { Change } from '#manager/store/changes.ts';
-import type { EventBatch } from '#manager/store/view.ts';
 import type { AssignmentDiff, NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { clusterRow, testCa } from '../../../support/certificates.ts';
 import { openTestStore, type TestStore } from '../../../support/local-log.ts';
+
+/** Shared by the nodes of a store, as on a manager. */
+const missedRows = new WeakMap<object, MissedRows>();
 
 /** A simulated node: receives diffs and applies them to its state. */
 export class Listener {
@@ -73,11 +76,11 @@ export class Listener {
       revisions: [...revisions.values()],
       files: [...files.keys()],
     };
-    const batches: EventBatch[] = [];
-    this.#store.watchFrom(version, (batch) => void batches.push(batch))?.();
+    const missed = missedRows.get(this.#store) ?? new MissedRows(this.#store);
+    missedRows.set(this.#store, missed);
     this.#sent = sentStateOf(known);
     this.#dirty.take();
-    this.#dirty.addAll(rowsChangedFor(this.nodeId, batches, this.#store.view()), version + 1);
+    this.#dirty.addAll(missed.since(version, this.nodeId) as DirtyRowIds, version + 1);
   }
 
   #hear(diff: AssignmentDiff): void {

@@ -281,3 +281,20 @@ test('reporter: more nodes than fit in one report go in several', async (t) => {
     [2_000, 2_000, 500],
   );
 });
+
+test('reporter: in a cluster of thousands of nodes, agents that connect one after the other share a report', async (t) => {
+  await using s = await scene();
+  await s.at.store.update({ changes: Array.from({ length: 2_000 }, (_, at) => nodeReady(`n${at}`)).flat() });
+  const before = s.received.length;
+  for (const node of ['n1', 'n2', 'n3']) {
+    s.session(node);
+    s.reporter.changed(id(node));
+    await settlePromises();
+    await s.at.clock.advance(10);
+  }
+  await s.at.clock.advance(20);
+  t.deepEqual(
+    s.received.slice(before).map(({ nodes }) => nodes.length),
+    [3],
+  );
+});

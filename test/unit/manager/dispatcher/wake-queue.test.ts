@@ -11,7 +11,7 @@ function queue(sessions: number) {
       this.woken++;
     },
   };
-  return { clock, session, wakeQueue: new WakeQueue(clock, { size: sessions }) };
+  return { clock, session, wakeQueue: new WakeQueue(clock, { size: sessions }, () => false) };
 }
 
 test('wake queue: several changes in one turn, the session wakes once after it', async (t) => {
@@ -46,4 +46,36 @@ test('wake queue: disposed, wakes nobody later', async (t) => {
   wakeQueue[Symbol.dispose]();
   await clock.advance(1_000);
   t.is(session.woken, 0);
+});
+
+/** Gives a new task to each of 2,000 sessions. */
+function pacedQueue(isMassStart: () => boolean) {
+  const clock = new VirtualClock();
+  const woken: number[] = [];
+  const sessions = Array.from({ length: 2_000 }, (_, at) => ({ wake: () => void woken.push(at) }));
+  const wakeQueue = new WakeQueue(clock, { size: sessions.length }, isMassStart);
+  for (const session of sessions) wakeQueue.paced(session);
+  const after = async (ms: number) => {
+    await clock.advance(ms);
+    await nextTurn();
+    return woken.length;
+  };
+  return { wakeQueue, sessions, woken, after };
+}
+
+test('wake queue: new tasks in a mass start, sessions take turns, and catch up when it ends', async (t) => {
+  let isMassStart = true;
+  const { sessions, woken, after } = pacedQueue(() => isMassStart);
+  t.is(await after(0), 1_000);
+  t.is(await after(1_000), 1_100);
+  isMassStart = false;
+  await after(1_000);
+  t.deepEqual(woken, [...sessions.keys()]);
+});
+
+test('wake queue: another change for a session that waits for its turn, wakes it at once and only once', async (t) => {
+  const { wakeQueue, sessions, after } = pacedQueue(() => true);
+  for (const session of sessions.slice(-1)) wakeQueue.soon(session);
+  t.is(await after(0), 1_001);
+  t.is(await after(60_000), 2_000);
 });

@@ -1,0 +1,33 @@
+import { LIMITS } from '#proto/base/limits.ts';
+import type { StoreView } from '../store/view.ts';
+
+/* When a manager of a large cluster sends fewer and larger messages. */
+
+/** From this many nodes on, requests to the leader are gathered. */
+const NODES_MIN = 200;
+const MS_PER_NODE = 0.025;
+const MS_MAX = 250;
+
+/**
+ * Returns how long a manager gathers what its agents need of the leader, after it has asked for others: 0 in small clusters. A
+ * request and its log entry cost more than the work for one agent, so thousands of agents must not cause one each.
+ */
+export function gatheringMs(nodes: number): number {
+  return nodes < NODES_MIN ? 0 : Math.min(nodes * MS_PER_NODE, MS_MAX);
+}
+
+/** Tasks that the leader has yet to create, from which it is busy for seconds. */
+const MASS_TASKS_MIN = 10_000;
+
+/** Whether so many more tasks will follow that it pays to gather them for each node. */
+export function isMassStart({ services, tasks }: StoreView): boolean {
+  let missing = 0;
+  for (const { id, spec, pendingDelete } of services.all()) {
+    const replicas = spec.mode.kind === 'replicated' && !pendingDelete ? spec.mode.replicas : 0;
+    // A service above the limit, stored by an older release, gets no tasks.
+    if (replicas <= LIMITS.replicasPerServiceMax)
+      missing += Math.max(0, replicas - tasks.serviceTaskCount(id));
+    if (missing >= MASS_TASKS_MIN) return true;
+  }
+  return false;
+}
