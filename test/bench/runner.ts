@@ -44,7 +44,7 @@ export async function runBench(bench: Bench, opts: RunOpts, modules: RunModules)
   for (const subject of [theirs, ours]) {
     say(`starting ${subject.name}`);
     stack.defer(() => subject.stop());
-    await subject.start(AbortSignal.any([signal, AbortSignal.timeout(START_MS_MAX)]));
+    await subject.start(AbortSignal.any([signal, AbortSignal.timeout(bench.startMsMax ?? START_MS_MAX)]));
   }
   for (const subject of [ours, theirs]) await subject.measure(bench.warmUp, boundOf(bench, signal));
   modules.report(await takeTurns(bench, opts, modules));

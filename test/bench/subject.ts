@@ -40,6 +40,8 @@ export interface Bench {
   readonly slices: readonly string[];
   /** Slice that both sides run once without counting it. */
   readonly warmUp: string;
+  /** Time limit for the start of a subject, if the usual 90 s are too short. */
+  readonly startMsMax?: number;
   /** Time limit of a slice. */
   readonly sliceMsMax: number;
   readonly runs: number;

@@ -4,24 +4,23 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion } from './protocol.ts';
 
-/** One process cannot serve 10,000 connections as fast as managers send assignments. */
-const PROCESSES = 2;
+/** The heap of one process cannot hold the assignments of 10,000 agents. */
+const PROCESSES = 4;
 
 /** Processes with simulated agents. */
 export class AgentProcesses implements AsyncDisposable {
   readonly #counts = new Map<ChildProcess, AgentCounts>();
-  readonly #signal: AbortSignal;
   #failure: Error | undefined;
 
-  constructor(signal: AbortSignal) {
-    this.#signal = signal;
-  }
-
   /** Resolves when managers have accepted all agents. */
-  async join(question: Omit<JoinQuestion, 'from'>): Promise<void> {
+  async join(question: Omit<JoinQuestion, 'from'>, signal: AbortSignal): Promise<void> {
     const agents = Math.ceil(question.agents / PROCESSES);
     for (let index = 0; index < PROCESSES; index++) {
-      const child = fork(join(import.meta.dirname, 'agents.ts'), { execArgv: ['--max-semi-space-size=16'] });
+      const child = fork(join(import.meta.dirname, 'agents.ts'), {
+        // A session of its own, which can have the priority of a manager's.
+        detached: true,
+        execArgv: ['--max-semi-space-size=16'],
+      });
       this.#counts.set(child, { accepted: 0, running: 0 });
       child.on('message', (counts: AgentCounts) => void this.#counts.set(child, counts));
       child.once('exit', (code) => {
@@ -29,14 +28,14 @@ export class AgentProcesses implements AsyncDisposable {
       });
       child.send({ ...question, agents, from: index * agents });
     }
-    await this.until(({ accepted }) => accepted >= agents * PROCESSES);
+    await this.until(({ accepted }) => accepted >= agents * PROCESSES, signal);
   }
 
   /** Resolves when the sums over all agents fulfil a condition. */
-  async until(isReached: (sums: AgentCounts) => boolean): Promise<void> {
+  async until(isReached: (sums: AgentCounts) => boolean, signal: AbortSignal): Promise<void> {
     while (!isReached(this.#sums())) {
       if (this.#failure !== undefined) throw this.#failure;
-      await sleep(COUNT_EVERY_MS, undefined, { signal: this.#signal });
+      await sleep(COUNT_EVERY_MS, undefined, { signal });
     }
   }
 

@@ -1,7 +1,10 @@
+import { NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
 import { certifiedKey } from '#agent/session/keys.ts';
 import { type KnownManager, Managers } from '#agent/session/managers.ts';
 import { Session } from '#agent/session/session.ts';
 import { statusInState } from '#agent/task/status.ts';
+import { takePrecedence } from '#deploy/node/precedence.ts';
+import { changedRows } from '#proto/base/changed-rows.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
@@ -20,7 +23,13 @@ import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion } from './protocol.
  * starts and stops as soon as it is assigned or asked to.
  */
 
-const JOINING_MAX = 16;
+/**
+ * Agents of this process that join, or connect again, at a time. They share one thread: if all began their handshakes at once,
+ * none would be done within its time limit.
+ */
+const CONNECTING_MAX = 16;
+let connecting = 0;
+const waiting: (() => void)[] = [];
 
 let accepted = 0;
 let running = 0;
@@ -28,27 +37,46 @@ let running = 0;
 class SimulatedAgent {
   readonly #session: Session;
   readonly #statuses = new Map<TaskId, TaskStatus>();
+  #isConnecting = false;
+  #tasks = NOTHING_ASSIGNED.tasks;
 
-  constructor(number: number, identity: TlsIdentity, managers: readonly KnownManager[]) {
+  constructor(number: number, identity: TlsIdentity, managers: readonly KnownManager[], keepaliveMs: number) {
     this.#session = new Session(descriptionOf(number), {
-      dialer: openDialer({}, { identity: new HeldIdentity(identity) }),
+      dialer: openDialer({ keepaliveMs }, { identity: new HeldIdentity(identity) }),
       managers: new Managers(managers, { random: systemRandom, write: async () => undefined }),
-      clock: systemClock,
+      clock: { ...systemClock, sleep: (ms, signal) => this.#untilNextAttempt(ms, signal) },
       random: systemRandom,
       log: nullLog,
       consumer: { onAssigned: (assigned) => this.#run(assigned) },
       statuses: () => this.#statuses,
-      onCluster: () => undefined,
+      onCluster: () => this.#endAttempt(),
       onCertificateFailure: () => undefined,
       localAddr: () => undefined,
     });
-    void this.#session.begun.then(() => {
-      accepted++;
-    });
+  }
+
+  get begun(): Promise<void> {
+    return this.#session.begun;
+  }
+
+  async #untilNextAttempt(ms: number, signal: AbortSignal | undefined): Promise<void> {
+    this.#endAttempt();
+    await systemClock.sleep(ms, signal);
+    if (++connecting > CONNECTING_MAX) await new Promise<void>((resolve) => waiting.push(resolve));
+    this.#isConnecting = true;
+  }
+
+  #endAttempt(): void {
+    if (!this.#isConnecting) return;
+    this.#isConnecting = false;
+    connecting--;
+    waiting.shift()?.();
   }
 
   #run({ tasks, version }: NodeAssignments): void {
-    for (const task of tasks.values()) {
+    const { put, removed } = changedRows(this.#tasks, tasks);
+    this.#tasks = tasks;
+    for (const [, task] of put) {
       const wanted = isAskedToStop(task) ? TaskState.Shutdown : TaskState.Running;
       const before = this.#statuses.get(task.id);
       if (before?.state === wanted) continue;
@@ -58,12 +86,12 @@ class SimulatedAgent {
       this.#session.report(task.id, status);
       running += wanted === TaskState.Running ? 1 : -1;
     }
-    for (const id of this.#statuses.keys()) if (!tasks.has(id)) this.#statuses.delete(id);
+    for (const [id] of removed) this.#statuses.delete(id);
     this.#session.setAppliedVersion(version);
   }
 }
 
-/** An address that no machine of the cluster has: nodes only use it for images and networks of their tasks. */
+/** Without addresses, so that the agents are not described to each other: one machine cannot hold 10,000 lists of 10,000 nodes. */
 function descriptionOf(number: number): NodeDescription {
   return {
     hostname: `simulated-${number}`,
@@ -91,10 +119,11 @@ async function join(question: JoinQuestion): Promise<void> {
           { timeoutMs: 60_000 },
         ),
       );
-      new SimulatedAgent(number, identity, known);
+      await new SimulatedAgent(number, identity, known, question.heartbeatMs).begun;
+      accepted++;
     }
   };
-  await Promise.all(Array.from({ length: JOINING_MAX }, joinSome));
+  await Promise.all(Array.from({ length: CONNECTING_MAX }, joinSome));
 }
 
 process.on('message', (question: JoinQuestion) => {
@@ -103,6 +132,10 @@ process.on('message', (question: JoinQuestion) => {
     process.exit(1);
   });
 });
+
+// Real agents have processors of their own: busy managers must not keep these from sending heartbeats.
+takePrecedence(nullLog);
+process.once('disconnect', () => process.exit(1));
 
 let sent: AgentCounts = { accepted: 0, running: 0 };
 setInterval(() => {

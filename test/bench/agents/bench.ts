@@ -1,9 +1,8 @@
-import { ControlPlane } from '../agents/control-plane.ts';
 import type { Bench, Sample, Subject } from '../subject.ts';
+import { ControlPlane, type ControlPlaneOpts } from './control-plane.ts';
 
-/** More take minutes to join. */
-const AGENTS = 300;
-const TASKS = 20_000;
+/** Joining 10,000 agents takes minutes, most of them for certificates. */
+const STEP_MS_MAX = 45 * 60_000;
 
 const GOALS: Readonly<Record<string, readonly Sample[]>> = {
   tasks: [{ figure: 'started-tasks', value: 50_000 }],
@@ -21,28 +20,31 @@ const goal: Subject = {
 };
 
 /** The whole control plane: three managers, and the sessions of simulated agents. */
-export const bench: Bench = {
-  about: 'three managers with simulated agents, from requests to started tasks',
-  peer: { name: 'asked', programs: [], packages: [], needs: [] },
-  figures: [
-    {
-      name: 'started-tasks',
-      meaning: `${TASKS} tasks on ${AGENTS} agents, until the managers have stored that all run`,
-      unit: 'per s',
-      goal: 1,
+export function controlPlaneBench(opts: ControlPlaneOpts): Bench {
+  return {
+    about: `three managers start ${opts.tasks} tasks on ${opts.agents} simulated agents`,
+    peer: { name: 'asked', programs: [], packages: [], needs: [] },
+    figures: [
+      {
+        name: 'started-tasks',
+        meaning: `${opts.tasks} tasks on ${opts.agents} agents, until the managers have stored that all run`,
+        unit: 'per s',
+        goal: 1,
+      },
+      {
+        name: 'returned-agents',
+        meaning: 'agents of a killed leader, until all have a session with another manager',
+        unit: 'per s',
+        goal: 1,
+      },
+    ],
+    slices: ['tasks', 'return'],
+    warmUp: 'nothing',
+    startMsMax: STEP_MS_MAX,
+    sliceMsMax: STEP_MS_MAX,
+    runs: 1,
+    async subjects() {
+      return { ours: new ControlPlane(opts), theirs: goal };
     },
-    {
-      name: 'returned-agents',
-      meaning: 'agents of a killed leader, until the next one has heard all nodes',
-      unit: 'per s',
-      goal: 1,
-    },
-  ],
-  slices: ['tasks', 'return'],
-  warmUp: 'nothing',
-  sliceMsMax: 120_000,
-  runs: 1,
-  async subjects() {
-    return { ours: new ControlPlane({ agents: AGENTS, tasks: TASKS }), theirs: goal };
-  },
-};
+  };
+}

@@ -10,10 +10,12 @@ import {
 import type { Sample, Subject } from '../subject.ts';
 import { AgentProcesses } from './agent-processes.ts';
 import { agentsHeardAgain } from './lost-leader.ts';
+import { gauges } from './metrics.ts';
 
 const CLUSTER = 'bencha';
 const MANAGERS = 3;
 const REPLICAS = 1_000;
+const REQUESTS_IN_FLIGHT = 4;
 const POLL_MS = 250;
 /** A digest, so that no registry is asked for one. The image is never fetched. */
 const IMAGE = `simulated@sha256:${'0'.repeat(64)}`;
@@ -21,17 +23,13 @@ const IMAGE = `simulated@sha256:${'0'.repeat(64)}`;
 export interface ControlPlaneOpts {
   readonly agents: number;
   readonly tasks: number;
+  /** The heartbeat period of the cluster, and the interval at which agents probe their connection. */
+  readonly heartbeatMs: number;
 }
 
-interface SwarmView {
+interface SwarmView extends Updatable {
   readonly JoinTokens: { readonly Worker: string };
   readonly TLSInfo: { readonly TrustRoot: string };
-}
-
-interface ServiceView {
-  readonly Version: { readonly Index: number };
-  readonly Spec: object;
-  readonly ServiceStatus?: { readonly RunningTasks: number };
 }
 
 /** Three managers, each with its own daemon and log on disk, and simulated agents. */
@@ -48,21 +46,30 @@ export class ControlPlane implements Subject {
   async start(signal: AbortSignal): Promise<void> {
     await removeLocalCluster(CLUSTER);
     this.#cluster = await startLocalCluster({ name: CLUSTER, managers: MANAGERS, workers: 0 });
-    for (const { ID, Version, Spec } of await this.#client.call<NodeView[]>('GET', '/nodes')) {
+    for (const { ID, Version, Spec } of await this.#client.call<Updatable[]>('GET', '/nodes')) {
       const query = { version: String(Version.Index) };
       await this.#client.call('POST', `/nodes/${ID}/update`, {
         query,
         body: { ...Spec, Availability: 'drain' },
       });
     }
-    const { JoinTokens, TLSInfo } = await this.#client.call<SwarmView>('GET', '/swarm');
-    this.#agents = new AgentProcesses(signal);
-    await this.#agents.join({
-      managers: this.#cluster.nodes.map(({ address }) => `${address}:${CONTROL_PORT}`),
-      token: JoinTokens.Worker,
-      roots: TLSInfo.TrustRoot,
-      agents: this.#opts.agents,
+    const { JoinTokens, TLSInfo, Version, Spec } = await this.#client.call<SwarmView>('GET', '/swarm');
+    const { agents, heartbeatMs } = this.#opts;
+    await this.#client.call('POST', '/swarm/update', {
+      query: { version: String(Version.Index) },
+      body: { ...Spec, Dispatcher: { HeartbeatPeriod: heartbeatMs * 1e6 } },
     });
+    this.#agents = new AgentProcesses();
+    await this.#agents.join(
+      {
+        managers: this.#cluster.nodes.map(({ address }) => `${address}:${CONTROL_PORT}`),
+        token: JoinTokens.Worker,
+        roots: TLSInfo.TrustRoot,
+        agents,
+        heartbeatMs,
+      },
+      signal,
+    );
   }
 
   async stop(): Promise<void> {
@@ -89,28 +96,38 @@ export class ControlPlane implements Subject {
   /** Returns the time from the first request until the managers have stored that all tasks run. */
   async #createTasks(signal: AbortSignal): Promise<number> {
     const startedAtMs = performance.now();
-    for (let service = 0; service < this.#opts.tasks / REPLICAS; service++)
-      await this.#client.call('POST', '/services/create', {
-        body: {
-          Name: `service-${service}`,
-          TaskTemplate: { ContainerSpec: { Image: IMAGE } },
-          Mode: { Replicated: { Replicas: REPLICAS } },
-        },
-      });
-    await this.#agents?.until(({ running }) => running >= this.#opts.tasks);
+    let next = 0;
+    const createSome = async (): Promise<void> => {
+      while (next < this.#opts.tasks / REPLICAS)
+        await this.#client.call('POST', '/services/create', { body: specOf(next++) });
+    };
+    await Promise.all(Array.from({ length: REQUESTS_IN_FLIGHT }, createSome));
+    await this.#agents?.until(({ running }) => running >= this.#opts.tasks, signal);
     while ((await this.#runningTasks()) < this.#opts.tasks) await sleep(POLL_MS, undefined, { signal });
     return performance.now() - startedAtMs;
   }
 
+  /** The running tasks that every manager has stored. */
   async #runningTasks(): Promise<number> {
-    const services = await this.#client.call<ServiceView[]>('GET', '/services', {
-      query: { status: 'true' },
-    });
-    return services.reduce((sum, { ServiceStatus }) => sum + (ServiceStatus?.RunningTasks ?? 0), 0);
+    return Math.min(
+      ...(await gauges(this.#cluster?.nodes ?? [], 'swarm_manager_tasks_total{state="running"}')),
+    );
   }
 }
 
-interface NodeView {
+function specOf(number: number): object {
+  return {
+    Name: `service-${number}`,
+    TaskTemplate: {
+      ContainerSpec: { Image: IMAGE },
+      Resources: { Reservations: { NanoCPUs: 1e8, MemoryBytes: 2 ** 26 } },
+      Placement: { Constraints: ['node.role == worker'] },
+    },
+    Mode: { Replicated: { Replicas: REPLICAS } },
+  };
+}
+
+interface Updatable {
   readonly ID: string;
   readonly Version: { readonly Index: number };
   readonly Spec: object;

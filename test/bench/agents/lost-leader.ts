@@ -1,36 +1,33 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type LocalNode, METRICS_PORT, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
+import { type LocalNode, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
+import { gauge, gauges } from './metrics.ts';
 
-const POLL_MS = 50;
+const POLL_MS = 200;
+const SESSIONS = 'shoal_dispatcher_sessions';
 
-/** Kills the leading manager; returns how many of its agents a second the others hear again. The manager returns afterwards. */
+/**
+ * Kills the leading manager; returns how many of its agents a second begin a session with the others. Throws if an agent was taken
+ * for down meanwhile. The manager returns afterwards.
+ */
 export async function agentsHeardAgain(managers: readonly LocalNode[], signal: AbortSignal): Promise<number> {
-  const leader = await leaderOf(managers);
+  const leader = managers[(await gauges(managers, 'swarm_manager_leader')).indexOf(1)];
   if (leader === undefined) throw new Error('no manager leads');
   const others = managers.filter((manager) => manager !== leader);
-  const lost = await gauge(leader, 'shoal_dispatcher_sessions');
-  const ready = await gauge(leader, READY);
+  // The killed manager's own node stays away.
+  const lost = (await gauge(leader, SESSIONS)) - 1;
+  const expected = (await sessionsOf(others)) + lost;
   const startedAtMs = performance.now();
   await signalDaemon(leader, 'SIGKILL');
-  let next = await leaderOf(others);
-  for (; next === undefined; next = await leaderOf(others)) await sleep(POLL_MS, undefined, { signal });
-  // The new leader takes all nodes for unknown until it hears them. The killed manager's own node stays away.
-  while ((await gauge(next, READY)) < ready - 1) await sleep(POLL_MS, undefined, { signal });
+  while ((await sessionsOf(others)) < expected) {
+    const down = await gauge(others[0] as LocalNode, 'swarm_manager_nodes{state="down"}');
+    if (down > 1) throw new Error(`${down} nodes were taken for down after one manager was killed`);
+    await sleep(POLL_MS, undefined, { signal });
+  }
   const tookMs = performance.now() - startedAtMs;
   await startDaemon(leader);
   return (lost * 1_000) / tookMs;
 }
 
-const READY = 'swarm_manager_nodes{state="ready"}';
-
-async function leaderOf(managers: readonly LocalNode[]): Promise<LocalNode | undefined> {
-  for (const manager of managers) if ((await gauge(manager, 'swarm_manager_leader')) === 1) return manager;
-  return undefined;
-}
-
-async function gauge({ address }: LocalNode, name: string): Promise<number> {
-  const text = await (await fetch(`http://${address}:${METRICS_PORT}/metrics`)).text();
-  const line = text.split('\n').find((each) => each.startsWith(`${name} `));
-  if (line === undefined) throw new Error(`the metrics of ${address} have no ${name}`);
-  return Number(line.slice(name.length));
+async function sessionsOf(managers: readonly LocalNode[]): Promise<number> {
+  return (await gauges(managers, SESSIONS)).reduce((sum, sessions) => sum + sessions, 0);
 }

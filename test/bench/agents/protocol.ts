@@ -7,6 +7,7 @@ export interface JoinQuestion {
   /** PEM. */
   readonly roots: string;
   readonly agents: number;
+  readonly heartbeatMs: number;
   /** Number of the first agent, part of its name. */
   readonly from: number;
 }

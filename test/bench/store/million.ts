@@ -89,8 +89,9 @@ export class LargeCluster {
 
   #task(number: number): Change {
     const serviceId = this.#serviceOf(number);
-    const nodeId = this.#nodes[number % NODES] as NodeId;
     const slot = 1 + Math.floor(number / SERVICES);
+    // As the scheduler spreads them: each task of a node belongs to another service.
+    const nodeId = this.#nodes[((number % SERVICES) * SERVICES + slot) % NODES] as NodeId;
     return { kind: 'createTask', serviceId, slot, nodeId, desired: TaskState.Running };
   }
 
