@@ -36,9 +36,12 @@ export interface RpcServerModules {
 /** How long to wait for connections after their forced end. A peer without a network never acknowledges it. */
 const FORCED_MS_MAX = 1_000;
 const STOP_GRACE_MS = 1_000;
-/** Idle time after which a connection is probed, and time limit for the response. */
+/**
+ * Idle time after which a connection is probed, and time limit for the response. The limit also passes while this process is
+ * busy, and to drop thousands of agents then would make it busier. Heartbeats find lost nodes, not this probe.
+ */
 const KEEPALIVE_MS = 30_000;
-const KEEPALIVE_TIMEOUT_MS = 10_000;
+const KEEPALIVE_TIMEOUT_MS = 60_000;
 /** Connections without calls are closed after this time. */
 const IDLE_MS = 10 * 60_000;
 /** Concurrent calls on one connection. */
