@@ -31,7 +31,7 @@ export function examine(
   const loads = nodes.all;
   const byNode = new Map(loads.map((load) => [load.node.id, load]));
   for (const task of facts.tasks.byService(revision.serviceId))
-    if (isPlaced(task)) byNode.get(task.nodeId as NodeId)?.countOf(task.serviceId);
+    if (isPlaced(task)) byNode.get(task.nodeId as NodeId)?.countServiceTask();
   const demand = fullDemandOf(facts, revision, {
     services: facts.services,
     separating: usage.nodes.separating,
@@ -40,7 +40,7 @@ export function examine(
       return placed.flatMap(({ nodeId }) => byNode.get(nodeId as NodeId)?.node ?? []);
     },
   });
-  const candidates = isGlobal ? loads.filter((load) => load.tasksOf(revision.serviceId) === 0) : loads;
+  const candidates = isGlobal ? loads.filter((load) => load.serviceTasks === 0) : loads;
   return {
     loads: byNode,
     fitting: candidates.filter((load) => fits(load, demand)),

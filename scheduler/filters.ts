@@ -95,8 +95,8 @@ function hasPorts(load: NodeLoad, { hostPorts }: Demand): boolean {
   return load.hasPortsFree(hostPorts);
 }
 
-function isBelowMaxReplicas(load: NodeLoad, { maxReplicas, serviceId }: Demand): boolean {
-  return maxReplicas === 0 || load.tasksOf(serviceId) < maxReplicas;
+function isBelowMaxReplicas(load: NodeLoad, { maxReplicas }: Demand): boolean {
+  return maxReplicas === 0 || load.serviceTasks < maxReplicas;
 }
 
 function isBelowTasksMax(load: NodeLoad): boolean {

@@ -14,6 +14,8 @@ interface Claim {
 export class LoadTable {
   /** The active tasks of each node. */
   readonly tasks: Int32Array;
+  /** Grows with each service that is placed. */
+  service = 0;
   /** Returns a node's tasks of the service being placed that were not counted one by one. */
   steadyTasksOn: ((id: NodeId) => number) | undefined;
   /** Free resources, by the names of `Amounts`. */
@@ -23,6 +25,7 @@ export class LoadTable {
   /** The latest result of `#claimsOf`: tasks with the same demand follow each other. */
   #claimed: Amounts | undefined;
   #claims: readonly Claim[] = [];
+  #knownClaims = new WeakMap<Amounts, readonly Claim[]>();
   #rowsUsed = 0;
   #pass = 0;
   /** The rows that have to be set again before the next placement. */
@@ -56,6 +59,7 @@ export class LoadTable {
     for (const row of outdated) this.#isOutdated[row] = 0;
     this.#outdated = [];
     this.#pass += 1;
+    this.service += 1;
     this.steadyTasksOn = undefined;
     return outdated;
   }
@@ -83,8 +87,11 @@ export class LoadTable {
 
   #claimsOf(amounts: Amounts): readonly Claim[] {
     if (amounts === this.#claimed) return this.#claims;
-    const claims: Claim[] = [];
-    for (const [name, amount] of amounts) claims.push({ free: this.#free.get(name) ?? this.#none, amount });
+    let claims = this.#knownClaims.get(amounts);
+    if (claims === undefined) {
+      claims = [...amounts].map(([name, amount]) => ({ free: this.#free.get(name) ?? this.#none, amount }));
+      this.#knownClaims.set(amounts, claims);
+    }
     this.#claimed = amounts;
     this.#claims = claims;
     return claims;
@@ -96,6 +103,7 @@ export class LoadTable {
     const column = new Float64Array(this.tasks.length);
     this.#free.set(name, column);
     this.#claimed = undefined;
+    this.#knownClaims = new WeakMap();
     return column;
   }
 }

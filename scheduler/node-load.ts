@@ -20,12 +20,12 @@ export class NodeLoad {
   readonly row: number;
   /** Undefined without any, as on most nodes. */
   #hostPorts: Set<string> | undefined;
-  /** The placement to which the fields below belong. */
+  /** The placement to which `#failures` belong. */
   #pass = 0;
   /** Undefined before the first one: most nodes have none. */
   #failures: Map<string, number> | undefined;
-  /** The service whose tasks are counted in `#tasksOfService`: services are placed one after the other. */
-  #service: ServiceId | undefined;
+  /** The number of the service whose tasks are counted in `#tasksOfService`: services are placed one after the other. */
+  #service = 0;
   #tasksOfService = 0;
 
   /** `table` has room for one more row. */
@@ -62,27 +62,18 @@ export class NodeLoad {
     this.#table.outdate(this.row);
   }
 
-  /** Forgets what an earlier placement noted for a service. */
-  #beginPass(): void {
-    if (this.#pass === this.#table.pass) return;
-    this.#pass = this.#table.pass;
-    this.#service = undefined;
-    this.#failures = undefined;
-  }
-
   /** Active tasks. For the service being placed, only the newest active task of each slot counts. */
   get tasks(): number {
     return this.#table.tasks[this.row] as number;
   }
 
-  /** Active tasks of a service, one per slot. Only known for the service that is being placed. */
-  tasksOf(serviceId: ServiceId): number {
-    return this.#countedOf(serviceId) + (this.#table.steadyTasksOn?.(this.#node.id) ?? 0);
+  /** Active tasks of the service that is being placed, one per slot. */
+  get serviceTasks(): number {
+    return this.#counted + (this.#table.steadyTasksOn?.(this.#node.id) ?? 0);
   }
 
-  #countedOf(serviceId: ServiceId): number {
-    const isCounted = this.#service === serviceId && this.#pass === this.#table.pass;
-    return isCounted ? this.#tasksOfService : 0;
+  get #counted(): number {
+    return this.#service === this.#table.service ? this.#tasksOfService : 0;
   }
 
   /** Recent failures of the demand's revision on this node. */
@@ -118,16 +109,16 @@ export class NodeLoad {
     (this.#table.tasks[this.row] as number) += by;
   }
 
-  /** Counts an active task for its service. `countTask` must be called as well. */
-  countOf(serviceId: ServiceId): void {
-    this.#beginPass();
-    this.#tasksOfService = this.#countedOf(serviceId) + 1;
-    this.#service = serviceId;
+  /** Counts an active task of the service that is being placed. `countTask` must be called as well. */
+  countServiceTask(): void {
+    this.#tasksOfService = this.#counted + 1;
+    this.#service = this.#table.service;
   }
 
   /** Counts a recent failure of a revision on this node. */
   noteFailure(serviceId: ServiceId, specVersion: number): void {
-    this.#beginPass();
+    if (this.#pass !== this.#table.pass) this.#failures = undefined;
+    this.#pass = this.#table.pass;
     const key = revisionKey(serviceId, specVersion);
     this.#failures ??= new Map();
     this.#failures.set(key, (this.#failures.get(key) ?? 0) + 1);

@@ -51,8 +51,9 @@ export class NodeLoads {
     return { loads: this.#all, tasks: this.#table.tasks, verdicts };
   }
 
-  /** Begins to place a service. `steadyTasksOn` returns its tasks on a node that `NodeLoad.countOf` will not count. */
+  /** Begins to place a service. `steadyTasksOn` returns its tasks on a node that `NodeLoad.countServiceTask` will not count. */
   beginService(steadyTasksOn: LoadTable['steadyTasksOn']): void {
+    this.#table.service += 1;
     this.#table.steadyTasksOn = steadyTasksOn;
   }
 

@@ -77,7 +77,8 @@ export function place(
     );
   if (pending.length === 0) return { placed: [], waiting: [] };
   const byService = Map.groupBy(pending, ({ serviceId }) => serviceId);
-  return new PlacementPass(facts, nowMs, byService.keys(), usage).run(byService);
+  const withNode = pending.filter(({ nodeId }) => nodeId !== undefined);
+  return new PlacementPass(facts, nowMs, byService.keys(), usage).run(byService, withNode);
 }
 
 class PlacementPass {
@@ -109,9 +110,12 @@ class PlacementPass {
     }
   }
 
-  run(pending: ReadonlyMap<ServiceId, readonly Task[]>): Placement {
-    for (const tasks of pending.values())
-      for (const task of tasks) if (task.nodeId !== undefined) this.#check(task, task.nodeId);
+  /** `withNode` are the pending tasks that have a node already. */
+  run(pending: ReadonlyMap<ServiceId, readonly Task[]>, withNode: readonly Task[]): Placement {
+    for (const tasks of Map.groupBy(withNode, ({ serviceId }) => serviceId).values()) {
+      this.#loads.beginService(undefined);
+      for (const task of tasks) this.#check(task, task.nodeId as NodeId);
+    }
     const followers: ServiceId[] = [];
     for (const [id, tasks] of pending)
       if (this.#follows(tasks[0] as Task)) followers.push(id);
@@ -129,7 +133,7 @@ class PlacementPass {
   #placeService(id: ServiceId, tasks: readonly Task[]): void {
     const before = this.#used.get(id);
     if (before === undefined) this.#loads.beginService(undefined);
-    else before.count(id);
+    else before.count();
     const from = this.#placed.length;
     const used = (): NodeLoad[] => [
       ...(before?.all() ?? []),
@@ -230,7 +234,7 @@ class PlacementPass {
   #assign(task: Task, load: NodeLoad, demand: Demand): void {
     load.reserve(demand);
     load.countTask(1);
-    load.countOf(task.serviceId);
+    load.countServiceTask();
     this.#placed.push({ task, nodeId: load.node.id });
   }
 }

@@ -1,4 +1,4 @@
-import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import { labelOf } from './comparisons.ts';
 import type { Examination } from './examine.ts';
 
@@ -15,14 +15,14 @@ export interface Share {
 /** Returns the share of each node. `avoided` are nodes that get no more tasks. Preferences that name no label are ignored. */
 export function sharesOf(
   { loads, fitting }: Examination,
-  service: { readonly id: ServiceId; readonly preferences: readonly string[] },
+  preferences: readonly string[],
   avoided: ReadonlySet<NodeId>,
 ): Share[] {
   const fits = new Set(fitting);
   return [...loads.values()].map((load) => ({
     nodeId: load.node.id,
-    places: service.preferences.flatMap((label) => labelOf(load.node, label) ?? []),
-    tasks: load.tasksOf(service.id),
+    places: preferences.flatMap((label) => labelOf(load.node, label) ?? []),
+    tasks: load.serviceTasks,
     hasRoom: fits.has(load) && !avoided.has(load.node.id),
   }));
 }

@@ -1,4 +1,4 @@
-import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { steadySlotsOn, type TaskSurvey } from '#proto/types/task-survey.ts';
@@ -35,10 +35,10 @@ export class ServiceNodes {
     this.#others = assigned.flatMap(({ nodeId }) => loads.get(nodeId) ?? []);
   }
 
-  /** Makes `NodeLoad.tasksOf` count the slots of this service. */
-  count(id: ServiceId): void {
-    for (const load of this.#others) load.countOf(id);
+  /** Makes `NodeLoad.serviceTasks` count the slots of this service. */
+  count(): void {
     this.#loads.beginService((nodeId) => steadySlotsOn(this.#survey, nodeId).length);
+    for (const load of this.#others) load.countServiceTask();
   }
 
   /** Returns the node of each slot. */

@@ -183,13 +183,13 @@ class UsedNodes {
 }
 
 function isUnused(load: NodeLoad, demand: Demand): boolean {
-  return load.tasksOf(demand.serviceId) === 0 && failurePenalty(load, demand) === 0;
+  return load.serviceTasks === 0 && failurePenalty(load, demand) === 0;
 }
 
 /** Failures, tasks of the service and tasks in one number, which a double holds exactly. */
 function rankOf(load: NodeLoad, demand: Demand): number {
   const penalty = Math.min(failurePenalty(load, demand), 2 ** 13 - 1);
-  return (penalty * COUNT_MAX + atMost(load.tasksOf(demand.serviceId))) * COUNT_MAX + atMost(load.tasks);
+  return (penalty * COUNT_MAX + atMost(load.serviceTasks)) * COUNT_MAX + atMost(load.tasks);
 }
 
 const COUNT_MAX = 2 ** 20;

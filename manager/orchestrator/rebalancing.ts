@@ -39,7 +39,7 @@ export function nodesToRelieve({ state, config }: Progress, usage: CountedNodes)
   const revision = view.revision(service.id, service.specVersion);
   if (revision === undefined) return [];
   const found = examine(view, usage, revision, false);
-  const shares = sharesOf(found, { id: service.id, preferences }, nodesWithFailures(slots));
+  const shares = sharesOf(found, preferences, nodesWithFailures(slots));
   return crowdedNodes(shares, config.parallelism || MOVES_MAX);
 }
 

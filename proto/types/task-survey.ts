@@ -3,13 +3,14 @@ import type { LazyTask } from './lazy-task.ts';
 
 /**
  * The steady slots of a service. A slot is steady if it has a number and one task that starts or runs on its node, and all its
- * other tasks have ended without a failure. Views share this object until a slot of the service changes in that respect.
+ * other tasks have ended without a failure. Drafts share this object. When the store changes it can lose slots, but never
+ * gains any.
  */
 export interface SteadySlots {
   readonly size: number;
-  /** The highest slot number; 0 without slots. */
+  /** No slot has a higher number. */
   readonly last: number;
-  /** The most ended tasks in one slot. */
+  /** No slot has more ended tasks. */
   readonly endedMax: number;
   /** The spec versions of the tasks that start or run. */
   readonly specVersions: readonly number[];

@@ -43,12 +43,12 @@ export function nextTryOf({ desired, startAfterMs }: Task): string | undefined {
 }
 
 /** The scheduler prefers the node with the fewest tasks of the service. */
-function placementReason({ id, spec }: Service, load: NodeLoad, fitting: readonly NodeLoad[]): string {
-  const others = fitting.filter((other) => other !== load).map((other) => other.tasksOf(id));
+function placementReason({ spec }: Service, load: NodeLoad, fitting: readonly NodeLoad[]): string {
+  const others = fitting.filter((other) => other !== load).map((other) => other.serviceTasks);
   if (others.length === 0) return 'fits, and no other node can take the task now';
   const preferences = spec.task.placement?.preferences ?? [];
   if (preferences.length > 0) return `fits; tasks are spread over ${preferences.join(', then ')}`;
-  const own = load.tasksOf(id);
+  const own = load.serviceTasks;
   const fewest = Math.min(...others);
   const counts = `${own} of the tasks here, ${rangeOf(fewest, Math.max(...others))} on each other node that fits`;
   if (own - fewest < 2) return `fits; tasks are spread evenly: ${counts}`;

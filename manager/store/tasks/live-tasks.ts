@@ -238,6 +238,7 @@ export class LiveTasks implements RowSource {
     const row = this.#find(id);
     if (row === 0) return this.#add(id, task);
     this.#beforeImages.tasks.addRow(this, row);
+    if (!this.#keepsPlace(row, task)) this.#beforeSlotChanges(row, false);
     this.#setNode(row, task.nodeId);
     this.#setStates(row, task);
     const { bytes, length } = encodeBody(task, this.strings);
@@ -259,7 +260,7 @@ export class LiveTasks implements RowSource {
     this.sortedById.remove(row);
     this.sortedBySlot.remove(row);
     this.#setNode(row, undefined);
-    this.#slotChanged(row);
+    this.#steadySlots[this.columns.service(row)] = undefined;
     this.services.release(this.columns.service(row));
     this.bodies.remove(this.columns.body(row));
     this.columns.remove(row);
@@ -284,9 +285,9 @@ export class LiveTasks implements RowSource {
     assert(this.columns.setId(row, id), `${id} is no task's id`);
     this.#beforeImages.tasks.addMissing(id);
     this.columns.setService(row, this.services.acquire(task.serviceId));
-    this.#slotChanged(row);
     this.columns.setSpecVersion(row, task.specVersion);
     this.columns.setSlot(row, task.slot);
+    this.#beforeSlotChanges(row, true);
     this.columns.setNode(row, 0);
     this.columns.setState(row, task.status.state);
     this.columns.setDesired(row, task.desired);
@@ -308,8 +309,6 @@ export class LiveTasks implements RowSource {
     const before = this.isUnsettled(row);
     const after = isUnsettled(status.state, desired);
     const moves = before !== after || state !== status.state;
-    if (steadyRole(state, this.columns.desired(row)) !== steadyRole(status.state, desired))
-      this.#slotChanged(row);
     if (before && moves) this.unsettledByState.remove(row);
     this.addToStateCount(state, -1);
     this.addToStateCount(status.state, 1);
@@ -321,7 +320,6 @@ export class LiveTasks implements RowSource {
   #setNode(row: number, nodeId: NodeId | undefined): void {
     const before = this.columns.node(row);
     if (this.nodes.textOf(before) === nodeId) return;
-    this.#slotChanged(row);
     if (before !== 0) {
       this.sortedByNode.remove(row);
       this.nodes.release(before);
@@ -330,8 +328,16 @@ export class LiveTasks implements RowSource {
     if (nodeId !== undefined) this.sortedByNode.add(row);
   }
 
-  #slotChanged(row: number): void {
-    this.#steadySlots[this.columns.service(row)] = undefined;
+  /** Whether a task has the node and the `steadyRole` of its row. */
+  #keepsPlace(row: number, { nodeId, status, desired }: Task): boolean {
+    const { columns } = this;
+    const role = steadyRole(columns.state(row), columns.desired(row));
+    return role === steadyRole(status.state, desired) && this.nodes.textOf(columns.node(row)) === nodeId;
+  }
+
+  #beforeSlotChanges(row: number, isNew: boolean): void {
+    const service = this.columns.service(row);
+    if (!this.#steadySlots[service]?.follow(row, isNew)) this.#steadySlots[service] = undefined;
   }
 
   #addToRevisionCount({ serviceId, specVersion }: Pick<Task, 'serviceId' | 'specVersion'>, by: number): void {

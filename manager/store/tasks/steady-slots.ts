@@ -16,31 +16,62 @@ export function steadyRole(state: number, desired: number): 'active' | 'ended' |
   return hasEnded && desired === TaskState.Shutdown ? 'ended' : undefined;
 }
 
-/** The steady slots of a service in the live table. Valid until a task comes, goes, or changes its node or `steadyRole`. */
+/** After changes in this share of the slots, and a few in any case, it is better to read all slots again. */
+const CHANGED_SHARE = 1 / 32;
+const CHANGES_MIN = 4;
+
+/** The steady slots of a service in the live table. A slot that changes becomes one of the others, and stays so. */
 export class LiveSteadySlots implements SteadySlots {
+  size: number;
   last = 0;
   endedMax = 0;
-  readonly specVersions: readonly number[];
-  /** The rows of all other slots, ordered by slot, then id. */
-  readonly otherRows: number[] = [];
   readonly #live: LiveTasks;
   readonly #serviceId: ServiceId;
-  /** For each slot, `node * SLOTS + slot`, in ascending order. */
+  /** For each slot that was steady at first, `node * SLOTS + slot`, in ascending order. */
   readonly #places: Float64Array;
+  /** The number of slots with each spec version. */
+  readonly #versions = new Map<number, number>();
+  readonly #otherSlots = new Set<number>();
+  readonly #otherRows: number[] = [];
+  #changes = 0;
 
   constructor(live: LiveTasks, serviceId: ServiceId) {
     this.#live = live;
     this.#serviceId = serviceId;
     const { columns } = live;
     const active = this.#divide(live.rowsOf(serviceId));
-    this.specVersions = [...new Set(active.map((row) => columns.specVersion(row)))];
+    for (const row of active) this.#countVersion(row, 1);
     this.#places = new Float64Array(
       active.map((row) => columns.node(row) * SLOTS + columns.slot(row)),
     ).sort();
+    this.size = active.length;
   }
 
-  get size(): number {
-    return this.#places.length;
+  get specVersions(): number[] {
+    return [...this.#versions.keys()];
+  }
+
+  /** The rows of all other slots, ordered by slot, then id. */
+  get otherRows(): readonly number[] {
+    return this.#otherRows.sort(this.#live.columns.compareBySlot);
+  }
+
+  /**
+   * Must be called before a row is indexed, or changes its node or `steadyRole`. Returns false if this object must be dropped
+   * instead, as it must when a row is removed.
+   */
+  follow(row: number, isNew: boolean): boolean {
+    if (++this.#changes > CHANGES_MIN + this.size * CHANGED_SHARE) return false;
+    const slot = this.#live.columns.slot(row);
+    const rows = this.#rowsIn(slot);
+    const active = this.#activeRow(rows, 0, rows.length);
+    if (active !== undefined) {
+      this.size -= 1;
+      this.#countVersion(active, -1);
+    }
+    this.#otherSlots.add(slot);
+    this.#otherRows.push(...rows, ...(isNew ? [row] : []));
+    return true;
   }
 
   nodeIds(): NodeId[] {
@@ -48,7 +79,8 @@ export class LiveSteadySlots implements SteadySlots {
     let previous = 0;
     for (const place of this.#places) {
       const node = Math.floor(place / SLOTS);
-      if (node !== previous) ids.push(this.#live.nodes.textOf(node) as NodeId);
+      if (node === previous || this.#otherSlots.has(place - node * SLOTS)) continue;
+      ids.push(this.#live.nodes.textOf(node) as NodeId);
       previous = node;
     }
     return ids;
@@ -64,14 +96,23 @@ export class LiveSteadySlots implements SteadySlots {
       at++
     )
       slots.push((places[at] as number) - first);
-    return slots;
+    return slots.filter((slot) => !this.#otherSlots.has(slot));
   }
 
   /** Returns no tasks for a slot that is not steady. */
   tasksIn(slot: number): LazyTask[] {
-    const rows = slot > this.last ? [] : this.#live.rowsOf(this.#serviceId, slot);
-    if (this.#activeRow(rows, 0, rows.length) === undefined) return [];
-    return rows.map((row) => new LiveRow(this.#live, this.#serviceId, row));
+    return this.#rowsIn(slot).map((row) => new LiveRow(this.#live, this.#serviceId, row));
+  }
+
+  #rowsIn(slot: number): number[] {
+    return slot > this.last || this.#otherSlots.has(slot) ? [] : this.#live.rowsOf(this.#serviceId, slot);
+  }
+
+  #countVersion(row: number, by: number): void {
+    const version = this.#live.columns.specVersion(row);
+    const slots = (this.#versions.get(version) ?? 0) + by;
+    if (slots === 0) this.#versions.delete(version);
+    else this.#versions.set(version, slots);
   }
 
   /** Returns the active row of each steady slot, and adds the rows of other slots to `otherRows`. */
@@ -83,7 +124,8 @@ export class LiveSteadySlots implements SteadySlots {
       while (to < rows.length && columns.slot(rows[to] as number) === slot) to++;
       const row = this.#activeRow(rows, from, to);
       if (row === undefined) {
-        for (let at = from; at < to; at++) this.otherRows.push(rows[at] as number);
+        this.#otherSlots.add(slot);
+        for (let at = from; at < to; at++) this.#otherRows.push(rows[at] as number);
         continue;
       }
       active.push(row);
