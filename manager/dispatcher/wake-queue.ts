@@ -9,7 +9,7 @@ const PEERS_WAIT_MS = 1;
 const PEERS_WAIT_MS_MAX = 1_000;
 
 /**
- * A message costs as much as some ten tasks in it. So when thousands of nodes get new tasks, only this many messages go out at
+ * A message costs much more than one more task in it. So when thousands of nodes get new tasks, only this many messages go out at
  * once. After them, sessions take turns.
  */
 const PACED_BURST = 1_000;
