@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { cgroupOf, usageOf } from '#agent/core/execs/usage.ts';
@@ -51,6 +51,20 @@ function limits(id: string): Record<string, string | undefined> {
   return Object.fromEntries(entries);
 }
 
+/** Returns what the kernel shows after this reservation was written. On version 1, Linux 7.3 accepts and ignores it. */
+function shownReservation(bytes: number): string {
+  if (isV2) return String(bytes);
+  const group = join(layout.rootOf.get('memory') as string, `shoal-test-reservation-${process.pid}`);
+  const file = join(group, 'memory.soft_limit_in_bytes');
+  mkdirSync(group);
+  try {
+    writeFileSync(file, String(bytes));
+    return readFileSync(file, 'latin1').trim();
+  } finally {
+    rmdirSync(group);
+  }
+}
+
 /** Returns the CPU quota and period in microseconds. */
 function quota(id: string): string | undefined {
   const group = groupOf(id);
@@ -78,7 +92,7 @@ test('limits: the kernel applies the requested values', async (t) => {
     ...{ CpuPeriod: 50_000, CpuQuota: 20_000, CpusetCpus: '0', CpusetMems: '0', CpuShares: 512 },
   });
   t.deepEqual(limits(id), {
-    ...{ memory: String(64 * MIB), reservation: String(32 * MIB) },
+    ...{ memory: String(64 * MIB), reservation: shownReservation(32 * MIB) },
     ...{ cpus: '0', mems: '0', pids: '33' },
   });
   t.is(quota(id), '20000 50000');
@@ -136,7 +150,7 @@ test('update: changes the limits of a running container at once, those of a stop
   t.is(quota(id), '50000 100000');
   if (isV2) t.is(swap(id), String(128 * MIB));
   await lab.engine.updater.update(id, { CpuShares: 2048, MemoryReservation: 16 * MIB });
-  t.like(limits(id), { memory: String(128 * MIB), reservation: String(16 * MIB) });
+  t.like(limits(id), { memory: String(128 * MIB), reservation: shownReservation(16 * MIB) });
   const group = groupOf(id);
   t.is(isV2 ? group.read('', 'cpu.weight') : group.read('cpu', 'cpu.shares'), isV2 ? '79' : '2048');
   await containers.stop(id, { graceMs: 0 });
