@@ -13,7 +13,8 @@ const MARKED_LINE = /^ *(\d+) \| >>> /gm;
 
 /** Reads the failure from the output of `docker buildx build --progress=plain`. */
 export function failureIn({ code, err }: DockerAnswer): BuildFailure {
-  const message = /^ERROR: (?:failed to solve: )?(.*)$/m.exec(
+  // The client gets the error from two calls at once, and begins with its own words for the one that ends first.
+  const message = /^ERROR: (?:failed to solve: |failed to run Build function: )*(.*)$/m.exec(
     err.slice(err.lastIndexOf('\nERROR: ') + 1),
   )?.[1];
   return {
