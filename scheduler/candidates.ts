@@ -6,7 +6,7 @@ import type { NodeLoad } from './node-load.ts';
 export const Verdict = { Unknown: 0, Suits: 1, Refuses: 2 } as const;
 
 /** All nodes, by row. */
-export interface NodeRows {
+export interface NodeColumns {
   readonly loads: readonly NodeLoad[];
   /** The active tasks of each node. */
   readonly tasks: Int32Array;
@@ -26,7 +26,7 @@ const NO_LEVEL = 2 ** 30;
  */
 export class Candidates {
   readonly #demand: Demand;
-  readonly #nodes: NodeRows;
+  readonly #nodes: NodeColumns;
   readonly #rows: Int32Array;
   /** 1 at each position in `#rows` whose node is full or set aside. */
   readonly #hidden: Uint8Array;
@@ -38,7 +38,7 @@ export class Candidates {
   #asideLevel = 0;
 
   /** Nodes with the same number of tasks keep the order of `rows`. */
-  constructor(nodes: NodeRows, rows: Int32Array, demand: Demand) {
+  constructor(nodes: NodeColumns, rows: Int32Array, demand: Demand) {
     this.#demand = { ...demand, maxReplicas: 0 };
     this.#nodes = nodes;
     this.#rows = rows;

@@ -2,7 +2,7 @@ import type { Edition } from '#proto/types/edition.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
-import { type NodeRows, Verdict } from './candidates.ts';
+import { type NodeColumns, Verdict } from './candidates.ts';
 import { LoadTable } from './load-table.ts';
 import type { NodeUsage } from './node-counters.ts';
 import { NodeLoad } from './node-load.ts';
@@ -43,7 +43,7 @@ export class NodeLoads {
   }
 
   /** Returns the nodes with what is known of them for the demands with this key; without a key, nothing is known or kept. */
-  rowsFor(key: string | undefined): NodeRows {
+  columnsFor(key: string | undefined): NodeColumns {
     const known = key === undefined ? undefined : this.#verdicts.get(key);
     const verdicts = known ?? new Uint8Array(this.#all.length);
     if (known === undefined && this.#verdicts.size >= VERDICTS_MAX) this.#verdicts.clear();

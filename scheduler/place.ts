@@ -204,11 +204,11 @@ class PlacementPass {
   #spreadFor(demand: KeyedDemand): Spread {
     // Neighbours are those of one service, at this moment.
     if (demand.neighbours !== undefined)
-      return spreadOver(this.#loads.rowsFor(undefined), this.#inOrder(demand), demand);
+      return spreadOver(this.#loads.columnsFor(undefined), this.#inOrder(demand), demand);
     const known = this.#spreads.get(demand.key);
     if (known !== undefined) return known;
     if (this.#spreads.size >= SPREADS_MAX) this.#spreads.clear();
-    const spread = spreadOver(this.#loads.rowsFor(demand.key), this.#inOrder(demand), demand);
+    const spread = spreadOver(this.#loads.columnsFor(demand.key), this.#inOrder(demand), demand);
     this.#spreads.set(demand.key, spread);
     return spread;
   }

@@ -1,4 +1,4 @@
-import { Candidates, type NodeRows } from './candidates.ts';
+import { Candidates, type NodeColumns } from './candidates.ts';
 import { labelOf } from './comparisons.ts';
 import type { Demand } from './demand.ts';
 import { fits, stillFits } from './filters.ts';
@@ -26,7 +26,7 @@ export interface Spread {
  * ignored.
  */
 export function spreadOver(
-  nodes: NodeRows,
+  nodes: NodeColumns,
   rows: Int32Array,
   demand: Demand,
   levels = demand.preferences,

@@ -28,7 +28,7 @@ const LISTS = [
 
 /** Splits a diff into parts of limited size. All have the diff's version; the state is consistent only after the last one. */
 export function splitDiff(diff: AssignmentDiff): AssignmentDiff[] {
-  if (diff.putFiles.length === 0 && rowsIn(diff) <= ROWS_MAX) return [diff];
+  if (totalWeight(diff) <= ROWS_MAX) return [diff];
   const parts = [emptyPart(diff, true)];
   let free = ROWS_MAX;
   for (const name of LISTS) {
@@ -50,11 +50,10 @@ export function splitDiff(diff: AssignmentDiff): AssignmentDiff[] {
   return parts;
 }
 
-function rowsIn(diff: AssignmentDiff): number {
-  return LISTS.reduce(
-    (sum, name) => sum + diff[name].length * (name === 'putRevisions' ? REVISION_ROWS : 1),
-    0,
-  );
+function totalWeight(diff: AssignmentDiff): number {
+  let total = 0;
+  for (const name of LISTS) for (const row of diff[name]) total += weightOf(name, row);
+  return total;
 }
 
 function weightOf(name: (typeof LISTS)[number], row: unknown): number {

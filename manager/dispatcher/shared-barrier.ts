@@ -7,7 +7,7 @@ export class SharedBarrier {
   readonly #barriers: Coalescer<void>;
   readonly #clock: Pick<Clock, 'timer'>;
 
-  /** `pauseMs` returns how long a barrier lasts longer, so that more callers share the next one. */
+  /** `pauseMs` returns the time to wait after each barrier, so that more callers share the next one. */
   constructor(store: Pick<Store, 'readBarrier'>, clock: Pick<Clock, 'timer'>, pauseMs = (): number => 0) {
     this.#barriers = new Coalescer(async () => {
       await store.readBarrier();

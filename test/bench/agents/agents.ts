@@ -1,3 +1,4 @@
+import { Limiter } from '#agent/core/image/transfer/limiter.ts';
 import { NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
 import { certifiedKey } from '#agent/session/keys.ts';
 import { type KnownManager, Managers } from '#agent/session/managers.ts';
@@ -28,8 +29,7 @@ import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion } from './protocol.
  * none would be done within its time limit.
  */
 const CONNECTING_MAX = 16;
-let connecting = 0;
-const waiting: (() => void)[] = [];
+const attempts = new Limiter(CONNECTING_MAX);
 
 let accepted = 0;
 let running = 0;
@@ -37,7 +37,7 @@ let running = 0;
 class SimulatedAgent {
   readonly #session: Session;
   readonly #statuses = new Map<TaskId, TaskStatus>();
-  #isConnecting = false;
+  #endAttempt: () => void = () => undefined;
   #tasks = NOTHING_ASSIGNED.tasks;
 
   constructor(number: number, identity: TlsIdentity, managers: readonly KnownManager[], keepaliveMs: number) {
@@ -62,15 +62,14 @@ class SimulatedAgent {
   async #untilNextAttempt(ms: number, signal: AbortSignal | undefined): Promise<void> {
     this.#endAttempt();
     await systemClock.sleep(ms, signal);
-    if (++connecting > CONNECTING_MAX) await new Promise<void>((resolve) => waiting.push(resolve));
-    this.#isConnecting = true;
-  }
-
-  #endAttempt(): void {
-    if (!this.#isConnecting) return;
-    this.#isConnecting = false;
-    connecting--;
-    waiting.shift()?.();
+    const ended = Promise.withResolvers<void>();
+    this.#endAttempt = ended.resolve;
+    await new Promise<void>((begin) => {
+      void attempts.run(() => {
+        begin();
+        return ended.promise;
+      });
+    });
   }
 
   #run({ tasks, version }: NodeAssignments): void {

@@ -24,7 +24,7 @@ test('candidates: after any steps, the first is the fitting node with the fewest
     const loads = new NodeLoads();
     loads.begin({ edition: new Edition(), get: () => undefined, all: () => all }, () => undefined);
     for (const [at, { tasks }] of given.entries()) loads.all[at]?.countTask(tasks);
-    const candidates = new Candidates(loads.rowsFor('web'), loads.rows, DEMAND);
+    const candidates = new Candidates(loads.columnsFor('web'), loads.rows, DEMAND);
     const aside = new Set<NodeLoad>();
     for (const step of sequence) {
       const open = loads.all.filter((load) => fits(load, DEMAND) && !aside.has(load));
