@@ -1,44 +1,53 @@
 import { ID_WORDS, packId, unpackId } from './packed-id.ts';
+import type { RowOrder } from './sorted-index.ts';
 
 /*
  * The fixed-size fields of all tasks in typed arrays, which the garbage collector does not scan. The arrays are
- * allocated in pages, so that growing copies nothing.
+ * allocated in pages, so that growing copies nothing. The fields of a row are adjacent: most rows are read in random order, and
+ * each further place in memory takes longer than all computing.
  */
 
 const PAGE_BITS = 12;
 const PAGE_ROWS = 2 ** PAGE_BITS;
 const PAGE_MASK = PAGE_ROWS - 1;
 
-interface Page {
-  readonly ids: Uint32Array;
-  /** Id of the service in the string table. */
-  readonly services: Uint32Array;
-  /** Id of the node in the string table; 0 if the task has no node. */
-  readonly nodes: Uint32Array;
-  readonly specVersions: Float64Array;
-  readonly slots: Float64Array;
-  readonly states: Uint16Array;
-  readonly desired: Uint16Array;
-  /** The slab block with the encoded rest of the task. */
-  readonly bodies: Uint32Array;
-}
+/** Offsets in a row, in 32-bit words. The id comes first. */
+const SERVICE = ID_WORDS;
+const NODE = 6;
+const BODY = 7;
+const STATE = 8;
+const DESIRED = 9;
+/** These two are doubles. */
+const SPEC_VERSION = 10;
+const SLOT = 12;
+const ROW_WORDS = 14;
 
-/** A scratch row: a search writes its key into this row and compares it with the others. */
+/** A scratch row: a search writes its values into this row and compares it with the others. */
 export const PROBE_ROW = 0;
 
 /** A table of task rows addressed by number. Removed rows are reused. */
 export class Columns {
-  readonly #pages: Page[] = [newPage()];
+  /** Two views of each page. */
+  readonly #words: Uint32Array[] = [];
+  readonly #doubles: Float64Array[] = [];
   readonly #free: number[] = [];
-  #made = 1;
+  #made = 0;
+
+  constructor() {
+    // PROBE_ROW.
+    this.add();
+  }
 
   /** Allocates a row. Its columns hold old values until they are set. */
   add(): number {
     const freed = this.#free.pop();
     if (freed !== undefined) return freed;
-    const row = this.#made++;
-    if (row >> PAGE_BITS === this.#pages.length) this.#pages.push(newPage());
-    return row;
+    if (this.#made % PAGE_ROWS === 0) {
+      const page = new Uint32Array(PAGE_ROWS * ROW_WORDS);
+      this.#words.push(page);
+      this.#doubles.push(new Float64Array(page.buffer));
+    }
+    return this.#made++;
   }
 
   remove(row: number): void {
@@ -46,134 +55,131 @@ export class Columns {
   }
 
   id(row: number): string {
-    return unpackId(this.#page(row).ids, (row & PAGE_MASK) * ID_WORDS);
+    return unpackId(this.#page(row), startOf(row));
   }
 
   /** Returns false if the text is not a valid id; the row's id is then undefined. */
   setId(row: number, id: string): boolean {
-    return packId(id, this.#page(row).ids, (row & PAGE_MASK) * ID_WORDS);
+    return packId(id, this.#page(row), startOf(row));
   }
 
   /** Copies the packed id of a row into `into`. */
   copyId(row: number, into: Uint32Array, at: number): void {
-    copyWords(this.#page(row).ids, (row & PAGE_MASK) * ID_WORDS, into, at);
+    copyWords(this.#page(row), startOf(row), into, at);
   }
 
   setIdWords(row: number, from: Uint32Array, at: number): void {
-    copyWords(from, at, this.#page(row).ids, (row & PAGE_MASK) * ID_WORDS);
+    copyWords(from, at, this.#page(row), startOf(row));
   }
 
+  /** Returns the id of the service in the string table. */
   service(row: number): number {
-    return this.#page(row).services[row & PAGE_MASK] as number;
+    return this.#word(row, SERVICE);
   }
 
   setService(row: number, name: number): void {
-    this.#page(row).services[row & PAGE_MASK] = name;
+    this.#setWord(row, SERVICE, name);
   }
 
+  /** Returns the id of the node in the string table; 0 if the task has no node. */
   node(row: number): number {
-    return this.#page(row).nodes[row & PAGE_MASK] as number;
+    return this.#word(row, NODE);
   }
 
   setNode(row: number, name: number): void {
-    this.#page(row).nodes[row & PAGE_MASK] = name;
+    this.#setWord(row, NODE, name);
   }
 
   specVersion(row: number): number {
-    return this.#page(row).specVersions[row & PAGE_MASK] as number;
+    return this.#double(row, SPEC_VERSION);
   }
 
   setSpecVersion(row: number, version: number): void {
-    this.#page(row).specVersions[row & PAGE_MASK] = version;
+    this.#setDouble(row, SPEC_VERSION, version);
   }
 
   slot(row: number): number {
-    return this.#page(row).slots[row & PAGE_MASK] as number;
+    return this.#double(row, SLOT);
   }
 
   setSlot(row: number, slot: number): void {
-    this.#page(row).slots[row & PAGE_MASK] = slot;
+    this.#setDouble(row, SLOT, slot);
   }
 
   state(row: number): number {
-    return this.#page(row).states[row & PAGE_MASK] as number;
+    return this.#word(row, STATE);
   }
 
   setState(row: number, state: number): void {
-    this.#page(row).states[row & PAGE_MASK] = state;
+    this.#setWord(row, STATE, state);
   }
 
   desired(row: number): number {
-    return this.#page(row).desired[row & PAGE_MASK] as number;
+    return this.#word(row, DESIRED);
   }
 
   setDesired(row: number, desired: number): void {
-    this.#page(row).desired[row & PAGE_MASK] = desired;
+    this.#setWord(row, DESIRED, desired);
   }
 
+  /** Returns the slab block with the encoded rest of the task. */
   body(row: number): number {
-    return this.#page(row).bodies[row & PAGE_MASK] as number;
+    return this.#word(row, BODY);
   }
 
   setBody(row: number, block: number): void {
-    this.#page(row).bodies[row & PAGE_MASK] = block;
+    this.#setWord(row, BODY, block);
   }
 
   /** Compares ids in the order of their text. */
   readonly compareIds = (a: number, b: number): number => {
-    const idsA = this.#page(a).ids;
-    const idsB = this.#page(b).ids;
-    const atA = (a & PAGE_MASK) * ID_WORDS;
-    const atB = (b & PAGE_MASK) * ID_WORDS;
     for (let word = 0; word < ID_WORDS; word++) {
-      const difference = (idsA[atA + word] as number) - (idsB[atB + word] as number);
+      const difference = this.#word(a, word) - this.#word(b, word);
       if (difference !== 0) return difference;
     }
     return 0;
   };
 
-  readonly sameId = (a: number, b: number): boolean => this.compareIds(a, b) === 0;
-
-  /** Returns a 32-bit hash of the row's id. Every bit depends on the whole id. */
-  readonly hashId = (row: number): number => {
-    const { ids } = this.#page(row);
-    const at = (row & PAGE_MASK) * ID_WORDS;
-    let hash = 0;
-    for (let word = 0; word < ID_WORDS; word++) {
-      hash = Math.imul(hash ^ (ids[at + word] as number), 0x9e3779b1);
-      hash ^= hash >>> 15;
-    }
-    return hash >>> 0;
-  };
-
-  /** Compares by service (string table id), then slot, then task id. */
+  /** Compares by slot, then task id. */
   readonly compareBySlot = (a: number, b: number): number =>
-    this.service(a) - this.service(b) || this.slot(a) - this.slot(b) || this.compareIds(a, b);
+    this.slot(a) - this.slot(b) || this.compareIds(a, b);
 
-  /** Compares by observed state, then task id. */
-  readonly compareByState = (a: number, b: number): number =>
-    this.state(a) - this.state(b) || this.compareIds(a, b);
+  readonly byId: RowOrder = { key: (row) => this.#word(row, 0), compare: this.compareIds };
+  /** By service, then slot, then task id. */
+  readonly bySlot: RowOrder = { key: (row) => this.service(row), compare: this.compareBySlot };
+  /** By node, then row number, which needs no access to other rows. */
+  readonly byNode: RowOrder = { key: (row) => this.node(row), compare: compareNumbers };
+  /** By observed state, then row number. */
+  readonly byState: RowOrder = { key: (row) => this.state(row), compare: compareNumbers };
 
-  /** Compares by node (string table id), then task id. */
-  readonly compareByNode = (a: number, b: number): number =>
-    this.node(a) - this.node(b) || this.compareIds(a, b);
+  #page(row: number): Uint32Array {
+    return this.#words[row >> PAGE_BITS] as Uint32Array;
+  }
 
-  #page(row: number): Page {
-    return this.#pages[row >> PAGE_BITS] as Page;
+  #word(row: number, offset: number): number {
+    return this.#page(row)[startOf(row) + offset] as number;
+  }
+
+  #setWord(row: number, offset: number, value: number): void {
+    this.#page(row)[startOf(row) + offset] = value;
+  }
+
+  #double(row: number, offset: number): number {
+    return (this.#doubles[row >> PAGE_BITS] as Float64Array)[(startOf(row) + offset) >> 1] as number;
+  }
+
+  #setDouble(row: number, offset: number, value: number): void {
+    (this.#doubles[row >> PAGE_BITS] as Float64Array)[(startOf(row) + offset) >> 1] = value;
   }
 }
 
-function newPage(): Page {
-  return {
-    ids: new Uint32Array(PAGE_ROWS * ID_WORDS),
-    services: new Uint32Array(PAGE_ROWS),
-    nodes: new Uint32Array(PAGE_ROWS),
-    specVersions: new Float64Array(PAGE_ROWS),
-    slots: new Float64Array(PAGE_ROWS),
-    states: new Uint16Array(PAGE_ROWS),
-    desired: new Uint16Array(PAGE_ROWS),
-    bodies: new Uint32Array(PAGE_ROWS),
-  };
+/** Returns the position of a row in its page, in words. */
+function startOf(row: number): number {
+  return (row & PAGE_MASK) * ROW_WORDS;
+}
+
+function compareNumbers(a: number, b: number): number {
+  return a - b;
 }
 
 function copyWords(from: Uint32Array, at: number, into: Uint32Array, intoAt: number): void {

@@ -6,7 +6,6 @@ import type { Task, TaskStatus } from '#proto/types/objects.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
 import { BeforeImages } from './before-images.ts';
 import { Columns, PROBE_ROW } from './columns.ts';
-import { HashIndex } from './hash-index.ts';
 import type { RowSource } from './packed-tasks.ts';
 import { Slab } from './slab.ts';
 import { SortedIndex } from './sorted-index.ts';
@@ -46,13 +45,12 @@ export class LiveTasks implements RowSource {
   readonly strings = new StringTable();
   readonly services = new RefCountedStringTable<ServiceId>();
   readonly nodes = new RefCountedStringTable<NodeId>();
-  /** Indexes by id: a hash index for lookups and a sorted one for iteration. */
-  readonly rowsById = new HashIndex(this.columns.hashId, this.columns.sameId);
-  readonly sortedById = new SortedIndex(this.columns.compareIds);
-  readonly sortedBySlot = new SortedIndex(this.columns.compareBySlot);
-  readonly sortedByNode = new SortedIndex(this.columns.compareByNode);
-  /** Rows for which isUnsettled() is true, by state, then id. */
-  readonly unsettledByState = new SortedIndex(this.columns.compareByState);
+  readonly sortedById = new SortedIndex(this.columns.byId);
+  readonly sortedBySlot = new SortedIndex(this.columns.bySlot);
+  /** Rows with a node. */
+  readonly sortedByNode = new SortedIndex(this.columns.byNode);
+  /** Rows for which isUnsettled() is true. */
+  readonly unsettledByState = new SortedIndex(this.columns.byState);
   /** Number of tasks by revision key. */
   readonly #revisionCounts = new Map<string, number>();
   readonly #stateCounts = new Map<TaskState, number>();
@@ -115,32 +113,42 @@ export class LiveTasks implements RowSource {
     return this.#find(id);
   }
 
+  /** Returns the tasks of a node in order of id. */
   byNode(nodeId: NodeId): Task[] {
-    const node = this.nodes.idOf(nodeId);
-    if (node === 0) return [];
-    this.#setProbeId(FIRST_ID);
-    this.columns.setNode(PROBE_ROW, node);
-    const fits = (row: number): boolean => this.columns.node(row) === node;
-    return this.sortedByNode.from(PROBE_ROW, fits).map((row) => this.taskOf(row));
+    return this.#inOrderOfId(this.#rowsOn(nodeId));
+  }
+
+  servicesOn(nodeId: NodeId): Set<ServiceId> {
+    return new Set(this.#rowsOn(nodeId).map((row) => this.#serviceOf(row)));
   }
 
   /** Returns the unsettled tasks in order of id, of one observed state and some services if these are given. */
   allUnsettled(state?: TaskState, services?: ReadonlySet<ServiceId>): Task[] {
-    this.#setProbeId(FIRST_ID);
-    this.columns.setState(PROBE_ROW, state ?? 0);
-    const fits = (row: number): boolean => state === undefined || this.columns.state(row) === state;
-    const rows = this.unsettledByState.from(PROBE_ROW, fits);
-    if (state === undefined) rows.sort(this.columns.compareIds);
-    const isOfService = (row: number): boolean =>
-      services?.has(this.services.textOf(this.columns.service(row)) as ServiceId) ?? true;
-    return rows.filter(isOfService).map((row) => this.taskOf(row));
+    const rows = this.#unsettledRows(state ?? TaskState.New, state ?? TaskState.Running);
+    return this.#inOrderOfId(services ? rows.filter((row) => services.has(this.#serviceOf(row))) : rows);
   }
 
   waitingServices(): Set<ServiceId> {
-    this.#setProbeId(FIRST_ID);
-    this.columns.setState(PROBE_ROW, 0);
-    const rows = this.unsettledByState.from(PROBE_ROW, (row) => this.columns.state(row) < TaskState.Assigned);
-    return new Set(rows.map((row) => this.services.textOf(this.columns.service(row)) as ServiceId));
+    return new Set(this.#unsettledRows(TaskState.New, TaskState.Pending).map((row) => this.#serviceOf(row)));
+  }
+
+  #rowsOn(nodeId: NodeId): number[] {
+    const node = this.nodes.idOf(nodeId);
+    this.columns.setNode(PROBE_ROW, node);
+    return this.sortedByNode.from(PROBE_ROW, (row) => this.columns.node(row) === node);
+  }
+
+  #unsettledRows(firstState: TaskState, lastState: TaskState): number[] {
+    this.columns.setState(PROBE_ROW, firstState);
+    return this.unsettledByState.from(PROBE_ROW, (row) => this.columns.state(row) <= lastState);
+  }
+
+  #inOrderOfId(rows: number[]): Task[] {
+    return rows.sort(this.columns.compareIds).map((row) => this.taskOf(row));
+  }
+
+  #serviceOf(row: number): ServiceId {
+    return this.services.textOf(this.columns.service(row)) as ServiceId;
   }
 
   /** See TaskTable.forEachSummary(). Reads only the columns. */
@@ -162,20 +170,6 @@ export class LiveTasks implements RowSource {
       see(summary);
       return true;
     });
-  }
-
-  servicesOn(nodeId: NodeId): Set<ServiceId> {
-    const node = this.nodes.idOf(nodeId);
-    const services = new Set<ServiceId>();
-    if (node === 0) return services;
-    this.#setProbeId(FIRST_ID);
-    this.columns.setNode(PROBE_ROW, node);
-    this.sortedByNode.forEachFrom(PROBE_ROW, (row) => {
-      if (this.columns.node(row) !== node) return false;
-      services.add(this.services.textOf(this.columns.service(row)) as ServiceId);
-      return true;
-    });
-    return services;
   }
 
   startingWith(prefix: string): Task[] {
@@ -256,7 +250,6 @@ export class LiveTasks implements RowSource {
     this.#beforeImages.tasks.addRow(this, row);
     if (this.isUnsettled(row)) this.unsettledByState.remove(row);
     this.addToStateCount(task.status.state, -1);
-    this.rowsById.remove(row);
     this.sortedById.remove(row);
     this.sortedBySlot.remove(row);
     this.#setNode(row, undefined);
@@ -283,6 +276,7 @@ export class LiveTasks implements RowSource {
   #add(id: TaskId, task: Task): void {
     const row = this.columns.add();
     assert(this.columns.setId(row, id), `${id} is no task's id`);
+    this.#setLastFound(id, row);
     this.#beforeImages.tasks.addMissing(id);
     this.columns.setService(row, this.services.acquire(task.serviceId));
     this.columns.setSpecVersion(row, task.specVersion);
@@ -296,7 +290,6 @@ export class LiveTasks implements RowSource {
     const { bytes, length } = encodeBody(task, this.strings);
     this.columns.setBody(row, this.bodies.add(bytes, 0, length));
     this.#setNode(row, task.nodeId);
-    this.rowsById.add(row);
     this.sortedById.add(row);
     this.sortedBySlot.add(row);
     this.#cache(row, task);
@@ -352,8 +345,8 @@ export class LiveTasks implements RowSource {
   /** Caches the latest result, because a task is usually read and then written. */
   #find(id: string): number {
     if (id === this.#lastId) return this.#lastRow;
-    const row = this.#setProbeId(id) ? this.rowsById.find(PROBE_ROW) : 0;
-    if (row !== 0) this.#setLastFound(id, row);
+    const row = this.#setProbeId(id) ? this.sortedById.find(PROBE_ROW) : 0;
+    this.#setLastFound(id, row);
     return row;
   }
 
@@ -371,7 +364,7 @@ export class LiveTasks implements RowSource {
     const block = columns.body(row);
     const head = {
       id: columns.id(row) as TaskId,
-      serviceId: this.services.textOf(columns.service(row)) as ServiceId,
+      serviceId: this.#serviceOf(row),
       specVersion: columns.specVersion(row),
       slot: columns.slot(row),
       nodeId: this.nodes.textOf(columns.node(row)),

@@ -46,17 +46,15 @@ export class PageLoader {
 
   /** Builds the indexes, yielding between steps. */
   *finish(): Generator<void> {
-    const { columns, rowsById, sortedById, sortedBySlot, sortedByNode, unsettledByState } = this.#live;
+    const { columns, sortedById, sortedBySlot, sortedByNode, unsettledByState } = this.#live;
     const byId = new Uint32Array(this.#rows).map((_, at) => this.#firstRow + at);
-    yield* rowsById.load(byId);
-    sortedById.load(byId);
+    yield* sortedById.load(byId);
     const open = byId.filter((row) => this.#live.isUnsettled(row));
-    unsettledByState.load(yield* sortRows(open, (row) => columns.state(row)));
-    yield;
+    yield* unsettledByState.load(yield* sortRows(open, (row) => columns.state(row)));
     const byService = (row: number): number => columns.service(row);
-    sortedBySlot.load(yield* sortRows(yield* sortRows(byId, (row) => columns.slot(row)), byService));
+    yield* sortedBySlot.load(yield* sortRows(yield* sortRows(byId, (row) => columns.slot(row)), byService));
     const placed = byId.filter((row) => columns.node(row) !== 0);
-    sortedByNode.load(yield* sortRows(placed, (row) => columns.node(row)));
+    yield* sortedByNode.load(yield* sortRows(placed, (row) => columns.node(row)));
     this.#counts.forEach((versions = new Map(), service) => {
       const serviceId = this.#live.services.textOf(service) as ServiceId;
       for (const [specVersion, count] of versions) this.#live.addLoadedRows(serviceId, specVersion, count);

@@ -1,4 +1,5 @@
 import type { TaskPage } from '#proto/gen/shoal.ts';
+import { copyBytes } from './bytes.ts';
 import { ID_WORDS } from './packed-id.ts';
 import type { RowSource } from './packed-tasks.ts';
 import type { StringTable } from './string-table.ts';
@@ -72,7 +73,7 @@ export class PageWriter {
   #body(from: Buffer, start: number, length: number): void {
     const end = this.#bodiesEnd + length;
     if (end > this.#bodies.length) this.#bodies = Buffer.concat([this.#bodies, Buffer.alloc(end)]);
-    from.copy(this.#bodies, this.#bodiesEnd, start, start + length);
+    copyBytes(from, start, length, this.#bodies, this.#bodiesEnd);
     this.#bodiesEnd = end;
   }
 

@@ -1,6 +1,5 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { Columns, PROBE_ROW } from './columns.ts';
-import { HashIndex } from './hash-index.ts';
 import { ID_WORDS } from './packed-id.ts';
 import type { PackedTask, PackedTasks, RowSource } from './packed-tasks.ts';
 import { Slab } from './slab.ts';
@@ -21,8 +20,7 @@ export class SnapshotOverlay implements RowSource {
   readonly services = new RefCountedStringTable<ServiceId>();
   readonly nodes = new RefCountedStringTable<NodeId>();
   readonly bodies = new Slab();
-  readonly #rowsById = new HashIndex(this.columns.hashId, this.columns.sameId);
-  readonly #sortedById = new SortedIndex(this.columns.compareIds);
+  readonly #sortedById = new SortedIndex(this.columns.byId);
   /** A scratch row with the last written id. It is in no index. */
   readonly #lastWrittenRow = this.columns.add();
   #hasWritten = false;
@@ -34,7 +32,7 @@ export class SnapshotOverlay implements RowSource {
     for (const task of tasks.all()) {
       this.columns.setIdWords(PROBE_ROW, task.id, 0);
       if (this.#hasWritten && this.columns.compareIds(PROBE_ROW, this.#lastWrittenRow) <= 0) continue;
-      if (this.#rowsById.find(PROBE_ROW) === 0) this.#add(task);
+      if (this.#sortedById.find(PROBE_ROW) === 0) this.#add(task);
     }
   }
 
@@ -86,12 +84,10 @@ export class SnapshotOverlay implements RowSource {
       columns.setDesired(row, given.desired);
       columns.setBody(row, bodies.add(given.bytes, given.start, given.length));
     }
-    this.#rowsById.add(row);
     this.#sortedById.add(row);
   }
 
   #remove(row: number): void {
-    this.#rowsById.remove(row);
     this.#sortedById.remove(row);
     if (this.isTask(row)) {
       this.services.release(this.columns.service(row));

@@ -168,7 +168,8 @@ test('tasks: views and drafts do not change when the table does', (t) => {
     for (const id of SERVICES) sameTasksOf(t, id, { rows, model });
     for (const id of NODES) {
       t.deepEqual(rows.byNode(id), model.byNode(id));
-      t.deepEqual(rows.servicesOn(id), new Set(model.byNode(id).map(({ serviceId }) => serviceId)));
+      const services = new Set(model.byNode(id).map(({ serviceId }) => serviceId));
+      t.deepEqual([...rows.servicesOn(id)].sort(), [...services].sort());
       t.true(model.byNode(id).length === 0 || rows.nodeIds().has(id));
     }
     for (const [id, task] of model.tasks) t.deepEqual(rows.get(id), task);
