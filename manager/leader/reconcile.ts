@@ -1,7 +1,7 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Controller, ReconcileContext } from '../orchestrator/controller.ts';
 import type { Change } from '../store/changes.ts';
-import type { Draft } from '../store/view.ts';
+import type { Draft, StoreEvent } from '../store/view.ts';
 
 export interface ReconcileResult {
   /** All planned changes, in the order in which they were applied to the draft. */
@@ -42,7 +42,7 @@ export function reconcile(...args: Parameters<typeof reconcileInSteps>): Reconci
 }
 
 /**
- * Like `reconcile`, but yields after each controller and after every 500 changes. For a service of many thousand tasks a
+ * Like `reconcile`, but yields after each controller and after about every 500 changes. For a service of many thousand tasks a
  * step takes some milliseconds, the whole pass some hundred.
  */
 export function* reconcileInSteps(
@@ -116,16 +116,35 @@ class Pass {
   ): Generator<undefined, void> {
     const plan = controller.plan(this.#draft, context);
     this.#requeueAtMs = Math.min(this.#requeueAtMs, plan.requeueAtMs ?? this.#requeueAtMs);
-    for (const change of plan.changes) {
-      this.isTruncated = this.changes.length >= this.#opts.changesMax;
-      if (this.isTruncated) return;
-      const serviceId = serviceOf(this.#draft, change);
-      if (serviceId !== undefined) changed.add(serviceId);
-      this.#draft.apply(change);
-      this.changes.push(change);
-      if (this.changes.length % CHANGES_PER_STEP === 0) yield;
+    const allowed = plan.changes.slice(0, this.#opts.changesMax - this.changes.length);
+    for (const batch of batchesOf(allowed)) {
+      for (const event of this.#draft.apply(...batch)) {
+        const serviceId = serviceOf(event);
+        if (serviceId !== undefined) changed.add(serviceId);
+      }
+      const steps = Math.floor(this.changes.length / CHANGES_PER_STEP);
+      if (Math.floor(this.changes.push(...batch) / CHANGES_PER_STEP) > steps) yield;
+    }
+    this.isTruncated = allowed.length < plan.changes.length;
+  }
+}
+
+/**
+ * Joins consecutive changes of tasks, which are applied faster together. Other changes stay alone: they can be refused, which
+ * must not undo those before them.
+ */
+function batchesOf(changes: readonly Change[]): Change[][] {
+  const batches: Change[][] = [];
+  let open: Change[] | undefined;
+  for (const change of changes) {
+    const isOfTask = change.kind === 'createTask' || 'taskId' in change;
+    if (isOfTask && open !== undefined && open.length < CHANGES_PER_STEP) open.push(change);
+    else {
+      batches.push([change]);
+      open = isOfTask ? batches.at(-1) : undefined;
     }
   }
+  return batches;
 }
 
 function countTasks({ tasks }: Draft, services: Iterable<ServiceId>): number {
@@ -134,8 +153,8 @@ function countTasks({ tasks }: Draft, services: Iterable<ServiceId>): number {
   return count;
 }
 
-/** The service that a change is about; undefined for changes of nodes, networks and the cluster. */
-function serviceOf(draft: Draft, change: Change): ServiceId | undefined {
-  if ('serviceId' in change) return change.serviceId;
-  return 'taskId' in change ? draft.tasks.get(change.taskId)?.serviceId : undefined;
+/** The service that an event is about; undefined for nodes, networks and the cluster. */
+function serviceOf(event: StoreEvent): ServiceId | undefined {
+  if (event.table === 'task') return (event.row ?? event.previous)?.serviceId;
+  return event.table === 'service' ? (event.id as ServiceId) : undefined;
 }

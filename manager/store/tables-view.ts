@@ -12,6 +12,7 @@ import type {
   NamedTable,
   NodeTable,
   ServiceTable,
+  StoreEvent,
   StoreView,
   TableView,
   TaskTable,
@@ -85,9 +86,10 @@ export class TablesDraft extends TablesView implements Draft {
     this.#atMs = atMs;
   }
 
-  apply(change: Change): void {
-    const transaction = { atMs: this.#atMs, expects: [], changes: [change] };
+  apply(...changes: readonly Change[]): readonly StoreEvent[] {
+    const transaction = { atMs: this.#atMs, expects: [], changes };
     const outcome = applyTransaction(this.tables, transaction, this.version + 1);
     if ('refused' in outcome) throw outcome.refused;
+    return outcome.events;
   }
 }

@@ -140,8 +140,11 @@ export interface StoreView {
  * allocate, assign) and commits them as one entry. Changed rows have version `view.version + 1`.
  */
 export interface Draft extends StoreView {
-  /** Applies a change. Throws the error that would refuse the transaction (see Change) and then changes nothing. */
-  apply(change: Change): void;
+  /**
+   * Applies changes as one transaction and returns its events. Throws the error that would refuse it (see Change) and then
+   * changes nothing.
+   */
+  apply(...changes: readonly Change[]): readonly StoreEvent[];
 }
 
 /**

@@ -13,7 +13,7 @@ import type { NewRow, Writer } from './writer.ts';
 /** Changes to services. A new spec creates a revision. */
 
 export function putService(writer: Writer, { service: given }: ChangeOf<'putService'>): void {
-  const current = writer.tables.get('service', given.id);
+  const current = writer.get('service', given.id);
   const pendingDelete = given.pendingDelete ?? current?.pendingDelete ?? false;
   const next = withPendingDelete(
     current ?? { id: given.id, spec: given.spec, specVersion: writer.version, tasksMade: 0 },
@@ -86,9 +86,9 @@ function refuseSecondSpec(writer: Writer, current: Service): void {
 
 export function rollBackService(writer: Writer, change: ChangeOf<'rollBackService'>): void {
   const { serviceId: id, update, specVersion } = change;
-  const current = writer.tables.get('service', id);
+  const current = writer.get('service', id);
   if (current?.previousSpec === undefined) return;
-  const kept = specVersion && writer.tables.get('revision', revisionKey(id, specVersion));
+  const kept = specVersion && writer.get('revision', revisionKey(id, specVersion));
   const keptSpec = kept && specOf(kept);
   const spec = keptSpec ? { ...keptSpec, mode: current.spec.mode } : current.previousSpec;
   const aimed = update && { update: { ...update, targetVersion: writer.version } };
@@ -97,20 +97,20 @@ export function rollBackService(writer: Writer, change: ChangeOf<'rollBackServic
 }
 
 export function allocateService(writer: Writer, id: ServiceId, endpoint: Endpoint): void {
-  const service = writer.tables.get('service', id);
+  const service = writer.get('service', id);
   if (service !== undefined && !sameValue(service.endpoint, endpoint))
     writer.put('service', { ...service, endpoint });
 }
 
 export function setUpdateStatus(writer: Writer, id: ServiceId, update: UpdateStatus): void {
-  const service = writer.tables.get('service', id);
+  const service = writer.get('service', id);
   if (service !== undefined && !sameValue(service.update, update))
     writer.put('service', { ...service, update });
 }
 
 export function scaleService(writer: Writer, change: ChangeOf<'scaleService'>): void {
   const { serviceId, replicas, reason } = change;
-  const service = writer.tables.get('service', serviceId);
+  const service = writer.get('service', serviceId);
   if (service?.spec.mode.kind !== 'replicated' || service.spec.mode.replicas === replicas) return;
   const { spec, previousSpec } = service;
   writer.put('service', {
@@ -126,16 +126,16 @@ function withReplicas(spec: ServiceSpec, replicas: number): ServiceSpec {
 }
 
 export function setRebalancing(writer: Writer, id: ServiceId, on: boolean): void {
-  const service = writer.tables.get('service', id);
+  const service = writer.get('service', id);
   if (service === undefined || (service.rebalancing ?? false) === on) return;
   const { rebalancing: _, ...rest } = service;
   writer.put('service', on ? { ...rest, rebalancing: true } : rest);
 }
 
 export function deleteService(writer: Writer, id: string): void {
-  const service = writer.tables.get('service', id);
+  const service = writer.get('service', id);
   if (service === undefined) return;
-  if (writer.tables.tasks.byService(service.id).length > 0) {
+  if (writer.tables.tasks.serviceTaskCount(service.id) > 0) {
     if (!service.pendingDelete) writer.put('service', { ...service, pendingDelete: true });
     return;
   }

@@ -97,7 +97,7 @@ export class Writer {
     const createdAtMs = written.row?.createdAtMs ?? this.atMs;
     const stamped = { ...row, version: this.version, createdAtMs, updatedAtMs: this.atMs };
     written.row = Object.freeze(stamped) as unknown as TableRows[Table];
-    this.tables.put(table, written.row as TableRows[Table]);
+    this.#tables.put(table, written.row as TableRows[Table]);
   }
 
   /** Replaces a row of which only counters changed. Its version stays, and no event is emitted. */

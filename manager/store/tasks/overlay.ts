@@ -21,6 +21,21 @@ function compareByNode(a: NodeKey, b: NodeKey): number {
   return compareTexts(a.nodeId ?? '', b.nodeId ?? '') || compareTexts(a.id, b.id);
 }
 
+interface SortedTasks {
+  readonly bySlot: Tree<SlotKey, Task>;
+  readonly byNode: Tree<NodeKey, Task>;
+}
+
+function replaceIn({ bySlot, byNode }: SortedTasks, before: OverlayRow | undefined, after: OverlayRow): void {
+  if (before) {
+    bySlot.delete(before);
+    byNode.delete(before);
+  }
+  if (after === null) return;
+  bySlot.set(after, after);
+  if (after.nodeId !== undefined) byNode.set(after, after);
+}
+
 /** Sort before and after every task id. */
 const FIRST_ID = '' as TaskId;
 const LAST_ID = '\uffff' as TaskId;
@@ -31,8 +46,8 @@ const LAST_ID = '\uffff' as TaskId;
  */
 export class Overlay {
   readonly #rows: Tree<TaskId, OverlayRow>;
-  readonly #sortedBySlot: Tree<SlotKey, Task>;
-  readonly #sortedByNode: Tree<NodeKey, Task>;
+  /** Built when it is first read: most drafts need neither order. */
+  #sorted: SortedTasks | undefined;
   /**
    * Task counts by revision: the live table's count when the view was taken, and the number of tasks that the view
    * itself has added or removed.
@@ -44,8 +59,8 @@ export class Overlay {
 
   constructor(from?: Overlay) {
     this.#rows = from ? from.#rows.copy() : new Tree<TaskId, OverlayRow>(compareTexts);
-    this.#sortedBySlot = from ? from.#sortedBySlot.copy() : new Tree(compareBySlot);
-    this.#sortedByNode = from ? from.#sortedByNode.copy() : new Tree(compareByNode);
+    const sorted = from ? from.#sorted : undefined;
+    this.#sorted = sorted && { bySlot: sorted.bySlot.copy(), byNode: sorted.byNode.copy() };
     this.#liveCounts = from ? from.#liveCounts.copy() : new Tree(compareTexts);
     this.#countDeltas = from ? from.#countDeltas.copy() : new Tree(compareTexts);
     this.#affectedServices = from ? from.#affectedServices : new Set();
@@ -82,14 +97,22 @@ export class Overlay {
   }
 
   byService(serviceId: ServiceId): Task[] {
-    return this.#sortedBySlot.between(
+    return this.#sortedTasks().bySlot.between(
       { serviceId, slot: 0, id: FIRST_ID },
       { serviceId, slot: Number.POSITIVE_INFINITY, id: LAST_ID },
     );
   }
 
   byNode(nodeId: NodeId): Task[] {
-    return this.#sortedByNode.between({ nodeId, id: FIRST_ID }, { nodeId, id: LAST_ID });
+    return this.#sortedTasks().byNode.between({ nodeId, id: FIRST_ID }, { nodeId, id: LAST_ID });
+  }
+
+  #sortedTasks(): SortedTasks {
+    if (this.#sorted !== undefined) return this.#sorted;
+    const sorted: SortedTasks = { bySlot: new Tree(compareBySlot), byNode: new Tree(compareByNode) };
+    for (const task of this.#rows.values()) replaceIn(sorted, undefined, task);
+    this.#sorted = sorted;
+    return sorted;
   }
 
   /** Returns the changed tasks with ids greater than `after` and up to `last`, in order of id. */
@@ -130,15 +153,8 @@ export class Overlay {
   /** Pass `serviceId` if the service of the task is known, also for a removed task. */
   set(id: TaskId, task: OverlayRow, serviceId: ServiceId | undefined): void {
     this.#addAffected(serviceId);
-    const known = this.#rows.get(id);
-    if (known) {
-      this.#sortedBySlot.delete(known);
-      this.#sortedByNode.delete(known);
-    }
+    if (this.#sorted !== undefined) replaceIn(this.#sorted, this.#rows.get(id), task);
     this.#rows.set(id, task);
-    if (task === null) return;
-    this.#sortedBySlot.set(task, task);
-    if (task.nodeId !== undefined) this.#sortedByNode.set(task, task);
   }
 
   /** Returns the number of tasks of a revision. `live` is the count in the live table. */
