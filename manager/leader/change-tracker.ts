@@ -15,6 +15,7 @@ export class ChangeTracker {
   #services = new Set<ServiceId>();
   #nodes = new Set<NodeId>();
   #isAllChanged = true;
+  #hasNewDataPlanes = false;
   #changed = Promise.withResolvers<void>();
 
   /** Events of tables other than `tables` are ignored. */
@@ -34,9 +35,18 @@ export class ChangeTracker {
     if (events.length > 0) this.requestPass();
   }
 
-  /** Requests a pass because of something that is not in the store, such as a timer or a data-plane version. */
+  /** Requests a pass because of something that is not in the store, such as a timer. */
   requestPass(): void {
     this.#changed.resolve();
+  }
+
+  /**
+   * Nodes may have applied a version of the data plane for which stopping tasks wait. Managers report at least every 2 seconds,
+   * so these tasks also learn that a node has left their network.
+   */
+  dataPlanesChanged(): void {
+    this.#hasNewDataPlanes = true;
+    this.requestPass();
   }
 
   addServices(services: ReadonlySet<ServiceId>): void {
@@ -55,12 +65,18 @@ export class ChangeTracker {
     this.#services = new Set();
     this.#nodes = new Set();
     this.#isAllChanged = false;
+    this.#hasNewDataPlanes = false;
     this.#changed = Promise.withResolvers();
     return scope;
   }
 
-  /** A changed node affects the services that have tasks on it, and those that may get tasks on it without other changes. */
+  /**
+   * A changed node affects the services that have tasks on it, those that may get tasks on it without other changes, and those
+   * whose stopping tasks may wait for it.
+   */
   #changedScope({ services, tasks }: Pick<StoreView, 'services' | 'tasks'>): Scope {
+    if (this.#nodes.size > 0 || this.#hasNewDataPlanes)
+      for (const id of tasks.unsettledServices(TaskState.Running)) this.#services.add(id);
     if (this.#nodes.size > 0)
       for (const service of services.all()) if (usesNewNodes(service)) this.#services.add(service.id);
     for (const node of this.#nodes) for (const id of tasks.servicesOn(node)) this.#services.add(id);

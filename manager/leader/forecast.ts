@@ -1,25 +1,27 @@
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import type { NodeId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
-import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
-import type { ReconcileContext, Scope } from '../orchestrator/controller.ts';
+import type { ReconcileContext } from '../orchestrator/controller.ts';
 import { scheduledJobController } from '../orchestrator/schedules/controller.ts';
 import { updateConfigOf } from '../orchestrator/service-state.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreCopy } from '../store/store-copy.ts';
 import type { StoreView } from '../store/view.ts';
-import { ChangeTracker } from './change-tracker.ts';
 import { CONTROLLERS } from './controllers.ts';
-import { LEADER_LOOP_OPTS } from './loop.ts';
-import { type ReconcileOpts, reconcileInSteps } from './reconcile.ts';
-import { RequeueTimers } from './requeue-timers.ts';
+import { LEADER_LOOP_OPTS, type LeaderLoopOpts } from './loop.ts';
+import { PendingWork } from './pending-work.ts';
+import { reconcileInSteps } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
 
 /** Passes of one forecast. An update takes about 5 for each batch of tasks. */
 const PASSES_MAX = 10_000;
 /** An update has at most this many batches in a forecast: 1,000 tasks one by one would take most of a minute. */
 const BATCHES_MAX = 10;
+/** The states from which a node takes a task further. */
+const ON_NODE = Object.values(TaskState).filter(
+  (state) => state >= TaskState.Assigned && state <= TaskState.Running,
+);
 
 /**
  * Applies changes to a copy of the store and runs the controllers on it until every service has converged, as if each task
@@ -62,15 +64,14 @@ function largerBatches(before: StoreView, { services, tasks }: StoreView): Chang
 }
 
 /** Jobs whose scheduled time comes during a forecast are no effect of the change. */
-const OPTS: ReconcileOpts = {
+const OPTS: LeaderLoopOpts = {
   ...LEADER_LOOP_OPTS,
   controllers: CONTROLLERS.filter((controller) => controller !== scheduledJobController),
 };
 
 class ForecastCluster {
   readonly #copy: StoreCopy;
-  readonly #changes = new ChangeTracker(new Set(CONTROLLERS.flatMap(({ watches }) => watches)));
-  readonly #timers = new RequeueTimers();
+  readonly #work = new PendingWork(OPTS);
   readonly #usage: UsageCounters;
 
   constructor(copy: StoreCopy) {
@@ -82,10 +83,11 @@ class ForecastCluster {
   async start(): Promise<void> {
     const view = this.#copy.view();
     while (this.#usage.countSome(view)) await yieldToEventLoop();
-    this.#changes.take(view);
+    this.#work.changes.take(view);
+    this.#work.changes.dataPlanesChanged();
     this.#copy.subscribe((batch) => {
       this.#usage.record(batch);
-      this.#changes.record(batch);
+      this.#work.changes.record(batch);
     });
   }
 
@@ -95,11 +97,13 @@ class ForecastCluster {
     // Tasks that find no node would let the update fail by its deadline: the plan shows them instead.
     if (planned.some(stopsUpdate)) return false;
     if (planned.length > 0) return this.#write(planned);
+    if (this.#work.hasParts) return true;
     const view = this.#copy.view();
-    const reported = view.tasks.unsettled().flatMap((task) => reportOf(view, task, this.#copy.nowMs));
+    const onNodes = ON_NODE.flatMap((state) => view.tasks.unsettled(state));
+    const reported = onNodes.flatMap((task) => reportOf(view, task, this.#copy.nowMs));
     if (reported.length > 0) return this.#write(reported);
-    if (!isConverging(view) || !Number.isFinite(this.#timers.nextAtMs)) return false;
-    this.#copy.nowMs = Math.max(this.#copy.nowMs, this.#timers.nextAtMs);
+    if (!isConverging(view) || !Number.isFinite(this.#work.nextAtMs)) return false;
+    this.#copy.nowMs = Math.max(this.#copy.nowMs, this.#work.nextAtMs);
     return true;
   }
 
@@ -109,36 +113,26 @@ class ForecastCluster {
   }
 
   async #reconcile(): Promise<readonly Change[]> {
-    const expired = this.#timers.takeExpired(this.#copy.nowMs);
-    if (expired === 'all') this.#changes.addAll();
-    else this.#changes.addServices(expired);
-    const scope = this.#changes.take(this.#copy.view());
-    const context = this.#contextFor(scope);
-    const steps = reconcileInSteps(OPTS, this.#copy.draft(), context, (_controller, error) => {
+    const draft = this.#copy.draft();
+    const context = this.#nextContext(draft);
+    const steps = reconcileInSteps(OPTS, draft, context, (_controller, error) => {
       throw error;
     });
     let step = steps.next();
     for (; !step.done; step = steps.next()) await yieldToEventLoop();
-    const { changes, requeueAtMs, truncated } = step.value;
-    this.#setTimers(scope, requeueAtMs);
-    if (truncated) this.#changes.addAll();
-    return changes;
+    this.#work.passEnded(context.scope, step.value);
+    return step.value.changes;
   }
 
-  #setTimers(scope: Scope, atMs: number): void {
-    if (scope === 'all') return this.#timers.setForAll(atMs);
-    this.#timers.setForServices(scope.services, atMs);
-    if (scope.nodes.size > 0) this.#timers.addForAll(atMs);
-  }
-
-  #contextFor(scope: Scope): ReconcileContext {
-    const view = this.#copy.view();
-    const appliedVersions = new Map<NodeId, number>(
-      [...view.nodes.all()].map(({ id }) => [id, view.version]),
-    );
-    const nowMs = Math.floor(this.#copy.nowMs);
-    const silentMachines = new Set<NodeId>();
-    return { nowMs, scope, morePartsFollow: false, appliedVersions, silentMachines, usage: this.#usage };
+  #nextContext(draft: StoreView): ReconcileContext {
+    const { nowMs } = this.#copy;
+    return {
+      nowMs: Math.floor(nowMs),
+      ...this.#work.take(draft, nowMs),
+      appliedVersions: { get: () => draft.version },
+      silentMachines: new Set(),
+      usage: this.#usage,
+    };
   }
 }
 
@@ -152,7 +146,6 @@ function reportOf(view: StoreView, task: Task, nowMs: number): Change[] {
   const { status, desired, released } = task;
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
   if (node?.status.state !== 'ready') return [];
-  if (status.state < TaskState.Assigned || isTerminal(status.state)) return [];
   const report = (state: TaskState): Change[] =>
     status.state >= state
       ? []

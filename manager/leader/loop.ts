@@ -7,15 +7,14 @@ import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { ReconcileContext, Scope, TaskLoads } from '../orchestrator/controller.ts';
 import type { Store, StoreView } from '../store/view.ts';
-import { ChangeTracker } from './change-tracker.ts';
 import { CHANGES_MAX, commit } from './commit.ts';
 import { CONTROLLERS } from './controllers.ts';
+import { PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, type ReconcileResult, reconcileInSteps } from './reconcile.ts';
-import { RequeueTimers } from './requeue-timers.ts';
 import type { ScaleAdvisor } from './scale-advisor.ts';
 import { UsageCounters } from './usage-counters.ts';
 import { workOf } from './work.ts';
-import { WorkQueue, type WorkQueueOpts } from './work-queue.ts';
+import type { WorkQueueOpts } from './work-queue.ts';
 
 /** What the leader knows of the nodes' data planes. */
 export interface DataPlanes {
@@ -65,9 +64,7 @@ export interface LeaderLoopModules {
 export class LeaderLoop {
   readonly #opts: LeaderLoopOpts;
   readonly #modules: LeaderLoopModules;
-  readonly #changes: ChangeTracker;
-  readonly #queue: WorkQueue;
-  readonly #timers = new RequeueTimers();
+  readonly #work: PendingWork;
   readonly #usage: UsageCounters;
   /**
    * Consecutive failures: times that the queue ran empty after a controller or a commit had failed. Sets the backoff.
@@ -79,8 +76,7 @@ export class LeaderLoop {
   constructor(opts: LeaderLoopOpts, modules: LeaderLoopModules) {
     this.#opts = opts;
     this.#modules = { ...modules, log: modules.log.child('leader') };
-    this.#changes = new ChangeTracker(new Set(opts.controllers.flatMap(({ watches }) => watches)));
-    this.#queue = new WorkQueue(opts);
+    this.#work = new PendingWork(opts);
     const { store, measuredCpus } = modules;
     this.#usage = new UsageCounters((id, version) => store.view().revision(id, version), measuredCpus);
   }
@@ -92,11 +88,13 @@ export class LeaderLoop {
     stack.defer(
       store.subscribe((batch) => {
         this.#usage.record(batch);
-        this.#changes.record(batch);
+        this.#work.changes.record(batch);
       }),
     );
-    stack.defer(network.subscribe(() => this.#changes.requestPass()));
-    stack.defer(scaling?.subscribe((services) => this.#changes.addServices(services)) ?? (() => undefined));
+    stack.defer(network.subscribe(() => this.#work.changes.dataPlanesChanged()));
+    stack.defer(
+      scaling?.subscribe((services) => this.#work.changes.addServices(services)) ?? (() => undefined),
+    );
     // The view must include every write acknowledged so far, also those of earlier leaders.
     await this.#untilDone(() => store.readBarrier(signal), signal);
     while (!signal.aborted && this.#usage.countSome(store.view())) await yieldToEventLoop();
@@ -109,20 +107,19 @@ export class LeaderLoop {
   /** Reconciles one scope and commits the plan. Returns true if the next pass must follow at once. */
   async #reconcileNext(signal: AbortSignal): Promise<boolean> {
     const { store } = this.#modules;
-    if (this.#queue.isEmpty) this.#hasFailed = false;
+    if (!this.#work.hasParts) this.#hasFailed = false;
     // Keeps only the services: a whole view would make the store keep old rows of tasks until the commit ends.
     const { services } = store.view();
     const { scope, ...result } = await this.#planNext();
     if (!result.converged)
       this.#recordFailure('all', new Error(`still planning changes after ${this.#opts.roundsMax} rounds`));
-    if (result.truncated) this.#queue.add(scope);
-    this.#setTimers(scope, result.requeueAtMs);
+    this.#work.passEnded(scope, result);
     try {
       await commit(store, services, result.changes, signal);
     } catch (error) {
       return this.#handleCommitError(error, signal);
     }
-    if (!this.#queue.isEmpty) {
+    if (this.#work.hasParts) {
       await yieldToEventLoop();
       return true;
     }
@@ -133,7 +130,8 @@ export class LeaderLoop {
   /** Yields to the event loop between steps only if more than `tasksMax` stored tasks of a single service must be read. */
   async #planNext(): Promise<ReconcileResult & { readonly scope: Scope }> {
     const draft = this.#modules.store.draft();
-    const scope = this.#nextScope(draft);
+    const context = this.#nextContext(draft);
+    const { scope } = context;
     // The queue gives such a service a pass of its own.
     const [first] = scope === 'all' ? [] : scope.services;
     const isLarge =
@@ -141,9 +139,7 @@ export class LeaderLoop {
       Math.min(workOf(draft, first), draft.tasks.serviceTaskCount(first)) > this.#opts.tasksMax;
     // Entries applied meanwhile do not change the draft, so they must not change the counters either.
     using _ = this.#usage.freeze();
-    const steps = reconcileInSteps(this.#opts, draft, this.#contextFor(draft, scope), (name, err) =>
-      this.#recordFailure(name, err),
-    );
+    const steps = reconcileInSteps(this.#opts, draft, context, (name, err) => this.#recordFailure(name, err));
     for (;;) {
       const step = steps.next();
       if (step.done) return { ...step.value, scope };
@@ -151,36 +147,18 @@ export class LeaderLoop {
     }
   }
 
-  /** Queues recorded changes and expired timers, and takes the scope of the next pass. */
-  #nextScope(view: StoreView): Scope {
-    const { clock } = this.#modules;
-    const expired = this.#timers.takeExpired(clock.wallMs());
-    if (expired === 'all') this.#changes.addAll();
-    else this.#changes.addServices(expired);
-    this.#queue.add(this.#changes.take(view));
-    // When the whole cluster is divided, each part sets its own timers again.
-    return this.#queue.next(view, () => this.#timers.setForAll(Number.POSITIVE_INFINITY));
-  }
-
-  #contextFor(view: StoreView, scope: Scope): ReconcileContext {
+  #nextContext(draft: StoreView): ReconcileContext {
     const { clock, network, scaling, loads } = this.#modules;
+    const nowMs = clock.wallMs();
     return {
-      nowMs: Math.floor(clock.wallMs()),
-      scope,
-      morePartsFollow: !this.#queue.takeWaiting(view),
+      nowMs: Math.floor(nowMs),
+      ...this.#work.take(draft, nowMs),
       appliedVersions: network.versions(),
       silentMachines: network.silentMachines(),
       usage: this.#usage,
       ...(scaling && { scaleAdvice: scaling.advice }),
       ...(loads && { loads }),
     };
-  }
-
-  #setTimers(scope: Scope, atMs: number): void {
-    if (scope === 'all') return this.#timers.setForAll(atMs);
-    this.#timers.setForServices(scope.services, atMs);
-    // There are no timers for single nodes.
-    if (scope.nodes.size > 0) this.#timers.addForAll(atMs);
   }
 
   #recordFailure(controller: string, err: unknown): void {
@@ -194,7 +172,7 @@ export class LeaderLoop {
    * this waits for a later one.
    */
   async #handleCommitError(err: unknown, signal: AbortSignal): Promise<boolean> {
-    this.#changes.addAll();
+    this.#work.changes.addAll();
     if (signal.aborted) return false;
     this.#failuresInRow++;
     if (codeOf(err) === 'OUT_OF_SEQUENCE') return this.#failuresInRow === 1;
@@ -220,23 +198,23 @@ export class LeaderLoop {
     const { clock, random } = this.#modules;
     if (this.#failuresInRow > 0) {
       await this.#sleep(backoffMs(this.#opts.backoff, this.#failuresInRow - 1, random), signal);
-      this.#changes.addAll();
+      this.#work.changes.addAll();
       return;
     }
     const { resyncEveryMs } = this.#opts;
-    const timerMs = Math.max(0, this.#timers.nextAtMs - clock.wallMs());
+    const timerMs = Math.max(0, this.#work.nextAtMs - clock.wallMs());
     using stack = new DisposableStack();
     let hasExpired = false;
     const expire = (): void => {
       hasExpired = true;
-      if (timerMs < resyncEveryMs) this.#changes.requestPass();
-      else this.#changes.addAll();
+      if (timerMs < resyncEveryMs) this.#work.changes.requestPass();
+      else this.#work.changes.addAll();
     };
     stack.defer(clock.timer(Math.min(timerMs, resyncEveryMs), expire));
-    const stop = (): void => this.#changes.requestPass();
+    const stop = (): void => this.#work.changes.requestPass();
     signal.addEventListener('abort', stop, { once: true });
     stack.defer(() => signal.removeEventListener('abort', stop));
-    if (!signal.aborted) await this.#changes.changed;
+    if (!signal.aborted) await this.#work.changes.changed;
     // A pass takes some milliseconds: first answer the requests that were waiting for this change.
     if (!hasExpired) await yieldToEventLoop();
   }

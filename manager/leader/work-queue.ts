@@ -13,6 +13,7 @@ export interface WorkQueueOpts {
 
 /** While the queue never runs empty, every 32nd pass also does the work that waits for the last part. */
 const PARTS_MAX = 32;
+const WAITING = [TaskState.New, TaskState.Pending];
 
 /** Services and nodes that wait for a pass, first in, first out. Divides them into scopes of limited size. */
 export class WorkQueue {
@@ -69,9 +70,10 @@ export class WorkQueue {
     this.#partsInRow = this.isEmpty ? 0 : this.#partsInRow + 1;
     if (this.#partsInRow % PARTS_MAX > 0) return false;
     const counts = tasks.countByState();
-    if ((counts.get(TaskState.New) ?? 0) + (counts.get(TaskState.Pending) ?? 0) <= this.#opts.tasksMax)
-      return true;
-    if (version > this.#waitingVersion) for (const id of tasks.waitingServices()) this.#services.add(id);
+    const waiting = WAITING.reduce<number>((sum, state) => sum + (counts.get(state) ?? 0), 0);
+    if (waiting <= this.#opts.tasksMax) return true;
+    if (version > this.#waitingVersion)
+      for (const state of WAITING) for (const id of tasks.unsettledServices(state)) this.#services.add(id);
     this.#waitingVersion = version;
     return false;
   }

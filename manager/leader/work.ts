@@ -26,7 +26,7 @@ export function workOf(draft: StoreView, id: ServiceId): number {
   const creation = Math.max(0, missing) * CREATION_WORK;
   const isMostlySteady = state.restless.length < state.slotCount * CHECK_WORK;
   if (missing < 0 || !isMostlySteady || hasTasksToMove(state)) return all + creation;
-  return checks + creation + state.restless.reduce((sum, { tasks }) => sum + tasks.length, 0);
+  return checks + creation + Math.max(state.survey.others.length, state.restless.length);
 }
 
 function needsAllSlots(service: Service): boolean {

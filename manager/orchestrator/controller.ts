@@ -27,7 +27,7 @@ export interface ReconcileContext {
    */
   readonly morePartsFollow: boolean;
   /** For each node, the version of the data plane that it has applied. */
-  readonly appliedVersions: ReadonlyMap<NodeId, number>;
+  readonly appliedVersions: Pick<ReadonlyMap<NodeId, number>, 'get'>;
   /** Nodes that are down and whose machine does not answer: they send no requests to tasks. */
   readonly silentMachines: ReadonlySet<NodeId>;
   readonly usage: Usage;

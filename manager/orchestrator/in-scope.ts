@@ -25,13 +25,14 @@ function statesWhere(
     .map((service) => stateOf(view, service));
 }
 
-/** The latest states of the services in each draft, so that several controllers share what they have read. */
-const statesOf = new WeakMap<StoreView, Map<ServiceId, ServiceState>>();
+/** Holds the latest states of the services in a draft, so that several controllers share what they have read. */
+function newStates(): Map<ServiceId, ServiceState> {
+  return new Map();
+}
 
 /** Returns the state of a service in a draft. */
 export function stateOf(draft: StoreView, service: Service): ServiceState {
-  const states = statesOf.get(draft) ?? new Map<ServiceId, ServiceState>();
-  statesOf.set(draft, states);
+  const states = draft.cached(newStates);
   const known = states.get(service.id);
   if (known?.isCurrent(service)) return known;
   const state = new ServiceState(draft, service, known);

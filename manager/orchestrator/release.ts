@@ -1,5 +1,5 @@
 import { LIMITS } from '#proto/base/limits.ts';
-import type { NetworkId, NodeId } from '#proto/types/ids.ts';
+import type { NetworkId } from '#proto/types/ids.ts';
 import type { Node, Task } from '#proto/types/objects.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
@@ -12,12 +12,15 @@ import { EMPTY_PLAN, waitUntil } from './plans.ts';
 /**
  * Releases tasks that were asked to stop, which lets their node send the stop signal. A task is released when every
  * node that balances requests to it has applied a data plane without it, that is, version `leavingVersion` or later.
+ * The leader puts services with such tasks in scope when a node or its data plane changes.
  */
 export const releaseController: Controller = {
   name: 'release',
   watches: ['node', 'task'],
   plan(view, context) {
-    const leaving = view.tasks.unsettled(TaskState.Running).filter(waitsForRelease);
+    const { scope } = context;
+    const stopping = view.tasks.unsettled(TaskState.Running, scope === 'all' ? undefined : scope.services);
+    const leaving = stopping.filter(waitsForRelease);
     if (leaving.length === 0) return EMPTY_PLAN;
     const balancers = new BalancingNodes(view, context);
     const released = leaving.filter((task) => balancers.haveRemoved(task));
@@ -35,56 +38,58 @@ function releaseTask(task: Task): Change {
   return { kind: 'releaseTask', taskId: task.id };
 }
 
-/** Finds the nodes that balance requests to a task, and the data-plane version that each has applied. */
+/** Finds the oldest data plane among the nodes that balance requests to a task. Reads nodes only if the task has such nodes. */
 class BalancingNodes {
   readonly #view: StoreView;
-  readonly #appliedVersionOf: (node: Node) => number;
-  /** All nodes that balance requests, ordered by applied version, lowest first. */
-  readonly #nodes: readonly Node[];
-  readonly #users = new Map<NetworkId, ReadonlySet<NodeId>>();
+  readonly #context: ReconcileContext;
+  #nodes: readonly Node[] | undefined;
+  /** The lowest applied version on each network; under `undefined`, of all nodes. */
+  readonly #lowestVersions = new Map<NetworkId | undefined, number>();
 
-  constructor(view: StoreView, { appliedVersions, silentMachines, nowMs }: ReconcileContext) {
+  constructor(view: StoreView, context: ReconcileContext) {
     this.#view = view;
-    this.#appliedVersionOf = ({ id }) => appliedVersions.get(id) ?? 0;
-    this.#nodes = [...view.nodes.all()]
-      .filter((node) => node.meshIndex !== undefined && !silentMachines.has(node.id))
-      .filter((node) => balancesUntilMs(node) > nowMs)
-      .sort((a, b) => this.#appliedVersionOf(a) - this.#appliedVersionOf(b));
+    this.#context = context;
   }
 
   /** Whether every node that balances requests to the task has applied a data plane without it. */
   haveRemoved(task: Task): boolean {
-    const isOnAllNodes = publishes(this.#view, task);
-    for (const node of this.#nodes) {
-      if (this.#hasAppliedRemoval(node, task)) return true;
-      if (isOnAllNodes || this.#sharesNetwork(node, task)) return false;
-    }
-    return true;
+    const { leavingVersion = Number.POSITIVE_INFINITY, networks } = task;
+    // A version newer than the view exists only in this draft; the committed one may be higher.
+    const needed = leavingVersion > this.#view.version ? Number.POSITIVE_INFINITY : leavingVersion;
+    const isApplied = (network?: NetworkId): boolean => this.#lowestVersionOn(network) >= needed;
+    if (publishes(this.#view, task)) return isApplied();
+    return networks.every(
+      ({ networkId, addresses }) => addresses.length === 0 || isApplied() || isApplied(networkId),
+    );
   }
 
   /** Returns the next time at which a node that is down no longer counts as balancing; Infinity without such a node. */
   nextLostAtMs(): number {
-    return Math.min(...this.#nodes.map(balancesUntilMs));
+    return lowest(this.#all, balancesUntilMs);
   }
 
-  #hasAppliedRemoval(node: Node, { leavingVersion }: Task): boolean {
-    // A version newer than the view exists only in this draft; the committed one may be higher.
-    if (leavingVersion === undefined || leavingVersion > this.#view.version) return false;
-    return this.#appliedVersionOf(node) >= leavingVersion;
-  }
-
-  /** Whether a node has tasks on one of the networks of the task, and therefore balances requests to it. */
-  #sharesNetwork({ id }: Node, { networks }: Task): boolean {
-    return networks.some(
-      ({ networkId, addresses }) => addresses.length > 0 && this.#usersOf(networkId).has(id),
+  get #all(): readonly Node[] {
+    const { silentMachines, nowMs } = this.#context;
+    this.#nodes ??= [...this.#view.nodes.all()].filter(
+      (node) => node.meshIndex !== undefined && !silentMachines.has(node.id) && balancesUntilMs(node) > nowMs,
     );
+    return this.#nodes;
   }
 
-  #usersOf(network: NetworkId): ReadonlySet<NodeId> {
-    const users = this.#users.get(network) ?? nodesOn(this.#view, network);
-    this.#users.set(network, users);
-    return users;
+  /** Nodes with containers on a network balance requests to its tasks. Returns Infinity if there is no such node. */
+  #lowestVersionOn(network: NetworkId | undefined): number {
+    const known = this.#lowestVersions.get(network);
+    if (known !== undefined) return known;
+    const users = network && nodesOn(this.#view, network);
+    const nodes = users === undefined ? this.#all : this.#all.filter(({ id }) => users.has(id));
+    const version = lowest(nodes, ({ id }) => this.#context.appliedVersions.get(id) ?? 0);
+    this.#lowestVersions.set(network, version);
+    return version;
   }
+}
+
+function lowest(nodes: readonly Node[], valueFor: (node: Node) => number): number {
+  return nodes.reduce((least, node) => Math.min(least, valueFor(node)), Number.POSITIVE_INFINITY);
 }
 
 /**

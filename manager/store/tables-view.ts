@@ -22,6 +22,7 @@ import type {
 export class TablesView implements StoreView {
   readonly version: number;
   protected readonly tables: Tables;
+  #cached: Map<() => object, object> | undefined;
 
   constructor(tables: Tables, version: number) {
     this.tables = tables;
@@ -74,6 +75,13 @@ export class TablesView implements StoreView {
 
   needOf(revision: Revision): Need | undefined {
     return revisionConverter.needOf?.(revision);
+  }
+
+  cached<T extends object>(make: () => T): T {
+    this.#cached ??= new Map();
+    const value = this.#cached.get(make) ?? make();
+    this.#cached.set(make, value);
+    return value as T;
   }
 }
 

@@ -92,8 +92,8 @@ export interface TaskTable extends TableView<TaskId, Task> {
    * state is Shutdown or later. `state` limits the result to tasks in that observed state, `services` to theirs.
    */
   unsettled(state?: TaskState, services?: ReadonlySet<ServiceId>): readonly Task[];
-  /** Returns the services that have new or pending tasks; the set can contain others. */
-  waitingServices(): ReadonlySet<ServiceId>;
+  /** Returns the services that have unsettled tasks in an observed state; the set can contain others. */
+  unsettledServices(state: TaskState): ReadonlySet<ServiceId>;
   /** Returns the tasks that a draft has changed, in order of id. The result can contain others. */
   drafted(): readonly Task[];
   /** Returns the number of tasks by observed state, without states that have no task. */
@@ -133,6 +133,11 @@ export interface StoreView {
   revisionsOf(serviceId: ServiceId): readonly Revision[];
   /** Returns what older releases cannot read in a revision. */
   needOf(revision: Revision): Need | undefined;
+  /**
+   * Returns the object that `make` created at its first call for this view. Use this instead of a WeakMap with views as keys,
+   * whose values only a full garbage collection frees.
+   */
+  cached<T extends object>(make: () => T): T;
 }
 
 /**

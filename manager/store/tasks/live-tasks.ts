@@ -23,6 +23,8 @@ const BEFORE_IMAGES_MAX = 1_000;
 /** Sorts before every id. */
 const FIRST_ID = '0'.repeat(25);
 
+const UNSETTLED_STATES = Object.values(TaskState).filter((state) => state <= TaskState.Running);
+
 type MutableSummary = { -readonly [Key in keyof TaskSummary]: TaskSummary[Key] };
 
 const EMPTY_SUMMARY: Omit<TaskSummary, 'serviceId'> = {
@@ -124,12 +126,26 @@ export class LiveTasks implements RowSource {
 
   /** Returns the unsettled tasks in order of id, of one observed state and some services if these are given. */
   allUnsettled(state?: TaskState, services?: ReadonlySet<ServiceId>): Task[] {
-    const rows = this.#unsettledRows(state ?? TaskState.New, state ?? TaskState.Running);
-    return this.#inOrderOfId(services ? rows.filter((row) => services.has(this.#serviceOf(row))) : rows);
+    const states = state === undefined ? UNSETTLED_STATES : [state];
+    const rows = states.flatMap((each) => {
+      const ids = services ?? this.unsettledServices(each);
+      return [...ids].flatMap((id) => this.#unsettledRows(each, this.services.idOf(id)));
+    });
+    return this.#inOrderOfId(rows);
   }
 
-  waitingServices(): Set<ServiceId> {
-    return new Set(this.#unsettledRows(TaskState.New, TaskState.Pending).map((row) => this.#serviceOf(row)));
+  /** Returns the services that have unsettled tasks in an observed state, without reading each task. */
+  unsettledServices(state: TaskState): Set<ServiceId> {
+    const { columns } = this;
+    const found = new Set<ServiceId>();
+    columns.setState(PROBE_ROW, state);
+    columns.setService(PROBE_ROW, 0);
+    for (;;) {
+      const [row] = this.unsettledByState.from(PROBE_ROW, (each) => columns.state(each) === state, 1);
+      if (row === undefined) return found;
+      found.add(this.#serviceOf(row));
+      columns.setService(PROBE_ROW, columns.service(row) + 1);
+    }
   }
 
   #rowsOn(nodeId: NodeId): number[] {
@@ -138,9 +154,12 @@ export class LiveTasks implements RowSource {
     return this.sortedByNode.from(PROBE_ROW, (row) => this.columns.node(row) === node);
   }
 
-  #unsettledRows(firstState: TaskState, lastState: TaskState): number[] {
-    this.columns.setState(PROBE_ROW, firstState);
-    return this.unsettledByState.from(PROBE_ROW, (row) => this.columns.state(row) <= lastState);
+  #unsettledRows(state: TaskState, service: number): number[] {
+    const { columns } = this;
+    columns.setState(PROBE_ROW, state);
+    columns.setService(PROBE_ROW, service);
+    const fits = (row: number): boolean => columns.state(row) === state && columns.service(row) === service;
+    return this.unsettledByState.from(PROBE_ROW, fits);
   }
 
   #inOrderOfId(rows: number[]): Task[] {

@@ -136,6 +136,8 @@ function writeStatus(status: TaskStatus, flags: number): void {
 
 function writeNetworks(networks: readonly NetworkAttachment[], strings: StringTable): void {
   writer.count(networks.length);
+  // An iterator over a frozen array is slow, also over an empty one.
+  if (networks.length === 0) return;
   for (const { networkId, addresses, aliases } of networks) {
     writeString(networkId, strings);
     writer.count(addresses.length * 2 + (aliases === undefined ? 0 : 1));

@@ -171,8 +171,9 @@ export class TaskRows implements TaskTable {
     return mergeTasks(overlay, live, here, compareTaskIds);
   }
 
-  waitingServices(): ReadonlySet<ServiceId> {
-    return this.#live.waitingServices().union(new Set(this.drafted().map(({ serviceId }) => serviceId)));
+  unsettledServices(state: TaskState): ReadonlySet<ServiceId> {
+    const here = this.drafted().filter(({ status }) => status.state === state);
+    return this.#live.unsettledServices(state).union(new Set(here.map(({ serviceId }) => serviceId)));
   }
 
   drafted(): readonly Task[] {

@@ -7,6 +7,7 @@ import { StoreCopy } from '#manager/store/store-copy.ts';
 import { Tables } from '#manager/store/tables.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { clusterRow, networkRow, nodeRow } from './rows.ts';
 
 const WEB = 'service-web' as ServiceId;
@@ -112,4 +113,10 @@ test('forecast: scheduled jobs do not run while an update takes longer', async (
   await change(copy, { task: { container: { image: 'web:2' } } });
   t.true(copy.nowMs > startedMs + 3_600_000);
   t.is(copy.view().tasks.serviceTaskCount(id), 0);
+});
+
+test('forecast: a service needs several passes, places and starts all its tasks', async (t) => {
+  const copy = await clusterWith({});
+  await change(copy, { mode: { kind: 'replicated', replicas: 2_000 } });
+  t.deepEqual([...copy.view().tasks.countByState()], [[TaskState.Running, 2_000]]);
 });

@@ -3,7 +3,7 @@ import { isMassStart } from '#manager/dispatcher/gathering.ts';
 import { LEADER_LOOP_OPTS } from '#manager/leader/loop.ts';
 import { workOf } from '#manager/leader/work.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
-import type { Change } from '#manager/store/changes.ts';
+import type { Change, ChangeOf } from '#manager/store/changes.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
@@ -70,6 +70,29 @@ test('large cluster: many tasks wait for a node, each pass serves one service, a
   await entriesAfter(led, availability('active'));
   t.is(led.opened.store.view().tasks.countByState().get(TaskState.Assigned), 400);
   t.is(Math.max(...changedInPass), 100);
+});
+
+test('large cluster: many tasks wait for their release, each pass releases those of one service', async (t) => {
+  const ports = [{ protocol: 'tcp', targetPort: 80, publishMode: 'ingress' }] as const;
+  const published = SERVICES.map((change): Change => {
+    const { id, spec } = (change as ChangeOf<'putService'>).service;
+    return { kind: 'putService', service: { id, spec: { ...spec, endpoint: { ports } } } };
+  });
+  const led = await lead({ tasksMax: 150 }, published);
+  t.teardown(led.stop);
+  const { store } = led.opened;
+  await entriesAfter(led);
+  const status = { state: TaskState.Running, atMs: 1, message: 'started' };
+  const tasks = [...store.view().tasks.all()];
+  await entriesAfter(led, ...tasks.map(({ id }): Change => ({ kind: 'setTaskStatus', taskId: id, status })));
+  const services = [...store.view().services.all()];
+  await entriesAfter(led, ...services.map(({ id }): Change => ({ kind: 'delete', table: 'service', id })));
+  const released: number[] = [];
+  store.subscribe(({ events }) => void released.push(events.length));
+  led.network.report('a', store.view().version);
+  for (let turns = 0; turns < 10; turns++) await quiet();
+  t.deepEqual(released, [100, 100, 100, 100]);
+  t.true([...store.view().tasks.all()].every((task) => task.released));
 });
 
 test('large cluster: a start is a mass start while 10,000 tasks are still to be created', async (t) => {

@@ -180,6 +180,8 @@ export class SimulatedCluster {
       const expired = this.#timers.takeExpired(this.nowMs);
       if (expired === 'all') this.#changes.addAll();
       else this.#changes.addServices(expired);
+      // As after a report of a manager.
+      this.#changes.dataPlanesChanged();
       const scope = this.#changes.take(this.view);
       const { changes, requeueAtMs } = this.#pass(scope);
       this.#setTimers(scope, requeueAtMs);

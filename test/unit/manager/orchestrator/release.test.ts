@@ -1,4 +1,8 @@
 import test from 'ava';
+import { UsageCounters } from '#manager/leader/usage-counters.ts';
+import type { ReconcileContext } from '#manager/orchestrator/controller.ts';
+import { releaseController } from '#manager/orchestrator/release.ts';
+import type { Draft } from '#manager/store/view.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { attachmentId, type NetworkId, type NodeId, type ServiceId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -45,6 +49,23 @@ test('release: the task publishes ports, waits for all nodes that are up', (t) =
   sim.silentNodes.clear();
   sim.settle();
   t.is(sim.view.services.get(web), undefined);
+});
+
+test('release: many tasks wait for a node, reads the version of each node once', (t) => {
+  const { sim, web } = cluster({ endpoint: PUBLISHED, mode: { kind: 'replicated', replicas: 50 } });
+  sim.silentNodes.add('d' as NodeId);
+  leaving(sim, web);
+  const asked: NodeId[] = [];
+  const context: ReconcileContext = {
+    nowMs: 0,
+    scope: 'all',
+    morePartsFollow: false,
+    appliedVersions: { get: (id) => void asked.push(id) },
+    silentMachines: new Set(),
+    usage: new UsageCounters(() => undefined),
+  };
+  t.deepEqual(releaseController.plan(sim.view as Draft, context).changes, []);
+  t.deepEqual(asked, ['a', 'b', 'c', 'd']);
 });
 
 test('release: a node is in state unknown after a change of leader, waits for it too', (t) => {
