@@ -12,6 +12,9 @@ export type EncodableMessage<T> = T extends Uint8Array
 
 export type MessageName = keyof Messages;
 
+/** protobufjs decodes longer texts in one piece. */
+const SHORT_TEXT_BYTES = 64;
+
 // Makes protobufjs return 64-bit integers as numbers: all values are below 2^53. A bigint would be encoded as 0 without
 // an error.
 (protobuf.util as { Long: unknown }).Long = undefined;
@@ -25,6 +28,23 @@ protobuf.util.oneOfSetter = (names: string[]) =>
     for (const name of Object.keys(this))
       if (name !== chosen && names.includes(name)) Reflect.deleteProperty(this, name);
   };
+
+// protobufjs joins a short text from pieces of 8 characters. V8 keeps these pieces, and follows them each time that an id is
+// compared or looked up.
+const utf8 = protobuf.util.utf8 as unknown as {
+  readStrict(bytes: Uint8Array, start: number, end: number): string;
+};
+const { readStrict } = utf8;
+utf8.readStrict = (bytes, start, end) =>
+  bytes instanceof Buffer && isShortAscii(bytes, start, end)
+    ? bytes.toString('latin1', start, end)
+    : readStrict(bytes, start, end);
+
+function isShortAscii(bytes: Uint8Array, start: number, end: number): boolean {
+  if (end - start > SHORT_TEXT_BYTES) return false;
+  for (let at = start; at < end; at++) if ((bytes[at] as number) >= 0x80) return false;
+  return true;
+}
 
 /** Encodes and decodes the messages of one generated file; `Messages` is its map of messages. */
 export class Codec<Messages> {

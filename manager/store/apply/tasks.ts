@@ -18,8 +18,7 @@ const NO_NETWORKS: readonly NetworkAttachment[] = Object.freeze([]);
 export function createTask(writer: Writer, change: ChangeOf<'createTask'>): void {
   const service = writer.get('service', change.serviceId);
   if (service === undefined) return;
-  writer.putCounters('service', { ...service, tasksMade: service.tasksMade + 1 });
-  const id = deriveTaskId(service.id, writer.epoch, service.tasksMade);
+  const id = deriveTaskId(service.id, writer.epoch, writer.countTask(service));
   // On the very unlikely collision of ids nothing is created; the orchestrator plans the task again.
   if (writer.get('task', id) !== undefined) return;
   const { specVersion } = change;

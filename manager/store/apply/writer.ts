@@ -1,4 +1,4 @@
-import type { Stored, Task } from '#proto/types/objects.ts';
+import type { Service, Stored, Task } from '#proto/types/objects.ts';
 import type { TableName } from '../changes.ts';
 import { keyOf, type TableRows, type Tables } from '../tables.ts';
 import type { StoreEvent } from '../view.ts';
@@ -13,9 +13,11 @@ interface WrittenRow {
   row: TableRows[TableName] | undefined;
   /** False while only counters changed: these emit no event. */
   hasEvent: boolean;
-  /** `row` is not in the table yet. */
+  /** `row` is not in the table yet, and is changed in place. */
   isDeferred: boolean;
 }
+
+type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 type TaskFields = Omit<NewRow<'task'>, OptionalAtCreation> & {
   readonly [Key in OptionalAtCreation]?: Task[Key] | undefined;
@@ -58,7 +60,7 @@ export class Writer {
     return this.#tables.cluster?.epoch ?? 0;
   }
 
-  /** Like `tables.get`, but deferred writes stay so. */
+  /** Like `tables.get`, but deferred writes stay so: later ones can change the result. */
   get<Table extends TableName>(table: Table, key: string): TableRows[Table] | undefined {
     const written = this.#byKey[table]?.get(key);
     return written === undefined
@@ -66,28 +68,33 @@ export class Writer {
       : (written.row as TableRows[Table] | undefined);
   }
 
-  /** Creates a task or changes fields of it. They are copied by name, which is many times faster than spreading a frozen object. */
+  /** Creates a task or changes fields of it. */
   putTask(task: TaskFields, change: TaskChange = {}): void {
     const written = this.#recordWrite('task', task.id, true);
-    const row: { -readonly [Key in keyof Task]: Task[Key] } = {
+    if (!written.isDeferred) this.#defer(written, this.#copyOf(task, written.row?.createdAtMs ?? this.atMs));
+    Object.assign(written.row as Task, change);
+  }
+
+  /** Copies the fields by name, which is many times faster than spreading a frozen object. */
+  #copyOf(task: TaskFields, createdAtMs: number): Task {
+    const row: Mutable<Task> = {
       id: task.id,
       serviceId: task.serviceId,
       specVersion: task.specVersion,
       slot: task.slot,
-      desired: change.desired ?? task.desired,
-      status: change.status ?? task.status,
-      networks: change.networks ?? task.networks,
+      desired: task.desired,
+      status: task.status,
+      networks: task.networks,
       version: this.version,
-      createdAtMs: written.row?.createdAtMs ?? this.atMs,
+      createdAtMs,
       updatedAtMs: this.atMs,
     };
-    const { nodeId = task.nodeId, leavingVersion = task.leavingVersion, released = task.released } = change;
-    if (nodeId !== undefined) row.nodeId = nodeId;
+    if (task.nodeId !== undefined) row.nodeId = task.nodeId;
     if (task.attempt !== undefined) row.attempt = task.attempt;
     if (task.startAfterMs !== undefined) row.startAfterMs = task.startAfterMs;
-    if (leavingVersion !== undefined) row.leavingVersion = leavingVersion;
-    if (released !== undefined) row.released = released;
-    this.#defer(written, row);
+    if (task.leavingVersion !== undefined) row.leavingVersion = task.leavingVersion;
+    if (task.released !== undefined) row.released = task.released;
+    return row;
   }
 
   /** Creates or replaces a row and sets its version and times. */
@@ -96,13 +103,16 @@ export class Writer {
     const written = this.#recordWrite(table, key, true);
     const createdAtMs = written.row?.createdAtMs ?? this.atMs;
     const stamped = { ...row, version: this.version, createdAtMs, updatedAtMs: this.atMs };
+    written.isDeferred = false;
     written.row = Object.freeze(stamped) as unknown as TableRows[Table];
     this.#tables.put(table, written.row as TableRows[Table]);
   }
 
-  /** Replaces a row of which only counters changed. Its version stays, and no event is emitted. */
-  putCounters<Table extends TableName>(table: Table, row: TableRows[Table]): void {
-    this.#defer(this.#recordWrite(table, keyOf(table, row), false), row);
+  /** Counts a task of a stored service and returns its serial number. The version of the service stays, and no event is emitted. */
+  countTask(service: Service): number {
+    const written = this.#recordWrite('service', service.id, false);
+    if (!written.isDeferred) this.#defer(written, { ...service });
+    return (written.row as Mutable<Service>).tasksMade++;
   }
 
   remove(table: TableName, key: string): void {
@@ -129,15 +139,16 @@ export class Writer {
   }
 
   #defer(written: WrittenRow, row: TableRows[TableName]): void {
-    if (!written.isDeferred) this.#deferred.push(written);
+    this.#deferred.push(written);
     written.isDeferred = true;
-    written.row = Object.freeze(row);
+    written.row = row;
   }
 
   #flush(): void {
     if (this.#deferred.length === 0) return;
     for (const written of this.#deferred) {
-      this.#tables.put(written.table, written.row as TableRows[TableName]);
+      if (written.isDeferred)
+        this.#tables.put(written.table, Object.freeze(written.row as TableRows[TableName]));
       written.isDeferred = false;
     }
     this.#deferred = [];

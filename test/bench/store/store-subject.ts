@@ -21,6 +21,7 @@ const FLAGS = [
   '--expose-gc',
   '--max-semi-space-size=16',
   '--heap-growing-percent=50',
+  '--no-allocation-site-pretenuring',
 ];
 const ENV = { MALLOC_ARENA_MAX: '2', MALLOC_MMAP_THRESHOLD_: '262144', MALLOC_TRIM_THRESHOLD_: '1048576' };
 
