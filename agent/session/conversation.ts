@@ -45,13 +45,15 @@ export interface ClusterUpdate {
   readonly certificate: WantedCertificate;
   /** PEM. */
   readonly roots: string;
+  /** The node opens a standby connection within this time; 0 if it needs none. */
+  readonly standbySpreadMs: number;
 }
 
 export interface ConversationModules {
   readonly clock: Clock;
   readonly random: Pick<Random, 'next'>;
   /** Called when the manager has accepted the node; assignment versions of this session belong to `epoch`. */
-  readonly welcomed: (epoch: number) => void;
+  readonly welcomed: (welcome: Pick<ManagerMessageWelcome, 'epoch' | 'resumed'>) => void;
   readonly onCluster: (update: ClusterUpdate) => void;
   readonly assigned: () => NodeAssignments;
   /** The epoch that the version belongs to. */
@@ -163,12 +165,13 @@ export class ManagerStream {
         managers: managers.map(({ nodeId, addr }) => ({ nodeId: nodeId as NodeId, addr })),
         certificate: { role: nodeRole.fromWire(role), spreadMs, ...(issuer && { issuer }) },
         roots: rootCertificates,
+        standbySpreadMs: message.cluster.standbySpreadMs,
       });
     }
   }
 
-  #welcome({ heartbeatPeriodMs: periodMs, epoch }: ManagerMessageWelcome): void {
-    this.#modules.welcomed(epoch);
+  #welcome({ heartbeatPeriodMs: periodMs, epoch, resumed }: ManagerMessageWelcome): void {
+    this.#modules.welcomed({ epoch, resumed });
     const beat = (): void => {
       const jitter = 1 - BEAT_JITTER + 2 * BEAT_JITTER * this.#modules.random.next();
       this.#after(periodMs * jitter, () => {

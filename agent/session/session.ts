@@ -12,10 +12,16 @@ import type { TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import { appliedVersionAfter } from './applied-version.ts';
 import { NOTHING_ASSIGNED } from './assigned.ts';
-import { type ClusterUpdate, ManagerStream, type OutgoingMessages } from './conversation.ts';
+import {
+  type ClusterUpdate,
+  type ConversationModules,
+  ManagerStream,
+  type OutgoingMessages,
+} from './conversation.ts';
 import type { Managers } from './managers.ts';
 import { isCertificateFailure } from './reenroll.ts';
 import { Reports } from './reports.ts';
+import { Standby } from './standby.ts';
 
 export interface SessionModules {
   readonly dialer: RpcDialer;
@@ -25,7 +31,7 @@ export interface SessionModules {
   readonly log: Log;
   /** Receives the node's complete assignments after each change. */
   readonly consumer: { onAssigned(assigned: NodeAssignments): void };
-  /** Returns the status of every task on this node, which is sent to each new manager. */
+  /** Returns the status of every task on this node, which is sent unless the managers have all reports. */
   readonly statuses: () => Iterable<readonly [TaskId, TaskStatus]>;
   /** Called with new cluster information; the session itself stores the list of managers. */
   readonly onCluster: (update: ClusterUpdate) => void;
@@ -38,6 +44,8 @@ export interface SessionModules {
 export interface SessionStatus {
   /** The manager of the current session. */
   readonly manager?: string;
+  /** The manager to which a standby connection is open. */
+  readonly standby?: string;
   /** Error of the last attempt, if there is no session. */
   readonly error?: string;
   /** Why all managers refuse this node: it was removed from the cluster. */
@@ -63,7 +71,10 @@ export class Session implements AsyncDisposable {
   readonly #out: OutgoingMessages;
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
+  readonly #standby: Standby;
   #assigned = NOTHING_ASSIGNED;
+  /** The number of dropped reports when all statuses were last sent. */
+  #repeatedDrops = 0;
   /** Epoch of the stored assignments, and epoch of the current manager. */
   #epoch = 0;
   #spokenEpoch = 0;
@@ -79,6 +90,7 @@ export class Session implements AsyncDisposable {
 
   constructor(description: NodeDescription, modules: SessionModules) {
     this.#modules = modules;
+    this.#standby = new Standby(modules);
     const reports = new Reports(LIMITS.statusReportsWaitingMax);
     this.#out = { description, reports, appliedVersion: 0, changed: new WakeSignal() };
     this.#running = this.#run(this.#stopping.signal);
@@ -86,7 +98,9 @@ export class Session implements AsyncDisposable {
   }
 
   status(): SessionStatus {
-    return this.#refusals < REFUSALS_MIN ? this.#status : { ...this.#status, refusal: this.#refusal };
+    const { addr: standby } = this.#standby;
+    const refusal = this.#refusals < REFUSALS_MIN ? {} : { refusal: this.#refusal };
+    return { ...this.#status, ...refusal, ...(standby && { standby }) };
   }
 
   /** Resolves when a manager has accepted this node for the first time, or the session was closed. */
@@ -170,10 +184,10 @@ export class Session implements AsyncDisposable {
       return false;
     }
     let welcomed = false;
-    const conversation = this.#conversation((epoch) => {
+    const conversation = this.#conversation(addr, ({ epoch, resumed }) => {
       welcomed = true;
       this.#spokenEpoch = epoch;
-      this.#welcomed(addr);
+      this.#welcomed(addr, resumed);
     });
     try {
       await conversation.run(dialer.client('Dispatcher', addr, 'manager'), signal);
@@ -187,6 +201,7 @@ export class Session implements AsyncDisposable {
         if (isCertificateFailure(error)) this.#modules.onCertificateFailure();
       }
     }
+    this.#standby.stop();
     this.#left = addr;
     return welcomed;
   }
@@ -200,37 +215,46 @@ export class Session implements AsyncDisposable {
 
   #choose(): string | undefined {
     const local = this.#modules.localAddr();
-    return local !== undefined && local !== this.#left ? local : this.#modules.managers.pick(this.#left);
+    const standby = this.#standby.take();
+    if (local !== undefined && local !== this.#left) return local;
+    return standby ?? this.#modules.managers.pick(this.#left);
   }
 
-  #conversation(welcomed: (epoch: number) => void): ManagerStream {
+  #conversation(addr: string, welcomed: ConversationModules['welcomed']): ManagerStream {
     return new ManagerStream(this.#out, {
       clock: this.#modules.clock,
       random: this.#modules.random,
       welcomed,
-      onCluster: (update) => this.#learn(update),
+      onCluster: (update) => this.#learn(addr, update),
       assigned: () => this.#assigned,
       epoch: () => this.#epoch,
       onAssigned: (assigned, complete) => this.#take(assigned, complete),
     });
   }
 
-  #welcomed(addr: string): void {
-    const { managers, log, statuses } = this.#modules;
+  #welcomed(addr: string, resumed: boolean): void {
+    const { managers, log } = this.#modules;
     managers.succeeded(addr);
     log.info('a session with a manager has begun', { addr });
     this.#status = { manager: addr };
     this.#refusals = 0;
     this.#begun.resolve();
-    for (const [taskId, status] of statuses()) this.#out.reports.add(taskId, status);
-    this.#out.changed.up();
+    if (!resumed || this.#out.reports.dropped > this.#repeatedDrops) this.#repeatStatuses();
   }
 
-  #learn(update: ClusterUpdate): void {
+  #repeatStatuses(): void {
+    const { reports, changed } = this.#out;
+    this.#repeatedDrops = reports.dropped;
+    for (const [taskId, status] of this.#modules.statuses()) reports.add(taskId, status);
+    changed.up();
+  }
+
+  #learn(addr: string, update: ClusterUpdate): void {
     const { managers, log, onCluster } = this.#modules;
     managers.learn(update.managers).catch((error: unknown) => {
       log.warn('the list of managers could not be written', { err: error });
     });
+    if (update.standbySpreadMs > 0) this.#standby.start(addr, update.standbySpreadMs);
     onCluster(update);
   }
 

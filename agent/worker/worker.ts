@@ -76,7 +76,7 @@ export class Worker implements AsyncDisposable {
     });
   }
 
-  /** Returns the status of every task. Sent again to each new manager, which may have missed some. */
+  /** Returns the status of every task. Sent again to a manager that may have missed some. */
   statuses(): [TaskId, TaskStatus][] {
     return [...this.#entries].map(([taskId, { record }]) => [taskId, record.status]);
   }

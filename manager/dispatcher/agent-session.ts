@@ -8,15 +8,10 @@ import type { NetworkId, NodeId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { StoreView } from '../store/view.ts';
 import { UnacknowledgedVersions } from './applied-versions.ts';
-import {
-  changedAssignments,
-  completeAssignments,
-  type DirtyRowIds,
-  isEmpty,
-  type SentState,
-} from './assignments.ts';
+import { changedAssignments, completeAssignments, isEmpty, type SentState } from './assignments.ts';
 import { DirtyRows } from './dirty-rows.ts';
 import { splitDiff } from './parts.ts';
+import type { Resumption } from './resume.ts';
 import type { RowKind } from './touched.ts';
 
 type ClusterInfo = NonNullable<EncodableMessage<ManagerMessage>['cluster']>;
@@ -29,12 +24,6 @@ export interface AgentSessionOpts {
   /** Heartbeat period that the agent must keep. */
   readonly periodMs: number;
   readonly epoch: number;
-}
-
-/** The state that an agent received from another manager, and the rows that may have changed since. */
-export interface Resumption {
-  readonly sent: SentState;
-  readonly missed: DirtyRowIds;
 }
 
 export interface AgentSessionModules {
@@ -144,7 +133,7 @@ export class AgentSession {
     signal.addEventListener('abort', abort, { once: true });
     try {
       const { sessionId, periodMs, epoch } = this.opts;
-      yield { welcome: { sessionId, heartbeatPeriodMs: periodMs, epoch } };
+      yield { welcome: { sessionId, heartbeatPeriodMs: periodMs, epoch, resumed: this.#sent !== undefined } };
       while (!this.#closing || this.#storedDue !== undefined) {
         const messages = [...this.#dueMessages()];
         yield* messages;

@@ -9,11 +9,17 @@ import type { EventBatch, StoreView } from '../store/view.ts';
 /** Certificates that the leader issues per second at most when all nodes change to another root. */
 const RENEWALS_PER_S = 100;
 
+/** From this many nodes on, the TLS handshakes with the agents of a lost manager would take the others about a second. */
+const STANDBY_NODES_MIN = 200;
+/** Standby connections that all agents together open per second. */
+const STANDBYS_PER_S = 200;
+
 type ClusterInfo = NonNullable<EncodableMessage<ManagerMessage>['cluster']>;
 
 /** Returns the managers' addresses, the node's role and the root certificates, to be sent to the node. */
 export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
   const node = view.nodes.get(nodeId);
+  const { size } = view.nodes;
   return {
     managers: [...view.nodes.managers.all()].flatMap(({ id, manager }) =>
       manager ? [{ nodeId: id, addr: manager.addr }] : [],
@@ -21,7 +27,8 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
     role: node === undefined ? 'worker' : certificateRole(node),
     rootCertificates: view.cluster === undefined ? '' : trustedRoots(view.cluster),
     issuer: view.cluster === undefined ? null : signingRoot(view.cluster).digest,
-    renewalSpreadMs: Math.ceil((view.nodes.size * 1_000) / RENEWALS_PER_S),
+    renewalSpreadMs: Math.ceil((size * 1_000) / RENEWALS_PER_S),
+    standbySpreadMs: size < STANDBY_NODES_MIN ? 0 : Math.ceil((size * 1_000) / STANDBYS_PER_S),
   };
 }
 

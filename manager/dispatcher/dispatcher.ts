@@ -12,6 +12,7 @@ import type {
   AgentMessageReports,
   ManagerMessage,
   MeasuredLoad,
+  StandbyReply,
 } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
@@ -25,12 +26,12 @@ import {
 } from '#proto/types/ids.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import type { EventBatch, Store } from '../store/view.ts';
-import { AgentSession, type Resumption } from './agent-session.ts';
+import { AgentSession } from './agent-session.ts';
 import { clusterInfoFor, clusterInfoTouched } from './cluster-info.ts';
 import { gatheringMs, isMassStart } from './gathering.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import type { Reporter } from './reporter.ts';
-import { type AgentState, MissedRows, sentStateOf } from './resume.ts';
+import { type AgentState, Resumptions } from './resume.ts';
 import type { Sessions } from './sessions.ts';
 import { SharedBarrier } from './shared-barrier.ts';
 import { changedRows } from './touched.ts';
@@ -56,8 +57,6 @@ export interface DispatcherModules {
 const SWEEP_MS = 1_000;
 /** How long a new session waits for a read barrier. After that it starts from the local store, which may be stale. */
 const BARRIER_MS_MAX = 2_000;
-/** How long resumed sessions share what was read of the latest log entries. */
-const MISSED_KEPT_MS = 10_000;
 const HELLO_MS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
 /** Bytes of a node's task loads: twice what agents send. */
@@ -70,7 +69,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   readonly #unsubscribe: () => void;
   #cancelSweep: () => void = () => undefined;
   readonly #wakeQueue: WakeQueue;
-  #missed: { readonly rows: MissedRows; readonly sinceMs: number } | undefined;
+  readonly #resumptions: Resumptions;
   #stopped = false;
 
   constructor(modules: DispatcherModules) {
@@ -79,6 +78,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       gatheringMs(modules.store.view().nodes.size),
     );
     this.#wakeQueue = new WakeQueue(modules.clock, modules.sessions, () => isMassStart(modules.store.view()));
+    this.#resumptions = new Resumptions(modules.store, modules.livenessClock);
     this.#unsubscribe = modules.store.subscribe((batch) => this.#applied(batch));
     const gauge = modules.metrics.gauge(
       'shoal_dispatcher_sessions',
@@ -100,6 +100,11 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     } finally {
       this.#close(session);
     }
+  }
+
+  /** The call itself keeps the agent's connection open. */
+  async standby(): Promise<EncodableMessage<StandbyReply>> {
+    return {};
   }
 
   /** Ends every session, so that the agents connect to other managers. */
@@ -137,22 +142,12 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     this.#modules.sessions
       .add(session)
       ?.end(new ShoalError('CANCELLED', 'the node has started another session'));
-    const resumption = known && this.#resumption(nodeId, known);
+    const resumption = known && this.#resumptions.of(nodeId, known);
     if (resumption) session.resume(resumption);
     this.#modules.reporter.changed(nodeId);
     const resumed = resumption !== undefined;
     this.#modules.log.info('agent session started', { node: nodeId, addr: opts.addr, resumed });
     return session;
-  }
-
-  /** Returns how to resume from the state that the agent has; undefined if it must receive everything. */
-  #resumption(nodeId: NodeId, known: AgentState): Resumption | undefined {
-    const { store } = this.#modules;
-    const view = store.view();
-    if (known.epoch !== view.cluster?.epoch || known.version > view.version) return undefined;
-    this.#missed ??= { rows: new MissedRows(store), sinceMs: this.#modules.livenessClock.nowMs() };
-    const missed = this.#missed.rows.since(known.version, nodeId);
-    return missed && { sent: sentStateOf(known), missed };
   }
 
   async #hello(
@@ -244,8 +239,9 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   }
 
   #applied(batch: EventBatch): void {
-    const { store } = this.#modules;
-    for (const { scope, topic, id, isNewTask } of changedRows(batch, store.view())) {
+    const rows = changedRows(batch, this.#modules.store.view());
+    this.#resumptions.record(rows);
+    for (const { scope, topic, id, isNewTask } of rows) {
       for (const session of this.#modules.sessions.in(scope)) {
         session.touch(topic, id, batch.version);
         this.#modules.reporter.appliedVersionChanged(session.opts.nodeId);
@@ -285,8 +281,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   /** Ends the sessions of agents whose heartbeats stopped. */
   #sweep(): void {
     const nowMs = this.#modules.livenessClock.nowMs();
-    if (this.#missed !== undefined && nowMs - this.#missed.sinceMs >= MISSED_KEPT_MS)
-      this.#missed = undefined;
+    this.#resumptions.sweep();
     const graceMs = this.#modules.periodMs() * LIMITS.heartbeatMissesMax;
     for (const session of [...this.#modules.sessions.all()]) {
       if (nowMs - session.heardMs < graceMs) continue;

@@ -3,12 +3,13 @@ import type { FileId, NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { EventBatch, Store, StoreView } from '../store/view.ts';
 import type { DirtyRowIds, SentState } from './assignments.ts';
 import { DirtyRows } from './dirty-rows.ts';
+import { LatestChanges } from './latest-changes.ts';
 import { isIngress } from './rows.ts';
 import { type ChangedRow, changedRows } from './touched.ts';
 
 /*
  * Resumes the session of an agent that lost its manager: the agent names the state it has, and receives only the changes
- * since. Keeps a failover cheap, when thousands of agents reconnect at once. Pure.
+ * since. Keeps a failover cheap, when thousands of agents reconnect at once.
  */
 
 /** The state that an agent reports when it connects. */
@@ -20,7 +21,55 @@ export interface AgentState {
   readonly files: readonly FileId[];
 }
 
-export function sentStateOf(known: AgentState): SentState {
+/** The state that an agent received from another manager, and the rows that may have changed since. */
+export interface Resumption {
+  readonly sent: SentState;
+  readonly missed: DirtyRowIds;
+}
+
+/** How long resumed sessions share what was read of the latest log entries. */
+const MISSED_KEPT_MS = 10_000;
+
+/** Decides for each agent that connects whether it can continue from its state. */
+export class Resumptions {
+  readonly #store: Pick<Store, 'view' | 'watchFrom'>;
+  readonly #clock: { nowMs(): number };
+  readonly #latestChanges: LatestChanges;
+  #missed: { readonly rows: MissedRows; readonly sinceMs: number } | undefined;
+
+  constructor(store: Pick<Store, 'view' | 'watchFrom'>, clock: { nowMs(): number }) {
+    this.#store = store;
+    this.#clock = clock;
+    this.#latestChanges = new LatestChanges(store.view().version);
+  }
+
+  /** Must be called after every log entry, with the rows that it may change for nodes. */
+  record(rows: readonly ChangedRow[]): void {
+    this.#latestChanges.record(rows, this.#store.view());
+  }
+
+  /** Returns undefined if the agent must receive everything. */
+  of(nodeId: NodeId, known: AgentState): Resumption | undefined {
+    const view = this.#store.view();
+    if (known.epoch !== view.cluster?.epoch || known.version > view.version) return undefined;
+    const missed = this.#missedBy(nodeId, known);
+    return missed && { sent: sentStateOf(known), missed };
+  }
+
+  /** Frees what was read for the agents of an earlier failover. */
+  sweep(): void {
+    if (this.#missed !== undefined && this.#clock.nowMs() - this.#missed.sinceMs >= MISSED_KEPT_MS)
+      this.#missed = undefined;
+  }
+
+  #missedBy(nodeId: NodeId, { networks, version }: AgentState): DirtyRowIds | undefined {
+    if (this.#latestChanges.isCurrent(nodeId, networks, version)) return new DirtyRows().take();
+    this.#missed ??= { rows: new MissedRows(this.#store), sinceMs: this.#clock.nowMs() };
+    return this.#missed.rows.since(version, nodeId);
+  }
+}
+
+function sentStateOf(known: AgentState): SentState {
   return {
     version: known.version,
     networks: new Set(known.networks),
@@ -44,7 +93,7 @@ interface EntryRows {
 }
 
 /** Finds the rows that agents have missed. Reads each log entry once for all of them; drop the object when they are back. */
-export class MissedRows {
+class MissedRows {
   readonly #store: Pick<Store, 'view' | 'watchFrom'>;
   /** The entries after version `#from`, up to `#to`. */
   #entries: EntryRows[] = [];

@@ -98,7 +98,8 @@ class Channels implements RpcDialer, AsyncDisposable {
       closing: this.#closing.signal,
       open: () => {
         const channel = this.#channel(addr, expect);
-        return { client: channel.client, ended: channel.begin() };
+        const retire = (): void => this.#retire(keyOf(addr, expect));
+        return { client: channel.client, ended: channel.begin(), retire };
       },
     };
     const calls = methodsOf(service).map((method) => [method.name, invoke(method, route)]);
@@ -113,7 +114,7 @@ class Channels implements RpcDialer, AsyncDisposable {
   }
 
   #channel(addr: string, expect: Expect): Channel {
-    const key = `${expect} ${addr}`;
+    const key = keyOf(addr, expect);
     const channel = this.#channels.get(key) ?? new Channel(this.#connect(addr, expect));
     this.#channels.delete(key);
     this.#channels.set(key, channel);
@@ -143,4 +144,8 @@ class Channels implements RpcDialer, AsyncDisposable {
   #retireAll(): void {
     for (const key of [...this.#channels.keys()]) this.#retire(key);
   }
+}
+
+function keyOf(addr: string, expect: Expect): string {
+  return `${expect} ${addr}`;
 }

@@ -6,6 +6,7 @@ import type { ClusterUpdate } from '#agent/session/conversation.ts';
 import { Managers } from '#agent/session/managers.ts';
 import { Session } from '#agent/session/session.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { LIMITS } from '#proto/base/limits.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { assignments } from '#proto/convert/assignments.ts';
@@ -354,7 +355,30 @@ test('session: unconfirmed reports are sent again to the next manager', async (t
   t.is(next.received.at(-1)?.reports?.reports[0]?.status?.state, TaskState.Failed);
 });
 
-test('session: each new manager receives the status of every task', async (t) => {
+test('session: a manager that resumes receives the statuses only if reports were dropped', async (t) => {
+  await using at = await scene({ statuses: () => [[TASK, statusOf(TaskState.Running)]] });
+  const resume = async (): Promise<Line> => {
+    const line = await at.line();
+    line.say({ welcome: { sessionId: 's', heartbeatPeriodMs: PERIOD_MS, resumed: true } });
+    await settlePromises();
+    return line;
+  };
+  const first = await resume();
+  t.deepEqual(first.kinds(), ['hello']);
+  for (let task = 0; task <= LIMITS.statusReportsWaitingMax; task++)
+    at.session.report(`other${task}` as TaskId, statusOf(TaskState.Running));
+  first.say(new Error('lost'));
+  await settlePromises();
+  const second = await resume();
+  const reported = () => second.received.flatMap(({ reports }) => reports?.reports ?? []);
+  for (let serial = 0; serial < 100; serial++) {
+    second.say({ reportsStored: { serial } });
+    await settlePromises();
+  }
+  t.true(reported().some(({ taskId }) => taskId === TASK));
+});
+
+test('session: a manager that does not resume receives the status of every task', async (t) => {
   await using at = await scene({ statuses: () => [[TASK, statusOf(TaskState.Running)]] });
   const line = await at.line();
   t.deepEqual(line.kinds(), ['hello']);

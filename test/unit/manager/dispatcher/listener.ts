@@ -2,12 +2,11 @@ import { applyDiff, NOTHING_ASSIGNED, networksOf } from '#agent/session/assigned
 import {
   changedAssignments,
   completeAssignments,
-  type DirtyRowIds,
   isEmpty,
   type SentState,
 } from '#manager/dispatcher/assignments.ts';
 import { DirtyRows } from '#manager/dispatcher/dirty-rows.ts';
-import { MissedRows, sentStateOf } from '#manager/dispatcher/resume.ts';
+import { Resumptions } from '#manager/dispatcher/resume.ts';
 import { changedRows } from '#manager/dispatcher/touched.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { AssignmentDiff, NodeAssignments } from '#proto/types/assignments.ts';
@@ -16,7 +15,16 @@ import { clusterRow, testCa } from '../../../support/certificates.ts';
 import { openTestStore, type TestStore } from '../../../support/local-log.ts';
 
 /** Shared by the nodes of a store, as on a manager. */
-const missedRows = new WeakMap<object, MissedRows>();
+const resumptions = new WeakMap<object, Resumptions>();
+
+function resumptionsOf(store: TestStore['store']): Resumptions {
+  const known = resumptions.get(store);
+  if (known !== undefined) return known;
+  const made = new Resumptions(store, { nowMs: () => 0 });
+  store.subscribe((batch) => made.record(changedRows(batch, store.view())));
+  resumptions.set(store, made);
+  return made;
+}
 
 /** A simulated node: receives diffs and applies them to its state. */
 export class Listener {
@@ -24,12 +32,14 @@ export class Listener {
   known: NodeAssignments = NOTHING_ASSIGNED;
   readonly heard: AssignmentDiff[] = [];
   readonly #store: TestStore['store'];
+  readonly #resumptions: Resumptions;
   readonly #dirty = new DirtyRows();
   #sent: SentState;
   #lost = false;
 
   constructor({ store }: TestStore, node: string) {
     this.#store = store;
+    this.#resumptions = resumptionsOf(store);
     this.nodeId = node as NodeId;
     const { diff, sent } = completeAssignments(store.view(), this.nodeId);
     this.#sent = sent;
@@ -64,23 +74,24 @@ export class Listener {
     this.#lost = true;
   }
 
-  /** Connects the node to another manager, which resumes from the node's state. */
-  resume(): void {
-    if (!this.#lost) return;
+  /** Connects the node to another manager, which resumes from the node's state. Returns false if it cannot. */
+  resume(): boolean {
+    if (!this.#lost) return true;
     this.#lost = false;
     const { version, revisions, files } = this.known;
     const known = {
-      epoch: 1,
+      epoch: this.#store.view().cluster?.epoch ?? 0,
       version,
       networks: networksOf(this.known),
       revisions: [...revisions.values()],
       files: [...files.keys()],
     };
-    const missed = missedRows.get(this.#store) ?? new MissedRows(this.#store);
-    missedRows.set(this.#store, missed);
-    this.#sent = sentStateOf(known);
+    const resumption = this.#resumptions.of(this.nodeId, known);
+    if (resumption === undefined) return false;
+    this.#sent = resumption.sent;
     this.#dirty.take();
-    this.#dirty.addAll(missed.since(version, this.nodeId) as DirtyRowIds, version + 1);
+    this.#dirty.addAll(resumption.missed, version + 1);
+    return true;
   }
 
   #hear(diff: AssignmentDiff): void {

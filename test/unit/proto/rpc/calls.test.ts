@@ -6,8 +6,10 @@ import { LIMITS } from '#proto/base/limits.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
-import type { Client, Implementation, RpcServer } from '#proto/rpc/types.ts';
+import type { CallInfo, Client, Implementation, RpcServer } from '#proto/rpc/types.ts';
 import { type TestNode, testCa } from '../../../support/certificates.ts';
+
+const standby = async () => ({});
 
 interface Wire extends AsyncDisposable {
   readonly server: RpcServer;
@@ -165,6 +167,7 @@ test('bidirectional: requests arrive in order, sent no faster than they are read
   let made = 0;
   const [called, begin] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const reads: Implementation<'Dispatcher'> = {
+    standby,
     async *session(requests) {
       called.resolve();
       await begin.promise;
@@ -192,6 +195,7 @@ test('bidirectional: requests arrive in order, sent no faster than they are read
 test('bidirectional: if the source of requests fails, the call fails with that error', async (t) => {
   await using net = await wire();
   const reads: Implementation<'Dispatcher'> = {
+    standby,
     async *session(requests) {
       for await (const _ of requests) yield {};
     },
@@ -208,6 +212,7 @@ test('bidirectional: if the source of requests fails, the call fails with that e
 test('bidirectional: if the server ends first, the source of requests is closed', async (t) => {
   await using net = await wire();
   const ends: Implementation<'Dispatcher'> = {
+    standby,
     async *session() {
       yield {};
     },
@@ -221,6 +226,7 @@ test('bidirectional: if the server ends first, the source of requests is closed'
 test('bidirectional: each direction continues after the other has ended', async (t) => {
   await using net = await wire();
   const answers: Implementation<'Dispatcher'> = {
+    standby,
     async *session(requests) {
       let count = 0;
       for await (const { heartbeat } of requests) count += heartbeat ? 1 : 0;
@@ -238,6 +244,7 @@ test('bidirectional: each direction continues after the other has ended', async 
 test('bidirectional: a server failure reaches a client that is still sending', async (t) => {
   await using net = await wire();
   const refuses: Implementation<'Dispatcher'> = {
+    standby,
     async *session(requests) {
       for await (const { heartbeat } of requests) {
         if (heartbeat) throw new ShoalError('OUT_OF_SEQUENCE', 'too late');
@@ -276,6 +283,7 @@ test("cancel: the caller's signal ends every kind of call on both sides", async 
     }),
   );
   const both: Implementation<'Dispatcher'> = {
+    standby,
     async *session(_requests, call) {
       yield await wait('both', call.signal);
     },
@@ -334,6 +342,7 @@ test('removed service: its calls fail with UNAVAILABLE, others continue', async 
     controlOf(async () => ({ status: 1 })),
   );
   net.server.add('Dispatcher', 'node', {
+    standby,
     session: async function* () {
       yield {};
       started.resolve();
@@ -453,4 +462,20 @@ test('worker thread: calls with an identity received in a message', async (t) =>
   });
   t.is(said, 'from a thread');
   await worker.terminate();
+});
+
+test('call: fails with closeOnFailure, the next one has a new connection', async (t) => {
+  await using net = await wire();
+  const from: string[] = [];
+  net.server.add('Dispatcher', 'node', {
+    session: async function* () {},
+    async standby(_request: object, call: CallInfo) {
+      from.push(call.peerAddr);
+      throw new ShoalError('UNAVAILABLE', 'not now');
+    },
+  });
+  for (const closeOnFailure of [false, true, false])
+    await fails(t, net.dispatcher.standby({}, { closeOnFailure }), 'UNAVAILABLE');
+  t.is(from[1], from[0]);
+  t.not(from[2], from[1]);
 });

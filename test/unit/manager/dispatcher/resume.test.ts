@@ -1,0 +1,53 @@
+import test from 'ava';
+import type { Change } from '#manager/store/changes.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import { TaskState } from '#proto/types/states.ts';
+import type { TestStore } from '../../../support/local-log.ts';
+import { createOverlay, nodeReady, placeTask, service } from '../../../support/store-changes.ts';
+import { cluster, Listener } from './listener.ts';
+
+/** Returns a cluster whose node n1 has a task on net1 and has lost its manager. */
+async function withLostAgent(): Promise<{ at: TestStore; n1: Listener }> {
+  const rows = [nodeReady('n1'), nodeReady('n2'), createOverlay('net1')];
+  const at = await cluster(...rows, service('web', ['net1']), service('other'));
+  await placeTask(at, { service: 'web', slot: 1, node: 'n1', networks: ['net1'] });
+  const n1 = new Listener(at, 'n1');
+  n1.lose();
+  return { at, n1 };
+}
+
+/** Writes more events than the store keeps. None concerns a node. */
+async function dropHistory({ store }: TestStore): Promise<void> {
+  const serviceId = 'other' as ServiceId;
+  const created = (_: unknown, slot: number): Change => ({
+    kind: 'createTask',
+    serviceId,
+    slot: slot + 1,
+    desired: TaskState.Running,
+  });
+  await store.update({ changes: Array.from({ length: 10_001 }, created) });
+}
+
+test('resume: the store has dropped events that did not concern the node, sends nothing', async (t) => {
+  const { at, n1 } = await withLostAgent();
+  await using _ = at;
+  await placeTask(at, { service: 'other', slot: 1, node: 'n2' });
+  await dropHistory(at);
+  t.true(n1.resume());
+  t.is(n1.next(), undefined);
+});
+
+const MISSED: Record<string, (at: TestStore) => Promise<unknown>> = {
+  'a task of the node': (at) => placeTask(at, { service: 'other', slot: 1, node: 'n1' }),
+  'a task on its network': (at) => placeTask(at, { service: 'web', slot: 2, node: 'n2', networks: ['net1'] }),
+  'a new node': ({ store }) => store.update({ changes: [nodeReady('n3')] }),
+};
+
+for (const [what, change] of Object.entries(MISSED))
+  test(`resume: the store has dropped the event of ${what}, does not resume`, async (t) => {
+    const { at, n1 } = await withLostAgent();
+    await using _ = at;
+    await change(at);
+    await dropHistory(at);
+    t.false(n1.resume());
+  });
