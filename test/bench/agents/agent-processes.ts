@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion } from './protocol.ts';
+import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion, type Question } from './protocol.ts';
 
 /** The heap of one process cannot hold the assignments of 10,000 agents. */
 const PROCESSES = 4;
@@ -13,7 +13,7 @@ export class AgentProcesses implements AsyncDisposable {
   #failure: Error | undefined;
 
   /** Resolves when managers have accepted all agents. */
-  async join(question: Omit<JoinQuestion, 'from'>, signal: AbortSignal): Promise<void> {
+  async join(question: Omit<JoinQuestion, 'ask' | 'from'>, signal: AbortSignal): Promise<void> {
     const agents = Math.ceil(question.agents / PROCESSES);
     for (let index = 0; index < PROCESSES; index++) {
       const child = fork(join(import.meta.dirname, 'agents.ts'), {
@@ -21,14 +21,24 @@ export class AgentProcesses implements AsyncDisposable {
         detached: true,
         execArgv: ['--max-semi-space-size=16'],
       });
-      this.#counts.set(child, { accepted: 0, running: 0 });
+      this.#counts.set(child, { answered: 0, running: 0 });
       child.on('message', (counts: AgentCounts) => void this.#counts.set(child, counts));
       child.once('exit', (code) => {
         this.#failure = new Error(`a process with simulated agents ended with code ${code}`);
       });
-      child.send({ ...question, agents, from: index * agents });
     }
-    await this.until(({ accepted }) => accepted >= agents * PROCESSES, signal);
+    await this.#ask((index) => ({ ...question, ask: 'join', agents, from: index * agents }), signal);
+  }
+
+  /** Resolves when all agents have their session with this manager. */
+  async moveTo(manager: string, signal: AbortSignal): Promise<void> {
+    await this.#ask(() => ({ ask: 'move', manager }), signal);
+  }
+
+  async #ask(questionFor: (index: number) => Question, signal: AbortSignal): Promise<void> {
+    const before = this.#sums().answered;
+    for (const [index, child] of [...this.#counts.keys()].entries()) child.send(questionFor(index));
+    await this.until(({ answered }) => answered === before + PROCESSES, signal);
   }
 
   /** Resolves when the sums over all agents fulfil a condition. */
@@ -51,7 +61,7 @@ export class AgentProcesses implements AsyncDisposable {
   #sums(): AgentCounts {
     const all = [...this.#counts.values()];
     return {
-      accepted: all.reduce((sum, { accepted }) => sum + accepted, 0),
+      answered: all.reduce((sum, { answered }) => sum + answered, 0),
       running: all.reduce((sum, { running }) => sum + running, 0),
     };
   }

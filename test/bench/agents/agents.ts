@@ -1,4 +1,4 @@
-import { Limiter } from '#agent/core/image/transfer/limiter.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
 import { certifiedKey } from '#agent/session/keys.ts';
 import { type KnownManager, Managers } from '#agent/session/managers.ts';
@@ -11,13 +11,13 @@ import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { HeldIdentity, rootsOnlyIdentity } from '#proto/rpc/identity.ts';
-import type { Client, TlsIdentity } from '#proto/rpc/types.ts';
+import type { Client, RpcDialer, TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
-import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion } from './protocol.ts';
+import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion, type Question } from './protocol.ts';
 
 /*
  * Simulated agents: the sessions of real ones, each with a certificate and a connection of its own, but without containers. A task
@@ -25,33 +25,37 @@ import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion } from './protocol.
  */
 
 /**
- * Agents of this process that join, or connect again, at a time. They share one thread: if all began their handshakes at once,
- * none would be done within its time limit.
+ * Agents of this process that join, or move to a given manager, at a time. They share one thread: if all began their handshakes
+ * at once, none would be done within its time limit. The agents of a lost manager have no such limit.
  */
 const CONNECTING_MAX = 16;
-const attempts = new Limiter(CONNECTING_MAX);
+const POLL_MS = 50;
 
-let accepted = 0;
-let running = 0;
+const simulated: SimulatedAgent[] = [];
+const counts = { running: 0, answered: 0 };
 
 class SimulatedAgent {
   readonly #session: Session;
   readonly #statuses = new Map<TaskId, TaskStatus>();
-  #endAttempt: () => void = () => undefined;
   #tasks = NOTHING_ASSIGNED.tasks;
+  #needsStandby = false;
+  #wantedManager: string | undefined;
+  #leaving = new AbortController();
 
   constructor(number: number, identity: TlsIdentity, managers: readonly KnownManager[], keepaliveMs: number) {
     this.#session = new Session(descriptionOf(number), {
-      dialer: openDialer({ keepaliveMs }, { identity: new HeldIdentity(identity) }),
+      dialer: this.#withLeaving(openDialer({ keepaliveMs }, { identity: new HeldIdentity(identity) })),
       managers: new Managers(managers, { random: systemRandom, write: async () => undefined }),
-      clock: { ...systemClock, sleep: (ms, signal) => this.#untilNextAttempt(ms, signal) },
+      clock: systemClock,
       random: systemRandom,
       log: nullLog,
       consumer: { onAssigned: (assigned) => this.#run(assigned) },
       statuses: () => this.#statuses,
-      onCluster: () => this.#endAttempt(),
+      onCluster: ({ standbySpreadMs }) => {
+        this.#needsStandby = standbySpreadMs > 0;
+      },
       onCertificateFailure: () => undefined,
-      localAddr: () => undefined,
+      localAddr: () => this.#wantedManager,
     });
   }
 
@@ -59,17 +63,35 @@ class SimulatedAgent {
     return this.#session.begun;
   }
 
-  async #untilNextAttempt(ms: number, signal: AbortSignal | undefined): Promise<void> {
-    this.#endAttempt();
-    await systemClock.sleep(ms, signal);
-    const ended = Promise.withResolvers<void>();
-    this.#endAttempt = ended.resolve;
-    await new Promise<void>((begin) => {
-      void attempts.run(() => {
-        begin();
-        return ended.promise;
-      });
-    });
+  /** Resolves when the agent has all connections that its manager asks for. */
+  async settled(): Promise<void> {
+    while (this.#needsStandby && this.#session.status().standby === undefined) await sleep(POLL_MS);
+  }
+
+  async moveTo(addr: string): Promise<void> {
+    this.#wantedManager = addr;
+    for (let { manager } = this.#session.status(); manager !== addr; { manager } = this.#session.status()) {
+      if (manager !== undefined) this.#leaving.abort();
+      await sleep(POLL_MS);
+    }
+    this.#wantedManager = undefined;
+  }
+
+  /** Returns a dialer whose sessions end when `#leaving` aborts. */
+  #withLeaving(dialer: RpcDialer): RpcDialer {
+    const client = (addr: string): Client<'Dispatcher'> => {
+      const { session, standby } = dialer.client('Dispatcher', addr, 'manager');
+      return {
+        standby,
+        session: (requests, opts) => {
+          const leaving = new AbortController();
+          this.#leaving = leaving;
+          opts?.signal?.addEventListener('abort', () => leaving.abort(opts.signal?.reason));
+          return session(requests, { signal: leaving.signal });
+        },
+      };
+    };
+    return { client: (_service, addr) => client(addr) as never };
   }
 
   #run({ tasks, version }: NodeAssignments): void {
@@ -83,7 +105,7 @@ class SimulatedAgent {
       const status = statusInState(before ?? { state: task.state, atMs, message: '' }, wanted, atMs);
       this.#statuses.set(task.id, status);
       this.#session.report(task.id, status);
-      running += wanted === TaskState.Running ? 1 : -1;
+      counts.running += wanted === TaskState.Running ? 1 : -1;
     }
     for (const [id] of removed) this.#statuses.delete(id);
     this.#session.setAppliedVersion(version);
@@ -107,26 +129,37 @@ async function join(question: JoinQuestion): Promise<void> {
   await using dialer = openDialer({}, { identity: rootsOnlyIdentity(roots) });
   const clients = managers.map((addr) => dialer.client('Ca', addr, 'manager'));
   const known = managers.map((addr) => ({ addr }));
-  let next = 0;
-  const joinSome = async (): Promise<void> => {
-    while (next < agents) {
-      const number = from + next++;
-      const client = clients[number % clients.length] as Client<'Ca'>;
-      const identity = await certifiedKey((csr) =>
-        client.issueCertificate(
-          { csr, token, availability: 'active', release: SHOAL_VERSION },
-          { timeoutMs: 60_000 },
-        ),
-      );
-      await new SimulatedAgent(number, identity, known, question.heartbeatMs).begun;
-      accepted++;
-    }
-  };
-  await Promise.all(Array.from({ length: CONNECTING_MAX }, joinSome));
+  await someAtATime(agents, async (index) => {
+    const client = clients[(from + index) % clients.length] as Client<'Ca'>;
+    const identity = await certifiedKey((csr) =>
+      client.issueCertificate(
+        { csr, token, availability: 'active', release: SHOAL_VERSION },
+        { timeoutMs: 60_000 },
+      ),
+    );
+    const agent = new SimulatedAgent(from + index, identity, known, question.heartbeatMs);
+    simulated.push(agent);
+    await agent.begun;
+  });
 }
 
-process.on('message', (question: JoinQuestion) => {
-  void join(question).catch((error: unknown) => {
+async function someAtATime(count: number, run: (index: number) => Promise<void> | undefined): Promise<void> {
+  let next = 0;
+  const runSome = async (): Promise<void> => {
+    while (next < count) await run(next++);
+  };
+  await Promise.all(Array.from({ length: CONNECTING_MAX }, runSome));
+}
+
+async function answer(question: Question): Promise<void> {
+  if (question.ask === 'join') await join(question);
+  else await someAtATime(simulated.length, (index) => simulated[index]?.moveTo(question.manager));
+  for (const agent of simulated) await agent.settled();
+  counts.answered++;
+}
+
+process.on('message', (question: Question) => {
+  void answer(question).catch((error: unknown) => {
     console.error(error);
     process.exit(1);
   });
@@ -136,9 +169,9 @@ process.on('message', (question: JoinQuestion) => {
 takePrecedence(nullLog);
 process.once('disconnect', () => process.exit(1));
 
-let sent: AgentCounts = { accepted: 0, running: 0 };
+let sent: AgentCounts = { ...counts };
 setInterval(() => {
-  if (sent.accepted === accepted && sent.running === running) return;
-  sent = { accepted, running };
+  if (sent.answered === counts.answered && sent.running === counts.running) return;
+  sent = { ...counts };
   process.send?.(sent);
 }, COUNT_EVERY_MS);

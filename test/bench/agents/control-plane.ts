@@ -80,11 +80,17 @@ export class ControlPlane implements Subject {
   async measure(slice: string, signal: AbortSignal): Promise<readonly Sample[]> {
     if (slice === 'nothing') return [];
     if (slice === 'return') {
-      const value = await agentsHeardAgain(this.#cluster?.nodes ?? [], signal);
+      const value = await agentsHeardAgain(
+        this.#cluster?.nodes ?? [],
+        this.#agents as AgentProcesses,
+        signal,
+      );
       return [{ figure: 'returned-agents', value }];
     }
-    const tookMs = await this.#createTasks(signal);
-    return [{ figure: 'started-tasks', value: (this.#opts.tasks * 1_000) / tookMs }];
+    const startedAtMs = performance.now();
+    await (slice === 'remove' ? this.#removeTasks(signal) : this.#createTasks(signal));
+    const value = (this.#opts.tasks * 1_000) / (performance.now() - startedAtMs);
+    return [{ figure: slice === 'remove' ? 'removed-tasks' : 'started-tasks', value }];
   }
 
   get #client(): EngineClient {
@@ -93,9 +99,8 @@ export class ControlPlane implements Subject {
     return clientOf(first);
   }
 
-  /** Returns the time from the first request until the managers have stored that all tasks run. */
-  async #createTasks(signal: AbortSignal): Promise<number> {
-    const startedAtMs = performance.now();
+  /** Resolves when the managers have stored that all tasks run. */
+  async #createTasks(signal: AbortSignal): Promise<void> {
     let next = 0;
     const createSome = async (): Promise<void> => {
       while (next < this.#opts.tasks / REPLICAS)
@@ -104,7 +109,16 @@ export class ControlPlane implements Subject {
     await Promise.all(Array.from({ length: REQUESTS_IN_FLIGHT }, createSome));
     await this.#agents?.until(({ running }) => running >= this.#opts.tasks, signal);
     while ((await this.#runningTasks()) < this.#opts.tasks) await sleep(POLL_MS, undefined, { signal });
-    return performance.now() - startedAtMs;
+  }
+
+  /** Resolves when the managers have deleted all services, which they do after their last task. */
+  async #removeTasks(signal: AbortSignal): Promise<void> {
+    for (let number = 0; number < this.#opts.tasks / REPLICAS; number++)
+      await this.#client.call('DELETE', `/services/service-${number}`);
+    await this.#agents?.until(({ running }) => running === 0, signal);
+    const stored = (): Promise<number[]> =>
+      gauges(this.#cluster?.nodes ?? [], 'swarm_manager_services_total');
+    while (Math.max(...(await stored())) > 0) await sleep(POLL_MS, undefined, { signal });
   }
 
   /** The running tasks that every manager has stored. */

@@ -1,17 +1,24 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { CONTROL_PORT } from '#deploy/local/cluster.ts';
 import { type LocalNode, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
+import type { AgentProcesses } from './agent-processes.ts';
 import { gauge, gauges } from './metrics.ts';
 
 const POLL_MS = 200;
 const SESSIONS = 'shoal_dispatcher_sessions';
 
 /**
- * Kills the leading manager; returns how many of its agents a second begin a session with the others. Throws if an agent was taken
- * for down meanwhile. The manager returns afterwards.
+ * Moves all agents to the leading manager and kills it; returns how many of them a second begin a session with the others. Throws
+ * if an agent was taken for down meanwhile. The manager returns afterwards.
  */
-export async function agentsHeardAgain(managers: readonly LocalNode[], signal: AbortSignal): Promise<number> {
+export async function agentsHeardAgain(
+  managers: readonly LocalNode[],
+  agents: AgentProcesses,
+  signal: AbortSignal,
+): Promise<number> {
   const leader = managers[(await gauges(managers, 'swarm_manager_leader')).indexOf(1)];
   if (leader === undefined) throw new Error('no manager leads');
+  await agents.moveTo(`${leader.address}:${CONTROL_PORT}`, signal);
   const others = managers.filter((manager) => manager !== leader);
   // The killed manager's own node stays away.
   const lost = (await gauge(leader, SESSIONS)) - 1;

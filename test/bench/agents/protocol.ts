@@ -1,6 +1,10 @@
 /* Messages between the benchmark and its processes with simulated agents. */
 
+/** A question is answered when all agents have their session and, in a large cluster, their standby connection. */
+export type Question = JoinQuestion | { readonly ask: 'move'; readonly manager: string };
+
 export interface JoinQuestion {
+  readonly ask: 'join';
   /** host:port of the managers. */
   readonly managers: readonly string[];
   readonly token: string;
@@ -14,8 +18,8 @@ export interface JoinQuestion {
 
 /** Sent when it has changed, at most every `COUNT_EVERY_MS`. */
 export interface AgentCounts {
-  /** Agents that a manager has accepted. */
-  readonly accepted: number;
+  /** Questions that were answered. */
+  readonly answered: number;
   /** Tasks whose start the agents have reported. */
   readonly running: number;
 }
