@@ -42,6 +42,8 @@ export interface Demand {
   readonly clusterVolumes: boolean;
   /** The encrypted networks of the task. A node must be able to encrypt them in their mode. */
   readonly encrypted?: readonly { readonly name: string; readonly mode: EncryptionMode }[] | undefined;
+  /** The task is on an overlay network or publishes ports through the routing mesh, so its node needs a mesh index. */
+  readonly usesMesh?: boolean;
   /** What older releases cannot read in the revision: their nodes would run the task without it. */
   readonly need?: Need | undefined;
 }

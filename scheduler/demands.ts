@@ -58,10 +58,10 @@ export class Demands {
   #ofRevision(revision: Revision): KeyedDemand | string {
     const { maxReplicas = 0 } = revision.task.placement ?? {};
     const need = this.#needOf(revision);
-    const encrypted = encryptedNetworksOf(this.#facts, revision);
-    const traits = traitsOf(revision, need, encrypted);
+    const networks = networkDemandOf(this.#facts, revision);
+    const traits = traitsOf(revision, need, networks);
     const known = traits.reduce(branchOf, this.#known);
-    known.demand ??= readDemand(revision, JSON.stringify(traits), { need, encrypted });
+    known.demand ??= readDemand(revision, JSON.stringify(traits), { need, ...networks });
     const alike = known.demand;
     if (typeof alike === 'string') return alike;
     const { serviceId, specVersion } = revision;
@@ -70,12 +70,19 @@ export class Demands {
   }
 }
 
-export function encryptedNetworksOf({ networks }: DemandFacts, { task }: Revision): Demand['encrypted'] {
-  if (!task.networks?.length) return undefined;
-  return networkIdsOf(task).flatMap((id) => {
-    const { encryption, spec } = networks.get(id) ?? {};
-    return encryption && spec ? [{ name: spec.name, mode: encryption.mode }] : [];
-  });
+type NetworkDemand = Pick<Demand, 'encrypted' | 'usesMesh'>;
+
+/** Returns what the networks and published ports of a revision require of a node. */
+export function networkDemandOf(facts: DemandFacts, { task, ports = [] }: Revision): NetworkDemand {
+  const networks = networkIdsOf(task).flatMap((id) => facts.networks.get(id) ?? []);
+  return {
+    encrypted: networks.flatMap(({ encryption, spec }) =>
+      encryption ? { name: spec.name, mode: encryption.mode } : [],
+    ),
+    usesMesh:
+      networks.some(({ spec }) => (spec.driver ?? 'overlay') === 'overlay') ||
+      ports.some(({ publishMode }) => publishMode === 'ingress'),
+  };
 }
 
 function branchOf({ next }: Known, trait: Trait): Known {
@@ -90,7 +97,11 @@ function branchOf({ next }: Known, trait: Trait): Known {
  * Returns values that are the same for all services which can run on the same nodes. Most services only have reservations and
  * constraints; the rest is written as JSON, which takes longer.
  */
-function traitsOf(revision: Revision, need: Need | undefined, encrypted: Demand['encrypted']): Trait[] {
+function traitsOf(
+  revision: Revision,
+  need: Need | undefined,
+  { encrypted, usesMesh = false }: NetworkDemand,
+): Trait[] {
   const { task, ports, serviceLabels } = revision;
   const { nanoCpus = 0, memoryBytes = 0, generic } = task.resources?.reservations ?? {};
   const { constraints = [], preferences } = task.placement ?? {};
@@ -101,13 +112,13 @@ function traitsOf(revision: Revision, need: Need | undefined, encrypted: Demand[
     hasClusterVolume(task.container),
   ];
   const isUsual = need === undefined && !flags.includes(true) && lists.every((list) => !list?.length);
-  return [isUsual || JSON.stringify([lists, flags, need]), nanoCpus, memoryBytes, ...constraints];
+  return [isUsual || JSON.stringify([lists, flags, need]), usesMesh, nanoCpus, memoryBytes, ...constraints];
 }
 
 function readDemand(
   revision: Revision,
   key: string,
-  more: Pick<Demand, 'need' | 'encrypted'>,
+  more: NetworkDemand & Pick<Demand, 'need'>,
 ): KeyedDemand | string {
   try {
     return { ...demandOf(revision), ...more, key };

@@ -1,7 +1,7 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
 import { type Demand, demandOf } from './demand.ts';
-import { encryptedNetworksOf } from './demands.ts';
+import { networkDemandOf } from './demands.ts';
 import { fits, type Refusal, refusalsOf } from './filters.ts';
 import { isPlaced, type NeighbourFacts, neighboursOf } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
@@ -49,7 +49,6 @@ export function examine(
 }
 
 function fullDemandOf(facts: ClusterFacts, revision: Revision, others: NeighbourFacts): Demand {
-  const encrypted = encryptedNetworksOf(facts, revision);
-  const demand = { ...demandOf(revision), need: facts.needOf(revision), encrypted };
+  const demand = { ...demandOf(revision), ...networkDemandOf(facts, revision), need: facts.needOf(revision) };
   return { ...demand, neighbours: neighboursOf(demand, others) };
 }

@@ -94,6 +94,13 @@ export const explanations = {
     remedy: `upgrade ${namesOf(loads)}`,
   }),
 
+  mesh: ({ loads }) => ({
+    summary: `no mesh addresses on ${counted(loads.length)}`,
+    details:
+      'overlay networks and ingress ports need them, and a swarm has them for a limited number of nodes',
+    remedy: `remove unused nodes with "docker node rm" or exclude ${namesOf(loads)} with a constraint`,
+  }),
+
   encryption: ({ loads, demand: { encrypted = [] } }) => ({
     summary: `network encryption not supported on ${counted(loads.length)}`,
     details: joined(

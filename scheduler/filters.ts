@@ -38,6 +38,10 @@ const FILTERS: readonly Filter[] = [
     explain: explanations.release,
   },
   {
+    meetsRequirements: ({ node }, { usesMesh }) => !usesMesh || node.meshIndex !== undefined,
+    explain: explanations.mesh,
+  },
+  {
     meetsRequirements: ({ node }, { encrypted = [] }) =>
       encrypted.every(({ mode }) => node.description?.encryptionModes?.includes(mode)),
     explain: explanations.encryption,

@@ -22,6 +22,7 @@ import { type ClusterFacts, type CountedNodes, place } from '#scheduler/place.ts
  *
  * Requirements of tasks: cpu=, memory=, KIND= (generic), constraint=, platform=os/arch, host-port=tcp/80, max=, spread=LABEL, strategy=binpack, mount=TYPE,
  * with=SERVICES, apart-from=SERVICES, load=measured, encrypted=MODE (a network). `encryption=MODE` is what a node can do.
+ * network=DRIVER and ingress-port=tcp/80 are further requirements; `mesh=no` is a node without a mesh index.
  */
 
 const NOW_MS = 1_700_000_000_000;
@@ -39,6 +40,8 @@ const LISTS = [
   'mount',
   'encrypted',
   'encryption',
+  'network',
+  'ingress-port',
 ];
 const PLAIN = [
   'n',
@@ -176,8 +179,9 @@ function serviceOf(id: ServiceId): Service {
   };
 }
 
-/** Returns the encrypted network `net-MODE`. */
+/** Returns the encrypted network `net-MODE`, or else a network whose id is its driver. */
 function networkOf(id: NetworkId): Network {
+  if (!id.startsWith('net-')) return { ...stored(0), id, spec: { name: id, driver: id } };
   const mode = id.slice('net-'.length) as EncryptionMode;
   return { ...stored(0), id, spec: { name: id }, encryption: { mode, keys: [], rotatedAtMs: 0 } };
 }
@@ -192,6 +196,7 @@ function nodeOf(name: string, words: Words): Node {
   return {
     id: name as NodeId,
     ...stored(0),
+    ...(word('mesh', 'yes') === 'yes' && { meshIndex: 1 }),
     role: word('role', 'worker') as Node['role'],
     spec: {
       role: 'worker',
@@ -259,9 +264,12 @@ function revisionOf(service: string, specVersion: number, words: Words): Revisio
       container: { image: 'image', mounts: mountsOf(words) },
       resources: { reservations },
       placement,
-      networks: (words.get('encrypted') ?? []).map((mode) => ({ target: `net-${mode}` })),
+      networks: [
+        ...(words.get('encrypted') ?? []).map((mode) => `net-${mode}`),
+        ...(words.get('network') ?? []),
+      ].map((target) => ({ target })),
     },
-    ports: (words.get('host-port') ?? []).map(hostPort),
+    ports: [...portsOf(words, 'host'), ...portsOf(words, 'ingress')],
   };
 }
 
@@ -270,14 +278,11 @@ function mountsOf(words: Words): Mount[] {
   return types.map((type) => ({ type, target: '/m' }));
 }
 
-function hostPort(text: string): PortConfig {
-  const [protocol, port] = text.split('/');
-  return {
-    protocol: protocol as PortConfig['protocol'],
-    targetPort: 80,
-    publishedPort: Number(port),
-    publishMode: 'host',
-  };
+function portsOf(words: Words, publishMode: PortConfig['publishMode']): PortConfig[] {
+  return (words.get(`${publishMode}-port`) ?? []).map((text) => {
+    const [protocol, port] = text.split('/') as [PortConfig['protocol'], string];
+    return { protocol, targetPort: 80, publishedPort: Number(port), publishMode };
+  });
 }
 
 function taskOf(service: string, specVersion: number, slot: number, serial: number, words: Words): Task {
