@@ -3,8 +3,8 @@ import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import { iterationOf } from '#proto/types/job-schedule.ts';
-import type { Task } from '#proto/types/objects.ts';
+import { isScheduled, iterationOf } from '#proto/types/job-schedule.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState, taskStateName } from '#proto/types/states.ts';
 import { findNode, findService, findTask } from '../control/lookup.ts';
@@ -142,11 +142,20 @@ export function upToDate(view: StoreView): (task: Task) => boolean {
   return (task) => {
     const service = view.services.get(task.serviceId);
     if (service === undefined) return false;
-    if (isJob(service.spec.mode)) return task.specVersion === iterationOf(service);
+    if (isJob(service.spec.mode)) return isAwaited(service, task);
     const state = states.get(service.id) ?? new ServiceState(view, service);
     states.set(service.id, state);
     return !state.isOutdated(task) && !(state.isGlobal && isWithoutNode(state, task));
   };
+}
+
+/**
+ * Whether a client may wait for the run of a job's task. A run of a scheduled job continues after the next one was forced;
+ * clients of replicated jobs pick the tasks of their run themselves.
+ */
+function isAwaited(service: Service, { specVersion }: Task): boolean {
+  const { spec } = service;
+  return (isScheduled(spec) && spec.mode.kind === 'replicated-job') || specVersion === iterationOf(service);
 }
 
 /** Whether the node of a task is down, or stopped it because it accepts no tasks of the service. */

@@ -1,7 +1,7 @@
-import { iterationOf } from '#proto/types/job-schedule.ts';
 import type { Endpoint, Service, UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
+import { awaitedIteration } from '../../orchestrator/schedules/iteration.ts';
 import { currentUpdateOf } from '../../orchestrator/service-state.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withDefaults } from './defaults.ts';
@@ -72,7 +72,7 @@ function updateView({ state, startedAtMs, completedAtMs, message }: UpdateStatus
 
 function jobView(service: Service, runStartedAtMs: number | undefined): Record<string, unknown> {
   return {
-    JobIteration: { Index: iterationOf(service) },
+    JobIteration: { Index: awaitedIteration(service) },
     ...(runStartedAtMs !== undefined && { LastExecution: timestamp(runStartedAtMs) }),
   };
 }

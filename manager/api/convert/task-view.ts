@@ -3,6 +3,7 @@ import { type IpamConfig, isJob } from '#proto/types/specs.ts';
 import { taskStateName } from '#proto/types/states.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
 import { nextTryOf } from '../../orchestrator/explain/task-reason.ts';
+import { iterationOfTasks } from '../../orchestrator/schedules/iteration.ts';
 import type { StoreView } from '../../store/view.ts';
 import { listField } from './fields.ts';
 import { DRIVER_DEFAULT, optionsOf } from './network.ts';
@@ -33,10 +34,10 @@ export function taskView(view: StoreView, task: Task): Record<string, unknown> {
 
 /** As in Docker, slots of jobs begin at 0, which is omitted. Tasks of a job name its run. */
 function slotView({ services }: StoreView, { serviceId, slot, specVersion }: Task): Record<string, unknown> {
-  const mode = services.get(serviceId)?.spec.mode;
-  const ofJob = mode !== undefined && isJob(mode);
-  const shown = ofJob ? Math.max(0, slot - 1) : slot;
-  return { ...(shown !== 0 && { Slot: shown }), ...(ofJob && { JobIteration: { Index: specVersion } }) };
+  const service = services.get(serviceId);
+  if (service === undefined || !isJob(service.spec.mode)) return slot === 0 ? {} : { Slot: slot };
+  const JobIteration = { Index: iterationOfTasks(service, specVersion) };
+  return { ...(slot > 1 && { Slot: slot - 1 }), JobIteration };
 }
 
 function specView(revision: Revision | undefined): unknown {

@@ -2,7 +2,8 @@ import test from 'ava';
 import { headline, rowOf } from '#deploy/cli/service/schedule.ts';
 import type { ScheduleView } from '#manager/orchestrator/schedules/view.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
-import { ApiLab, web } from './lab.ts';
+import { placeTask } from '#test/support/store-changes.ts';
+import { ApiLab, SELF, web } from './lab.ts';
 
 const BACKUP = web({
   Name: 'backup',
@@ -44,4 +45,27 @@ test('scheduled job: has no last execution before its first run', async (t) => {
   await lab.create(BACKUP);
   const { JobStatus } = (await lab.get('/services/backup')).body as { JobStatus: Record<string, unknown> };
   t.deepEqual(Object.keys(JobStatus), ['JobIteration']);
+});
+
+test('scheduled job: after a run was forced, the client of the run in progress still finds its tasks', async (t) => {
+  await using lab = await ApiLab.open();
+  const serviceId = (await lab.create(BACKUP)) as ServiceId;
+  const inspect = async () =>
+    (await lab.get('/services/backup')).body as {
+      Version: { Index: number };
+      JobStatus: { JobIteration: unknown };
+    };
+  const awaited = (await inspect()).JobStatus.JobIteration;
+  const runs = [{ specVersion: 0, dueMs: 0, startedAtMs: 0 }];
+  await lab.write({
+    kind: 'setJobSchedule',
+    serviceId,
+    schedule: { rule: '', sinceMs: 0, forceUpdate: 0, runs },
+  });
+  await placeTask(lab.opened, { service: serviceId, slot: 1, node: SELF });
+  const forced = { ...BACKUP, TaskTemplate: { ContainerSpec: { Image: 'nginx:1' }, ForceUpdate: 1 } };
+  await lab.call('POST', `/services/backup/update?version=${(await inspect()).Version.Index}`, forced);
+  t.notDeepEqual((await inspect()).JobStatus.JobIteration, awaited);
+  const { body } = await lab.get(`/tasks?filters=${encodeURIComponent('{"_up-to-date":["true"]}')}`);
+  t.like(body, [{ JobIteration: awaited }]);
 });

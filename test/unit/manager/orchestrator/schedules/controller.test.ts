@@ -1,6 +1,6 @@
 import test from 'ava';
+import { awaitedIteration, iterationOfTasks } from '#manager/orchestrator/schedules/iteration.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import { iterationOf } from '#proto/types/job-schedule.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { SimulatedCluster } from '../../leader/simulated-cluster.ts';
@@ -243,16 +243,58 @@ test('scheduled global job: a forced update replaces a run that has no node', (t
 test('scheduled job: from the update until its run has ended, clients see the same number of the run', (t) => {
   const sim = cluster('a');
   const id = job(sim);
-  const created = iterationOf(sim.get(id));
+  const created = awaitedIteration(sim.get(id));
   sim.advance(HOUR_MS);
-  t.is(iterationOf(sim.get(id)), created, 'the first run');
+  t.is(awaitedIteration(sim.get(id)), created, 'the first run');
   sim.advance(HOUR_MS);
-  t.not(iterationOf(sim.get(id)), created, 'the second run of the same spec');
+  t.not(awaitedIteration(sim.get(id)), created, 'the second run of the same spec');
   sim.template(id, { forceUpdate: 1 });
-  const forced = iterationOf(sim.get(id));
+  const forced = awaitedIteration(sim.get(id));
   sim.settle();
-  t.is(iterationOf(sim.get(id)), forced, 'a forced run');
+  t.is(awaitedIteration(sim.get(id)), forced, 'a forced run');
   t.deepEqual(runs(sim, id), ['1 1 completed', '2 2 completed', '2 2 completed']);
+});
+
+/** The images of the completed tasks that a client counts while it waits for an iteration. */
+function completedIn(sim: SimulatedCluster, id: ServiceId, iteration: number): unknown[] {
+  return sim
+    .tasks(id)
+    .filter(({ status }) => status.state === TaskState.Complete)
+    .filter(({ specVersion }) => iterationOfTasks(sim.get(id), specVersion) === iteration)
+    .map(({ specVersion }) => sim.view.revision(id, specVersion)?.task.container.image);
+}
+
+for (const [second, forceUpdate] of [
+  ['an update', 1],
+  ['another forced update', 2],
+] as const)
+  test(`scheduled job: after ${second} before a forced run starts, the run has the number that the client has read`, (t) => {
+    const sim = cluster('a');
+    const id = job(sim, { 'shoal.schedule.deadline': '10m' });
+    keepsRunning(sim);
+    sim.advance(HOUR_MS);
+    sim.template(id, { forceUpdate: 1 });
+    sim.settle();
+    const awaited = awaitedIteration(sim.get(id));
+    sim.template(id, { forceUpdate, container: { image: 'second' } });
+    sim.settle();
+    t.is(awaitedIteration(sim.get(id)), awaited);
+    t.deepEqual(completedIn(sim, id, awaited), []);
+    sim.outcome = (_task, { container }, step) =>
+      step === 'run' && container.image === 'second' ? 'completes' : 'works';
+    sim.advance(HOUR_MS / 2);
+    t.deepEqual(completedIn(sim, id, awaited), ['second']);
+    t.is(awaitedIteration(sim.get(id)), awaited);
+  });
+
+test('scheduled job: after an update before its first run, the run has the number that the client has read', (t) => {
+  const sim = cluster('a');
+  const id = job(sim);
+  const awaited = awaitedIteration(sim.get(id));
+  sim.settle();
+  sim.template(id, { container: { image: 'second' } });
+  sim.advance(HOUR_MS);
+  t.deepEqual(completedIn(sim, id, awaited), ['second']);
 });
 
 test('scheduled job: an update without a change starts no run and keeps the version of the spec', (t) => {

@@ -1,0 +1,28 @@
+import { isScheduled, iterationOf } from '#proto/types/job-schedule.ts';
+import type { JobRun, Service } from '#proto/types/objects.ts';
+
+/*
+ * The `JobIteration` of the API. Docker's client reads that of a replicated job once, and then waits for tasks that have it.
+ * The spec version of a scheduled run is unknown until the run starts, so its number follows from the run before.
+ */
+
+/** Returns the iteration that clients wait for: that of the first or a forced run if it is still to come, else of the last. */
+export function awaitedIteration(service: Service): number {
+  const version = iterationOf(service);
+  if (!isScheduled(service.spec)) return version;
+  const runs = service.schedule?.runs ?? [];
+  const hasStarted = runs.at(-1)?.specVersion === version;
+  return iterationAfter(runs.at(hasStarted ? -2 : -1));
+}
+
+/** Returns the iteration of a job's tasks with this spec version. */
+export function iterationOfTasks({ spec, schedule }: Service, specVersion: number): number {
+  const runs = isScheduled(spec) ? (schedule?.runs ?? []) : [];
+  const at = runs.findIndex((run) => run.specVersion === specVersion);
+  return at < 0 ? specVersion : iterationAfter(runs[at - 1]);
+}
+
+/** Above the iterations and spec versions of all earlier runs; 0, which is no spec version, for the first run in the history. */
+function iterationAfter(run: JobRun | undefined): number {
+  return run === undefined ? 0 : run.specVersion + 1;
+}
