@@ -1,12 +1,13 @@
+import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { Edition } from '#proto/types/edition.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { lazyTaskOf } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Task } from '#proto/types/objects.ts';
-import type { TaskSpec } from '#proto/types/specs.ts';
+import type { LabelMap, TaskSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { surveyOfAll } from '#proto/types/task-survey.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
-import { type ClusterFacts, place } from '#scheduler/place.ts';
+import { type ClusterFacts, type CountedNodes, place } from '#scheduler/place.ts';
 import { median } from '../statistics.ts';
 
 /** A cluster without running tasks, and services whose tasks are all pending. */
@@ -16,16 +17,19 @@ export interface Shape {
   readonly replicas: number;
   /** The services take turns with these specs. */
   readonly specs: readonly TaskSpec[];
+  /** The labels of every service. */
+  readonly labels?: LabelMap;
 }
 
 const STORED = { version: 1, createdAtMs: 0, updatedAtMs: 0 };
 const PENDING = { state: TaskState.Pending, atMs: 0, message: '' } as const;
 const ZONES = ['a', 'b', 'c'];
+const NODES_PER_RACK = 20;
 
-export function clusterOf({ nodes, services, replicas, specs }: Shape): ClusterFacts {
+export function clusterOf({ nodes, services, replicas, specs, labels }: Shape): ClusterFacts {
   const inCluster = Array.from({ length: nodes }, (_, index) => nodeOf(index));
   const revisions = Array.from({ length: services }, (_, index) =>
-    revisionOf(index, specs[index % specs.length] as TaskSpec),
+    revisionOf(index, specs[index % specs.length] as TaskSpec, labels),
   );
   const byService = new Map(
     revisions.map(({ serviceId }) => [
@@ -53,13 +57,15 @@ export function clusterOf({ nodes, services, replicas, specs }: Shape): ClusterF
   };
 }
 
-/** Every third node is in zone a. */
+/** Every third node is in zone a. A rack is in one zone. */
 function nodeOf(index: number): Node {
+  const zone = ZONES[index % ZONES.length] as string;
+  const rack = `${Math.floor(index / ZONES.length / NODES_PER_RACK)}${zone}`;
   return {
     ...STORED,
     id: idOf(index) as NodeId,
     role: 'worker',
-    spec: { role: 'worker', availability: 'active', labels: { zone: ZONES[index % ZONES.length] as string } },
+    spec: { role: 'worker', availability: 'active', labels: { zone, rack } },
     status: { state: 'ready', addr: '10.0.0.1' },
     description: {
       hostname: `node-${index}`,
@@ -72,7 +78,7 @@ function nodeOf(index: number): Node {
   };
 }
 
-function revisionOf(index: number, task: TaskSpec): Revision {
+function revisionOf(index: number, task: TaskSpec, labels: LabelMap | undefined): Revision {
   // A copy for each service, as the store has it.
   const own = structuredClone(task);
   return {
@@ -80,6 +86,7 @@ function revisionOf(index: number, task: TaskSpec): Revision {
     serviceId: idOf(index) as ServiceId,
     specVersion: 1,
     serviceName: `service-${index}`,
+    ...(labels && { serviceLabels: { ...labels } }),
     task: own,
   };
 }
@@ -112,15 +119,27 @@ const ROUNDS_MIN = 3;
  */
 export function placementsPerSecond(facts: ClusterFacts): number {
   const tasks = facts.tasks.unsettled(TaskState.Pending).length;
+  const usage = usageOf(facts);
   const rates: number[] = [];
   const start = process.cpuUsage();
   while (rates.length < ROUNDS_MIN || total(process.cpuUsage(start)) < ROUNDS_US) {
     const before = process.cpuUsage();
-    const { placed } = place(facts, 0, { version: 1, nodes: { of: () => undefined, separating: [] } }, 'all');
+    const { placed } = place(facts, 0, usage, 'all');
     rates.push((tasks * 1e6) / total(process.cpuUsage(before)));
     if (placed.length < tasks) throw new Error(`of ${tasks} tasks, only ${placed.length} found a node`);
   }
   return median(rates);
+}
+
+/** No node has tasks. Their measured loads are between 0 and 10 processors, in no order. */
+function usageOf({ nodes }: ClusterFacts): CountedNodes {
+  const random = seededRandom(1);
+  const measured = new Map([...nodes.all()].map(({ id }) => [id, randomInt(random, 10_000) * 1e6]));
+  return {
+    version: 1,
+    nodes: { of: () => undefined, separating: [] },
+    measuredCpus: (id) => measured.get(id),
+  };
 }
 
 function total({ user, system }: NodeJS.CpuUsage): number {

@@ -28,6 +28,14 @@ const PLAIN = [specOf({})];
 /** A third of the nodes has what the tasks need, as in swarmkit's benchmark. */
 const CONSTRAINED = [specOf({ placement: { constraints: ['node.labels.zone == a'] } })];
 
+/** Other ways to choose among the nodes. There are 3 zones and 501 racks. */
+const WAYS: Readonly<Record<string, Partial<Shape>>> = {
+  zones: { specs: preferring('node.labels.zone') },
+  racks: { specs: preferring('node.labels.zone', 'node.labels.rack') },
+  binpack: { labels: { 'shoal.placement.strategy': 'binpack' } },
+  measured: { labels: { 'shoal.placement.load': 'measured' } },
+};
+
 export const SHAPES: readonly MeasuredShape[] = [
   likeSwarmkit('1k-nodes-1k-tasks', 1_000, 1_000, PLAIN, 'Scheduler1kNodes1kTasks'),
   likeSwarmkit('1k-nodes-10k-tasks', 1_000, 10_000, PLAIN, 'Scheduler1kNodes10kTasks'),
@@ -41,15 +49,20 @@ export const SHAPES: readonly MeasuredShape[] = [
     CONSTRAINED,
     'SchedulerConstraints1kNodes100kTasks',
   ),
-  ...[100, 1_000, 10_000, 100_000, 1_000_000].map((services) => ({
-    name: `services-${services}`,
-    nodes: 10_000,
-    services,
-    replicas: 1_000_000 / services,
-    specs: MIXED,
-    peer: { perSecond: 500_000 },
-  })),
+  ...[100, 1_000, 10_000, 100_000, 1_000_000].map((services) => millionTasks('services', services, {})),
+  ...Object.entries(WAYS).flatMap(([name, way]) =>
+    [100, 10_000, 1_000_000].map((services) => millionTasks(name, services, way)),
+  ),
 ];
+
+function millionTasks(name: string, services: number, way: Partial<Shape>): MeasuredShape {
+  const size = { nodes: 10_000, services, replicas: 1_000_000 / services };
+  return { name: `${name}-${services}`, ...size, specs: MIXED, ...way, peer: { perSecond: 500_000 } };
+}
+
+function preferring(...preferences: string[]): TaskSpec[] {
+  return MIXED.map((spec) => ({ ...spec, placement: { ...spec.placement, preferences } }));
+}
 
 /** The tasks of swarmkit's benchmark belong to no service. */
 function likeSwarmkit(
