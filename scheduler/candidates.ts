@@ -1,6 +1,7 @@
 import type { Demand } from './demand.ts';
 import { stillFits, suits } from './filters.ts';
 import type { NodeLoad } from './node-load.ts';
+import { Floors, NO_LEVEL } from './spread/floors.ts';
 
 /** What is known of whether a node suits a demand, whatever its tasks are. */
 export const Verdict = { Unknown: 0, Suits: 1, Refuses: 2 } as const;
@@ -14,56 +15,61 @@ export interface NodeColumns {
   readonly verdicts: Uint8Array;
 }
 
-/** Above every number of tasks. */
-const NO_LEVEL = 2 ** 30;
+/** Nodes in one block. */
+const BLOCK = 32;
 
 /**
- * The nodes that meet a demand, fewest tasks first. All services with equal requirements use the same object, one after
- * the other. Limits of a single service, such as `maxReplicas`, are not considered.
+ * The nodes that meet a demand, lowest level first. The level of a node is its number of tasks, negated for `binpack`. All
+ * services with equal requirements use the same object, one after the other. Limits of a single service, such as
+ * `maxReplicas`, are not considered.
  *
- * Numbers of tasks only grow during a placement, so no order has to be built: a cursor passes over the nodes and stops at
- * those with `level` tasks, then begins again with the next level.
+ * Levels may rise unnoticed, so no order is kept. Each block of nodes has a floor, below which none of its candidates is. A
+ * cursor passes over the block with the lowest floor and stops at the nodes on that level, then corrects the floor.
  */
 export class Candidates {
   readonly #demand: Demand;
   readonly #nodes: NodeColumns;
   readonly #rows: Int32Array;
+  readonly #sign: number;
   /** 1 at each position in `#rows` whose node is full or set aside. */
   readonly #hidden: Uint8Array;
-  /** No candidate has fewer tasks, and those before `#at` have more. */
-  #level = -NO_LEVEL;
+  readonly #floors: Floors;
+  /** No candidate has a lower level, and those before `#at` have a higher one. */
+  #level = NO_LEVEL;
   #at = 0;
   #aside: number[] = [];
-  /** The level of the first node in `#aside`. */
-  #asideLevel = 0;
 
   /** Nodes with the same number of tasks keep the order of `rows`. */
   constructor(nodes: NodeColumns, rows: Int32Array, demand: Demand) {
     this.#demand = { ...demand, maxReplicas: 0 };
     this.#nodes = nodes;
     this.#rows = rows;
+    this.#sign = demand.binpack ? -1 : 1;
     this.#hidden = new Uint8Array(rows.length);
-    this.#nextLevel();
+    this.#floors = new Floors(Math.ceil(rows.length / BLOCK));
+    for (let block = 0; block * BLOCK < rows.length; block++) this.#correctFloor(block);
+    this.#moveToLowest();
   }
 
-  /** Returns the node with the fewest tasks, without those that are set aside; undefined if there is none. */
+  /** Returns the node with the lowest level, without those that are set aside; undefined if there is none. */
   first(): NodeLoad | undefined {
-    const { tasks } = this.#nodes;
-    const rows = this.#rows;
-    for (; this.#level < NO_LEVEL; this.#nextLevel())
-      for (let at = this.#at, level = this.#level; at < rows.length; at++) {
-        if ((tasks[rows[at] as number] as number) > level || !this.#isOpen(at) || !this.#fits(at)) continue;
-        this.#at = at;
-        return this.#loadAt(at);
-      }
+    while (this.#level < NO_LEVEL) {
+      const block = blockOf(this.#at);
+      if (this.#advance(this.#endOf(block))) return this.#loadAt(this.#at);
+      this.#correctFloor(block);
+      this.#moveToLowest();
+    }
     return undefined;
   }
 
   /** Hides the node that `first` returned until `restore` is called. */
   setFirstAside(): void {
-    if (this.#aside.length === 0) this.#asideLevel = this.#level;
     this.#aside.push(this.#at);
     this.#hidden[this.#at] = 1;
+  }
+
+  get hasAside(): boolean {
+    return this.#aside.length > 0;
   }
 
   /** The nodes that are set aside, in the order of the constructor's argument. */
@@ -73,25 +79,56 @@ export class Candidates {
 
   restore(): void {
     if (this.#aside.length === 0) return;
-    for (const at of this.#aside) this.#hidden[at] = 0;
-    this.#level = this.#asideLevel;
-    this.#at = this.#aside[0] as number;
+    for (const at of this.#aside) this.reopen(at);
     this.#aside = [];
   }
 
-  /** Moves the cursor to the first of the nodes with the fewest tasks. */
-  #nextLevel(): void {
+  /** Must be called with a node's position in `rows` after its level has fallen, or if it may fit again. */
+  reopen(at: number): void {
+    this.#hidden[at] = 0;
+    if (!this.#isOpen(at)) return;
+    const level = Math.imul(this.#sign, this.#nodes.tasks[this.#rows[at] as number] as number);
+    this.#floors.maybeLower(blockOf(at), level);
+    if (level > this.#level || (level === this.#level && at > this.#at)) return;
+    this.#level = level;
+    this.#at = at;
+  }
+
+  /** Moves the cursor to the next fitting node on its level. Returns false if there is none before `end`. */
+  #advance(end: number): boolean {
     const { tasks } = this.#nodes;
     const rows = this.#rows;
-    const lowest = this.#level + 1;
-    let level = NO_LEVEL;
-    for (let at = 0; at < rows.length && level > lowest; at++) {
-      const count = tasks[rows[at] as number] as number;
-      if (count >= level || !this.#isOpen(at)) continue;
-      level = count;
+    for (let at = this.#at, level = this.#level, sign = this.#sign; at < end; at++) {
+      if (
+        Math.imul(sign, tasks[rows[at] as number] as number) > level ||
+        !this.#isOpen(at) ||
+        !this.#fits(at)
+      )
+        continue;
       this.#at = at;
+      return true;
     }
-    this.#level = level;
+    return false;
+  }
+
+  #correctFloor(block: number): void {
+    const { tasks } = this.#nodes;
+    const rows = this.#rows;
+    let floor = NO_LEVEL;
+    for (let at = block * BLOCK, end = this.#endOf(block), sign = this.#sign; at < end; at++) {
+      const level = Math.imul(sign, tasks[rows[at] as number] as number);
+      if (level < floor && this.#isOpen(at)) floor = level;
+    }
+    this.#floors.set(block, floor);
+  }
+
+  #moveToLowest(): void {
+    this.#level = this.#floors.lowest;
+    this.#at = this.#floors.lowestBlock * BLOCK;
+  }
+
+  #endOf(block: number): number {
+    return Math.min((block + 1) * BLOCK, this.#rows.length);
   }
 
   #isOpen(at: number): boolean {
@@ -103,7 +140,7 @@ export class Candidates {
     const load = this.#loadAt(at);
     verdicts[load.row] ||= suits(load, this.#demand) ? Verdict.Suits : Verdict.Refuses;
     if (verdicts[load.row] === Verdict.Suits && stillFits(load, this.#demand)) return true;
-    // Placing tasks only uses resources up: the node will not fit later either.
+    // Placing tasks only uses resources up: the node will not fit until it is reopened.
     this.#hidden[at] = 1;
     return false;
   }
@@ -111,4 +148,8 @@ export class Candidates {
   #loadAt(at: number): NodeLoad {
     return this.#nodes.loads[this.#rows[at] as number] as NodeLoad;
   }
+}
+
+function blockOf(at: number): number {
+  return Math.floor(at / BLOCK);
 }

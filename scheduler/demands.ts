@@ -16,110 +16,125 @@ export interface KeyedDemand extends Demand {
   readonly key: string;
 }
 
-type Trait = string | number | boolean;
+type Trait = string | number | boolean | undefined;
 
 /** A tree of demands with one level for each trait: to join the traits of each service to a text takes longer. */
-interface Known {
-  readonly next: Map<Trait, Known>;
+class Known {
   demand: KeyedDemand | string | undefined;
+  readonly #next = new Map<Trait, Known>();
+
+  with(trait: Trait): Known {
+    const found = this.#next.get(trait);
+    if (found !== undefined) return found;
+    const added = new Known();
+    this.#next.set(trait, added);
+    return added;
+  }
 }
 
-/**
- * Reads the demands of tasks. Services often have equal requirements, which are parsed once: there may be a million
- * services.
- */
+/** Different requirements that are kept parsed. */
+const KNOWN_MAX = 1_000;
+
+/** Parses equal requirements of services once, also for later placements: there may be a million services. */
+export class KnownDemands {
+  #root = new Known();
+  #parsed = 0;
+
+  /** Returns the demand of some revision with the same requirements, or the reason why they are invalid. */
+  like(revision: Revision, more: MoreDemand): KeyedDemand | string {
+    const known = withPlacement(withNeeds(this.#root, revision, more), revision);
+    if (known.demand !== undefined) return known.demand;
+    known.demand = readDemand(revision, String(++this.#parsed), more);
+    if (this.#parsed % KNOWN_MAX === 0) this.#root = new Known();
+    return known.demand;
+  }
+}
+
+/** Reads the demands of tasks during one placement. */
 export class Demands {
   readonly #facts: DemandFacts;
+  readonly #known: KnownDemands;
   readonly #needOf: (revision: Revision) => Need | undefined;
-  readonly #known: Known = { next: new Map(), demand: undefined };
   /** Tasks of one revision usually follow each other. */
-  #last: { readonly task: Task; readonly demand: KeyedDemand | string } | undefined;
+  #lastTask: Task | undefined;
+  #lastDemand: KeyedDemand | string = '';
 
   /** `needOf` returns what older releases cannot read in a revision. */
-  constructor(facts: DemandFacts, needOf: (revision: Revision) => Need | undefined) {
+  constructor(facts: DemandFacts, known: KnownDemands, needOf: (revision: Revision) => Need | undefined) {
     this.#facts = facts;
+    this.#known = known;
     this.#needOf = needOf;
   }
 
   /** The requirements of a task for its node, or the reason why they are invalid. */
   of(task: Task): KeyedDemand | string {
-    const last = this.#last;
-    if (last?.task.serviceId === task.serviceId && last.task.specVersion === task.specVersion)
-      return last.demand;
+    const last = this.#lastTask;
+    if (last?.serviceId === task.serviceId && last.specVersion === task.specVersion) return this.#lastDemand;
     const revision = this.#facts.revision(task.serviceId, task.specVersion);
-    const demand =
+    this.#lastTask = task;
+    this.#lastDemand =
       revision === undefined
         ? 'no suitable node (the revision of the task is missing)'
         : this.#ofRevision(revision);
-    this.#last = { task, demand };
-    return demand;
+    return this.#lastDemand;
   }
 
   #ofRevision(revision: Revision): KeyedDemand | string {
-    const { maxReplicas = 0 } = revision.task.placement ?? {};
-    const need = this.#needOf(revision);
-    const networks = networkDemandOf(this.#facts, revision);
-    const traits = traitsOf(revision, need, networks);
-    const known = traits.reduce(branchOf, this.#known);
-    known.demand ??= readDemand(revision, JSON.stringify(traits), { need, ...networks });
-    const alike = known.demand;
+    const { encrypted, usesMesh } = networkDemandOf(this.#facts, revision);
+    const alike = this.#known.like(revision, { encrypted, usesMesh, need: this.#needOf(revision) });
     if (typeof alike === 'string') return alike;
-    const { serviceId, specVersion } = revision;
-    const relations = relationsOf(revision.serviceLabels);
-    return { ...alike, serviceId, specVersion, maxReplicas, relations };
+    const { serviceId, specVersion, task, serviceLabels } = revision;
+    const maxReplicas = task.placement?.maxReplicas ?? 0;
+    return { ...alike, serviceId, specVersion, maxReplicas, relations: relationsOf(serviceLabels) };
   }
 }
 
-type NetworkDemand = Pick<Demand, 'encrypted' | 'usesMesh'>;
+type NetworkDemand = Required<Pick<Demand, 'encrypted' | 'usesMesh'>>;
+/** The requirements that do not follow from a revision alone. */
+type MoreDemand = NetworkDemand & Pick<Demand, 'need'>;
 
 /** Returns what the networks and published ports of a revision require of a node. */
-export function networkDemandOf(facts: DemandFacts, { task, ports = [] }: Revision): NetworkDemand {
+export function networkDemandOf(facts: DemandFacts, { task, ports }: Revision): NetworkDemand {
+  const hasIngress = ports?.some(({ publishMode }) => publishMode === 'ingress') === true;
+  if (!task.networks?.length) return { encrypted: undefined, usesMesh: hasIngress };
   const networks = networkIdsOf(task).flatMap((id) => facts.networks.get(id) ?? []);
   return {
     encrypted: networks.flatMap(({ encryption, spec }) =>
       encryption ? { name: spec.name, mode: encryption.mode } : [],
     ),
-    usesMesh:
-      networks.some(({ spec }) => (spec.driver ?? 'overlay') === 'overlay') ||
-      ports.some(({ publishMode }) => publishMode === 'ingress'),
+    usesMesh: hasIngress || networks.some(({ spec }) => (spec.driver ?? 'overlay') === 'overlay'),
   };
 }
 
-function branchOf({ next }: Known, trait: Trait): Known {
-  const found = next.get(trait);
-  if (found !== undefined) return found;
-  const added: Known = { next: new Map(), demand: undefined };
-  next.set(trait, added);
-  return added;
+/** Descends by what a task needs of its node. Rare requirements are written as JSON, which takes longer. */
+function withNeeds(
+  known: Known,
+  { task, ports }: Revision,
+  { need, encrypted, usesMesh }: MoreDemand,
+): Known {
+  const { nanoCpus, memoryBytes, generic } = task.resources?.reservations ?? {};
+  const hostPorts = hostPortsOf(ports);
+  const hasVolume = hasClusterVolume(task.container);
+  const isRare =
+    need !== undefined || hasVolume || generic?.length || encrypted?.length || hostPorts.length > 0;
+  const rare = isRare ? JSON.stringify([need, hasVolume, generic, encrypted, hostPorts, usesMesh]) : usesMesh;
+  return known.with(rare).with(nanoCpus).with(memoryBytes);
 }
 
-/**
- * Returns values that are the same for all services which can run on the same nodes. Most services only have reservations and
- * constraints; the rest is written as JSON, which takes longer.
- */
-function traitsOf(
-  revision: Revision,
-  need: Need | undefined,
-  { encrypted, usesMesh = false }: NetworkDemand,
-): Trait[] {
-  const { task, ports, serviceLabels } = revision;
-  const { nanoCpus = 0, memoryBytes = 0, generic } = task.resources?.reservations ?? {};
-  const { constraints = [], preferences } = task.placement ?? {};
-  const lists = [generic, preferences, platformsOf(task), hostPortsOf(ports), encrypted];
-  const flags = [
-    fillsNodes(serviceLabels),
-    prefersIdleNodes(serviceLabels),
-    hasClusterVolume(task.container),
-  ];
-  const isUsual = need === undefined && !flags.includes(true) && lists.every((list) => !list?.length);
-  return [isUsual || JSON.stringify([lists, flags, need]), usesMesh, nanoCpus, memoryBytes, ...constraints];
+/** Descends by the ways to choose nodes. Traits that are no texts separate the lists. */
+function withPlacement(known: Known, { task, serviceLabels }: Revision): Known {
+  const { constraints = NONE, preferences = NONE } = task.placement ?? {};
+  let at = known;
+  for (const constraint of constraints) at = at.with(constraint);
+  at = at.with(Number(fillsNodes(serviceLabels)) + 2 * Number(prefersIdleNodes(serviceLabels)));
+  for (const preference of preferences) at = at.with(preference);
+  for (const { os, architecture } of platformsOf(task)) at = at.with(true).with(os).with(architecture);
+  return at;
 }
 
-function readDemand(
-  revision: Revision,
-  key: string,
-  more: NetworkDemand & Pick<Demand, 'need'>,
-): KeyedDemand | string {
+const NONE: readonly string[] = [];
+
+function readDemand(revision: Revision, key: string, more: MoreDemand): KeyedDemand | string {
   try {
     return { ...demandOf(revision), ...more, key };
   } catch (error) {

@@ -99,7 +99,7 @@ function hasPorts(load: NodeLoad, { hostPorts }: Demand): boolean {
   return load.hasPortsFree(hostPorts);
 }
 
-function isBelowMaxReplicas(load: NodeLoad, { maxReplicas }: Demand): boolean {
+export function isBelowMaxReplicas(load: NodeLoad, { maxReplicas }: Demand): boolean {
   return maxReplicas === 0 || load.serviceTasks < maxReplicas;
 }
 

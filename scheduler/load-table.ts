@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Amounts } from './demand.ts';
+import { ChangedRows } from './spread/changed-rows.ts';
 
 /** An amount of a resource, with the column of what nodes have free of it. */
 interface Claim {
@@ -14,6 +15,7 @@ interface Claim {
 export class LoadTable {
   /** The active tasks of each node. */
   readonly tasks: Int32Array;
+  readonly changed: ChangedRows;
   /** Grows with each service that is placed. */
   service = 0;
   /** Returns a node's tasks of the service being placed that were not counted one by one. */
@@ -34,6 +36,7 @@ export class LoadTable {
 
   constructor(rows: number) {
     this.tasks = new Int32Array(rows);
+    this.changed = new ChangedRows(rows);
     this.#none = new Float64Array(rows);
     this.#isOutdated = new Uint8Array(rows);
   }
@@ -62,6 +65,11 @@ export class LoadTable {
     this.service += 1;
     this.steadyTasksOn = undefined;
     return outdated;
+  }
+
+  setTasks(row: number, tasks: number): void {
+    this.tasks[row] = tasks;
+    this.changed.add(row);
   }
 
   /** Sets the free resources of a row. */

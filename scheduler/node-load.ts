@@ -52,7 +52,7 @@ export class NodeLoad {
     this.#tasksMax = resources?.memoryBytes
       ? Math.max(TASKS_MIN, Math.floor(resources.memoryBytes / MEMORY_PER_TASK_MIN))
       : Number.POSITIVE_INFINITY;
-    this.#table.tasks[this.row] = usage.tasks;
+    this.#table.setTasks(this.row, usage.tasks);
     this.#table.setFree(this.row, amountsOf(resources), usage.reserved);
     this.#hostPorts = usage.hostPorts.size === 0 ? undefined : new Set(usage.hostPorts.keys());
   }
@@ -106,7 +106,7 @@ export class NodeLoad {
   /** Changes the number of active tasks. */
   countTask(by: number): void {
     this.outdate();
-    (this.#table.tasks[this.row] as number) += by;
+    this.#table.setTasks(this.row, this.tasks + by);
   }
 
   /** Counts an active task of the service that is being placed. `countTask` must be called as well. */

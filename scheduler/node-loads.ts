@@ -3,9 +3,11 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import { type NodeColumns, Verdict } from './candidates.ts';
+import { KnownDemands } from './demands.ts';
 import { LoadTable } from './load-table.ts';
 import type { NodeUsage } from './node-counters.ts';
 import { NodeLoad } from './node-load.ts';
+import { Spreads } from './spread/spreads.ts';
 
 /** Demands whose verdicts are kept; one takes a byte per node. */
 const VERDICTS_MAX = 1_000;
@@ -23,10 +25,12 @@ export interface AllNodes {
  * longer than to place a task.
  */
 export class NodeLoads {
+  readonly demands = new KnownDemands();
   #all: readonly NodeLoad[] = [];
   #byId: ReadonlyMap<NodeId, NodeLoad> = new Map();
   #table = new LoadTable(0);
   #rows = new Int32Array();
+  #spreads = this.#spreadsOver(this.#rows);
   #edition: Edition<NodeId> | undefined;
   /** By the key of a demand. */
   readonly #verdicts = new Map<string, Uint8Array>();
@@ -42,11 +46,22 @@ export class NodeLoads {
     return this.#rows;
   }
 
+  /** Chooses equally good nodes in the order of `all`. */
+  get spreads(): Spreads {
+    return this.#spreads;
+  }
+
+  /** Returns spreads for this placement that choose, of equally good nodes, the one with the lowest rank. */
+  spreadsBy(rankOf: (node: Node) => number): Spreads {
+    const ranks = new Float64Array(this.#all.map(({ node }) => rankOf(node)));
+    return this.#spreadsOver(this.#rows.toSorted((a, b) => (ranks[a] as number) - (ranks[b] as number)));
+  }
+
   /** Returns the nodes with what is known of them for the demands with this key; without a key, nothing is known or kept. */
   columnsFor(key: string | undefined): NodeColumns {
     const known = key === undefined ? undefined : this.#verdicts.get(key);
     const verdicts = known ?? new Uint8Array(this.#all.length);
-    if (known === undefined && this.#verdicts.size >= VERDICTS_MAX) this.#verdicts.clear();
+    if (known === undefined && this.#verdicts.size >= VERDICTS_MAX) this.#forgetVerdicts();
     if (key !== undefined) this.#verdicts.set(key, verdicts);
     return { loads: this.#all, tasks: this.#table.tasks, verdicts };
   }
@@ -87,6 +102,7 @@ export class NodeLoads {
   #maybeFollow(node: Node | undefined, usageOf: UsageOf): boolean {
     const load = node && this.#byId.get(node.id);
     if (node === undefined || load === undefined) return false;
+    if (labelsOf(node) !== labelsOf(load.node)) this.#spreads.clear();
     load.set(node, usageOf(node.id));
     this.#noteRelease(load);
     for (const verdicts of this.#verdicts.values()) verdicts[load.row] = Verdict.Unknown;
@@ -97,6 +113,7 @@ export class NodeLoads {
     const table = new LoadTable(nodes.length);
     this.#table = table;
     this.#rows = new Int32Array(nodes.length).map((_, row) => row);
+    this.#spreads = this.#spreadsOver(this.#rows);
     this.#older.clear();
     this.#verdicts.clear();
     this.#all = nodes.map((node) => {
@@ -107,8 +124,23 @@ export class NodeLoads {
     this.#byId = new Map(this.#all.map((load) => [load.node.id, load]));
   }
 
+  #spreadsOver(rows: Int32Array): Spreads {
+    return new Spreads(this.#table, rows, (key) => this.columnsFor(key));
+  }
+
+  /** Spreads must not keep verdicts that no longer follow the nodes. */
+  #forgetVerdicts(): void {
+    this.#verdicts.clear();
+    this.#spreads.clear();
+  }
+
   #noteRelease(load: NodeLoad): void {
     if (isOlderEngine(load.node.description?.engine.version ?? '', SHOAL_VERSION)) this.#older.add(load);
     else this.#older.delete(load);
   }
+}
+
+/** The labels that placement preferences can name, as a text to compare. */
+function labelsOf({ spec, description }: Node): string {
+  return JSON.stringify([spec.labels, description?.engine.labels]);
 }

@@ -10,13 +10,12 @@ import { isPlaced, neighboursOf, type Services } from './neighbours.ts';
 import type { NodeUsage } from './node-counters.ts';
 import type { NodeLoad } from './node-load.ts';
 import { type AllNodes, NodeLoads } from './node-loads.ts';
+import { byRevision, PendingTasks } from './pending-tasks.ts';
 import { hasNodes, ServiceNodes } from './service-nodes.ts';
-import { compareAge, isActive } from './slots.ts';
-import { type Spread, spreadOver } from './spread.ts';
+import { isActive } from './slots.ts';
+import { noNodes } from './spread/spread.ts';
+import type { Spreads } from './spread/spreads.ts';
 import { uncounted } from './uncounted.ts';
-
-/** Orders of nodes to keep for further services with the same requirements; one takes up to 5 bytes per node. */
-const SPREADS_MAX = 100;
 
 /** The nodes, tasks and revisions that placement reads. Every StoreView has this form. */
 export interface ClusterFacts extends DemandFacts {
@@ -67,26 +66,23 @@ export function place(
   usage: CountedNodes,
   services: 'all' | ReadonlySet<ServiceId>,
 ): Placement {
-  const pending = facts.tasks
-    .unsettled(TaskState.Pending, services === 'all' ? undefined : services)
-    .filter(
-      (task) =>
-        isActive(task) &&
-        task.status.state === TaskState.Pending &&
-        (services === 'all' || services.has(task.serviceId)),
-    );
-  if (pending.length === 0) return { placed: [], waiting: [] };
-  const byService = Map.groupBy(pending, ({ serviceId }) => serviceId);
-  const withNode = pending.filter(({ nodeId }) => nodeId !== undefined);
-  return new PlacementPass(facts, nowMs, byService.keys(), usage).run(byService, withNode);
+  const pending = new PendingTasks(facts.tasks);
+  const some = services === 'all' ? undefined : services;
+  for (const task of facts.tasks.unsettled(TaskState.Pending, some))
+    if (task.status.state === TaskState.Pending && isActive(task) && (some?.has(task.serviceId) ?? true))
+      pending.add(task);
+  if (pending.firsts.length === 0) return { placed: [], waiting: [] };
+  return new PlacementPass(facts, nowMs, pending, usage).run();
 }
 
 class PlacementPass {
   readonly #loads: NodeLoads;
   readonly #facts: ClusterFacts;
+  readonly #pending: PendingTasks;
   readonly #measuredCpus: CountedNodes['measuredCpus'];
   readonly #demands: Demands;
-  readonly #spreads = new Map<string, Spread>();
+  /** Prefers nodes by their measured load, which may differ in every placement. */
+  #idleFirst: Spreads | undefined;
   /** The nodes of the services that have pending tasks, unless they have none yet. */
   readonly #used = new Map<ServiceId, ServiceNodes>();
   /** The demands of placed tasks that must run apart from other services. */
@@ -94,33 +90,31 @@ class PlacementPass {
   readonly #placed: { task: Task; nodeId: NodeId }[] = [];
   readonly #waiting: { task: Task; reason: string }[] = [];
 
-  constructor(facts: ClusterFacts, nowMs: number, services: Iterable<ServiceId>, usage: CountedNodes) {
+  constructor(facts: ClusterFacts, nowMs: number, pending: PendingTasks, usage: CountedNodes) {
     this.#facts = facts;
+    this.#pending = pending;
     this.#measuredCpus = usage.measuredCpus;
     this.#loads = usage.nodes.loads ?? new NodeLoads();
     this.#loads.begin(facts.nodes, (id) => usage.nodes.of(id));
     this.#separating = [...usage.nodes.separating];
     // What older releases cannot read matters only if a node runs one.
     const needOf = this.#loads.hasOlder ? facts.needOf.bind(facts) : () => undefined;
-    this.#demands = new Demands(facts, needOf);
+    this.#demands = new Demands(facts, this.#loads.demands, needOf);
     for (const task of uncounted(facts, usage.version, TaskState.Assigned)) this.#addUncounted(task);
-    for (const id of services) {
-      const survey = facts.tasks.survey(id);
+    for (const [id, { survey }] of pending.services)
       if (hasNodes(survey)) this.#used.set(id, new ServiceNodes(this.#loads, survey, nowMs));
-    }
   }
 
-  /** `withNode` are the pending tasks that have a node already. */
-  run(pending: ReadonlyMap<ServiceId, readonly Task[]>, withNode: readonly Task[]): Placement {
-    for (const tasks of Map.groupBy(withNode, ({ serviceId }) => serviceId).values()) {
+  run(): Placement {
+    for (const tasks of Map.groupBy(this.#pending.withNode, ({ serviceId }) => serviceId).values()) {
       this.#loads.beginService(undefined);
       for (const task of tasks) this.#check(task, task.nodeId as NodeId);
     }
-    const followers: ServiceId[] = [];
-    for (const [id, tasks] of pending)
-      if (this.#follows(tasks[0] as Task)) followers.push(id);
-      else this.#placeService(id, tasks);
-    for (const id of followers) this.#placeService(id, pending.get(id) as readonly Task[]);
+    const followers: Task[] = [];
+    for (const first of this.#pending.firsts)
+      if (this.#follows(first)) followers.push(first);
+      else this.#placeService(first);
+    for (const first of followers) this.#placeService(first);
     return { placed: this.#placed, waiting: this.#waiting };
   }
 
@@ -130,16 +124,22 @@ class PlacementPass {
     return typeof demand === 'object' && demand.relations?.some(({ isApart }) => !isApart) === true;
   }
 
-  #placeService(id: ServiceId, tasks: readonly Task[]): void {
-    const before = this.#used.get(id);
-    if (before === undefined) this.#loads.beginService(undefined);
-    else before.count();
+  /** Places the pending tasks of the service to which `first` belongs. */
+  #placeService(first: Task): void {
+    this.#loads.beginService(undefined);
+    const tasks = this.#pending.services.get(first.serviceId)?.tasks;
+    if (tasks === undefined) this.#placeGroup([first], noNodes);
+    else this.#placeRevisions(tasks, this.#used.get(first.serviceId));
+  }
+
+  #placeRevisions(tasks: readonly Task[], before: ServiceNodes | undefined): void {
+    before?.count();
     const from = this.#placed.length;
     const used = (): NodeLoad[] => [
       ...(before?.all() ?? []),
       ...this.#placed.slice(from).flatMap(({ nodeId }) => this.#loads.get(nodeId) ?? []),
     ];
-    for (const group of groupsOf(tasks)) this.#placeGroup(group, used);
+    for (const group of byRevision(tasks)) this.#placeGroup(group, used);
   }
 
   /** Adds a task that was assigned after the usage was counted. */
@@ -191,7 +191,7 @@ class PlacementPass {
   #placeGroup(tasks: readonly Task[], used: () => readonly NodeLoad[]): void {
     const demand = this.#demandOf(tasks[0] as Task);
     if (typeof demand === 'string') return this.#refuse(tasks, demand);
-    const spread = this.#spreadFor(demand);
+    const spread = this.#spreadsFor(demand).of(demand);
     spread.begin(demand, used);
     for (let index = 0; index < tasks.length; index++) {
       const load = spread.choose();
@@ -201,26 +201,13 @@ class PlacementPass {
     }
   }
 
-  #spreadFor(demand: KeyedDemand): Spread {
-    // Neighbours are those of one service, at this moment.
-    if (demand.neighbours !== undefined)
-      return spreadOver(this.#loads.columnsFor(undefined), this.#inOrder(demand), demand);
-    const known = this.#spreads.get(demand.key);
-    if (known !== undefined) return known;
-    if (this.#spreads.size >= SPREADS_MAX) this.#spreads.clear();
-    const spread = spreadOver(this.#loads.columnsFor(demand.key), this.#inOrder(demand), demand);
-    this.#spreads.set(demand.key, spread);
-    return spread;
-  }
-
-  /** The rows of the nodes in the order in which equally good ones are chosen: by id, or by their measured load. */
-  #inOrder({ idleFirst }: Demand): Int32Array {
+  #spreadsFor({ idleFirst }: Demand): Spreads {
     const measuredCpus = this.#measuredCpus;
-    if (!idleFirst || measuredCpus === undefined) return this.#loads.rows;
-    const shareOf = ({ node }: NodeLoad): number =>
-      (measuredCpus(node.id) ?? 0) / (node.description?.resources.nanoCpus || 1);
-    const shares = this.#loads.all.map(shareOf);
-    return this.#loads.rows.toSorted((a, b) => (shares[a] as number) - (shares[b] as number));
+    if (!idleFirst || measuredCpus === undefined) return this.#loads.spreads;
+    this.#idleFirst ??= this.#loads.spreadsBy(
+      ({ id, description }) => (measuredCpus(id) ?? 0) / (description?.resources.nanoCpus || 1),
+    );
+    return this.#idleFirst;
   }
 
   #explain(loads: readonly NodeLoad[], demand: Demand): string {
@@ -237,18 +224,6 @@ class PlacementPass {
     load.countServiceTask();
     this.#placed.push({ task, nodeId: load.node.id });
   }
-}
-
-/**
- * Groups the tasks of a service that have no node yet by revision, each group in order of slots. The newest revision comes
- * first: tasks of older ones are about to be replaced, so they get the remaining nodes.
- */
-function groupsOf(tasks: readonly Task[]): readonly (readonly Task[])[] {
-  if (tasks.length === 1 && tasks[0]?.nodeId === undefined) return [tasks];
-  const inOrder = tasks
-    .filter((task) => task.nodeId === undefined)
-    .sort((a, b) => b.specVersion - a.specVersion || a.slot - b.slot || compareAge(a, b));
-  return [...Map.groupBy(inOrder, ({ specVersion }) => specVersion).values()];
 }
 
 /** The names of the services whose tasks publish a host port, such as `tcp/80`. */
