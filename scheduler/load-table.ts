@@ -18,8 +18,8 @@ export class LoadTable {
   readonly changed: ChangedRows;
   /** Grows with each service that is placed. */
   service = 0;
-  /** Returns a node's tasks of the service being placed that were not counted one by one. */
-  steadyTasksOn: ((id: NodeId) => number) | undefined;
+  /** The slots that the service being placed had before. */
+  earlier: { slotsOn(id: NodeId): number } | undefined;
   /** Free resources, by the names of `Amounts`. */
   readonly #free = new Map<string, Float64Array>();
   /** Stands for every resource that no node has. */
@@ -63,7 +63,7 @@ export class LoadTable {
     this.#outdated = [];
     this.#pass += 1;
     this.service += 1;
-    this.steadyTasksOn = undefined;
+    this.earlier = undefined;
     return outdated;
   }
 

@@ -69,7 +69,7 @@ export class NodeLoad {
 
   /** Active tasks of the service that is being placed, one per slot. */
   get serviceTasks(): number {
-    return this.#counted + (this.#table.steadyTasksOn?.(this.#node.id) ?? 0);
+    return this.#counted + (this.#table.earlier?.slotsOn(this.#node.id) ?? 0);
   }
 
   get #counted(): number {

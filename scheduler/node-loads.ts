@@ -66,10 +66,10 @@ export class NodeLoads {
     return { loads: this.#all, tasks: this.#table.tasks, verdicts };
   }
 
-  /** Begins to place a service. `steadyTasksOn` returns its tasks on a node that `NodeLoad.countServiceTask` will not count. */
-  beginService(steadyTasksOn: LoadTable['steadyTasksOn']): void {
+  /** Begins to place a service. `earlier` has its tasks that `NodeLoad.countServiceTask` will not count. */
+  beginService(earlier: LoadTable['earlier']): void {
     this.#table.service += 1;
-    this.#table.steadyTasksOn = steadyTasksOn;
+    this.#table.earlier = earlier;
   }
 
   /** Whether a node runs an older release than this one. */

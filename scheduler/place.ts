@@ -126,14 +126,14 @@ class PlacementPass {
 
   /** Places the pending tasks of the service to which `first` belongs. */
   #placeService(first: Task): void {
-    this.#loads.beginService(undefined);
     const tasks = this.#pending.services.get(first.serviceId)?.tasks;
+    const before = this.#used.get(first.serviceId);
+    this.#loads.beginService(before);
     if (tasks === undefined) this.#placeGroup([first], noNodes);
-    else this.#placeRevisions(tasks, this.#used.get(first.serviceId));
+    else this.#placeRevisions(tasks, before);
   }
 
   #placeRevisions(tasks: readonly Task[], before: ServiceNodes | undefined): void {
-    before?.count();
     const from = this.#placed.length;
     const used = (): NodeLoad[] => [
       ...(before?.all() ?? []),

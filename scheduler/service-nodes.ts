@@ -9,12 +9,12 @@ import { compareAge, endedAtMs, type SlotKey, slotKeyOf } from './slots.ts';
 /** For this long, a failed task counts against its node. */
 const FAILURE_MEMORY_MS = 5 * 60_000;
 
-/** The nodes of a service's slots when a placement begins. Steady slots are looked up only for nodes that get considered. */
+/** The nodes of a service's slots when a placement begins. Slots are looked up only for nodes that get considered. */
 export class ServiceNodes {
   readonly #loads: NodeLoads;
   readonly #survey: TaskSurvey;
-  /** The node of each other slot. */
-  readonly #others: readonly NodeLoad[];
+  /** For each node, its slots that are not steady. */
+  readonly #others = new Map<NodeId | undefined, number>();
 
   /** Notes recent failures in `loads`, and takes tasks out of their count that are being replaced. */
   constructor(loads: NodeLoads, survey: TaskSurvey, nowMs: number) {
@@ -23,29 +23,37 @@ export class ServiceNodes {
     const newest = new Map<SlotKey, LazyTask>();
     for (const task of survey.others) {
       if (failedRecently(task, nowMs)) loads.get(task.nodeId)?.noteFailure(task.serviceId, task.specVersion);
-      if (isAskedToStop(task) || isTerminal(task.state)) continue;
-      const other = newest.get(slotKeyOf(task));
-      const [newer, older] =
-        other === undefined || compareAge(other.task, task.task) < 0 ? [task, other] : [other, task];
-      newest.set(slotKeyOf(task), newer);
-      // The older task of a slot stops soon, so it does not count.
-      if (older !== undefined && older.state >= TaskState.Assigned) loads.get(older.nodeId)?.countTask(-1);
+      if (!isAskedToStop(task) && !isTerminal(task.state)) this.#keepNewest(newest, task);
     }
-    const assigned = [...newest.values()].filter(({ state }) => state >= TaskState.Assigned);
-    this.#others = assigned.flatMap(({ nodeId }) => loads.get(nodeId) ?? []);
+    for (const { state, nodeId } of newest.values())
+      if (state >= TaskState.Assigned) this.#others.set(nodeId, (this.#others.get(nodeId) ?? 0) + 1);
   }
 
-  /** Makes `NodeLoad.serviceTasks` count the slots of this service. */
-  count(): void {
-    this.#loads.beginService((nodeId) => steadySlotsOn(this.#survey, nodeId).length);
-    for (const load of this.#others) load.countServiceTask();
+  /** Returns the number of slots on a node. */
+  slotsOn(id: NodeId): number {
+    return steadySlotsOn(this.#survey, id).length + (this.#others.get(id) ?? 0);
   }
 
   /** Returns the node of each slot. */
   all(): NodeLoad[] {
-    const steadyOn = (id: NodeId): NodeLoad[] =>
-      steadySlotsOn(this.#survey, id).flatMap(() => this.#loads.get(id) ?? []);
-    return [...this.#others, ...this.#survey.steady.nodeIds().flatMap(steadyOn)];
+    const all: NodeLoad[] = [];
+    const add = (id: NodeId | undefined, slots: number): void => {
+      const load = this.#loads.get(id);
+      if (load !== undefined) for (let slot = 0; slot < slots; slot++) all.push(load);
+    };
+    for (const [id, slots] of this.#others) add(id, slots);
+    for (const id of this.#survey.steady.nodeIds()) add(id, steadySlotsOn(this.#survey, id).length);
+    return all;
+  }
+
+  #keepNewest(newest: Map<SlotKey, LazyTask>, task: LazyTask): void {
+    const other = newest.get(slotKeyOf(task));
+    const isNewest = other === undefined || compareAge(other.task, task.task) < 0;
+    if (isNewest) newest.set(slotKeyOf(task), task);
+    const older = isNewest ? other : task;
+    // The older task of a slot stops soon, so it does not count.
+    if (older !== undefined && older.state >= TaskState.Assigned)
+      this.#loads.get(older.nodeId)?.countTask(-1);
   }
 }
 
