@@ -1,7 +1,7 @@
 import type { Demand } from './demand.ts';
 import { stillFits, suits } from './filters.ts';
 import type { NodeLoad } from './node-load.ts';
-import { Floors, NO_LEVEL } from './spread/floors.ts';
+import { BLOCK, blockOf, Floors, NO_LEVEL } from './spread/floors.ts';
 
 /** What is known of whether a node suits a demand, whatever its tasks are. */
 export const Verdict = { Unknown: 0, Suits: 1, Refuses: 2 } as const;
@@ -9,14 +9,15 @@ export const Verdict = { Unknown: 0, Suits: 1, Refuses: 2 } as const;
 /** All nodes, by row. */
 export interface NodeColumns {
   readonly loads: readonly NodeLoad[];
+  /** The rows in ascending order. */
+  readonly rows: Int32Array;
   /** The active tasks of each node. */
   readonly tasks: Int32Array;
   /** A Verdict for each node. It is filled as nodes are tested, and can be kept for later placements. */
   readonly verdicts: Uint8Array;
+  /** Returns the lowest number of tasks in a block of `rows`. */
+  fewestIn(block: number): number;
 }
-
-/** Nodes in one block. */
-const BLOCK = 32;
 
 /**
  * The nodes that meet a demand, lowest level first. The level of a node is its number of tasks, negated for `binpack`. All
@@ -47,7 +48,10 @@ export class Candidates {
     this.#sign = demand.binpack ? -1 : 1;
     this.#hidden = new Uint8Array(rows.length);
     this.#floors = new Floors(Math.ceil(rows.length / BLOCK));
-    for (let block = 0; block * BLOCK < rows.length; block++) this.#correctFloor(block);
+    const isUsualOrder = rows === nodes.rows && !demand.binpack;
+    for (let block = 0; block * BLOCK < rows.length; block++)
+      if (isUsualOrder) this.#floors.set(block, nodes.fewestIn(block));
+      else this.#correctFloor(block);
     this.#moveToLowest();
   }
 
@@ -148,8 +152,4 @@ export class Candidates {
   #loadAt(at: number): NodeLoad {
     return this.#nodes.loads[this.#rows[at] as number] as NodeLoad;
   }
-}
-
-function blockOf(at: number): number {
-  return Math.floor(at / BLOCK);
 }

@@ -1,6 +1,7 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Amounts } from './demand.ts';
 import { ChangedRows } from './spread/changed-rows.ts';
+import { BLOCK, blockOf, NO_LEVEL } from './spread/floors.ts';
 
 /** An amount of a resource, with the column of what nodes have free of it. */
 interface Claim {
@@ -20,6 +21,8 @@ export class LoadTable {
   service = 0;
   /** The slots that the service being placed had before. */
   earlier: { slotsOn(id: NodeId): number } | undefined;
+  /** For each block of rows, the lowest of `tasks`; NO_LEVEL after a change. */
+  readonly #fewest: Int32Array;
   /** Free resources, by the names of `Amounts`. */
   readonly #free = new Map<string, Float64Array>();
   /** Stands for every resource that no node has. */
@@ -37,6 +40,7 @@ export class LoadTable {
   constructor(rows: number) {
     this.tasks = new Int32Array(rows);
     this.changed = new ChangedRows(rows);
+    this.#fewest = new Int32Array(Math.ceil(rows / BLOCK));
     this.#none = new Float64Array(rows);
     this.#isOutdated = new Uint8Array(rows);
   }
@@ -69,7 +73,18 @@ export class LoadTable {
 
   setTasks(row: number, tasks: number): void {
     this.tasks[row] = tasks;
+    this.#fewest[blockOf(row)] = NO_LEVEL;
     this.changed.add(row);
+  }
+
+  /** Returns the lowest number of tasks in a block of rows. */
+  fewestIn(block: number): number {
+    let fewest = this.#fewest[block] as number;
+    if (fewest !== NO_LEVEL) return fewest;
+    const end = Math.min((block + 1) * BLOCK, this.tasks.length);
+    for (let row = block * BLOCK; row < end; row++) fewest = Math.min(fewest, this.tasks[row] as number);
+    this.#fewest[block] = fewest;
+    return fewest;
   }
 
   /** Sets the free resources of a row. */

@@ -63,7 +63,14 @@ export class NodeLoads {
     const verdicts = known ?? new Uint8Array(this.#all.length);
     if (known === undefined && this.#verdicts.size >= VERDICTS_MAX) this.#forgetVerdicts();
     if (key !== undefined) this.#verdicts.set(key, verdicts);
-    return { loads: this.#all, tasks: this.#table.tasks, verdicts };
+    const table = this.#table;
+    return {
+      loads: this.#all,
+      rows: this.#rows,
+      tasks: table.tasks,
+      verdicts,
+      fewestIn: (block) => table.fewestIn(block),
+    };
   }
 
   /** Begins to place a service. `earlier` has its tasks that `NodeLoad.countServiceTask` will not count. */

@@ -1,6 +1,13 @@
 /** Above every number of tasks. */
 export const NO_LEVEL = 2 ** 30 - 1;
 
+/** Nodes in one block. */
+export const BLOCK = 32;
+
+export function blockOf(at: number): number {
+  return Math.floor(at / BLOCK);
+}
+
 /** A number for each block of nodes, in a binary tree that finds the first block with the lowest one. */
 export class Floors {
   /** The children of `at` are `2 * at` and `2 * at + 1`; it has the lower of their numbers. */

@@ -104,9 +104,9 @@ function taskOf(serviceId: ServiceId, slot: number): Task {
   };
 }
 
-/** Ids in ascending order, of the usual length. */
+/** Ids in ascending order, of the usual length. Decoded from bytes as in the store: V8 would keep a padded text in two parts. */
 function idOf(index: number): string {
-  return index.toString(36).padStart(25, '0');
+  return Buffer.from(index.toString(36).padStart(25, '0')).toString();
 }
 
 /** Rounds end after this processor time, but there are at least three. */
