@@ -42,7 +42,7 @@ export class Candidates {
 
   /** Nodes with the same number of tasks keep the order of `rows`. */
   constructor(nodes: NodeColumns, rows: Int32Array, demand: Demand) {
-    this.#demand = { ...demand, maxReplicas: 0 };
+    this.#demand = demand.maxReplicas === 0 ? demand : { ...demand, maxReplicas: 0 };
     this.#nodes = nodes;
     this.#rows = rows;
     this.#sign = demand.binpack ? -1 : 1;

@@ -1,5 +1,5 @@
 import { revisionKey } from '#proto/types/assignments.ts';
-import type { ServiceId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { type Amounts, amountsOf, type Demand } from './demand.ts';
 import { LoadTable } from './load-table.ts';
@@ -18,6 +18,8 @@ export class NodeLoad {
   #tasksMax = 0;
   readonly #table: LoadTable;
   readonly row: number;
+  /** A copy, so that a placement need not read the node. */
+  readonly id: NodeId;
   /** Undefined without any, as on most nodes. */
   #hostPorts: Set<string> | undefined;
   /** The placement to which `#failures` belong. */
@@ -31,6 +33,7 @@ export class NodeLoad {
   /** `table` has room for one more row. */
   constructor(node: Node, usage?: NodeUsage, table = new LoadTable(1)) {
     this.#node = node;
+    this.id = node.id;
     this.#table = table;
     this.row = table.addRow();
     this.set(node, usage);
@@ -69,7 +72,7 @@ export class NodeLoad {
 
   /** Active tasks of the service that is being placed, one per slot. */
   get serviceTasks(): number {
-    return this.#counted + (this.#table.earlier?.slotsOn(this.#node.id) ?? 0);
+    return this.#counted + (this.#table.earlier?.slotsOn(this.id) ?? 0);
   }
 
   get #counted(): number {

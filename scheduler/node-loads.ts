@@ -101,7 +101,7 @@ export class NodeLoads {
       this.#build([...nodes.all()], usageOf);
     for (const row of this.#table.beginPass()) {
       const load = this.#all[row] as NodeLoad;
-      load.set(load.node, usageOf(load.node.id));
+      load.set(load.node, usageOf(load.id));
     }
   }
 

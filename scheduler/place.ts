@@ -222,7 +222,7 @@ class PlacementPass {
     load.reserve(demand);
     load.countTask(1);
     load.countServiceTask();
-    this.#placed.push({ task, nodeId: load.node.id });
+    this.#placed.push({ task, nodeId: load.id });
   }
 }
 
