@@ -11,10 +11,12 @@ const PROCESSES = 4;
 export class AgentProcesses implements AsyncDisposable {
   readonly #counts = new Map<ChildProcess, AgentCounts>();
   #failure: Error | undefined;
+  #size = 0;
 
   /** Resolves when managers have accepted all agents. */
   async join(question: Omit<JoinQuestion, 'ask' | 'from'>, signal: AbortSignal): Promise<void> {
     const agents = Math.ceil(question.agents / PROCESSES);
+    this.#size = agents * PROCESSES;
     for (let index = 0; index < PROCESSES; index++) {
       const child = fork(join(import.meta.dirname, 'agents.ts'), {
         // A session of its own, which can have the priority of a manager's.
@@ -30,9 +32,15 @@ export class AgentProcesses implements AsyncDisposable {
     await this.#ask((index) => ({ ...question, ask: 'join', agents, from: index * agents }), signal);
   }
 
-  /** Resolves when all agents have their session with this manager. */
-  async moveTo(manager: string, signal: AbortSignal): Promise<void> {
+  /** Resolves with the number of agents when all have their session with this manager. */
+  async moveTo(manager: string, signal: AbortSignal): Promise<number> {
     await this.#ask(() => ({ ask: 'move', manager }), signal);
+    return this.#size;
+  }
+
+  /** Resolves when other managers than this one have accepted all agents. */
+  async untilWithout(manager: string, signal: AbortSignal): Promise<void> {
+    await this.#ask(() => ({ ask: 'without', manager }), signal);
   }
 
   async #ask(questionFor: (index: number) => Question, signal: AbortSignal): Promise<void> {

@@ -68,6 +68,10 @@ class SimulatedAgent {
     while (this.#needsStandby && this.#session.status().standby === undefined) await sleep(POLL_MS);
   }
 
+  async without(addr: string): Promise<void> {
+    while ((this.#session.status().manager ?? addr) === addr) await sleep(POLL_MS);
+  }
+
   async moveTo(addr: string): Promise<void> {
     this.#wantedManager = addr;
     for (let { manager } = this.#session.status(); manager !== addr; { manager } = this.#session.status()) {
@@ -153,8 +157,10 @@ async function someAtATime(count: number, run: (index: number) => Promise<void> 
 
 async function answer(question: Question): Promise<void> {
   if (question.ask === 'join') await join(question);
-  else await someAtATime(simulated.length, (index) => simulated[index]?.moveTo(question.manager));
-  for (const agent of simulated) await agent.settled();
+  if (question.ask === 'move')
+    await someAtATime(simulated.length, (index) => simulated[index]?.moveTo(question.manager));
+  for (const agent of simulated)
+    await (question.ask === 'without' ? agent.without(question.manager) : agent.settled());
   counts.answered++;
 }
 

@@ -1,7 +1,7 @@
 import { type LocalNode, METRICS_PORT } from '#deploy/local/daemon.ts';
 
 /** Returns the value of a node's metric; `name` includes its labels. */
-export async function gauge({ address }: LocalNode, name: string): Promise<number> {
+async function gauge({ address }: LocalNode, name: string): Promise<number> {
   // A busy daemon may close a kept connection just as it is used again.
   const answer = await fetch(`http://${address}:${METRICS_PORT}/metrics`, {
     headers: { connection: 'close' },

@@ -1,7 +1,10 @@
 /* Messages between the benchmark and its processes with simulated agents. */
 
-/** A question is answered when all agents have their session and, in a large cluster, their standby connection. */
-export type Question = JoinQuestion | { readonly ask: 'move'; readonly manager: string };
+/**
+ * `join` and `move` are answered when all agents have their session and, in a large cluster, their standby connection; `without`
+ * when all have a session with another manager than this one.
+ */
+export type Question = JoinQuestion | { readonly ask: 'move' | 'without'; readonly manager: string };
 
 export interface JoinQuestion {
   readonly ask: 'join';
