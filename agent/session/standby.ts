@@ -13,6 +13,8 @@ export interface StandbyModules {
 /** Average time between two calls. The longest must be below the 5 minutes after which a dialer closes an unused connection. */
 const CALL_EVERY_MS = 120_000;
 const RETRY_MS = 20_000;
+/** No agent connects in this first part of the time for it: after a failover, others still wait for their session. */
+const QUIET_SHARE = 0.25;
 
 /**
  * Keeps a connection to a second manager while the node has a session. If a manager with thousands of agents is lost, they
@@ -55,7 +57,7 @@ export class Standby {
 
   async #run(current: string, spreadMs: number, signal: AbortSignal): Promise<never> {
     const { clock, random, managers } = this.#modules;
-    await clock.sleep(random.next() * spreadMs, signal);
+    await clock.sleep((QUIET_SHARE + random.next() * (1 - QUIET_SHARE)) * spreadMs, signal);
     for (;;) {
       const isKnown = managers.all().some(({ addr }) => addr === this.#addr);
       const addr = isKnown ? this.#addr : managers.pick(current);

@@ -28,7 +28,7 @@ import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AgentSession } from './agent-session.ts';
 import { clusterInfoFor, clusterInfoTouched } from './cluster-info.ts';
-import { gatheringMs, isMassStart } from './gathering.ts';
+import { gatheringMs, isMassChange } from './gathering.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import type { Reporter } from './reporter.ts';
 import { type AgentState, Resumptions } from './resume.ts';
@@ -77,7 +77,9 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     this.#barrier = new SharedBarrier(modules.store, modules.clock, () =>
       gatheringMs(modules.store.view().nodes.size),
     );
-    this.#wakeQueue = new WakeQueue(modules.clock, modules.sessions, () => isMassStart(modules.store.view()));
+    this.#wakeQueue = new WakeQueue(modules.clock, modules.sessions, () =>
+      isMassChange(modules.store.view()),
+    );
     this.#resumptions = new Resumptions(modules.store, modules.livenessClock);
     this.#unsubscribe = modules.store.subscribe((batch) => this.#applied(batch));
     const gauge = modules.metrics.gauge(
@@ -241,12 +243,12 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   #applied(batch: EventBatch): void {
     const rows = changedRows(batch, this.#modules.store.view());
     this.#resumptions.record(rows);
-    for (const { scope, topic, id, isNewTask } of rows) {
+    for (const { scope, topic, id, mayWait } of rows) {
       for (const session of this.#modules.sessions.in(scope)) {
         session.touch(topic, id, batch.version);
         this.#modules.reporter.appliedVersionChanged(session.opts.nodeId);
         if (topic === 'peers') this.#wakeQueue.later(session);
-        else if (isNewTask) this.#wakeQueue.paced(session);
+        else if (mayWait) this.#wakeQueue.paced(session);
         else this.#wakeQueue.soon(session);
       }
     }

@@ -16,18 +16,19 @@ export function gatheringMs(nodes: number): number {
   return nodes < NODES_MIN ? 0 : Math.min(nodes * MS_PER_NODE, MS_MAX);
 }
 
-/** Tasks that the leader has yet to create, from which it is busy for seconds. */
+/** Tasks that the leader has yet to create or to remove, from which it is busy for seconds. */
 const MASS_TASKS_MIN = 10_000;
 
-/** Whether so many more tasks will follow that it pays to gather them for each node. */
-export function isMassStart({ services, tasks }: StoreView): boolean {
-  let missing = 0;
+/** Whether so many more tasks will come or go that it pays to gather them for each node. */
+export function isMassChange({ services, tasks }: StoreView): boolean {
+  let left = 0;
   for (const { id, spec, pendingDelete } of services.all()) {
-    const replicas = spec.mode.kind === 'replicated' && !pendingDelete ? spec.mode.replicas : 0;
+    const replicas = spec.mode.kind === 'replicated' ? spec.mode.replicas : 0;
+    if (pendingDelete) left += tasks.serviceTaskCount(id);
     // A service above the limit, stored by an older release, gets no tasks.
-    if (replicas <= LIMITS.replicasPerServiceMax)
-      missing += Math.max(0, replicas - tasks.serviceTaskCount(id));
-    if (missing >= MASS_TASKS_MIN) return true;
+    else if (replicas <= LIMITS.replicasPerServiceMax)
+      left += Math.max(0, replicas - tasks.serviceTaskCount(id));
+    if (left >= MASS_TASKS_MIN) return true;
   }
   return false;
 }

@@ -1,7 +1,7 @@
 import { balancingOf } from '#proto/types/balancing.ts';
 import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Cluster, ContainerAttachment, Network, Node, Service, Task } from '#proto/types/objects.ts';
-import { isAskedToStop, isTerminal } from '#proto/types/states.ts';
+import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { sameValue } from '../store/same.ts';
 import type { EventBatch, RowEvent, StoreEvent, StoreView } from '../store/view.ts';
 import {
@@ -38,8 +38,8 @@ export interface ChangedRow {
   readonly scope: NodeScope;
   readonly topic: RowKind;
   readonly id: string;
-  /** The row is a task that was just assigned to the node. */
-  readonly isNewTask?: boolean;
+  /** The row is a task of the node that is new or to be removed, which may wait while thousands of others are. */
+  readonly mayWait?: boolean;
 }
 
 const ALL: NodeScope = { kind: 'all' };
@@ -75,8 +75,8 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
 function taskTouches({ id, row, previous }: RowEvent<'task', Task>, view: StoreView): ChangedRow[] {
   const touched: ChangedRow[] = [];
   if (!isSameForOwnNode(previous, row)) {
-    const isNewTask = previous === undefined || !isAssigned(previous);
-    for (const scope of ownScopes(previous, row)) touched.push({ scope, topic: 'tasks', id, isNewTask });
+    const mayWait = previous === undefined || !isAssigned(previous) || row?.desired === TaskState.Remove;
+    for (const scope of ownScopes(previous, row)) touched.push({ scope, topic: 'tasks', id, mayWait });
   }
   for (const scope of otherScopes(previous, row, view)) touched.push({ scope, topic: 'endpoints', id });
   return touched;

@@ -9,11 +9,11 @@ const PEERS_WAIT_MS = 1;
 const PEERS_WAIT_MS_MAX = 1_000;
 
 /**
- * A message costs much more than one more task in it. So when thousands of nodes get new tasks, only this many messages go out at
+ * A message costs much more than one more task in it. So when thousands of nodes get or lose tasks, only this many messages go out at
  * once. After them, sessions take turns.
  */
 const PACED_BURST = 1_000;
-/** Sessions that have their turn in one tick: during a mass start, and otherwise. */
+/** Sessions that have their turn in one tick: while a mass of tasks comes or goes, and otherwise. */
 const MASS_TURNS = 25;
 const CALM_TURNS = 250;
 const TICK_MS = 250;
@@ -26,7 +26,7 @@ interface Waiting {
 export class WakeQueue implements Disposable {
   readonly #clock: Pick<Clock, 'timer'>;
   readonly #sessions: { readonly size: number };
-  readonly #isMassStart: () => boolean;
+  readonly #isMassChange: () => boolean;
   readonly #soon = new Set<Waiting>();
   readonly #later = new Set<Waiting>();
   /** In the order of their first waiting task. */
@@ -35,8 +35,8 @@ export class WakeQueue implements Disposable {
   #cancel: () => void = () => undefined;
   #cancelTick: (() => void) | undefined;
 
-  constructor(clock: Pick<Clock, 'timer'>, sessions: { readonly size: number }, isMassStart: () => boolean) {
-    this.#isMassStart = isMassStart;
+  constructor(clock: Pick<Clock, 'timer'>, sessions: { readonly size: number }, isMassChange: () => boolean) {
+    this.#isMassChange = isMassChange;
     this.#clock = clock;
     this.#sessions = sessions;
   }
@@ -48,7 +48,7 @@ export class WakeQueue implements Disposable {
     this.#paced.delete(session);
   }
 
-  /** For a new task: like `soon`, unless many sessions had one just before. Any other change of the session takes the task along. */
+  /** For a task that is new or to be removed: like `soon`, unless many sessions had one just before. Any other change of the session takes the task along. */
   paced(session: Waiting): void {
     if (this.#soon.has(session)) return;
     this.#cancelTick ??= this.#clock.timer(TICK_MS, () => this.#tick());
@@ -58,7 +58,7 @@ export class WakeQueue implements Disposable {
   }
 
   #tick(): void {
-    const turns = this.#isMassStart() ? MASS_TURNS : CALM_TURNS;
+    const turns = this.#isMassChange() ? MASS_TURNS : CALM_TURNS;
     const due = this.#paced.values().take(turns).toArray();
     for (const session of due) this.soon(session);
     this.#credit = Math.min(PACED_BURST, this.#credit + turns - due.length);

@@ -49,11 +49,11 @@ test('wake queue: disposed, wakes nobody later', async (t) => {
 });
 
 /** Gives a new task to each of 2,000 sessions. */
-function pacedQueue(isMassStart: () => boolean) {
+function pacedQueue(isMassChange: () => boolean) {
   const clock = new VirtualClock();
   const woken: number[] = [];
   const sessions = Array.from({ length: 2_000 }, (_, at) => ({ wake: () => void woken.push(at) }));
-  const wakeQueue = new WakeQueue(clock, { size: sessions.length }, isMassStart);
+  const wakeQueue = new WakeQueue(clock, { size: sessions.length }, isMassChange);
   for (const session of sessions) wakeQueue.paced(session);
   const after = async (ms: number) => {
     await clock.advance(ms);
@@ -64,11 +64,11 @@ function pacedQueue(isMassStart: () => boolean) {
 }
 
 test('wake queue: new tasks in a mass start, sessions take turns, and catch up when it ends', async (t) => {
-  let isMassStart = true;
-  const { sessions, woken, after } = pacedQueue(() => isMassStart);
+  let isMassChange = true;
+  const { sessions, woken, after } = pacedQueue(() => isMassChange);
   t.is(await after(0), 1_000);
   t.is(await after(1_000), 1_100);
-  isMassStart = false;
+  isMassChange = false;
   await after(1_000);
   t.deepEqual(woken, [...sessions.keys()]);
 });

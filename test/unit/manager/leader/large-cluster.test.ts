@@ -1,5 +1,5 @@
 import test from 'ava';
-import { isMassStart } from '#manager/dispatcher/gathering.ts';
+import { isMassChange } from '#manager/dispatcher/gathering.ts';
 import { LEADER_LOOP_OPTS } from '#manager/leader/loop.ts';
 import { workOf } from '#manager/leader/work.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
@@ -95,10 +95,12 @@ test('large cluster: many tasks wait for their release, each pass releases those
   t.true([...store.view().tasks.all()].every((task) => task.released));
 });
 
-test('large cluster: a start is a mass start while 10,000 tasks are still to be created', async (t) => {
+test('large cluster: a change is a mass change while 10,000 tasks are still to be created or removed', async (t) => {
   await using opened = await openTestStoreWith([web(5_000), service('db', 5_000), service('refused', 1e8)]);
   const draft = opened.store.draft();
-  t.true(isMassStart(draft));
+  t.true(isMassChange(draft));
   draft.apply({ kind: 'createTask', serviceId: WEB, slot: 1, desired: TaskState.Running });
-  t.false(isMassStart(draft));
+  t.false(isMassChange(draft));
+  draft.apply({ kind: 'delete', table: 'service', id: WEB }, service('db', 9_999));
+  t.true(isMassChange(draft));
 });
