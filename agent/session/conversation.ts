@@ -47,6 +47,8 @@ export interface ClusterUpdate {
   readonly roots: string;
   /** The node opens a standby connection within this time; 0 if it needs none. */
   readonly standbySpreadMs: number;
+  /** If the session ends, the node begins the next one within this time. */
+  readonly returnSpreadMs: number;
 }
 
 export interface ConversationModules {
@@ -62,7 +64,6 @@ export interface ConversationModules {
   readonly onAssigned: (assigned: NodeAssignments, complete: boolean) => void;
 }
 
-const WELCOME_MS_MAX = 10_000;
 /** Random share by which a heartbeat is earlier or later, so that nodes don't send at the same moment. */
 const BEAT_JITTER = 0.1;
 
@@ -85,11 +86,11 @@ export class ManagerStream {
     this.#awaitedVersion = modules.assigned().version;
   }
 
-  /** Returns when the manager ends the session after a goodbye; throws otherwise. */
-  async run(client: Client<'Dispatcher'>, signal: AbortSignal): Promise<void> {
+  /** Returns when the manager ends the session after a goodbye; throws otherwise, also without a welcome in time. */
+  async run(client: Client<'Dispatcher'>, welcomeMsMax: number, signal: AbortSignal): Promise<void> {
     const abort = (): void => this.#ended.abort(signal.reason);
     signal.addEventListener('abort', abort, { once: true });
-    this.#after(WELCOME_MS_MAX, () => this.#ended.abort(notWelcomed()));
+    this.#after(welcomeMsMax, () => this.#ended.abort(notWelcomed(welcomeMsMax)));
     try {
       signal.throwIfAborted();
       const ended = this.#ended.signal;
@@ -166,6 +167,7 @@ export class ManagerStream {
         certificate: { role: nodeRole.fromWire(role), spreadMs, ...(issuer && { issuer }) },
         roots: rootCertificates,
         standbySpreadMs: message.cluster.standbySpreadMs,
+        returnSpreadMs: message.cluster.returnSpreadMs,
       });
     }
   }
@@ -213,6 +215,6 @@ export class ManagerStream {
   }
 }
 
-function notWelcomed(): ShoalError {
-  return new ShoalError('DEADLINE_EXCEEDED', `the manager did not answer within ${WELCOME_MS_MAX} ms`);
+function notWelcomed(ms: number): ShoalError {
+  return new ShoalError('DEADLINE_EXCEEDED', `the manager did not answer within ${ms} ms`);
 }

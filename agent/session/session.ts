@@ -53,8 +53,9 @@ export interface SessionStatus {
 }
 
 const RETRY = { firstMs: 100, maxMs: 8_000 };
-/** Random delay before reconnecting, so that the nodes of a lost manager don't return at the same moment. */
+/** Random delay before reconnecting, so that the nodes of a lost manager don't return at the same moment. Large clusters ask for more. */
 const RETURN_MS_MAX = 100;
+const WELCOME_MS_MAX = 10_000;
 /** A session that lasted this long resets the backoff. */
 const LASTING_MS = 5_000;
 /**
@@ -79,6 +80,10 @@ export class Session implements AsyncDisposable {
   #epoch = 0;
   #spokenEpoch = 0;
   #status: SessionStatus = {};
+  #spreads: Pick<ClusterUpdate, 'standbySpreadMs' | 'returnSpreadMs'> = {
+    standbySpreadMs: 0,
+    returnSpreadMs: 0,
+  };
   /** Refused attempts in a row. */
   #refusals = 0;
   #refusal = '';
@@ -170,7 +175,8 @@ export class Session implements AsyncDisposable {
       const startedMs = clock.monotonicMs();
       const welcomed = await this.#converse(signal);
       attempt = welcomed && clock.monotonicMs() - startedMs >= LASTING_MS ? 0 : attempt + 1;
-      const waitMs = attempt === 0 ? random.next() * RETURN_MS_MAX : backoffMs(RETRY, attempt - 1, random);
+      const returnMs = Math.max(RETURN_MS_MAX, this.#spreads.returnSpreadMs);
+      const waitMs = attempt === 0 ? random.next() * returnMs : backoffMs(RETRY, attempt - 1, random);
       if (!isOver()) await clock.sleep(waitMs, signal).catch(() => undefined);
     }
   }
@@ -178,7 +184,8 @@ export class Session implements AsyncDisposable {
   /** Runs one session with one manager. Returns whether the manager accepted the node. */
   async #converse(signal: AbortSignal): Promise<boolean> {
     const { managers, dialer, log } = this.#modules;
-    const addr = this.#choose();
+    const standby = this.#standby.take();
+    const addr = this.#choose(standby);
     if (addr === undefined) {
       this.#status = { error: 'no manager is known' };
       return false;
@@ -189,8 +196,11 @@ export class Session implements AsyncDisposable {
       this.#spokenEpoch = epoch;
       this.#welcomed(addr, resumed);
     });
+    // Thousands of nodes may be ahead of this one, and to begin again elsewhere would delay all. The probes of the open
+    // connection tell if the manager is gone.
+    const welcomeMsMax = WELCOME_MS_MAX + (addr === standby ? this.#spreads.standbySpreadMs : 0);
     try {
-      await conversation.run(dialer.client('Dispatcher', addr, 'manager'), signal);
+      await conversation.run(dialer.client('Dispatcher', addr, 'manager'), welcomeMsMax, signal);
       this.#status = {};
     } catch (error) {
       this.#status = { error: messageOf(error) };
@@ -213,9 +223,8 @@ export class Session implements AsyncDisposable {
     this.#refusal = messageOf(error);
   }
 
-  #choose(): string | undefined {
+  #choose(standby: string | undefined): string | undefined {
     const local = this.#modules.localAddr();
-    const standby = this.#standby.take();
     if (local !== undefined && local !== this.#left) return local;
     return standby ?? this.#modules.managers.pick(this.#left);
   }
@@ -254,6 +263,7 @@ export class Session implements AsyncDisposable {
     managers.learn(update.managers).catch((error: unknown) => {
       log.warn('the list of managers could not be written', { err: error });
     });
+    this.#spreads = update;
     if (update.standbySpreadMs > 0) this.#standby.start(addr, update.standbySpreadMs);
     onCluster(update);
   }

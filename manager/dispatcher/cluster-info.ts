@@ -14,10 +14,13 @@ const STANDBY_NODES_MIN = 200;
 /** Standby connections that all agents together open per second. */
 const STANDBYS_PER_S = 200;
 
+/** Sessions that the remaining managers begin per second after one was lost. */
+const RETURNS_PER_S = 2_000;
+
 type ClusterInfo = NonNullable<EncodableMessage<ManagerMessage>['cluster']>;
 
-/** Returns the managers' addresses, the node's role and the root certificates, to be sent to the node. */
-export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
+/** Returns the managers' addresses, the node's role and the root certificates, to be sent to the node. `periodMs`: of heartbeats. */
+export function clusterInfoFor(view: StoreView, nodeId: NodeId, periodMs: number): ClusterInfo {
   const node = view.nodes.get(nodeId);
   const { size } = view.nodes;
   return {
@@ -29,6 +32,8 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
     issuer: view.cluster === undefined ? null : signingRoot(view.cluster).digest,
     renewalSpreadMs: Math.ceil((size * 1_000) / RENEWALS_PER_S),
     standbySpreadMs: size < STANDBY_NODES_MIN ? 0 : Math.ceil((size * 1_000) / STANDBYS_PER_S),
+    // A new leader marks nodes as unknown after one period.
+    returnSpreadMs: Math.ceil(Math.min((size * 1_000) / RETURNS_PER_S, periodMs / 2)),
   };
 }
 

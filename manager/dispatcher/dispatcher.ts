@@ -137,7 +137,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     };
     const session: AgentSession = new AgentSession(opts, description, this.#modules.livenessClock.nowMs(), {
       view: () => this.#modules.store.view(),
-      clusterInfo: (id) => clusterInfoFor(this.#modules.store.view(), id),
+      clusterInfo: (id) => clusterInfoFor(this.#modules.store.view(), id, opts.periodMs),
       networksChanged: (was, is) => this.#modules.sessions.move(session, was, is),
       appliedVersionChanged: () => this.#modules.reporter.appliedVersionChanged(nodeId),
     });

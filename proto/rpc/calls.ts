@@ -3,9 +3,10 @@ import type * as grpc from '@grpc/grpc-js';
 import { messageOf, ShoalError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { ClusterId } from '../types/ids.ts';
+import type { Admission } from './admission.ts';
 import type { Codec, Method } from './methods.ts';
 import { rethrowBug, toStatus } from './status.ts';
-import { receivedMessages, sendAll, untilAborted } from './streams.ts';
+import { abortReason, receivedMessages, sendAll, untilAborted } from './streams.ts';
 import { peerOf } from './tls.ts';
 import type { CallInfo, PeerIdentity, RequiredCaller } from './types.ts';
 
@@ -14,6 +15,7 @@ export interface Calls {
   readonly access: RequiredCaller;
   readonly handlers: Readonly<Record<string, AnyHandler>>;
   readonly underWay: Set<AbortController>;
+  readonly admission: Admission;
 }
 
 type AnyHandler = (request: unknown, call: CallInfo) => unknown;
@@ -114,6 +116,8 @@ function requests(
 async function begin(method: Method, call: Incoming, around: Surroundings): Promise<OpenCall> {
   const ended = new AbortController();
   call.once('cancelled', () => ended.abort(new Error('the caller has disconnected')));
+  await around.calls().admission.enter();
+  if (ended.signal.aborted) throw abortReason(ended.signal);
   const peer = await callerOf(call, around.calls().access, around);
   const calls = around.calls();
   calls.underWay.add(ended);

@@ -4,6 +4,7 @@ import { messageOf, ShoalError } from '../base/errors.ts';
 import { LIMITS } from '../base/limits.ts';
 import type { Log } from '../base/log.ts';
 import type { ClusterId } from '../types/ids.ts';
+import { Admission } from './admission.ts';
 import { type Calls, grpcHandlerOf } from './calls.ts';
 import { methodsOf, SERVICE_NAMES } from './methods.ts';
 import { identityOf, serverCredentials } from './tls.ts';
@@ -113,6 +114,7 @@ class GrpcServer implements RpcServer {
       access,
       handlers: implementation as Calls['handlers'],
       underWay: new Set(),
+      admission: new Admission(),
     });
   }
 

@@ -1,160 +1,12 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import test from 'ava';
-import type { ClusterUpdate } from '#agent/session/conversation.ts';
-import { Managers } from '#agent/session/managers.ts';
-import { Session } from '#agent/session/session.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
-import { nullLog } from '#proto/base/log.ts';
-import { systemRandom } from '#proto/base/random.ts';
-import { assignments } from '#proto/convert/assignments.ts';
 import { decodeLoads } from '#proto/convert/load.ts';
-import type { AgentMessage, ManagerMessage } from '#proto/gen/shoal.ts';
-import { decode, type EncodableMessage, encode } from '#proto/rpc/codec.ts';
-import type { CallOpts, Client, RpcDialer } from '#proto/rpc/types.ts';
-import { type AssignmentDiff, NO_CHANGES, type NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
-import type { TaskStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { descriptionOf, statusOf } from '../../../support/store-changes.ts';
-import { settlePromises, VirtualClock } from '../../../support/virtual-clock.ts';
-
-const PERIOD_MS = 5_000;
-
-/** A simulated manager's side of one session. */
-class Line {
-  readonly addr: string;
-  readonly received: AgentMessage[] = [];
-  ended = false;
-  #say: (next: EncodableMessage<ManagerMessage> | Error | undefined) => void = () => undefined;
-  readonly #queued: (EncodableMessage<ManagerMessage> | Error | undefined)[] = [];
-
-  constructor(addr: string) {
-    this.addr = addr;
-  }
-
-  /** Sends a message to the agent. An error ends the session with that error, undefined ends it normally. */
-  say(next: EncodableMessage<ManagerMessage> | Error | undefined): void {
-    this.#queued.push(next);
-    this.#say(next);
-  }
-
-  welcome(diff: Partial<AssignmentDiff> = { complete: true }): void {
-    this.say({ welcome: { sessionId: 's', heartbeatPeriodMs: PERIOD_MS } });
-    this.assign(diff);
-  }
-
-  assign(diff: Partial<AssignmentDiff>, more = false): void {
-    this.say({ assignments: assignments.toWire({ ...BLANK, ...diff }), more });
-  }
-
-  async *session(
-    requests: AsyncIterable<EncodableMessage<AgentMessage>>,
-    opts: CallOpts = {},
-  ): AsyncGenerator<ManagerMessage> {
-    void this.#listen(requests);
-    try {
-      for (;;) {
-        while (this.#queued.length === 0) await this.#next(opts.signal as AbortSignal);
-        const next = this.#queued.shift();
-        if (next === undefined) return;
-        if (next instanceof Error) throw next;
-        yield decode('ManagerMessage', encode('ManagerMessage', next));
-      }
-    } finally {
-      this.ended = true;
-    }
-  }
-
-  #next(signal: AbortSignal): Promise<unknown> {
-    return new Promise((resolve, reject) => {
-      this.#say = resolve;
-      if (signal.aborted) reject(signal.reason);
-      signal.addEventListener('abort', () => reject(signal.reason));
-    });
-  }
-
-  async #listen(requests: AsyncIterable<EncodableMessage<AgentMessage>>): Promise<void> {
-    try {
-      for await (const message of requests)
-        this.received.push(decode('AgentMessage', encode('AgentMessage', message)));
-    } catch {
-      // The session has ended.
-    }
-  }
-
-  /** Returns the kinds of all received messages. */
-  kinds(): string[] {
-    return this.received.map((message) => Object.keys(message).find((key) => message[key as never]) ?? '');
-  }
-}
-
-const BLANK: AssignmentDiff = { ...NO_CHANGES, version: 1 };
-
-interface Scene extends AsyncDisposable {
-  readonly session: Session;
-  readonly clock: VirtualClock;
-  readonly managers: Managers;
-  readonly lines: Line[];
-  readonly assigned: NodeAssignments[];
-  readonly updates: ClusterUpdate[];
-  /** Returns the latest session. If it has ended, waits for the next one. */
-  line(): Promise<Line>;
-}
-
-interface SceneOpts {
-  readonly managers?: readonly string[];
-  readonly local?: () => string | undefined;
-  readonly statuses?: () => [TaskId, TaskStatus][];
-}
-
-async function scene(opts: SceneOpts = {}): Promise<Scene> {
-  const dir = await mkdtemp(join(tmpdir(), 'shoal-test-session-'));
-  const managers = await Managers.open(dir, { random: systemRandom, log: nullLog });
-  await managers.learn((opts.managers ?? ['m1:1', 'm2:1']).map((addr) => ({ addr })));
-  const clock = new VirtualClock();
-  const lines: Line[] = [];
-  const assigned: NodeAssignments[] = [];
-  const updates: ClusterUpdate[] = [];
-  const dialer: RpcDialer = {
-    client: (_service, addr) => {
-      const line = new Line(addr);
-      lines.push(line);
-      return line as unknown as Client<never>;
-    },
-  };
-  const session = new Session(descriptionOf('n1'), {
-    dialer,
-    managers,
-    clock,
-    random: { next: () => 0.5, bytes: systemRandom.bytes },
-    log: nullLog,
-    consumer: { onAssigned: (next) => void assigned.push(next) },
-    statuses: opts.statuses ?? (() => []),
-    onCluster: (next) => void updates.push(next),
-    onCertificateFailure: () => undefined,
-    localAddr: opts.local ?? (() => undefined),
-  });
-  return {
-    session,
-    clock,
-    managers,
-    lines,
-    assigned,
-    updates,
-    async line() {
-      while (lines.length === 0 || lines.at(-1)?.ended) await clock.advance(50);
-      await settlePromises();
-      return lines.at(-1) as Line;
-    },
-    async [Symbol.asyncDispose]() {
-      await session[Symbol.asyncDispose]();
-      await rm(dir, { recursive: true });
-    },
-  };
-}
+import { settlePromises } from '../../../support/virtual-clock.ts';
+import { type Line, PERIOD_MS, scene } from './scene.ts';
 
 const TASK = 't1' as TaskId;
 
@@ -484,4 +336,23 @@ test('goodbye: waits for unstored reports only for a limited time', async (t) =>
   await at.clock.advance(2_000);
   await left;
   t.true(line.ended);
+});
+
+test('session: in a large cluster, returns later and waits longer for the manager of its standby connection', async (t) => {
+  await using at = await scene({ managers: ['m1:1', 'm2:1', 'm3:1'] });
+  const line = await at.line();
+  line.welcome();
+  line.say({ cluster: { role: 'worker', standbySpreadMs: 50_000, returnSpreadMs: 2_000 } });
+  await settlePromises();
+  await at.clock.advance(50_000);
+  const { standby } = at.session.status();
+  line.say(new ShoalError('UNAVAILABLE', 'gone'));
+  await settlePromises();
+  const lostMs = at.clock.monotonicMs();
+  const next = await at.line();
+  t.deepEqual([next.addr, at.clock.monotonicMs() - lostMs], [standby, 1_000]);
+  await at.clock.advance(59_000);
+  t.false(next.ended);
+  await at.clock.advance(1_000);
+  t.true(next.ended);
 });
