@@ -9,6 +9,7 @@ import { changedRows } from '#proto/base/changed-rows.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
+import type { IssueCertificateReply } from '#proto/gen/shoal.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { HeldIdentity, rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import type { Client, RpcDialer, TlsIdentity } from '#proto/rpc/types.ts';
@@ -30,6 +31,8 @@ import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion, type Question } fr
  */
 const CONNECTING_MAX = 16;
 const POLL_MS = 50;
+const ATTEMPTS_MAX = 5;
+const RETRY_MS = 1_000;
 
 const simulated: SimulatedAgent[] = [];
 const counts = { running: 0, answered: 0 };
@@ -135,16 +138,24 @@ async function join(question: JoinQuestion): Promise<void> {
   const known = managers.map((addr) => ({ addr }));
   await someAtATime(agents, async (index) => {
     const client = clients[(from + index) % clients.length] as Client<'Ca'>;
-    const identity = await certifiedKey((csr) =>
-      client.issueCertificate(
-        { csr, token, availability: 'active', release: SHOAL_VERSION },
-        { timeoutMs: 60_000 },
-      ),
-    );
+    const identity = await certifiedKey((csr) => certificateFor(client, csr, token));
     const agent = new SimulatedAgent(from + index, identity, known, question.heartbeatMs);
     simulated.push(agent);
     await agent.begun;
   });
+}
+
+/** Asks again after an election, which a machine this busy can cause. */
+async function certificateFor(ca: Client<'Ca'>, csr: string, token: string): Promise<IssueCertificateReply> {
+  const request = { csr, token, availability: 'active', release: SHOAL_VERSION };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await ca.issueCertificate(request, { timeoutMs: 60_000 });
+    } catch (error) {
+      if (attempt === ATTEMPTS_MAX) throw error;
+      await sleep(RETRY_MS);
+    }
+  }
 }
 
 async function someAtATime(count: number, run: (index: number) => Promise<void> | undefined): Promise<void> {
