@@ -26,10 +26,12 @@ import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion, type Question } fr
  */
 
 /**
- * Agents of this process that join, or move to a given manager, at a time. They share one thread: if all began their handshakes
+ * Agents of this process that join at a time. They share one thread: if all began their handshakes
  * at once, none would be done within its time limit. The agents of a lost manager have no such limit.
  */
 const CONNECTING_MAX = 16;
+/** Agents that move to a given manager at a time. Most of them wait for their return. */
+const MOVING_MAX = 80;
 const POLL_MS = 50;
 const ATTEMPTS_MAX = 5;
 const RETRY_MS = 1_000;
@@ -136,7 +138,7 @@ async function join(question: JoinQuestion): Promise<void> {
   await using dialer = openDialer({}, { identity: rootsOnlyIdentity(roots) });
   const clients = managers.map((addr) => dialer.client('Ca', addr, 'manager'));
   const known = managers.map((addr) => ({ addr }));
-  await someAtATime(agents, async (index) => {
+  await someAtATime(agents, CONNECTING_MAX, async (index) => {
     const client = clients[(from + index) % clients.length] as Client<'Ca'>;
     const identity = await certifiedKey((csr) => certificateFor(client, csr, token));
     const agent = new SimulatedAgent(from + index, identity, known, question.heartbeatMs);
@@ -158,18 +160,22 @@ async function certificateFor(ca: Client<'Ca'>, csr: string, token: string): Pro
   }
 }
 
-async function someAtATime(count: number, run: (index: number) => Promise<void> | undefined): Promise<void> {
+async function someAtATime(
+  count: number,
+  max: number,
+  run: (index: number) => Promise<void> | undefined,
+): Promise<void> {
   let next = 0;
   const runSome = async (): Promise<void> => {
     while (next < count) await run(next++);
   };
-  await Promise.all(Array.from({ length: CONNECTING_MAX }, runSome));
+  await Promise.all(Array.from({ length: max }, runSome));
 }
 
 async function answer(question: Question): Promise<void> {
   if (question.ask === 'join') await join(question);
   if (question.ask === 'move')
-    await someAtATime(simulated.length, (index) => simulated[index]?.moveTo(question.manager));
+    await someAtATime(simulated.length, MOVING_MAX, (index) => simulated[index]?.moveTo(question.manager));
   for (const agent of simulated)
     await (question.ask === 'without' ? agent.without(question.manager) : agent.settled());
   counts.answered++;
@@ -184,6 +190,8 @@ process.on('message', (question: Question) => {
 
 // Real agents have processors of their own: busy managers must not keep these from sending heartbeats.
 takePrecedence(nullLog);
+// Nor would they share the time for the stack traces of a lost session, a third of its end.
+Error.stackTraceLimit = 0;
 process.once('disconnect', () => process.exit(1));
 
 let sent: AgentCounts = { ...counts };
