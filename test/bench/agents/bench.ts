@@ -7,6 +7,8 @@ const STEP_MS_MAX = 45 * 60_000;
 const GOALS: Readonly<Record<string, readonly Sample[]>> = {
   tasks: [{ figure: 'started-tasks', value: 50_000 }],
   return: [{ figure: 'returned-agents', value: 1_000 }],
+  // No goal of its own: for comparison, that of the start.
+  remove: [{ figure: 'removed-tasks', value: 50_000 }],
 };
 
 /** The goals as a peer: a million tasks in 20 s, 10,000 agents heard again 10 s after their manager was lost. */
