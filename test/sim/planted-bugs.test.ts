@@ -10,13 +10,15 @@ import {
   TAKES_ANY_ENTRY_FOR_ITS_OWN,
 } from '../support/sim/faults/bugs.ts';
 import { findViolation } from '../support/sim/find-violation.ts';
+import { simulate } from '../support/sim/simulate.ts';
 
 /* The simulation finds each planted bug, by the expected violation. */
 
 const PLANTED = [
   {
     what: 'a vote is lost in a restart: the manager votes twice in a term',
-    opts: { seed: 24, bug: FORGETS_ITS_VOTE, troubles: ['ends'], members: 5 },
+    from: 24,
+    opts: { bug: FORGETS_ITS_VOTE, troubles: ['ends'], members: 5 },
     sign: /^(one vote|election safety|log matching|leader completeness|state-machine safety|same state)/,
   },
   {
@@ -26,12 +28,14 @@ const PLANTED = [
   },
   {
     what: 'a leader answers reads without a quorum: a read misses a write',
-    opts: { seed: 25, bug: READS_WITHOUT_QUORUM, troubles: ['cuts', 'hangs'], members: 3 },
+    from: 25,
+    opts: { bug: READS_WITHOUT_QUORUM, troubles: ['cuts', 'hangs'], members: 3 },
     sign: /^linearizability/,
   },
   {
     what: 'a slow clock lets two leaders have a lease: a read misses a write',
-    opts: { seed: 29, bug: LEASE_OF_A_SLOW_CLOCK, leaseReads: true, troubles: ['cuts', 'hangs'], members: 3 },
+    from: 29,
+    opts: { bug: LEASE_OF_A_SLOW_CLOCK, leaseReads: true, troubles: ['cuts', 'hangs'], members: 3 },
     sign: /^linearizability/,
   },
   {
@@ -56,10 +60,10 @@ const PLANTED = [
   },
 ] as const;
 
-for (const { what, opts, sign } of PLANTED) {
+for (const { what, opts, ...search } of PLANTED) {
   test(`planted bug found: ${what}`, async (t) => {
-    const { seed, violation } = await findViolation(opts);
+    const { seed, violation } = await findViolation(search, (seed) => simulate({ ...opts, seed }));
     t.log(`seed ${seed}: ${violation}`);
-    t.regex(violation, sign);
+    t.regex(violation, search.sign);
   });
 }

@@ -5,9 +5,7 @@ import {
   withoutAddressCounters,
   withoutController,
 } from '../support/sim/faults/cluster-bugs.ts';
-
-/** Each planted bug is found within a few histories. */
-const SEEDS_MAX = 20;
+import { findViolation } from '../support/sim/find-violation.ts';
 
 const PLANTED = [
   {
@@ -40,13 +38,7 @@ const PLANTED = [
 for (const { what, plant, sign } of PLANTED)
   test.serial(`planted bug found: ${what}`, async (t) => {
     using _ = plant();
-    for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
-      const { violation } = await simulateCluster({ seed });
-      // The bug can show itself in other ways first.
-      if (violation === undefined || !sign.test(violation)) continue;
-      t.log(`seed ${seed}: ${violation}`);
-      t.pass();
-      return;
-    }
-    t.fail('nothing was found');
+    const { seed, violation } = await findViolation({ sign }, (seed) => simulateCluster({ seed }));
+    t.log(`seed ${seed}: ${violation}`);
+    t.regex(violation, sign);
   });

@@ -11,6 +11,7 @@ import {
   withoutJointPhase,
 } from '../support/sim/faults/member-bugs.ts';
 import { findViolation } from '../support/sim/find-violation.ts';
+import { simulate } from '../support/sim/simulate.ts';
 
 /* The simulation finds each planted bug in membership changes. */
 
@@ -18,16 +19,12 @@ test.serial(
   'planted bug found: a change of several members without a majority of the old voters',
   async (t) => {
     using _ = withoutJointPhase();
-    const { seed, violation } = await findViolation({
-      seed: 17,
-      troubles: ['several members', 'several members', 'cuts', 'ends'],
-      members: 5,
-    });
-    t.log(`seed ${seed}: ${violation}`);
-    t.regex(
-      violation,
-      /^(election safety|leader completeness|state-machine safety|linearizability|log matching)/,
+    const sign = /^(election safety|leader completeness|state-machine safety|linearizability|log matching)/;
+    const { seed, violation } = await findViolation({ sign, from: 17 }, (seed) =>
+      simulate({ seed, troubles: ['several members', 'several members', 'cuts', 'ends'], members: 5 }),
     );
+    t.log(`seed ${seed}: ${violation}`);
+    t.regex(violation, sign);
   },
 );
 
@@ -49,22 +46,26 @@ const PLANTED = [
   },
   {
     what: 'a leader keeps its lease during a leadership transfer: a read misses a write',
-    opts: { seed: 5, bug: HANDS_OVER_WITH_A_LEASE, leaseReads: true, troubles: ['others'], members: 3 },
+    from: 5,
+    opts: { bug: HANDS_OVER_WITH_A_LEASE, leaseReads: true, troubles: ['others'], members: 3 },
     sign: /^linearizability/,
   },
   {
     what: 'a leader stops without transferring leadership',
-    opts: { seed: 19, bug: NEVER_HANDS_OVER, troubles: ['handovers'], members: 3 },
+    from: 19,
+    opts: { bug: NEVER_HANDS_OVER, troubles: ['handovers'], members: 3 },
     sign: /^handover/,
   },
   {
     what: 'writes to a full disk are lost without an error: entries are missing later',
-    opts: { seed: 5, bug: SAYS_NOTHING_WHEN_FULL, troubles: ['full disks', 'ends'], members: 3 },
+    from: 5,
+    opts: { bug: SAYS_NOTHING_WHEN_FULL, troubles: ['full disks', 'ends'], members: 3 },
     sign: /^(start|hard state|one vote|same state|leader completeness|linearizability|m\d+ stopped)/,
   },
   {
     what: 'a leader answers reads without a quorum after its disk stalled: a read misses a write',
-    opts: { seed: 43, bug: READS_WITHOUT_QUORUM, leaseReads: false, troubles: ['stalls'], members: 3 },
+    from: 43,
+    opts: { bug: READS_WITHOUT_QUORUM, leaseReads: false, troubles: ['stalls'], members: 3 },
     sign: /^linearizability/,
   },
   {
@@ -74,10 +75,10 @@ const PLANTED = [
   },
 ] as const;
 
-for (const { what, opts, sign } of PLANTED) {
+for (const { what, opts, ...search } of PLANTED) {
   test(`planted bug found: ${what}`, async (t) => {
-    const { seed, violation } = await findViolation(opts);
+    const { seed, violation } = await findViolation(search, (seed) => simulate({ ...opts, seed }));
     t.log(`seed ${seed}: ${violation}`);
-    t.regex(violation, sign);
+    t.regex(violation, search.sign);
   });
 }

@@ -1,10 +1,9 @@
 import test from 'ava';
+import { findViolation } from '../support/sim/find-violation.ts';
 import { replayCommand } from '../support/sim/main-args.ts';
 import { simulateRoles } from '../support/sim/roles/simulate-roles.ts';
 
 const HISTORIES = 12;
-/** The planted bug is found within a few histories. */
-const SEEDS_MAX = 40;
 
 test('roles: after any role changes and faults, spec, certificate, vote and manager of each node agree', async (t) => {
   const sums = { commands: 0, kills: 0, leaves: 0 };
@@ -18,12 +17,10 @@ test('roles: after any role changes and faults, spec, certificate, vote and mana
 });
 
 test('planted bug found: a node accepts a certificate for another role than the latest one', async (t) => {
-  for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
-    const { violation } = await simulateRoles({ seed, comparesRoles: false });
-    if (violation === undefined) continue;
-    t.log(`seed ${seed}: ${violation}`);
-    t.regex(violation, /^progress/);
-    return;
-  }
-  t.fail('nothing was found');
+  const sign = /^progress/;
+  const { seed, violation } = await findViolation({ sign, from: 48 }, (seed) =>
+    simulateRoles({ seed, comparesRoles: false }),
+  );
+  t.log(`seed ${seed}: ${violation}`);
+  t.regex(violation, sign);
 });
