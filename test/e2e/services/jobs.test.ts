@@ -11,6 +11,7 @@ test('jobs: the client waits until all completions, and each update runs the job
     await repeatsFailedTask(t, cluster);
     await runsOnEveryNode(t, cluster);
     await waitsForItsSchedule(t, cluster);
+    await waitsBehindAnotherRun(t, cluster);
     await hasFollowedItsLoad(t, cluster);
   });
 });
@@ -94,4 +95,24 @@ async function waitsForItsSchedule(t: ExecutionContext, cluster: E2eCluster): Pr
     t.regex(await cluster.docker('m1', 'service', 'update', '--force', 'yearly'), /job complete/);
     t.is((await statesOf(cluster, 'yearly')).filter((state) => state.startsWith('Complete')).length, runs);
   }
+}
+
+/** The client of a forced run sees its end, although the job is updated again before that run starts. */
+async function waitsBehindAnotherRun(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
+  const mode = ['--mode', 'replicated-job', '--detach', '--label', 'shoal.schedule=0 0 29 2 *'];
+  const gate = ['--constraint', 'node.hostname==m1', '--mount', 'type=volume,source=gate,target=/gate'];
+  await createJob(cluster, 'queued', [...mode, ...gate], 'until test -e /gate/open; do sleep 0.1; done');
+  const update = (...opts: string[]) => cluster.docker('m1', 'service', 'update', ...opts, 'queued');
+  await update('--detach', '--force');
+  await waitFor('the first run', async () => /Running/.test((await statesOf(cluster, 'queued')).join()));
+  const forced = update('--force');
+  const count = ['service', 'inspect', '--format', '{{.Spec.TaskTemplate.ForceUpdate}}', 'queued'];
+  await waitFor('the second run is forced', async () => (await cluster.docker('m1', ...count)) === '2');
+  await update('--detach', '--env-add', 'LATER=1');
+  await cluster.docker('m1', 'run', '--rm', '--volume', 'gate:/gate', 'web:1', 'touch', '/gate/open');
+  t.regex(await forced, /job complete/);
+  t.is(
+    (await statesOf(cluster, 'queued')).filter((state) => state.startsWith('Complete Complete')).length,
+    2,
+  );
 }

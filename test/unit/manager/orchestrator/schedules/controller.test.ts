@@ -167,6 +167,18 @@ test('scheduled job: an update affects the next run, not the one in progress', (
   t.deepEqual(runs(sim, id), ['1 1 completed', '2 2 completed']);
 });
 
+test('scheduled job: a new number of completions also applies to the run in progress', (t) => {
+  const sim = cluster('a');
+  const id = job(sim);
+  keepsRunning(sim);
+  sim.advance(HOUR_MS);
+  const mode = { kind: 'replicated-job', maxConcurrent: 2, totalCompletions: 2 } as const;
+  sim.commit([{ kind: 'putService', service: { id, spec: { ...sim.get(id).spec, mode } } }]);
+  sim.settle();
+  t.is(activeTasks(sim, id), 2);
+  t.deepEqual(runs(sim, id), ['1 1 runs']);
+});
+
 test('scheduled job: a forced update runs it at once', (t) => {
   const sim = cluster('a');
   const id = job(sim);
