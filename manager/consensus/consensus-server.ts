@@ -227,6 +227,8 @@ export class ConsensusServer implements AsyncDisposable {
         return this.#loop.read(message.id);
       case 'request':
         return void this.#answer(message.id, message.request);
+      case 'leader-grace':
+        return this.#loop.setLeaderGrace(message.graceMs);
       default:
         return this.#loop.run(() => this.#snapshots.handle(message));
     }

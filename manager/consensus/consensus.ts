@@ -90,6 +90,8 @@ export interface Membership {
   removeMember(raftId: number): Promise<void>;
   /** Transfers leadership to another voter with an up-to-date log. Resolves once another manager leads. */
   transferLeadership(): Promise<void>;
+  /** Sets how much longer than the election timeout a silent leader stays, unless its connections break. */
+  setLeaderGrace(graceMs: number): void;
   /** Whether this manager was removed from the group. */
   isRemoved(): boolean;
   /**

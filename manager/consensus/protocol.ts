@@ -62,6 +62,7 @@ export type ToServer =
   /** Starts a linearizable read. The answer `read` says which index must be applied first. */
   | { readonly kind: 'read'; readonly id: number }
   | { readonly kind: 'request'; readonly id: number; readonly request: Request }
+  | { readonly kind: 'leader-grace'; readonly graceMs: number }
   | SnapshotToServer;
 
 export type SnapshotToServer =

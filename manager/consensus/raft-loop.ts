@@ -145,6 +145,10 @@ export class RaftLoop implements Disposable {
     });
   }
 
+  setLeaderGrace(graceMs: number): void {
+    this.run(() => this.#modules.node.setGraceTicks(Math.ceil(graceMs / this.#opts.tickMs)));
+  }
+
   /**
    * Handles messages of other members. While the disk is full, appends are dropped, because they could not be stored.
    */

@@ -1,3 +1,4 @@
+import { LIMITS } from '#proto/base/limits.ts';
 import type { ManagerMessage } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -9,8 +10,6 @@ import type { EventBatch, StoreView } from '../store/view.ts';
 /** Certificates that the leader issues per second at most when all nodes change to another root. */
 const RENEWALS_PER_S = 100;
 
-/** From this many nodes on, the TLS handshakes with the agents of a lost manager would take the others about a second. */
-const STANDBY_NODES_MIN = 200;
 /** Standby connections that all agents together open per second. */
 const STANDBYS_PER_S = 200;
 
@@ -31,7 +30,8 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId, periodMs: number
     rootCertificates: view.cluster === undefined ? '' : trustedRoots(view.cluster),
     issuer: view.cluster === undefined ? null : signingRoot(view.cluster).digest,
     renewalSpreadMs: Math.ceil((size * 1_000) / RENEWALS_PER_S),
-    standbySpreadMs: size < STANDBY_NODES_MIN ? 0 : Math.ceil((size * 1_000) / STANDBYS_PER_S),
+    // In a large cluster, TLS handshakes with the agents of a lost manager would take the others a second or more.
+    standbySpreadMs: size < LIMITS.largeClusterNodesMin ? 0 : Math.ceil((size * 1_000) / STANDBYS_PER_S),
     // A new leader marks nodes as unknown after one period.
     returnSpreadMs: Math.ceil(Math.min((size * 1_000) / RETURNS_PER_S, periodMs / 2)),
   };

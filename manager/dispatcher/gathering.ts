@@ -3,8 +3,6 @@ import type { StoreView } from '../store/view.ts';
 
 /* When a manager of a large cluster sends fewer and larger messages. */
 
-/** From this many nodes on, requests to the leader are gathered. */
-const NODES_MIN = 200;
 const MS_PER_NODE = 0.025;
 const MS_MAX = 250;
 
@@ -13,7 +11,7 @@ const MS_MAX = 250;
  * request and its log entry cost more than the work for one agent, so thousands of agents must not cause one each.
  */
 export function gatheringMs(nodes: number): number {
-  return nodes < NODES_MIN ? 0 : Math.min(nodes * MS_PER_NODE, MS_MAX);
+  return nodes < LIMITS.largeClusterNodesMin ? 0 : Math.min(nodes * MS_PER_NODE, MS_MAX);
 }
 
 /** Tasks that the leader has yet to create or to remove, from which it is busy for seconds. */

@@ -153,6 +153,9 @@ export class LocalLog implements Consensus, RaftLog, Membership {
     throw new ShoalError('FAILED_PRECONDITION', 'there is nobody else to lead');
   }
 
+  /** The only member stays leader anyway. */
+  setLeaderGrace(): void {}
+
   async status(): Promise<ConsensusStatus> {
     const index = this.entries.at(-1)?.index ?? 0;
     return {

@@ -28,6 +28,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { takePrecedence } from '../precedence.ts';
 import { type HostPort, textOf } from './addresses.ts';
 import { type LeaderParts, leadWhenElected } from './leader-duties.ts';
+import { followLeaderGrace } from './leader-grace.ts';
 import { followSnapshotPolicy } from './snapshot-policy.ts';
 
 export interface ManagerOpts {
@@ -112,6 +113,7 @@ export async function startManager(
     new ReplicatedStore(PROPOSER_OPTS, { machine, consensus, raftLog, clock, random, metrics }),
   );
   stack.use(followSnapshotPolicy({ store, storage }));
+  stack.use(followLeaderGrace({ store, membership }));
   await writeFirst(opts.beginning, { store, consensus }, signal);
   const dispatcher = stack.use(
     openDispatcher({ nodeId: opts.nodeId, store, consensus, dialer, clock, random, log, metrics }),

@@ -4,11 +4,11 @@ import type { RaftConnection } from './raft-connection.ts';
 
 /** Asks the Raft thread to change the group, and remembers whether this manager was removed from it. */
 export class MembershipClient implements Membership {
-  readonly #connection: Pick<RaftConnection, 'ask'>;
+  readonly #connection: Pick<RaftConnection, 'post' | 'ask'>;
   readonly #removedListeners = new Listeners<void>();
   #isRemoved = false;
 
-  constructor(connection: Pick<RaftConnection, 'ask'>) {
+  constructor(connection: Pick<RaftConnection, 'post' | 'ask'>) {
     this.#connection = connection;
   }
 
@@ -22,6 +22,10 @@ export class MembershipClient implements Membership {
 
   async transferLeadership(): Promise<void> {
     await this.#connection.ask({ ask: 'transfer-leadership' });
+  }
+
+  setLeaderGrace(graceMs: number): void {
+    this.#connection.post({ kind: 'leader-grace', graceMs });
   }
 
   isRemoved(): boolean {

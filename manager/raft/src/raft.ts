@@ -66,6 +66,9 @@ export class Raft {
    */
   electionTimeout = 0;
 
+  /** Ticks that a known leader gets beyond the election timeout, see RawNode.setGraceTicks. */
+  graceTicks = 0;
+
   /** Leader: target of a running leadership transfer, during which no proposals are accepted. */
   transferee: PeerId = NO_MEMBER;
 
@@ -127,6 +130,11 @@ export class Raft {
   /** Whether this member may campaign. Not while a snapshot waits, because it may remove the member's vote. */
   get promotable(): boolean {
     return isVoter(this.tracker.conf, this.id) && this.log.unstable.snapshot === undefined;
+  }
+
+  /** Like `electionElapsed`, but begins to count when the grace of a known leader is over. */
+  get overdueTicks(): number {
+    return this.electionElapsed - (this.leader === NO_MEMBER ? 0 : this.graceTicks);
   }
 
   /** A new leader knows the commit index only once an entry of its own term is committed (Raft paper, section 8). */

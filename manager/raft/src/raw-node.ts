@@ -1,5 +1,5 @@
 import type { Config } from './config.ts';
-import { assert, ProposalDroppedError, ReadDroppedError } from './errors.ts';
+import { assert, ConfigError, ProposalDroppedError, ReadDroppedError } from './errors.ts';
 import { entriesBytes } from './log/entry-list.ts';
 import { restoreConf } from './membership/conf-change.ts';
 import { encodeConfChange } from './membership/conf-change-codec.ts';
@@ -71,6 +71,16 @@ export class RawNode {
   /** Advances the clock by one tick; Config lists what is measured in ticks. */
   tick(): void {
     tick(this.#raft);
+  }
+
+  /**
+   * Gives a known leader `ticks` more than the election timeout: its followers campaign and vote that much later, and it waits
+   * that much longer for its quorum. Members need not agree on the value. Throws ConfigError.
+   */
+  setGraceTicks(ticks: number): void {
+    if (!Number.isSafeInteger(ticks) || ticks < 0)
+      throw new ConfigError(`graceTicks is ${ticks}: it must be a whole number from 0`);
+    this.#raft.graceTicks = ticks;
   }
 
   /** Campaigns now, as after an election timeout. */

@@ -9,7 +9,7 @@ export function tick(raft: Raft): void {
   raft.ticks += 1;
   raft.electionElapsed += 1;
   if (raft.role === 'leader') tickLeader(raft);
-  else if (raft.promotable && raft.electionElapsed >= raft.electionTimeout) {
+  else if (raft.promotable && raft.overdueTicks >= raft.electionTimeout) {
     raft.electionElapsed = 0;
     maybeCampaign(raft, raft.settings.preVote ? 'pre' : 'real');
   }
@@ -18,12 +18,12 @@ export function tick(raft: Raft): void {
 function tickLeader(raft: Raft): void {
   const { electionTicks, heartbeatTicks, checkQuorum } = raft.settings;
   raft.heartbeatElapsed += 1;
-  if (raft.electionElapsed >= electionTicks) {
+  const isTransferLate = raft.electionElapsed >= electionTicks;
+  if (raft.overdueTicks >= electionTicks) {
     raft.electionElapsed = 0;
     if (checkQuorum && !keepsQuorum(raft)) return;
-    // The leadership transfer took longer than electionTicks: cancel it.
-    abortTransfer(raft);
   }
+  if (isTransferLate) abortTransfer(raft);
   if (raft.heartbeatElapsed < heartbeatTicks) return;
   raft.heartbeatElapsed = 0;
   broadcastHeartbeat(raft);

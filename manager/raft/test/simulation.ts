@@ -379,7 +379,8 @@ export class Simulation {
 
   #report(node: RawNode): void {
     const id = this.dice.pick(IDS);
-    if (this.dice.chance(0.5)) node.reportUnreachable(id);
+    if (this.dice.chance(0.3)) node.setGraceTicks(this.dice.below(15));
+    else if (this.dice.chance(0.5)) node.reportUnreachable(id);
     else node.reportSnapshot(id, this.dice.chance(0.5));
   }
 

@@ -29,7 +29,7 @@ export function withholdsVote(raft: Raft, message: Message): boolean {
   const { electionTicks, checkQuorum } = raft.settings;
   const remainingTicks =
     checkQuorum && raft.leader !== NO_MEMBER
-      ? electionTicks - raft.electionElapsed
+      ? electionTicks - raft.overdueTicks
       : raft.silentUntil - raft.ticks;
   if (remainingTicks <= 0) return false;
   raft.trace?.({ kind: 'vote-ignored', ...ballot(raft, message), remainingTicks });

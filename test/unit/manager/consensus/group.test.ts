@@ -127,6 +127,23 @@ test('failover: the leader is killed, another leads within 50 ms because the con
   }
 });
 
+test('grace: a leader that is silent for a moment stays, and a killed one is still replaced within 50 ms', async (t) => {
+  const group = await Group.of(3);
+  const { name } = await group.awaitLeader();
+  const { term } = group.consensus(name).leadership();
+  for (const each of NAMES) group.membership(each).setLeaderGrace(1_000);
+  group.network.cutOff(`node-${name}`);
+  await group.clock.advance(800);
+  group.network.heal(`node-${name}`);
+  await group.write('kept');
+  t.like(group.consensus(name).leadership(), { term, leading: true });
+  const killedAtMs = group.clock.monotonicMs();
+  group.kill(name);
+  await group.awaitLeader();
+  t.true(group.clock.monotonicMs() - killedAtMs <= 50);
+  await group.close();
+});
+
 test('stop: a leader transfers leadership before it stops', async (t) => {
   const group = await Group.of(3);
   const old = await group.awaitLeader();
