@@ -33,7 +33,7 @@ export class KeptRunning {
       if (service === undefined || service.pendingDelete || isJustChanged(service)) continue;
       // Its node was removed, and its container with it.
       if (task.nodeId && view.nodes.get(task.nodeId) === undefined) continue;
-      const reason = this.#whyWrong(view, service, task);
+      const reason = this.#whyWrong(view, service, task, events);
       if (reason !== undefined)
         this.#violate(`kept running: service ${service.spec.name} slot ${task.slot}: ${reason}`);
     }
@@ -45,7 +45,12 @@ export class KeptRunning {
     if (hasRun || isScaledDown) this.#open.get(serviceId)?.delete(slot);
   }
 
-  #whyWrong(view: StoreView, service: Service, task: Stopped): string | undefined {
+  #whyWrong(
+    view: StoreView,
+    service: Service,
+    task: Stopped,
+    events: readonly StoreEvent[],
+  ): string | undefined {
     const tasks = view.tasks.byService(service.id).filter(isActive);
     if (isSurplus(service, tasks, task) || tasks.some((other) => isUp(other) && other.slot === task.slot))
       return undefined;
@@ -56,7 +61,7 @@ export class KeptRunning {
     const sinceMs = task.updatedAtMs - deadlineMsOf(service.spec.labels);
     const open = [...stopped].filter((slot) =>
       isUnderWay(
-        tasks.filter((other) => other.slot === slot),
+        tasks.filter((other) => other.slot === slot).map((other) => beforePlacing(other, events)),
         sinceMs,
       ),
     );
@@ -93,6 +98,14 @@ function stoppedTask(event: StoreEvent): Stopped[] {
 function isUnderWay(active: readonly Task[], sinceMs: number): boolean {
   const isLate = (task: Task): boolean => task.createdAtMs < sinceMs;
   return active.length > 0 && !active.some((task) => task.attempt || isUnplaced(task) || isLate(task));
+}
+
+/** The leader stops tasks before it places others, so a task that this entry has placed still had no node then. */
+function beforePlacing(task: Task, events: readonly StoreEvent[]): Task {
+  for (const event of events)
+    if (event.table === 'task' && event.previous?.id === task.id && isUnplaced(event.previous))
+      return event.previous;
+  return task;
 }
 
 function isUp(task: Task): boolean {
