@@ -11,8 +11,10 @@ import { caLocations } from '#agent/core/registry/trust-store.ts';
 import type { NodeNetwork } from '#agent/net/node-network.ts';
 import { openNodeNetwork } from '#agent/net/open.ts';
 import type { Clock } from '#proto/base/clock.ts';
+import { Conditions } from '#proto/base/conditions.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
+import { conditionText } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from './config/flags.ts';
 import { hostWarnings } from './config/hosts.ts';
 import type { RemappedOpts } from './config/userns-remap.ts';
@@ -25,6 +27,7 @@ export interface Machine extends AsyncDisposable {
   readonly images: Images;
   readonly registries: Registries;
   readonly network: NodeNetwork;
+  readonly conditions: Conditions;
   /** Start options that `docker info` shows. */
   readonly info: InfoOpts;
 }
@@ -59,10 +62,11 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
   await using stack = new AsyncDisposableStack();
   const { clock, random, log } = modules;
   const instance = instanceOf(opts.dataRoot);
+  const conditions = new Conditions({ log });
   const network = stack.use(
     await openNodeNetwork(
       { instance, execRoot: opts.execRoot },
-      { ...modules, log: log.child('network'), socketStore: serviceSocketStore(log) },
+      { ...modules, ...{ conditions }, log: log.child('network'), socketStore: serviceSocketStore(log) },
     ),
   );
   let parts: Engine['parts'] | undefined;
@@ -104,9 +108,10 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
   await imageStore.collect();
   const running = stack.move();
   return {
-    ...{ engine, images, registries, network },
+    ...{ engine, images, registries, network, conditions },
     get info() {
-      return { ...opts, debug: opts.logLevel === 'debug', warnings: hostWarnings(opts) };
+      const warnings = [...conditions.list().map(conditionText), ...hostWarnings(opts)];
+      return { ...opts, debug: opts.logLevel === 'debug', warnings };
     },
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };

@@ -10,7 +10,7 @@ export interface LivenessOpts {
 }
 
 /** The liveness of a node as stored in its status. */
-export interface NodeCondition {
+export interface LivenessStatus {
   readonly state: Exclude<NodeState, 'disconnected'>;
   readonly message?: string;
 }
@@ -140,7 +140,7 @@ export class Liveness {
   }
 
   /** Returns the condition of a node; undefined while its stored state remains valid, as during the grace period. */
-  condition(nodeId: NodeId, nowMs: number): NodeCondition | undefined {
+  condition(nodeId: NodeId, nowMs: number): LivenessStatus | undefined {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return undefined;
     if (node.down !== undefined) return { state: 'down', message: node.down };

@@ -53,6 +53,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   await using stack = new AsyncDisposableStack();
   const { clock, log, identity } = modules;
   const describe = (): NodeDescription => ({ ...modules.describe(), tls: identity.tls() });
+  const { conditions } = modules.machine;
   const executor = executorOf(opts, modules);
   let membership: Membership | undefined;
   const worker = stack.use(
@@ -76,7 +77,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   membership = stack.use(
     await openMembership(
       { dir: opts.dir, managers: opts.managers, description: describe() },
-      { ...modules, consumer: { onAssigned }, statuses: () => worker.statuses() },
+      { ...modules, ...{ conditions }, consumer: { onAssigned }, statuses: () => worker.statuses() },
     ),
   );
   const { session } = membership;
