@@ -135,13 +135,17 @@ function neededAfter(
     removeTasks.length > 0 ||
     putTasks.some(({ state }) => isTerminal(state)) ||
     [...endpoints].some(isAttachmentId);
-  if (mayNeedLess)
-    return neededBy(view, nodeId, view.tasks.byNode(nodeId).filter(isAssigned).map(assignedTask));
+  if (mayNeedLess) return neededByNode(view, nodeId);
   if (putTasks.length === 0) return sent;
   const added = neededBy(view, nodeId, putTasks);
   const revisions = new Map(sent.revisions);
   for (const [name, key] of added.revisions) revisions.set(name, key);
   return { networks: sent.networks.union(added.networks), revisions, files: sent.files.union(added.files) };
+}
+
+/** Returns the networks, revisions and files that all containers of a node need. */
+export function neededByNode(view: StoreView, nodeId: NodeId): Needs {
+  return neededBy(view, nodeId, view.tasks.byNode(nodeId).filter(isAssigned).map(assignedTask));
 }
 
 /** Returns what these tasks, and the node's containers outside services, need. */

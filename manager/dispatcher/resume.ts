@@ -1,7 +1,7 @@
 import { type RevisionKey, revisionKey } from '#proto/types/assignments.ts';
 import type { FileId, NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { EventBatch, Store, StoreView } from '../store/view.ts';
-import type { DirtyRowIds, SentState } from './assignments.ts';
+import { type DirtyRowIds, neededByNode, type SentState } from './assignments.ts';
 import { DirtyRows } from './dirty-rows.ts';
 import { LatestChanges } from './latest-changes.ts';
 import { isIngress } from './rows.ts';
@@ -52,6 +52,7 @@ export class Resumptions {
   of(nodeId: NodeId, known: AgentState): Resumption | undefined {
     const view = this.#store.view();
     if (known.epoch !== view.cluster?.epoch || known.version > view.version) return undefined;
+    if (!isOnNetworks(view, nodeId, known.networks)) return undefined;
     const missed = this.#missedBy(nodeId, known);
     return missed && { sent: sentStateOf(known), missed };
   }
@@ -67,6 +68,11 @@ export class Resumptions {
     this.#missed ??= { rows: new MissedRows(this.#store), sinceMs: this.#clock.nowMs() };
     return this.#missed.rows.since(version, nodeId);
   }
+}
+
+/** A node receives the keys and endpoints of the networks in its state, so the store must confirm each of them. */
+function isOnNetworks(view: StoreView, nodeId: NodeId, networks: readonly NetworkId[]): boolean {
+  return networks.length === 0 || neededByNode(view, nodeId).networks.isSupersetOf(new Set(networks));
 }
 
 function sentStateOf(known: AgentState): SentState {

@@ -1,6 +1,7 @@
 import test from 'ava';
+import { Resumptions } from '#manager/dispatcher/resume.ts';
 import type { Change } from '#manager/store/changes.ts';
-import type { ServiceId } from '#proto/types/ids.ts';
+import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { TestStore } from '../../../support/local-log.ts';
 import { createOverlay, nodeReady, placeTask, service } from '../../../support/store-changes.ts';
@@ -51,3 +52,14 @@ for (const [what, change] of Object.entries(MISSED))
     await dropHistory(at);
     t.false(n1.resume());
   });
+
+test('resume: an agent that names a network without a container of its node does not resume', async (t) => {
+  const { at } = await withLostAgent();
+  await using _ = at;
+  const { cluster, version } = at.store.view();
+  const networks = ['net1' as NetworkId];
+  const known = { epoch: cluster?.epoch ?? 0, version, networks, revisions: [], files: [] };
+  const resumptions = new Resumptions(at.store, { nowMs: () => 0 });
+  t.truthy(resumptions.of('n1' as NodeId, known));
+  t.is(resumptions.of('n2' as NodeId, known), undefined);
+});
