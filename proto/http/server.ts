@@ -42,6 +42,8 @@ export type Listen =
 export interface ServeOpts {
   readonly listen: readonly Listen[];
   readonly routes: readonly Route[];
+  /** How long the headers of a request may take. */
+  readonly headersMsMax?: number;
   /** Returns additional headers. Called for each response. */
   readonly headers?: () => Readonly<Record<string, string>>;
   /** Handles upgrades other than Docker's, such as WebSockets. Returns false if no handler accepts the request. */
@@ -56,6 +58,8 @@ export interface ApiServer extends AsyncDisposable {
 /** How long an idle connection stays open between requests. Clients such as Traefik poll every 15 s. */
 const KEEP_ALIVE_MS = 65_000;
 const CLOSE_GRACE_MS = 5_000;
+/** Bodies have no such limit: a build context or an image may take hours. */
+const HEADERS_MS_MAX = 30_000;
 
 /**
  * Serves the Engine API. Disposing the result lets active requests finish for a few seconds and removes the socket
@@ -66,7 +70,7 @@ export async function serveApi(opts: ServeOpts, modules: { log: Log }): Promise<
   const router = new Router(opts.routes);
   const addresses: string[] = [];
   for (const listen of opts.listen) {
-    const server = await makeServer(listen);
+    const server = await makeServer(listen, opts.headersMsMax ?? HEADERS_MS_MAX);
     const handler = new Handler(router, opts, modules.log);
     server.on('request', (request, response) => void handler.plain(request, response));
     server.on('upgrade', (request, socket, head) => handler.upgraded(request, socket, head));
@@ -80,9 +84,11 @@ export async function serveApi(opts: ServeOpts, modules: { log: Log }): Promise<
   return { addresses, [Symbol.asyncDispose]: () => running.disposeAsync() };
 }
 
-async function makeServer(listen: Listen): Promise<Server> {
+async function makeServer(listen: Listen, headersMsMax: number): Promise<Server> {
   const opts: ServerOptions = {
     requestTimeout: 0,
+    headersTimeout: headersMsMax,
+    connectionsCheckingInterval: Math.ceil(headersMsMax / 2),
     maxHeaderSize: LIMITS.httpHeaderBytesMax,
     keepAliveTimeout: KEEP_ALIVE_MS,
     // Requests for other upgrades are handled as plain HTTP/1.1: Java's clients ask for h2c with each request.
@@ -94,7 +100,14 @@ async function makeServer(listen: Listen): Promise<Server> {
   const clients = ca === undefined ? {} : { ca, requestCert: true, rejectUnauthorized: true };
   // Loaded on demand: the TLS server takes memory that most daemons do not need.
   const { createServer: createTlsServer } = await import('node:https');
-  return createTlsServer({ ...opts, cert, key, minVersion: 'TLSv1.2', ...clients });
+  return createTlsServer({
+    ...opts,
+    cert,
+    key,
+    minVersion: 'TLSv1.2',
+    handshakeTimeout: headersMsMax,
+    ...clients,
+  });
 }
 
 function listening(server: Server, listen: Listen): Promise<string> {
@@ -146,14 +159,21 @@ function refuse(error: NodeJS.ErrnoException, socket: Duplex): void {
   }
   const cut = setTimeout(() => socket.destroy(), CLOSE_GRACE_MS);
   socket.once('close', () => clearTimeout(cut));
-  const tooLarge = error.code === 'HPE_HEADER_OVERFLOW';
-  const status = tooLarge ? '431 Request Header Fields Too Large' : '400 Bad Request';
-  const message = tooLarge
-    ? `request headers too large: at most ${LIMITS.httpHeaderBytesMax} bytes`
-    : `invalid HTTP request: ${error.message}`;
+  const [status, message] = refusalOf(error);
   const body = `${JSON.stringify({ message })}\n`;
   const head = `Connection: close\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}`;
   socket.end(`HTTP/1.1 ${status}\r\n${head}\r\n\r\n${body}`);
+}
+
+function refusalOf({ code, message }: NodeJS.ErrnoException): [status: string, message: string] {
+  if (code === 'HPE_HEADER_OVERFLOW')
+    return [
+      '431 Request Header Fields Too Large',
+      `request headers too large: at most ${LIMITS.httpHeaderBytesMax} bytes`,
+    ];
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
+    return ['408 Request Timeout', 'the headers of the request did not end in time: an empty line ends them'];
+  return ['400 Bad Request', `invalid HTTP request: ${message}`];
 }
 
 /** Tracks all open connections. Node's server forgets those that were taken over. */

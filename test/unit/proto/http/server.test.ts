@@ -339,3 +339,14 @@ test('TLS: if client certificates are required, clients without one are refused'
   t.is(await answer({ cert: pem('ca.crt'), key: pem('ca.key') }), 200);
   await t.throwsAsync(answer({}));
 });
+
+const UNFINISHED = { 'sends nothing': '', 'never ends its headers': 'GET /thing/a HTTP/1.1\r\nHost: x\r\n' };
+
+for (const [what, sent] of Object.entries(UNFINISHED))
+  test(`request: a client that ${what} gets status 408 and is disconnected`, async (t) => {
+    const listen = [{ kind: 'tcp', host: '127.0.0.1', port: 0 } as const];
+    await using impatient = await serveApi({ listen, routes, headersMsMax: 20 }, { log: nullLog });
+    const client = connect(Number(impatient.addresses[0]?.split(':')[1]), '127.0.0.1');
+    client.write(sent);
+    t.regex(await text(client), /^HTTP\/1\.1 408 .*did not end in time/s);
+  });
