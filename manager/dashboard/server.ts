@@ -39,7 +39,8 @@ export async function serveDashboard(opts: DashboardOpts, modules: DashboardModu
   });
   server.on('upgrade', (request, socket, head) => {
     const feed = modules.feed();
-    if (request.url === '/feed' && feed !== undefined) feed.accept(request, socket, head);
+    if (request.url === '/feed' && feed !== undefined && !isFromOtherSite(request))
+      feed.accept(request, socket, head);
     else socket.destroy();
   });
   await listen(server, opts);
@@ -51,6 +52,16 @@ export async function serveDashboard(opts: DashboardOpts, modules: DashboardModu
       await new Promise((resolve) => server.close(resolve));
     },
   };
+}
+
+/**
+ * Returns true if a browser sends the request for a page of another site. Browsers let any page open a WebSocket
+ * (RFC 6455, 10.2) or send a POST. A page cannot set `X-Forwarded-Host`, in which a reverse proxy names the site.
+ */
+function isFromOtherSite({ headers }: IncomingMessage): boolean {
+  if (headers.origin === undefined) return false;
+  const site = URL.parse(headers.origin)?.host;
+  return site === undefined || ![headers.host, headers['x-forwarded-host']].includes(site);
 }
 
 function listen(server: Server, { host, port }: DashboardOpts): Promise<void> {
@@ -70,6 +81,8 @@ async function answer(
   modules: DashboardModules,
 ): Promise<void> {
   const path = (request.url ?? '/').split('?')[0] ?? '/';
+  if (request.method === 'POST' && isFromOtherSite(request))
+    return respond(response, 403, `pages of ${request.headers.origin} may not send requests here`);
   if (request.method === 'POST' && path === '/load') return takeLoad(request, response, modules.feed());
   if (request.method !== 'GET') return respond(response, 405, 'only GET is served here');
   if (path === '/metrics')

@@ -144,3 +144,20 @@ test('dashboard: requests that change something are refused', async (t) => {
   t.is((await fetch(`${dashboard.url}/load`, { method: 'POST', body: '[]' })).status, 400);
   t.is((await fetch(`${dashboard.url}/../package.json`)).status, 404);
 });
+
+test('dashboard: pages of other sites can neither read the feed nor report a load', async (t) => {
+  await using dashboard = await open();
+  const opens = async (origin: string, headers = {}) => {
+    const socket = new WebSocket(`${dashboard.url.replace('http', 'ws')}/feed`, { origin, headers });
+    const isOpen = await once(socket, 'open').then(Boolean, () => false);
+    socket.terminate();
+    return isOpen;
+  };
+  for (const origin of ['https://other.example', 'http://127.0.0.1:1', 'null'])
+    t.false(await opens(origin), origin);
+  t.true(await opens(dashboard.url));
+  t.true(await opens('https://proxy.example', { 'x-forwarded-host': 'proxy.example' }));
+  const body = JSON.stringify({ sent: 1, failed: 1, versions: {} });
+  const headers = { origin: 'https://other.example' };
+  t.is((await fetch(`${dashboard.url}/load`, { method: 'POST', body, headers })).status, 403);
+});
