@@ -1,8 +1,10 @@
 import { isIP } from 'node:net';
-import { ShoalError } from '#proto/base/errors.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
-import { LOG_DRIVERS } from './logs/options.ts';
+import { checkLogOptions, LOG_DRIVERS, logOptions } from './logs/options.ts';
+import { checkBridge, checkIpamRanges } from './networks/network-record.ts';
 import { formatAddress, parseAddress, parseSubnet, type Subnet, subnetsIn } from './networks/subnet.ts';
 import type { EngineOpts } from './parts.ts';
 
@@ -40,22 +42,85 @@ export interface EngineDefaults {
 
 /** Throws INVALID_ARGUMENT for defaults that could never work, before any state is opened. */
 export function checkDefaults(defaults: EngineDefaults): void {
-  const { logDriver = 'json-file', dns = [], bridge, addressPools = [], hostGateway } = defaults;
+  checkLogDefaults(defaults);
+  checkResolverDefaults(defaults);
+  checkNetworkDefaults(defaults);
+  for (const limit of defaults.container?.ulimits ?? []) checkUlimit(limit);
+  if (defaults.container?.seccomp !== undefined) seccompProfile(defaults.container.seccomp);
+}
+
+function checkLogDefaults({ logDriver = 'json-file', logOpts = {} }: EngineDefaults): void {
   if (!LOG_DRIVERS.includes(logDriver))
-    throw invalid(`logger: no log driver named '${logDriver}' is registered`);
+    throw invalid(
+      `logger: no log driver named '${logDriver}' is registered: log-driver must be one of ${LOG_DRIVERS.join(', ')}`,
+    );
+  const config = { LogConfig: { Type: logDriver, Config: logOpts } };
+  try {
+    checkLogOptions(config);
+    logOptions(config);
+  } catch (error) {
+    throw invalid(`log-opts: ${messageOf(error)}`);
+  }
+}
+
+function checkResolverDefaults({
+  dns = [],
+  dnsSearch = [],
+  dnsOptions = [],
+  hostGateway,
+}: EngineDefaults): void {
   for (const server of dns)
     if (isIP(server) === 0)
-      throw invalid(`invalid nameserver ${server}: an IPv4 or IPv6 address is expected`);
+      throw invalid(`dns: invalid nameserver ${server}: an IPv4 or IPv6 address is expected`);
+  for (const word of [...dnsSearch, ...dnsOptions])
+    if (/[\r\n]/.test(word))
+      throw invalid(`dns-search or dns-opts: found ${JSON.stringify(word)}, expected no line break`);
   if (hostGateway !== undefined && isIP(hostGateway) === 0)
     throw invalid(`invalid host-gateway-ip ${hostGateway}: an IPv4 or IPv6 address is expected`);
-  if (bridge?.name === 'none')
-    throw new ShoalError('NOT_IMPLEMENTED', 'a daemon without the network bridge is not supported');
-  if (bridge?.cidr !== undefined) bridgeAddress(bridge.cidr);
+}
+
+/** The least MTU of IPv4 (RFC 791), and the largest packet. */
+const [MTU_MIN, MTU_MAX] = [68, 65_535];
+
+function checkNetworkDefaults({ bridge = {}, addressPools = [], mtu }: EngineDefaults): void {
+  checkBridgeDefaults(bridge);
+  if (mtu !== undefined && (mtu < MTU_MIN || mtu > MTU_MAX))
+    throw invalid(`mtu: found ${mtu}, expected ${MTU_MIN} to ${MTU_MAX}`);
   for (const { base, size } of addressPools) {
     const pool = parseSubnet(base);
     if (pool === undefined || size < pool.prefix || size > 30)
       throw invalid(`invalid default address pool ${base} in subnets of /${size}`);
   }
+}
+
+function checkBridgeDefaults({
+  name,
+  cidr,
+  range,
+  options = {},
+}: NonNullable<EngineDefaults['bridge']>): void {
+  if (name === 'none')
+    throw new ShoalError('NOT_IMPLEMENTED', 'a daemon without the network bridge is not supported');
+  if (name !== undefined && !/^[^\s/:]{1,15}$/.test(name))
+    throw invalid(`bridge: found "${name}", expected the name of a device, of at most 15 characters`);
+  checkBridge({ options });
+  if (cidr !== undefined) bridgeAddress(cidr);
+  // Without an address of the bridge, its subnet is known only when the state is open.
+  if (range !== undefined) checkIpamRanges({ subnet: cidr ?? range, ipRange: range });
+}
+
+/** The limits of setrlimit(2). */
+const ULIMITS =
+  'as core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack'.split(
+    ' ',
+  );
+
+/** A negative value means no limit. */
+function checkUlimit({ Name, Soft, Hard }: NonNullable<HostConfig['Ulimits']>[number]): void {
+  if (!ULIMITS.includes(Name.toLowerCase()))
+    throw invalid(`default-ulimits: found "${Name}", expected one of ${ULIMITS.join(', ')}`);
+  if (Hard >= 0 && (Soft < 0 || Soft > Hard))
+    throw invalid(`default-ulimits: the soft limit ${Soft} of ${Name} is above its hard limit ${Hard}`);
 }
 
 /** Splits an address such as `192.168.5.1/24` into the subnet of the network `bridge` and its gateway. */

@@ -1,13 +1,24 @@
 import { messageOf } from '#proto/base/errors.ts';
-import { readFlags } from '../node/config/flags.ts';
+import { checkOpts } from '../node/config/check-opts.ts';
+import { type ReadOpts, readFlags } from '../node/config/flags.ts';
 import { runDaemon } from '../node/daemon.ts';
 import { removeEverything } from '../node/remove-everything.ts';
 
-const read = (): ReturnType<typeof readFlags> => readFlags(process.argv.slice(2));
+function read(): ReadOpts {
+  const config = readFlags(process.argv.slice(2));
+  // A wrong setting must not prevent the removal of a daemon.
+  if (!config.commands.removeEverything) checkOpts(config.opts);
+  return config;
+}
+
+function reportValid({ ignored }: Pick<ReadOpts, 'ignored'>): void {
+  for (const { setting, because } of ignored) console.error(`shoald: ${setting} has no effect: ${because}`);
+  console.log('configuration OK');
+}
 
 try {
   const { commands, ...config } = read();
-  if (commands.validate) console.log('configuration OK');
+  if (commands.validate) reportValid(config);
   else if (commands.removeEverything) await removeEverything(config.opts, commands);
   else await runDaemon(config, read);
   process.exit(0);

@@ -57,6 +57,10 @@ export function checkLogOptions({ LogConfig }: Pick<HostConfig, 'LogConfig'>): v
 function parseSize(text: string): number {
   const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([bkmg]?)b?$/i.exec(text) ?? [];
   const bytes = Number(number) * (UNITS[unit.toLowerCase()] ?? 1);
-  if (number === '' || bytes < 1) throw new ShoalError('INVALID_ARGUMENT', `invalid size: '${text}'`);
+  if (number === '' || bytes < 1)
+    throw new ShoalError(
+      'INVALID_ARGUMENT',
+      `invalid size: '${text}': max-size takes a number and a unit, such as 10m`,
+    );
   return Math.floor(bytes);
 }

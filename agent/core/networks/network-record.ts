@@ -55,7 +55,11 @@ export const BRIDGE_OPTIONS = {
   hostIp: 'com.docker.network.bridge.host_binding_ipv4',
 } as const;
 /** Throws INVALID_ARGUMENT unless the address range and the reserved addresses lie within the subnet. */
-export function checkIpamRanges({ subnet: cidr, ipRange, auxiliary }: NetworkRequest): void {
+export function checkIpamRanges({
+  subnet: cidr,
+  ipRange,
+  auxiliary,
+}: Pick<NetworkRequest, 'subnet' | 'ipRange' | 'auxiliary'>): void {
   const subnet = parseSubnet(cidr ?? '');
   const range = ipRange === undefined ? undefined : parseSubnet(ipRange);
   if (
@@ -93,7 +97,7 @@ const FIXED: Readonly<Record<string, string>> = {
 };
 
 /** Throws INVALID_ARGUMENT for an invalid value, NOT_IMPLEMENTED for a valid one that Shoal does not support. */
-export function checkBridge({ options, ipv6 }: NetworkRequest): void {
+export function checkBridge({ options, ipv6 }: Pick<NetworkRequest, 'options' | 'ipv6'>): void {
   for (const name of SWITCHES)
     if (!/^(true|false|1|0)?$/.test(options[name] ?? ''))
       throw new ShoalError('INVALID_ARGUMENT', `invalid value for ${name}: ${options[name]}`);

@@ -43,14 +43,18 @@ export async function endpointsOf(
 }
 
 async function mirrorOf(text: string, opts: RegistryOpts, lookup: HostLookup): Promise<Endpoint> {
-  const url = URL.parse(text);
-  if (!url || !['http:', 'https:'].includes(url.protocol)) {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `invalid mirror: "${text}" is not a valid URI: expected http(s)://HOST`,
-    );
-  }
+  const url = mirrorUrl(text);
   return { url, insecure: await isInsecure(url.host, opts, lookup), mirror: true };
+}
+
+/** Returns the URL of a registry mirror. INVALID_ARGUMENT unless it is one of HTTP or HTTPS. */
+export function mirrorUrl(text: string): URL {
+  const url = URL.parse(text);
+  if (url && ['http:', 'https:'].includes(url.protocol)) return url;
+  throw new ShoalError(
+    'INVALID_ARGUMENT',
+    `invalid mirror: "${text}" is not a valid URI: expected http(s)://HOST`,
+  );
 }
 
 /**

@@ -21,11 +21,16 @@ const LOOPBACK = networksIn(['127.0.0.0/8', '::1']);
 export function proxyFor(url: URL, opts: ProxyOpts = {}): URL | undefined {
   const proxy = (url.protocol === 'https:' ? opts.https : opts.http)?.trim();
   if (!proxy || isDirect(url, opts.no ?? '')) return undefined;
+  return proxyUrl(proxy, url.protocol);
+}
+
+/** Returns the URL of the proxy for requests of a protocol such as `https:`. INVALID_ARGUMENT if it is not supported. */
+export function proxyUrl(proxy: string, protocol: string): URL {
   const parsed = URL.parse(proxy.includes('://') ? proxy : `http://${proxy}`);
   if (parsed && ['http:', 'https:'].includes(parsed.protocol)) return parsed;
   throw new ShoalError(
     'INVALID_ARGUMENT',
-    `invalid proxy address for ${url.protocol}// requests: expected http://HOST:PORT or https://HOST:PORT, ` +
+    `invalid proxy address for ${protocol}// requests: expected http://HOST:PORT or https://HOST:PORT, ` +
       `got ${parsed ? `a ${parsed.protocol}// address` : 'no address'}`,
   );
 }

@@ -175,7 +175,7 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
     hosts: hosts.length > 0 ? hosts.map((host) => parseHost(host, isTls(values))) : [DEFAULTS.host],
     group: values.group ?? 'docker',
     registryMirrors: values['registry-mirrors'] ?? [],
-    insecureRegistries: ['127.0.0.0/8', ...(values['insecure-registries'] ?? [])],
+    insecureRegistries: ['127.0.0.0/8', ...(values['insecure-registries'] ?? []).map(withoutScheme)],
     transfers: {
       // 0 stands for the default, as in Docker.
       ...present('downloadsMax', values['max-concurrent-downloads'] || undefined),
@@ -201,6 +201,11 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
     ...present('tls', tlsOf(values)),
     ...containerOpts(given),
   };
+}
+
+/** As in Docker, `http://HOST` stands for the host. */
+function withoutScheme(registry: string): string {
+  return registry.replace(/^https?:\/\/(.*?)\/?$/i, '$1');
 }
 
 function builderOf({ builder = {} }: Values): BuilderSetting {

@@ -1,10 +1,12 @@
-import type { ProxyOpts } from '#agent/core/registry/proxies.ts';
+import { type ProxyOpts, proxyUrl } from '#agent/core/registry/proxies.ts';
 
 /**
  * Returns each proxy setting from the flags or the configuration file, else from the environment: HTTP_PROXY before
- * http_proxy, as in Go.
+ * http_proxy, as in Go. INVALID_ARGUMENT for a configured proxy that cannot be used.
  */
 export function proxiesOf(given: Given, environment: NodeJS.ProcessEnv): ProxyOpts {
+  for (const protocol of ['http', 'https'] as const)
+    if (given[protocol]) proxyUrl(given[protocol].trim(), `${protocol}:`);
   const value = (own: string | undefined, name: string): string =>
     own || environment[name] || environment[name.toLowerCase()] || '';
   return {
