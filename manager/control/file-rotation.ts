@@ -79,7 +79,7 @@ function archived(view: StoreView, kind: FileKind, { spec }: StoredFile): FileSp
 
 export const NAME_CHARS_MAX = 64;
 
-/** Earlier versions that neither a service's current or previous spec nor a stored task uses. */
+/** Earlier versions that neither a service's current, previous or stable spec nor a stored task uses. */
 function unusedVersions(view: StoreView, kind: FileKind, { spec: { name } }: StoredFile): StoredFile[] {
   const versions = [...view[`${kind}s`].all()].filter(({ spec }) => spec.labels?.[VERSION_OF] === name);
   if (versions.length === 0) return [];
@@ -94,7 +94,11 @@ function usedFiles(view: StoreView): ReadonlySet<FileId> {
       spec.task.container,
       ...(previousSpec === undefined ? [] : [previousSpec.task.container]),
     );
-  for (const { serviceId, specVersion } of view.tasks.revisions()) {
+  const stable = [...view.services.all()].map(({ id, update }) => ({
+    serviceId: id,
+    specVersion: update?.stableVersion ?? 0,
+  }));
+  for (const { serviceId, specVersion } of [...view.tasks.revisions(), ...stable]) {
     const revision = view.revision(serviceId, specVersion);
     if (revision !== undefined) containers.push(revision.task.container);
   }

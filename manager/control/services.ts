@@ -18,8 +18,9 @@ import { checkPublishedPorts } from '../allocator/ports.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
 import { DEPENDS_LABEL } from '../orchestrator/dependencies/settings.ts';
-import { openCanaryOf, rollbackTarget, ServiceState } from '../orchestrator/service-state.ts';
+import { openCanaryOf, ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
+import { requestedRollback, stableVersionOf, withStable } from '../orchestrator/updates/stable-revision.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -149,12 +150,10 @@ export class Services {
         message: 'manually requested rollback',
         targetVersion: 0,
       } as const;
-      // Scaling during the update must not prevent that its canaries are undone.
-      const hasCanaries = openCanaryOf(service) !== undefined;
-      const target = hasCanaries ? rollbackTarget(new ServiceState(view, service)) : {};
+      const rollback = requestedRollback(new ServiceState(view, service), update);
       await store.update({
         expects: [{ table: 'service', id, version }],
-        changes: [{ kind: 'rollBackService', serviceId: id, update, ...target }],
+        changes: [{ kind: 'rollBackService', serviceId: id, ...rollback }],
       });
     });
   }
@@ -260,7 +259,8 @@ function changesTo(view: StoreView, service: Service, spec: ServiceSpec): Change
   const state = new ServiceState(view, service);
   const isDone = outdatedSlots(state).length === 0 && state.slots.every(isUp);
   if (isScaledOnly(before, spec) && !isDone) return [change];
-  return [change, { kind: 'setUpdateStatus', serviceId: id, update: NOT_UPDATED }];
+  const resumed = withStable(state, NOT_UPDATED, stableVersionOf(state, update));
+  return [change, { kind: 'setUpdateStatus', serviceId: id, update: resumed }];
 }
 
 function isScaledOnly(before: ServiceSpec, after: ServiceSpec): boolean {

@@ -227,7 +227,11 @@ export class ServiceState {
     const cached = this.#differences.get(specVersion);
     if (cached !== undefined) return cached;
     const revision = this.view.revision(this.service.id, specVersion);
-    const difference = revision === undefined ? 'all' : differenceOf(revision, this.service);
+    const { spec } = this.service;
+    const difference =
+      revision === undefined
+        ? 'all'
+        : differenceOf(revision, { task: spec.task, ports: spec.endpoint?.ports });
     this.#differences.set(specVersion, difference);
     return difference;
   }
@@ -235,8 +239,19 @@ export class ServiceState {
 
 type Difference = 'none' | 'placement' | 'all';
 
-function differenceOf(revision: Revision, { spec }: Service): Difference {
-  if (!sameValue(portsOf(revision.ports), portsOf(spec.endpoint?.ports))) return 'all';
+/** What a spec says about its tasks. */
+interface Template {
+  readonly task: TaskSpec;
+  readonly ports?: readonly PortConfig[] | undefined;
+}
+
+/** Whether the tasks of two revisions are identical, including the placement. */
+export function haveSameTasks(a: Revision, b: Revision): boolean {
+  return differenceOf(a, b) === 'none';
+}
+
+function differenceOf(revision: Template, spec: Template): Difference {
+  if (!sameValue(portsOf(revision.ports), portsOf(spec.ports))) return 'all';
   if (sameValue(revision.task, spec.task)) return 'none';
   const { placement: was, ...before } = withoutAuth(withPinnedImage(revision.task));
   const { placement: is, ...now } = withoutAuth(withPinnedImage(spec.task));
@@ -252,19 +267,6 @@ function withoutAuth(task: TaskSpec): TaskSpec {
 
 function portsOf(ports: readonly PortConfig[] | undefined): readonly PortConfig[] {
   return ports ?? [];
-}
-
-/**
- * Returns the revision to which a failed update goes back: none for the previous spec. If that runs the same tasks, because
- * the service was scaled during the update, it is the newest kept one with other tasks.
- */
-export function rollbackTarget(state: ServiceState): { readonly specVersion?: number } {
-  const { view, service } = state;
-  if (!state.isSameTask(service.previousSpecVersion ?? 0)) return {};
-  const found = view
-    .revisionsOf(service.id)
-    .findLast(({ settings, specVersion }) => settings !== undefined && !state.isSameTask(specVersion));
-  return found === undefined ? {} : { specVersion: found.specVersion };
 }
 
 /**

@@ -5,13 +5,7 @@ import type { Change } from '../store/changes.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import {
-  isRollback,
-  openCanaryOf,
-  rollbackTarget,
-  type ServiceState,
-  updateConfigOf,
-} from './service-state.ts';
+import { isRollback, openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
 import { isUnplaced, nameOf } from './slots.ts';
 import {
   failuresOf,
@@ -24,6 +18,13 @@ import {
   updatedSlots,
 } from './update-progress.ts';
 import { type CanaryErrors, errorsOf, MEASURED_EVERY_MS } from './updates/canary-errors.ts';
+import {
+  inheritStable,
+  rollbackTarget,
+  stableVersionOf,
+  withoutStable,
+  withStable,
+} from './updates/stable-revision.ts';
 
 const IN_PROGRESS = 'update in progress';
 
@@ -53,7 +54,9 @@ function planService(state: ServiceState, context: ReconcileContext): Plan {
   // Also without outdated slots, for example in a service scaled to 0: otherwise the earlier update would never end.
   if (!state.isSameTask(status.targetVersion)) return begin(state, nowMs);
   // The change of the spec does not affect tasks, for example scaling during an update: the update continues.
-  return { changes: [setStatus(state, { ...status, targetVersion: specVersion })] };
+  const continued = { ...status, targetVersion: specVersion };
+  if (isRollback(status)) return { changes: [setStatus(state, continued)] };
+  return { changes: [setStatus(state, withStable(state, continued, stableVersionOf(state, status)))] };
 }
 
 export function isUnfinished({ state }: UpdateStatus): boolean {
@@ -72,7 +75,7 @@ function begin(state: ServiceState, nowMs: number): Plan {
     message: IN_PROGRESS,
     targetVersion,
   };
-  return { changes: [setStatus(state, status)] };
+  return { changes: [setStatus(state, inheritStable(state, status, nowMs))] };
 }
 
 function continueUpdate(state: ServiceState, status: UpdateStatus, context: ReconcileContext): Plan {
@@ -80,25 +83,29 @@ function continueUpdate(state: ServiceState, status: UpdateStatus, context: Reco
   const progress: Progress = { state, config: updateConfigOf(state.service), nowMs: context.nowMs };
   const failures = failuresOf(progress, status);
   const [first] = failures;
-  const tooMany = failures.length > progress.config.maxFailureRatio * state.slots.length;
-  if (first !== undefined && tooMany && progress.config.failureAction !== 'continue')
+  if (first !== undefined && areTooMany(progress, failures) && progress.config.failureAction !== 'continue')
     return { changes: [stop(progress, status, reasonOf(state, first))] };
   const errors = errorsOf(progress, status, context.loads);
   if (errors?.tooMany !== undefined) return { changes: [stop(progress, status, errors.tooMany)] };
   return maybeComplete(progress, status, errors);
 }
 
+function areTooMany({ state, config }: Progress, failures: readonly Task[]): boolean {
+  return failures.length > config.maxFailureRatio * state.slots.length;
+}
+
 function stop({ state, config }: Progress, status: UpdateStatus, reason: string): Change {
   if (isRollback(status))
     return setStatus(state, { ...status, state: 'rollback_paused', message: `rollback paused ${reason}` });
-  if (config.failureAction === 'pause' || state.service.previousSpec === undefined)
-    return setStatus(state, { ...status, state: 'paused', message: `update paused ${reason}` });
-  return {
-    kind: 'rollBackService',
-    serviceId: state.service.id,
-    update: { ...status, state: 'rollback_started', message: `update rolled back ${reason}` },
-    ...rollbackTarget(state),
-  };
+  const pause = (message: string): Change => setStatus(state, { ...status, state: 'paused', message });
+  if (config.failureAction === 'pause') return pause(`update paused ${reason}`);
+  const target = rollbackTarget(state, status);
+  if ('refusal' in target) return pause(`update paused ${reason}; it is not rolled back: ${target.refusal}`);
+  const { id: serviceId } = state.service;
+  const number = state.view.revision(serviceId, target.specVersion ?? 0)?.number;
+  const message = `update rolled back ${number ? `to revision ${number}, the last that ran well, ` : ''}${reason}`;
+  const update: UpdateStatus = { ...withoutStable(status), state: 'rollback_started', message };
+  return { kind: 'rollBackService', serviceId, update, ...target };
 }
 
 function reasonOf({ service }: ServiceState, failed: Task): string {
@@ -127,15 +134,24 @@ function maybeComplete(progress: Progress, status: UpdateStatus, errors?: Canary
   }
   if (errors?.unmeasured !== undefined) return { changes: [stop(progress, status, errors.unmeasured)] };
   if (isTrial) return { changes: [setStatus(state, { ...status, promoted: true, message: IN_PROGRESS })] };
-  const completed = isRollback(status)
-    ? { state: 'rollback_completed' as const, message: rollbackMessage(status) }
-    : { state: 'completed' as const, message: 'update completed' };
-  return { changes: [setStatus(state, { ...status, ...completed, completedAtMs: nowMs })] };
+  return { changes: [setStatus(state, { ...completed(progress, status), completedAtMs: nowMs })] };
 }
 
-/** Keeps the reason unless it is a task that ended: `docker service ps` shows the error of that. */
-function rollbackMessage({ message }: UpdateStatus): string {
-  return message.includes(' because ') ? `rollback completed: ${message}` : 'rollback completed';
+/** An update also completes if its failure action is `continue`, or without tasks: its spec has not run well then. */
+function completed(progress: Progress, status: UpdateStatus): UpdateStatus {
+  const { state } = progress;
+  const failures = failuresOf(progress, status);
+  const but = failures.length === 0 ? '' : `, but ${failures.length} of ${state.slots.length} tasks failed`;
+  const ended: UpdateStatus = isRollback(status)
+    ? { ...status, state: 'rollback_completed', message: `rollback completed${but}${keptReason(status)}` }
+    : { ...status, state: 'completed', message: `update completed${but}` };
+  const ranWell = state.slots.length > 0 && !areTooMany(progress, failures);
+  return ranWell ? withoutStable(ended) : withStable(state, ended, stableVersionOf(state, status));
+}
+
+/** Keeps the message of a rollback unless it only names a task that ended: `docker service ps` shows the error of that. */
+function keptReason({ message }: UpdateStatus): string {
+  return / because | to revision /.test(message) ? `: ${message}` : '';
 }
 
 /** Writes to the status what the update waits for, if a user can do something about it. */

@@ -89,6 +89,9 @@ function needOfState(view: StoreView): Need | undefined {
   const rows: Change[] = [
     ...(cluster === undefined ? [] : [{ kind: 'putCluster', cluster } as const]),
     ...[...services.all()].map((service) => ({ kind: 'putService', service }) as const),
+    ...[...services.all()].flatMap(({ id, update }) =>
+      update ? [{ kind: 'setUpdateStatus', serviceId: id, update } as const] : [],
+    ),
     ...[...networks.all()].map((network) => ({ kind: 'putNetwork', network }) as const),
     ...[...secrets.all()].map((secret) => ({ kind: 'putSecret', secret }) as const),
     ...[...configs.all()].map((config) => ({ kind: 'putConfig', config }) as const),

@@ -28,6 +28,7 @@ import {
 import type { UpdateState } from '../types/states.ts';
 import { CANARY } from '../types/update-labels.ts';
 import type { Need } from '../types/version.ts';
+import { STABLE_REVISIONS } from '../types/version.ts';
 import { REVISIONS } from './cluster.ts';
 import { portItems, ports, storedObject } from './common.ts';
 import {
@@ -150,6 +151,7 @@ export const updateStatus = messageConverter<UpdateStatus, wire.UpdateStatus>('u
   message: text,
   targetVersion: uint64,
   promoted: optional(since(CANARIES, flag)),
+  stableVersion: optional(since(STABLE_REVISIONS, uint64)),
 });
 
 export const REBALANCING = { release: '0.3.0', what: 'requests to spread tasks again' };

@@ -237,6 +237,11 @@ export interface UpdateStatus {
   readonly targetVersion: number;
   /** The update continues beyond its canaries (label `shoal.update.canary`). */
   readonly promoted?: boolean;
+  /**
+   * Spec version of the last revision that ran well; 0 if none did. Absent if it is the spec that the update replaces or,
+   * after its success and in a rollback, `targetVersion`.
+   */
+  readonly stableVersion?: number;
 }
 
 /** One version of a service's spec. Kept as long as the service or a task refers to it, and to go back to it. */

@@ -29,6 +29,9 @@ export interface Need {
   readonly what: string;
 }
 
+/** `UpdateStatus.stableVersion`. */
+export const STABLE_REVISIONS: Need = { release: '0.4.0', what: 'updates that follow unfinished ones' };
+
 /**
  * Returns true if an engine version names a release of Shoal that is older than `release`, which is at most this one.
  * Nearly all nodes run this one, so they are recognized without parsing: each write may check thousands.

@@ -111,13 +111,18 @@ function settingsOf({
   return settings;
 }
 
-/** The limits are part of the replicated state: managers of two releases must have the same. */
+/**
+ * The limits are part of the replicated state: managers of two releases must have the same. The revision to which an update
+ * would go back stays beyond them.
+ */
 function dropOldest(writer: Writer, id: ServiceId): void {
   const kept = writer.tables.revisionsOf(id).filter(({ settings }) => settings !== undefined);
+  const stableVersion = writer.tables.get('service', id)?.update?.stableVersion;
   let bytes = 0;
   for (const [index, revision] of kept.reverse().entries()) {
     bytes += JSON.stringify([revision.task, revision.settings]).length;
     if (index < REPLACED_MAX && bytes <= REPLACED_BYTES_MAX) continue;
+    if (revision.specVersion === stableVersion) continue;
     const { settings: _settings, outcome: _outcome, ...rest } = revision;
     writer.put('revision', rest);
     maybeDropRevision(writer, id, revision.specVersion);

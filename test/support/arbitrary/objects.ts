@@ -79,7 +79,7 @@ export const anyUpdateStatus = object<UpdateStatus>(
     message: text,
     targetVersion: count,
   },
-  { completedAtMs: count, promoted: flag },
+  { completedAtMs: count, promoted: flag, stableVersion: count },
 );
 
 export const anyJobSchedule = object<JobSchedule>(

@@ -49,3 +49,18 @@ for (const state of ['paused', 'rollback_paused'] as const) {
     t.is(await stateAfter(lab, { Mode: { Replicated: { Replicas: 9 } } }), 'completed');
   });
 }
+
+test('paused: an update ends the pause, the revision that ran well stays known', async (t) => {
+  await using lab = await ApiLab.open();
+  const id = (await lab.create(web())) as ServiceId;
+  const { spec, specVersion: stableVersion } = lab.view.services.get(id) ?? t.fail();
+  await lab.write({
+    kind: 'putService',
+    service: { id, spec: { ...spec, task: { ...spec.task, forceUpdate: 1 } } },
+  });
+  const targetVersion = lab.view.services.get(id)?.specVersion ?? 0;
+  const update = { state: 'paused', startedAtMs: 1, message: 'it failed', targetVersion } as const;
+  await lab.write({ kind: 'setUpdateStatus', serviceId: id, update });
+  t.is(await stateAfter(lab, { Labels: { again: 'yes' } }), 'completed');
+  t.like(lab.view.services.get(id)?.update, { stableVersion });
+});

@@ -1,0 +1,150 @@
+import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
+import type { Task, UpdateStatus } from '#proto/types/objects.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { isOlderEngine, STABLE_REVISIONS } from '#proto/types/version.ts';
+import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
+import type { StoreView } from '../../store/view.ts';
+import { haveSameTasks, isRollback, openCanaryOf, type ServiceState } from '../service-state.ts';
+import { isRunning } from '../slots.ts';
+
+/*
+ * Finds the stable revision of a service: the last one that ran well, to which a failed update goes back. Each update
+ * takes it over from the one before. Its status names it only if it is not the previous spec, so that usual updates write
+ * nothing that release 0.3.0 cannot read.
+ */
+
+const NS_PER_MS = 1_000_000;
+/** In place of a spec version: no revision ran well. */
+const NONE = 0;
+
+/** Returns the spec version of the stable revision according to the status of an update. */
+export function stableVersionOf(state: ServiceState, status: UpdateStatus): number {
+  if (status.stableVersion !== undefined) return status.stableVersion;
+  const { targetVersion } = status;
+  if (status.state !== 'updating' && status.state !== 'paused') return targetVersion;
+  const replaced = versionsBefore(state, targetVersion).findLast(
+    (each) => !isAlike(state, each, targetVersion),
+  );
+  return replaced ?? previousVersion(state);
+}
+
+/** Returns the status with its stable revision, unless a manager could not read that. */
+export function withStable(
+  { view }: ServiceState,
+  status: UpdateStatus,
+  stableVersion: number,
+): UpdateStatus {
+  return hasOlderManager(view) ? status : { ...status, stableVersion };
+}
+
+export function withoutStable({ stableVersion: _, ...status }: UpdateStatus): UpdateStatus {
+  return status;
+}
+
+function hasOlderManager({ nodes }: StoreView): boolean {
+  for (const { manager, description } of nodes.all())
+    if (manager && isOlderEngine(description?.engine.version ?? '', STABLE_REVISIONS.release)) return true;
+  return false;
+}
+
+/** Returns the status of an update that begins, with its stable revision. */
+export function inheritStable(state: ServiceState, status: UpdateStatus, nowMs: number): UpdateStatus {
+  const version = lastStableVersion(state, nowMs);
+  // Later changes of labels or update settings are part of what ran well.
+  const newest = versionsBefore(state).findLast((each) => isAlike(state, each, version)) ?? version;
+  const isUsual = newest === previousVersion(state) && !state.isSameTask(newest);
+  return isUsual ? status : withStable(state, status, newest);
+}
+
+function lastStableVersion(state: ServiceState, nowMs: number): number {
+  const { update, id } = state.service;
+  if (update?.state === 'updating' || (update && isRollback(update))) return stableVersionOf(state, update);
+  const proven = provenVersion(state, nowMs);
+  if (proven !== undefined) return proven;
+  if (update === undefined) return firstVersion(state, nowMs);
+  const version = stableVersionOf(state, update);
+  // The revision of a completed update is dropped after many changes that do not affect tasks.
+  const isKnown = update.stableVersion !== undefined || state.view.revision(id, version) !== undefined;
+  return isKnown ? version : previousVersion(state);
+}
+
+/**
+ * Returns the earlier spec version that all slots have run for the monitor period, if there is one. No status may tell of it:
+ * its update was paused by a failure that has passed, or began when the service had no tasks.
+ */
+function provenVersion(state: ServiceState, nowMs: number): number | undefined {
+  const { specVersion, previousSpec } = state.service;
+  const monitorMs = (previousSpec?.update?.monitorNs ?? UPDATE_DEFAULTS.monitorNs) / NS_PER_MS;
+  const versions = new Set<number>();
+  for (const { tasks } of state.slots) {
+    const earlier = tasks.filter((task) => task.specVersion < specVersion);
+    if (earlier.length === 0) continue;
+    const running = earlier.findLast((task) => isRunning(task) && ranMs(task, nowMs) >= monitorMs);
+    if (running === undefined) return undefined;
+    versions.add(running.specVersion);
+  }
+  const [first = NONE] = versions;
+  return first !== NONE && [...versions].every((each) => isAlike(state, each, first)) ? first : undefined;
+}
+
+/** Returns the spec version of a service before its first update: NONE if tasks have failed and none has run for long. */
+function firstVersion(state: ServiceState, nowMs: number): number {
+  const tasks = state.slots.flatMap((slot) => slot.tasks).filter((task) => state.isOutdated(task));
+  const ranWell = tasks.findLast((task) => ranMs(task, nowMs) >= UPDATE_DEFAULTS.monitorNs / NS_PER_MS);
+  if (ranWell !== undefined) return ranWell.specVersion;
+  return tasks.some(hasFailed) ? NONE : (tasks[0]?.specVersion ?? previousVersion(state));
+}
+
+function hasFailed({ status }: Task): boolean {
+  return status.state === TaskState.Failed || status.state === TaskState.Rejected;
+}
+
+function ranMs(task: Task, nowMs: number): number {
+  const untilMs = task.status.state === TaskState.Running ? nowMs : endedAtMs(task);
+  return untilMs - (runningSinceMs(task) ?? untilMs);
+}
+
+/** Where a failed update goes back: the fields of the change `rollBackService`, or the reason why it cannot. */
+export type RollbackTarget = { readonly specVersion?: number } | { readonly refusal: string };
+
+export function rollbackTarget(state: ServiceState, status: UpdateStatus): RollbackTarget {
+  const specVersion = stableVersionOf(state, status);
+  if (specVersion === NONE) return { refusal: 'no earlier revision ran well' };
+  if (state.isSameTask(specVersion)) return { refusal: 'the last revision that ran well has the same tasks' };
+  if (specVersion === previousVersion(state)) return {};
+  const isKept = state.view.revision(state.service.id, specVersion)?.settings !== undefined;
+  return isKept ? { specVersion } : { refusal: 'the last revision that ran well is no longer kept' };
+}
+
+/**
+ * Returns the fields of the change for a rollback that a user requests. It restores the previous spec, whether that ran well or
+ * not. Only canaries go back to the stable revision, so that scaling during their update does not keep them.
+ */
+export function requestedRollback(
+  state: ServiceState,
+  update: UpdateStatus,
+): { readonly update: UpdateStatus; readonly specVersion?: number } {
+  const { update: before } = state.service;
+  if (before === undefined || (before.state === 'completed' && before.stableVersion === undefined))
+    return { update };
+  const target = openCanaryOf(state.service) && rollbackTarget(state, before);
+  if (target && !('refusal' in target)) return { update, ...target };
+  const stable = stableVersionOf(state, before);
+  return { update: stable === previousVersion(state) ? update : withStable(state, update, stable) };
+}
+
+function previousVersion({ service }: ServiceState): number {
+  return service.previousSpecVersion ?? NONE;
+}
+
+/** Returns the versions of the stored revisions before a spec version, the oldest first. */
+function versionsBefore({ view, service }: ServiceState, version = service.specVersion): number[] {
+  return view
+    .revisionsOf(service.id)
+    .flatMap(({ specVersion }) => (specVersion < version ? specVersion : []));
+}
+
+function isAlike({ view, service }: ServiceState, a: number, b: number): boolean {
+  const [first, second] = [view.revision(service.id, a), view.revision(service.id, b)];
+  return first !== undefined && second !== undefined && haveSameTasks(first, second);
+}
