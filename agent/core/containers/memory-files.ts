@@ -13,11 +13,10 @@ export interface MemoryFile {
   readonly uid: number;
   readonly gid: number;
   readonly mode: number;
-  /** Whether the container may run it. */
-  readonly executable?: boolean;
 }
 
 const OPTIONS = ['bind', 'ro', 'nosuid', 'nodev', 'rprivate'];
+const ANY_EXECUTE = 0o111;
 
 /**
  * Writes the files into the container's bundle, which is in memory (a tmpfs) and removed when the container has ended.
@@ -31,13 +30,13 @@ export function writeMemoryFiles(
   if (files.length === 0) return [];
   const folder = join(bundle, 'files');
   mkdirSync(folder, { mode: 0o711 });
-  return files.map(({ destination, data, uid, gid, mode, executable }, index) => {
+  return files.map(({ destination, data, uid, gid, mode }, index) => {
     const path = join(folder, String(index));
     writeFileSync(path, data, { mode: 0o600 });
     const { users: uids, groups: gids } = users?.maps ?? {};
     chownSync(path, uids ? hostId(uids, uid) : uid, gids ? hostId(gids, gid) : gid);
     chmodSync(path, mode);
-    return bindMount(path, destination, executable ? OPTIONS : [...OPTIONS, 'noexec']);
+    return bindMount(path, destination, mode & ANY_EXECUTE ? OPTIONS : [...OPTIONS, 'noexec']);
   });
 }
 

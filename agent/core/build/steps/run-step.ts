@@ -141,7 +141,7 @@ function commandOf(command: CommandLine, stage: StageBuild): Command {
   const text = isScript ? contentOf(first) : [line, ...command.heredocs.map(heredocText)].join('\n');
   if (!isScript || !text.startsWith('#!')) return { args: [...shellOf(stage.run), text] };
   const destination = `${SCRIPTS_FOLDER}${first.name}`;
-  const script = { destination, data: Buffer.from(text), uid: 0, gid: 0, mode: 0o755, executable: true };
+  const script = { destination, data: Buffer.from(text), uid: 0, gid: 0, mode: 0o755 };
   return { args: [...shellOf(stage.run), destination], script };
 }
 

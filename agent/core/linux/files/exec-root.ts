@@ -1,6 +1,6 @@
-import { mkdirSync, statfsSync } from 'node:fs';
+import { mkdirSync, realpathSync, statfsSync } from 'node:fs';
 import { MS, mount } from '../sys.ts';
-import { readMounts, unmountIfMounted } from './mounts.ts';
+import { mountOf, readMounts, unmountIfMounted } from './mounts.ts';
 
 const TMPFS_MAGIC = 0x01021994;
 
@@ -13,6 +13,16 @@ export function openExecRoot(folder: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o711 });
   if (statfsSync(folder).type !== TMPFS_MAGIC) mount('tmpfs', folder, 'tmpfs', MS.NODEV, 'mode=0711');
   unmountBelow(folder);
+  if (mountOf(realpathSync(folder))?.options.includes('noexec')) allowPrograms(folder);
+}
+
+/**
+ * Debian and Ubuntu mount /run with `noexec`. Executable secrets and configs would inherit that, and in a user namespace
+ * the runtime cannot undo it.
+ */
+function allowPrograms(folder: string): void {
+  mount(folder, folder, '', MS.BIND);
+  mount('', folder, '', MS.BIND | MS.REMOUNT | MS.NOSUID | MS.NODEV);
 }
 
 /** Removes the mounts that a killed engine left behind. */

@@ -8,6 +8,8 @@ export interface MountEntry {
   readonly type: string;
   /** Device, or any name that the mounting program chose. */
   readonly source: string;
+  /** Options of this mount, such as `ro` and `noexec`. */
+  readonly options: readonly string[];
   /** Options of the file system, not of this mount. */
   readonly superOptions: readonly string[];
   readonly propagation: 'shared' | 'slave' | 'private';
@@ -32,6 +34,7 @@ export function parseMountInfo(text: string): MountEntry[] {
         target: unescaped(fields[4] ?? ''),
         type,
         source: unescaped(source),
+        options: (fields[5] ?? '').split(','),
         superOptions: options.split(','),
         propagation: propagationOf(fields.slice(6)),
       };
@@ -50,11 +53,24 @@ function unescaped(field: string): string {
   return Buffer.from(bytes, 'latin1').toString();
 }
 
+/** Returns the mount that a path without symbolic links is on. */
+export function mountOf(path: string, mounts = readMounts()): MountEntry | undefined {
+  return mounts
+    .filter(({ target }) => isWithin(path, target))
+    .sort((a, b) => a.target.length - b.target.length)
+    .at(-1);
+}
+
+/** Returns true if the path is this folder or below it. */
+export function isWithin(path: string, folder: string): boolean {
+  return folder === '/' || path === folder || path.startsWith(`${folder}/`);
+}
+
 /** Removes all mounts at or below a folder, newest first. */
 export function unmountUnder(folder: string): void {
   const targets = readMounts()
     .map((entry) => entry.target)
-    .filter((target) => target === folder || target.startsWith(`${folder}/`));
+    .filter((target) => isWithin(target, folder));
   for (const target of targets.reverse()) unmountIfMounted(target);
 }
 

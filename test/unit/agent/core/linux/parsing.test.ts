@@ -20,6 +20,7 @@ test('mounts: parses escaped targets, type, options and propagation', (t) => {
       target: '/mnt 2',
       type: 'ext3',
       source: '/dev/root',
+      options: ['rw', 'noatime'],
       superOptions: ['rw', 'errors=continue'],
       propagation: 'shared',
     },
@@ -28,10 +29,19 @@ test('mounts: parses escaped targets, type, options and propagation', (t) => {
       target: '/sys/fs/cgroup',
       type: 'cgroup',
       source: 'cgroup',
+      options: ['rw'],
       superOptions: ['rw', 'cpu', 'cpuacct'],
       propagation: 'private',
     },
-    { root: '/', target: '/x', type: 'tmpfs', source: 't', superOptions: ['rw'], propagation: 'slave' },
+    {
+      root: '/',
+      target: '/x',
+      type: 'tmpfs',
+      source: 't',
+      options: ['rw'],
+      superOptions: ['rw'],
+      propagation: 'slave',
+    },
   ]);
 });
 
