@@ -60,7 +60,7 @@ async function listFiles(
   for (const item of itemsOf(nameOf(folder), { whiteouts: false })) {
     const stat = statOf(item, epoch);
     if (stat === undefined) continue;
-    if (item.entry.type === 'file') files.set(number, pathOf(item.path));
+    if (item.entry.type === 'file') files.set(number, pathOf(`${nameOf(folder)}/${item.entry.name}`));
     await exchange.send({ type: PACKET.stat, stat });
     number += 1;
     if (number % LISTED_AT_ONCE === 0) await yieldToEventLoop();

@@ -155,7 +155,7 @@ function* archiveParts(entries: Iterable<Located>): Generator<Buffer> {
   for (const { entry, path } of entries) {
     yield headerOf(entry);
     if (entry.type !== 'file' || entry.size === 0) continue;
-    yield* contentOf(path, entry.size);
+    yield* contentOf({ entry, path });
     yield paddingOf(entry.size);
   }
   yield TAR_END;

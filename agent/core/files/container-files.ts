@@ -230,7 +230,7 @@ interface UnpackOpts {
 }
 
 async function unpack(file: string, folder: string, { keepKinds, owner, users }: UnpackOpts): Promise<void> {
-  const writer = new TreeWriter({
+  using writer = new TreeWriter({
     root: folder,
     whiteouts: false,
     ...(users && { folderOwner: users.root }),

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
@@ -52,7 +52,7 @@ export async function checkOut(
     await git('init', '--quiet', '--template=');
     await git('config', 'remote.origin.url', withoutCredentials(source.remote));
     await git('checkout', '--quiet', '--detach', await fetchVersion(git, source));
-    if (existsSync(join(folder, '.gitmodules'))) await git(...SUBMODULES);
+    if (lstatSync(join(folder, '.gitmodules'), { throwIfNoEntry: false })) await git(...SUBMODULES);
     const commit = await git('rev-parse', 'HEAD');
     if (!keepGitDir) await rm(join(folder, '.git'), { recursive: true, force: true });
     const path = pathInRoot(folder, source.folder);

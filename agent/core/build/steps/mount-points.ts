@@ -1,7 +1,9 @@
-import { lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { rmdirSync, unlinkSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
 import { nameOf } from '../../image/tar/entry.ts';
 import { lstatIfExists } from '../../image/tree/attributes.ts';
+import { isEmptyFolder } from '../../linux/files/folder.ts';
+import { Handle } from '../../linux/files/handle.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { BuildFolders, WritableOverlay } from '../folders.ts';
 
@@ -33,10 +35,14 @@ function isMissing(path: string): boolean {
 
 /** Removes mount points from the changed files of a step, unless the step has put content there. */
 export function removeMountPoints(upper: string, paths: readonly string[]): void {
-  for (const path of paths.map((name) => join(upper, name))) {
-    if (isMissing(path)) continue;
-    const stats = lstatSync(path);
-    if (stats.isDirectory() && readdirSync(path).length === 0) rmdirSync(path);
-    else if (stats.isFile() && stats.size === 0) rmSync(path);
+  using root = Handle.open(upper);
+  for (const name of paths) {
+    // The step may have replaced a parent by a symbolic link to a folder of the machine.
+    using parent = root.folderBelow(dirname(name));
+    if (parent === undefined) continue;
+    const path = join(parent.path, basename(name));
+    const stats = lstatIfExists(nameOf(path));
+    if (stats?.isDirectory() && isEmptyFolder(path)) rmdirSync(path);
+    else if (stats?.isFile() && stats.size === 0) unlinkSync(path);
   }
 }

@@ -116,7 +116,7 @@ function* copied(
     if (isPacked)
       yield headerOf({ ...entry, ...owner, ...namesBelow(prefix, entry), mtime: clampedTime(entry.mtime) });
     if (entry.type === 'file' && entry.size > 0) {
-      for (const piece of contentOf(item.path, entry.size, buffer)) {
+      for (const piece of contentOf(item, buffer)) {
         context.check();
         writer?.data(piece);
         if (isPacked) yield piece;

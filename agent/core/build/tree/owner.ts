@@ -1,5 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { pathInRoot } from '../../linux/files/root-path.ts';
+import { accountFileIn } from '../../files/accounts.ts';
 
 export interface Owner {
   readonly uid: number;
@@ -14,12 +13,8 @@ export function resolveOwner(chown: string, root: string): Owner {
   const [user = '', group = user, ...more] = chown.split(':');
   if (more.length > 0) throw new Error(`invalid chown string format: ${chown}`);
   return {
-    uid: idOf(user, pathInRoot(root, 'etc/passwd'), `can't find uid for user ${user}: no such user: ${user}`),
-    gid: idOf(
-      group,
-      pathInRoot(root, 'etc/group'),
-      `can't find gid for group ${group}: no such group: ${group}`,
-    ),
+    uid: idOf(user, root, '/etc/passwd', `can't find uid for user ${user}: no such user: ${user}`),
+    gid: idOf(group, root, '/etc/group', `can't find gid for group ${group}: no such group: ${group}`),
   };
 }
 
@@ -29,30 +24,25 @@ export function resolveOwner(chown: string, root: string): Owner {
  */
 export function buildkitOwner(chown: string, root: string): Owner {
   const [user = '', group] = chown.split(':');
-  const known = linesOf(pathInRoot(root, 'etc/passwd')).find(([name]) => name === user);
+  const known = linesOf(root, '/etc/passwd').find(([name]) => name === user);
   const fields = /^\d+$/.test(user) ? [user, user] : (known?.slice(2, 4) ?? []);
   const [uid = 0, own = 0] = fields.map(Number);
   if (group === undefined) return { uid, gid: own };
   if (/^\d+$/.test(group)) return { uid, gid: Number(group) };
-  const named = linesOf(pathInRoot(root, 'etc/group')).find(([name]) => name === group);
+  const named = linesOf(root, '/etc/group').find(([name]) => name === group);
   return { uid, gid: named === undefined ? own : Number(named[2]) };
 }
 
 /** Looks up a name in a passwd or group file. In both files field 1 is the name and field 3 the id. */
-function idOf(name: string, file: string, otherwise: string): number {
+function idOf(name: string, root: string, file: string, otherwise: string): number {
   if (/^\d+$/.test(name)) return Number(name);
-  const line = linesOf(file).find((fields) => fields[0] === name && /^\d+$/.test(fields[2] ?? ''));
+  const line = linesOf(root, file).find((fields) => fields[0] === name && /^\d+$/.test(fields[2] ?? ''));
   if (!line) throw new Error(otherwise);
   return Number(line[2]);
 }
 
-function linesOf(file: string): string[][] {
-  try {
-    return readFileSync(file, 'utf8')
-      .split('\n')
-      .map((line) => line.split(':'));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-    throw error;
-  }
+function linesOf(root: string, file: string): string[][] {
+  return accountFileIn(root, file)
+    .split('\n')
+    .map((line) => line.split(':'));
 }

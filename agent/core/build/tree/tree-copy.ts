@@ -110,7 +110,7 @@ async function copyOne(source: CopySourceFile, copying: CopyContext): Promise<Co
     return undefined;
   }
   const entry = entryOf('', nameOf(real), stats, typeOf(stats));
-  const content = entry.type === 'file' ? contentOf(nameOf(real), entry.size) : [];
+  const content = entry.type === 'file' ? contentOf({ entry, path: nameOf(real) }) : [];
   writeFile(basename(source.path), entry, content, wanted, copying);
   return undefined;
 }

@@ -169,7 +169,7 @@ function addItem(
   const facts = [name, type, mode, size, linkName, major, minor, capability];
   if (owners) facts.push(entry.uid, entry.gid);
   const hasContent = type === 'file' && size > 0;
-  const content = (): Iterable<Buffer> => checked(contentOf(path, size, buffer), context);
+  const content = (): Iterable<Buffer> => checked(contentOf({ entry, path }, buffer), context);
   if (digests && hasContent) facts.push(digests.of(stats, content));
   hash.update(`${JSON.stringify(facts)}\n`);
   if (!digests && hasContent) for (const piece of content()) hash.update(piece);

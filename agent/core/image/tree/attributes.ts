@@ -1,4 +1,5 @@
 import { chmodSync, lchownSync, lstatSync, lutimesSync, type Stats } from 'node:fs';
+import { Handle } from '../../linux/files/handle.ts';
 import { getXattr, listXattrs, SyscallError, setXattr } from '../../linux/sys.ts';
 import { pathOf } from '../tar/entry.ts';
 
@@ -66,8 +67,14 @@ export function lstatIfExists(path: string): Stats | undefined {
 export function copyAttributes(from: string, to: string): void {
   const stats = lstatSync(pathOf(from));
   lchownSync(pathOf(to), stats.uid, stats.gid);
-  if (!stats.isSymbolicLink()) chmodSync(pathOf(to), stats.mode & 0o7777);
+  if (!stats.isSymbolicLink()) setMode(to, stats.mode & 0o7777);
   setXattrs(to, xattrsOf(from));
+}
+
+/** Sets the permissions of a file. Unlike chmod(2), does not follow a symbolic link that has replaced it. */
+export function setMode(path: string, mode: number): void {
+  using file = Handle.openUnfollowed(pathOf(path));
+  chmodSync(file.path, mode);
 }
 
 const SECONDS_MAX = 2 ** 34 - 1;

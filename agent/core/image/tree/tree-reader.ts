@@ -1,5 +1,7 @@
 import { closeSync, openSync, readdirSync, readlinkSync, readSync, type Stats } from 'node:fs';
-import { type EntryType, nameOf, pathOf, type TarEntry } from '../tar/entry.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { Handle, unlessMissing } from '../../linux/files/handle.ts';
+import { type EntryType, nameOf, pathOf, type TarEntry, textOf } from '../tar/entry.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '../tar/writer.ts';
 import { isOpaque, isWhiteout, lstatIfExists, xattrsOf } from './attributes.ts';
 
@@ -18,6 +20,7 @@ export interface TreeReaderOpts {
 /** A file of a tree with its archive entry. */
 export interface TreeItem {
   readonly entry: TarEntry;
+  /** Valid until the next item is requested. */
   readonly path: string;
   readonly stats: Stats;
 }
@@ -33,7 +36,7 @@ export function* archiveOf(root: string, opts: TreeReaderOpts): Generator<Buffer
     yield headerOf(entry);
     if (entry.type !== 'file' || entry.size === 0) continue;
     opts.onFile?.(entry.size);
-    yield* contentOf(path, entry.size, buffer);
+    yield* contentOf({ entry, path }, buffer);
     yield paddingOf(entry.size);
   }
   yield TAR_END;
@@ -45,26 +48,40 @@ export function* archiveOf(root: string, opts: TreeReaderOpts): Generator<Buffer
  */
 export function* itemsOf(root: string, { whiteouts, closed }: TreeReaderOpts): Generator<TreeItem, void> {
   const links = new Map<string, string>();
-  const waiting = namesIn(root, '');
-  for (let name = waiting.pop(); name !== undefined; name = waiting.pop()) {
-    const path = `${root}/${name}`;
-    const stats = lstatIfExists(path);
-    if (stats === undefined || stats.isSocket()) continue;
+  for (const { name, path, stats } of filesOf(root, closed)) {
+    if (stats.isSocket()) continue;
     if (whiteouts && isWhiteout(stats)) yield { entry: whiteoutOf(name), path, stats };
     else yield { entry: itemEntry(name, path, stats, links), path, stats };
-    if (!stats.isDirectory() || closed?.has(name)) continue;
-    if (whiteouts && isOpaque(path))
+    if (whiteouts && stats.isDirectory() && isOpaque(path))
       yield { entry: { ...EMPTY_FILE_ENTRY, name: `${name}/.wh..wh..opq`, mode: 0o600 }, path, stats };
-    waiting.push(...namesIn(root, `${name}/`));
   }
 }
 
-/** Returns the names in a folder in reverse order, for use as a stack. */
-function namesIn(root: string, prefix: string): string[] {
-  const names = readdirSync(pathOf(`${root}/${prefix}`), { encoding: 'latin1' })
-    .sort()
-    .reverse();
-  return names.map((base) => prefix + base);
+/**
+ * Yields the files below a folder, sorted by name, each folder before its content. Works from descriptors: a process that
+ * replaces a folder by a symbolic link meanwhile cannot lead it outside.
+ */
+export function* filesOf(
+  root: string,
+  closed?: ReadonlySet<string>,
+): Generator<{ name: string; path: string; stats: Stats }, void> {
+  using top = Handle.open(pathOf(root));
+  // Only one folder is open at a time, because a tree may be thousands of levels deep.
+  const waiting: { prefix: string; names?: string[] }[] = [{ prefix: '' }];
+  for (let level = waiting.pop(); level !== undefined; level = waiting.pop()) {
+    using folder = top.folderBelow(pathOf(level.prefix));
+    if (folder === undefined) continue;
+    const names = level.names ?? readdirSync(folder.path, 'latin1').sort().reverse();
+    for (let base = names.pop(); base !== undefined; base = names.pop()) {
+      const [name, path] = [level.prefix + base, `${folder.path}/${base}`];
+      const stats = lstatIfExists(path);
+      if (stats === undefined) continue;
+      yield { name, path, stats };
+      if (!stats.isDirectory() || closed?.has(name)) continue;
+      waiting.push({ prefix: level.prefix, names }, { prefix: `${name}/` });
+      break;
+    }
+  }
 }
 
 function whiteoutOf(name: string): TarEntry {
@@ -83,23 +100,33 @@ function itemEntry(name: string, path: string, stats: Stats, links: Map<string, 
   return entryOf(name, path, stats, typeOf(stats));
 }
 
-/** Reads the first `size` bytes of a file. Each chunk is valid until the next one is requested. */
+/** Reads as many bytes of a file as its entry states. Each chunk is valid until the next one is requested. */
 export function* contentOf(
-  path: string,
-  size: number,
-  buffer: Buffer = Buffer.allocUnsafe(Math.min(Math.max(size, 1), READ_BYTES)),
+  { entry, path }: Pick<TreeItem, 'entry' | 'path'>,
+  buffer: Buffer = Buffer.allocUnsafe(Math.min(Math.max(entry.size, 1), READ_BYTES)),
 ): Generator<Buffer, void> {
-  const fd = openSync(pathOf(path), 'r');
+  const fd = openRegular(path);
+  if (fd === undefined) throw changed(entry, 'removed or replaced');
   try {
-    for (let left = size; left > 0; ) {
+    for (let left = entry.size; left > 0; ) {
       const length = readSync(fd, buffer, 0, Math.min(buffer.length, left), null);
-      if (length === 0) throw new Error(`${path} was truncated while it was read`);
+      if (length === 0) throw changed(entry, 'truncated');
       yield buffer.subarray(0, length);
       left -= length;
     }
   } finally {
     closeSync(fd);
   }
+}
+
+/** Returns undefined for anything but a regular file: opening a pipe blocks, and opening a device has effects. */
+function openRegular(path: string): number | undefined {
+  using file = unlessMissing(() => Handle.openUnfollowed(pathOf(path)));
+  return file?.stat().isFile() ? openSync(file.path, 'r') : undefined;
+}
+
+function changed({ name }: TarEntry, how: string): ShoalError {
+  return new ShoalError('CONFLICT', `${textOf(name) || 'the file'} was ${how} while it was read: try again`);
 }
 
 export function typeOf(stats: Stats): EntryType {

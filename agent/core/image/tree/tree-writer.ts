@@ -1,5 +1,4 @@
 import {
-  chmodSync,
   closeSync,
   constants,
   fchmodSync,
@@ -10,7 +9,6 @@ import {
   linkSync,
   mkdirSync,
   openSync,
-  rmSync,
   symlinkSync,
   unlinkSync,
   writeSync,
@@ -19,13 +17,22 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { mkfifo, mknod } from '../../linux/sys.ts';
 import { DiskReserve } from '../disk.ts';
 import { type EntryType, nameOf, pathOf, type TarEntry, type TarSink, textOf } from '../tar/entry.ts';
-import { clampedTime, isWhiteout, lstatIfExists, setOpaque, setTime, setXattrs } from './attributes.ts';
+import {
+  clampedTime,
+  isWhiteout,
+  lstatIfExists,
+  setMode,
+  setOpaque,
+  setTime,
+  setXattrs,
+} from './attributes.ts';
 import { copyUp } from './copy-up.ts';
 import { FolderMap } from './folder-map.ts';
+import { removeTree } from './remove-tree.ts';
 import { entryFailure } from './write-failure.ts';
 
 export interface TreeWriterOpts {
-  /** An existing folder. Nothing outside of it is written, whatever the archive contains. */
+  /** An existing folder. Nothing outside of it is written, whatever the archive contains or other processes do. */
   readonly root: string;
   /**
    * Folders of the unpacked layers below, top first. Folders missing in the archive get their attributes from there.
@@ -33,6 +40,8 @@ export interface TreeWriterOpts {
   readonly lowers?: readonly string[];
   /** True for layers: `.wh.` entries delete files of the layers below. False: they are ordinary files. */
   readonly whiteouts: boolean;
+  /** Refuses an entry that would replace a folder by a file, or a file by a folder. */
+  readonly keepKinds?: boolean;
   /** Owner of all files, instead of the owners in the archive. */
   readonly owner?: { readonly uid: number; readonly gid: number };
   /** Owner of folders that the archive does not contain. */
@@ -58,11 +67,12 @@ interface OpenFile {
   endsInHole: boolean;
 }
 
-/** Writes the entries of an archive into a folder. Synchronous: use it on a worker thread. */
+/** Writes the entries of an archive into a folder. Synchronous: never use it on the daemon's main thread. */
 export class TreeWriter implements TarSink {
   readonly #opts: TreeWriterOpts;
   readonly #folders: FolderMap;
   readonly #reserve: DiskReserve;
+  /** Modification times of folders, by their names below the root. */
   readonly #folderTimes = new Map<string, number>();
   #open: OpenFile | undefined;
   /** Total size of the written files in bytes, holes included. */
@@ -85,14 +95,17 @@ export class TreeWriter implements TarSink {
   }
 
   #begin(entry: TarEntry): void {
+    this.#folders.trim();
     const parts = cleanParts(entry.name);
     const base = parts.pop();
     if (base === undefined) return this.#rootAttributes(entry);
     const parent = this.#folders.ensure(parts);
-    if (this.#opts.whiteouts && base.startsWith(WHITEOUT)) return this.#whiteout(parent, base, entry);
-    const path = `${parent}/${base}`;
-    if (entry.type === 'directory') return this.#folder(path, entry);
-    this.#replacing(path, () => this.#make(path, entry));
+    if (this.#opts.whiteouts && base.startsWith(WHITEOUT)) return this.#whiteout(parent.path, base, entry);
+    const path = `${parent.path}/${base}`;
+    if (this.#opts.keepKinds) requireSameKind(path, entry);
+    if (entry.type !== 'directory') return this.#replacing(path, () => this.#make(path, entry));
+    this.#folder(path, entry);
+    this.#folderTimes.set(parent.name === '' ? base : `${parent.name}/${base}`, entry.mtime);
   }
 
   data(bytes: Buffer): void {
@@ -135,15 +148,18 @@ export class TreeWriter implements TarSink {
 
   /** Sets the modification times of folders last, as writing files into them changes these times. */
   finish(): void {
-    for (const [path, time] of [...this.#folderTimes].reverse()) {
-      if (lstatIfExists(path)?.isDirectory()) setTime(path, time);
+    for (const [name, time] of this.#folderTimes) {
+      this.#folders.trim();
+      const folder = this.#folders.find(name);
+      if (folder) setTime(`${folder.path}/.`, time);
     }
   }
 
-  /** Closes the file that was open when an error occurred. */
+  /** Closes the folders, and the file that was open when an error occurred. */
   [Symbol.dispose](): void {
     if (this.#open) closeSync(this.#open.fd);
     this.#open = undefined;
+    this.#folders[Symbol.dispose]();
   }
 
   #ownerOf(entry: TarEntry): { readonly uid: number; readonly gid: number } {
@@ -152,7 +168,8 @@ export class TreeWriter implements TarSink {
 
   #rootAttributes(entry: TarEntry): void {
     if (entry.type !== 'directory') throw breakout(entry.name);
-    this.#folderAttributes(this.#folders.root, entry);
+    this.#folderAttributes(`${this.#folders.ensure([]).path}/.`, entry);
+    this.#folderTimes.set('', entry.mtime);
   }
 
   #folder(path: string, entry: TarEntry): void {
@@ -163,6 +180,7 @@ export class TreeWriter implements TarSink {
       const existing = lstatIfExists(path);
       if (!existing?.isDirectory()) {
         unlinkSync(pathOf(path));
+        this.#folders.forget();
         mkdirSync(pathOf(path), 0o700);
         // This layer first deleted the name and now creates a folder there: hide the content that lower layers have in
         // it.
@@ -175,10 +193,8 @@ export class TreeWriter implements TarSink {
   #folderAttributes(path: string, entry: TarEntry): void {
     const { uid, gid } = this.#ownerOf(entry);
     lchownSync(pathOf(path), uid, gid);
-    chmodSync(pathOf(path), entry.mode);
+    setMode(path, entry.mode);
     setXattrs(path, entry.xattrs);
-    this.#folderTimes.delete(path);
-    this.#folderTimes.set(path, entry.mtime);
   }
 
   #make(path: string, entry: TarEntry): void {
@@ -206,7 +222,7 @@ export class TreeWriter implements TarSink {
   #attributes(path: string, entry: TarEntry): void {
     const { uid, gid } = this.#ownerOf(entry);
     lchownSync(pathOf(path), uid, gid);
-    if (entry.type !== 'symlink') chmodSync(pathOf(path), entry.mode);
+    if (entry.type !== 'symlink') setMode(path, entry.mode);
     setXattrs(path, entry.xattrs);
     setTime(path, entry.mtime);
   }
@@ -216,8 +232,7 @@ export class TreeWriter implements TarSink {
     const parts = cleanParts(entry.linkName);
     const base = parts.pop();
     if (base === undefined) throw breakout(entry.linkName);
-    const parent = this.#folders.ensure(parts);
-    const path = `${parent}/${base}`;
+    const path = `${this.#folders.ensure(parts).path}/${base}`;
     const existing = lstatIfExists(path);
     if (existing === undefined) {
       const found = copyUp(this.#folders, parts, base, path);
@@ -231,7 +246,7 @@ export class TreeWriter implements TarSink {
 
   #whiteout(parent: string, base: string, entry: TarEntry): void {
     if (entry.size > 0 && entry.type === 'file') throw invalid(`whiteout ${textOf(entry.name)} with content`);
-    if (base === OPAQUE) return setOpaque(parent);
+    if (base === OPAQUE) return setOpaque(`${parent}/.`);
     if (base.startsWith(WHITEOUT_META)) return;
     const deletedName = base.slice(WHITEOUT.length);
     if (deletedName === '' || deletedName === '.' || deletedName === '..') throw breakout(entry.name);
@@ -248,12 +263,23 @@ export class TreeWriter implements TarSink {
       make();
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-      const isFolder = lstatIfExists(path)?.isDirectory() === true;
-      rmSync(pathOf(path), { recursive: isFolder, force: true });
-      if (isFolder) this.#folders.forget();
+      removeTree(path);
+      this.#folders.forget();
       make();
     }
   }
+}
+
+function requireSameKind(path: string, entry: TarEntry): void {
+  const existing = lstatIfExists(path);
+  if (!existing || existing.isSymbolicLink() || existing.isDirectory() === (entry.type === 'directory'))
+    return;
+  throw new ShoalError(
+    'INVALID_ARGUMENT',
+    existing.isDirectory()
+      ? `cannot overwrite directory "${textOf(entry.name)}" with non-directory`
+      : `cannot overwrite non-directory "${textOf(entry.name)}" with directory`,
+  );
 }
 
 /** Splits a name into its parts and resolves `.` and `..`. Throws if the name leads out of the tree. */

@@ -1,4 +1,4 @@
-import { type Dirent, lstatSync, readdirSync } from 'node:fs';
+import { type Dirent, lstatSync, opendirSync, readdirSync } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -42,6 +42,16 @@ export function folderBytesSync(folder: string, check: () => void, seen = new Se
     total += stats.size;
   }
   return total;
+}
+
+/** Reads only the first name: a folder may have millions. */
+export function isEmptyFolder(path: string): boolean {
+  const folder = opendirSync(path, { bufferSize: 1 });
+  try {
+    return folder.readSync() === null;
+  } finally {
+    folder.closeSync();
+  }
 }
 
 function entriesIn(folder: string): Dirent[] {
