@@ -1,6 +1,6 @@
 import { Argument, Command } from 'commander';
 import { clientFor } from './context.ts';
-import { availabilityOption } from './option-values.ts';
+import { availabilityOption, parseWhole } from './option-values.ts';
 import { addBackup, addRestore } from './swarm-backup.ts';
 import { addRecover } from './swarm-recover.ts';
 import { addStatus } from './swarm-status.ts';
@@ -52,7 +52,15 @@ function addInit(swarm: Command): void {
     .description('Create a cluster with this node as its manager')
     .option('--advertise-addr <address>', 'address that other nodes use', '')
     .option('--listen-addr <address>', 'where managers listen', DEFAULT_LISTEN)
-    .addOption(availabilityOption().default('active'))
+    .addOption(availabilityOption())
+    .option('--default-addr-pool <subnet...>', 'ranges for overlay networks (default: 10.0.0.0/8)')
+    .option(
+      '--default-addr-pool-mask-length <bits>',
+      'size of each overlay network (default: 24)',
+      parseWhole,
+    )
+    .option('--data-path-port <port>', 'UDP port of overlay networks (default: 4789)', parseWhole)
+    .option('--mesh-addr-pool <subnet>', 'range for the routing mesh, a /20 per node (default: 248.0.0.0/10)')
     .option('--force-new-cluster', 'continue alone with the cluster of this manager ("swarm recover")', false)
     .action(async (opts: InitOpts, command: Command) => {
       const client = clientFor(command);
@@ -60,6 +68,10 @@ function addInit(swarm: Command): void {
         AdvertiseAddr: opts.advertiseAddr,
         ListenAddr: opts.listenAddr,
         Availability: opts.availability,
+        DefaultAddrPool: opts.defaultAddrPool,
+        SubnetSize: opts.defaultAddrPoolMaskLength,
+        DataPathPort: opts.dataPathPort,
+        MeshAddrPool: opts.meshAddrPool,
         ForceNewCluster: opts.forceNewCluster,
         Spec: {},
       };
@@ -72,7 +84,11 @@ function addInit(swarm: Command): void {
 interface InitOpts {
   readonly advertiseAddr: string;
   readonly listenAddr: string;
-  readonly availability: string;
+  readonly availability?: string;
+  readonly defaultAddrPool?: readonly string[];
+  readonly defaultAddrPoolMaskLength?: number;
+  readonly dataPathPort?: number;
+  readonly meshAddrPool?: string;
   readonly forceNewCluster: boolean;
 }
 

@@ -1,19 +1,16 @@
 import type { Random } from '#proto/base/random.ts';
 import { type NetworkId, newId } from '#proto/types/ids.ts';
-import type { NetworkSpec } from '#proto/types/specs.ts';
+import type { IpamConfig, NetworkSpec } from '#proto/types/specs.ts';
 import type { Change } from '../store/changes.ts';
 
 /** Swarm's label for predefined networks, which cannot be removed. */
 export const PREDEFINED_LABEL = 'com.docker.swarm.predefined';
 
-/** The ingress network, which users can replace, and the predefined networks that exist on every node. */
-const NETWORKS: readonly NetworkSpec[] = [
-  {
-    name: 'ingress',
-    driver: 'overlay',
-    ingress: true,
-    ipam: { driver: 'default', configs: [{ subnet: '10.0.0.0/24', gateway: '10.0.0.1' }] },
-  },
+/** The addresses of the ingress network with the default address pool. */
+const DEFAULT_INGRESS: IpamConfig = { subnet: '10.0.0.0/24', gateway: '10.0.0.1' };
+
+/** The networks that exist on every node. */
+const PREDEFINED: readonly NetworkSpec[] = [
   predefined('bridge', 'bridge'),
   predefined('host', 'host'),
   predefined('none', 'null'),
@@ -27,8 +24,10 @@ function predefined(name: string, driver: string): NetworkSpec {
  * The networks of a new cluster, written in the transaction that creates it. They are never created later, so that an
  * ingress network stays removed.
  */
-export function freshNetworks(random: Random): Change[] {
-  return NETWORKS.map((spec) => ({
+export function freshNetworks(random: Random, ingressAddresses = DEFAULT_INGRESS): Change[] {
+  const ipam = { driver: 'default', configs: [ingressAddresses] };
+  const ingress: NetworkSpec = { name: 'ingress', driver: 'overlay', ingress: true, ipam };
+  return [ingress, ...PREDEFINED].map((spec) => ({
     kind: 'putNetwork',
     network: { id: newId<'network'>(random) satisfies NetworkId, spec },
   }));

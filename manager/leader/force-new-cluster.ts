@@ -1,5 +1,12 @@
+import { ShoalError } from '#proto/base/errors.ts';
+import type { Random } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Node } from '#proto/types/objects.ts';
+import type { Cluster, Node } from '#proto/types/objects.ts';
+import type { ClusterSpec } from '#proto/types/specs.ts';
+import type { NodeAvailability } from '#proto/types/states.ts';
+import { unlockKeyFor } from '../ca/unlock-key.ts';
+import { mergedSpec } from '../control/cluster.ts';
+import { CLUSTER_DEFAULTS } from '../control/cluster-defaults.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
@@ -11,6 +18,45 @@ import type { StoreView } from '../store/view.ts';
 
 const S_MS = 1_000;
 const EPOCH_MAX = 2 ** 32 - 1;
+
+/** What a user may change in the same write. */
+export interface AloneSettings {
+  readonly spec: Partial<ClusterSpec>;
+  /** Of the manager that continues. */
+  readonly availability?: NodeAvailability;
+}
+
+/** The settings that only the creation of a cluster sets, with their flags. */
+const FIXED = [
+  ['addressPools', '--default-addr-pool'],
+  ['subnetBits', '--default-addr-pool-mask-length'],
+  ['dataPathPort', '--data-path-port'],
+  ['meshPool', '--mesh-addr-pool'],
+] as const;
+
+/**
+ * Throws INVALID_ARGUMENT for settings that are invalid, or that the cluster cannot change. `cluster` is undefined if this
+ * manager has not read its state.
+ */
+export function checkAloneSettings(
+  cluster: Cluster | undefined,
+  named: AloneSettings & Partial<Pick<Cluster, (typeof FIXED)[number][0]>>,
+): void {
+  mergedSpec(cluster?.spec ?? CLUSTER_DEFAULTS, named.spec);
+  for (const [key, flag] of FIXED) refuseChange(flag, named[key], cluster?.[key]);
+  refuseChange('ForceRotate', named.spec.forceRotate, cluster?.spec.forceRotate);
+}
+
+type Value = string | number | readonly string[] | undefined;
+
+function refuseChange(name: string, named: Value, stored: Value): void {
+  if (named === undefined || String(named) === String(stored)) return;
+  const from = stored === undefined ? '' : ` from ${String(stored)}`;
+  throw new ShoalError(
+    'INVALID_ARGUMENT',
+    `--force-new-cluster continues the existing swarm, and cannot change ${name}${from} to ${String(named)}: leave it out. Nothing was changed`,
+  );
+}
 
 /**
  * Raises the epoch of the cluster, so that ids and entries of the lost history are not mistaken for new ones, and turns
@@ -28,6 +74,31 @@ export function forceNewClusterChanges(
     { kind: 'putCluster', cluster: { ...withoutStoredFields(cluster), epoch } },
     ...[...view.nodes.all()].filter(({ id }) => id !== self).flatMap(demote),
   ];
+}
+
+/** Like `forceNewClusterChanges`, with settings that have passed `checkAloneSettings`. */
+export function aloneChanges(
+  view: Pick<StoreView, 'cluster' | 'nodes'>,
+  {
+    self,
+    nowMs,
+    settings,
+  }: { readonly self: NodeId; readonly nowMs: number; readonly settings: AloneSettings },
+  random: Pick<Random, 'bytes'>,
+): Change[] {
+  const cluster = view.cluster && withSpec(view.cluster, settings.spec, random);
+  const changes = forceNewClusterChanges({ nodes: view.nodes, cluster }, self, nowMs);
+  const { availability } = settings;
+  const node = view.nodes.get(self);
+  if (node === undefined || availability === undefined) return changes;
+  return [...changes, { kind: 'setNodeSpec', nodeId: self, spec: { ...node.spec, availability } }];
+}
+
+function withSpec(cluster: Cluster, named: Partial<ClusterSpec>, random: Pick<Random, 'bytes'>): Cluster {
+  if (Object.keys(named).length === 0) return cluster;
+  const { settingsVersion: _outdated, ...rest } = cluster;
+  const next = { ...rest, spec: { ...cluster.spec, ...named } };
+  return { ...next, ...unlockKeyFor(next, false, random) };
 }
 
 /**

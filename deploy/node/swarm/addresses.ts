@@ -1,3 +1,5 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, isIPv4, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -80,6 +82,30 @@ export function advertiseAddress(
   }
   const host = listen.host === ANYWHERE ? onlyAddress(ignored) : listen.host;
   return { host, port: listen.port };
+}
+
+/**
+ * Returns the address from which this machine reaches the first of the `managers` that it has a route to: the cluster
+ * is on that network. Undefined if `listen` names an address, or if other nodes could not reach the one found.
+ */
+export async function addressTowards(
+  managers: readonly string[],
+  listen: HostPort,
+  ignored: ReadonlySet<string>,
+): Promise<string | undefined> {
+  if (listen.host !== ANYWHERE) return undefined;
+  const sources = await Promise.all(managers.map((manager) => sourceAddress(hostPortOf(manager))));
+  return sources.find((source) => source !== undefined && !source.startsWith('127.') && !ignored.has(source));
+}
+
+/** Connecting a UDP socket sends nothing. Undefined without a route or an IPv4 address; the join then says why. */
+async function sourceAddress({ host, port }: HostPort): Promise<string | undefined> {
+  await using socket = createSocket('udp4');
+  socket.connect(port, host);
+  return await once(socket, 'connect').then(
+    () => socket.address().address,
+    () => undefined,
+  );
 }
 
 /** Returns an IPv4 address, or the only address of an interface. */

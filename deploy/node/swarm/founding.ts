@@ -1,4 +1,6 @@
 import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
+import { chooseIngressSubnet, chooseMeshPool } from '#manager/allocator/pools.ts';
+import { formatAddress, formatSubnet } from '#manager/allocator/subnet.ts';
 import type { InitRequest } from '#manager/api/convert/swarm-requests.ts';
 import { foundCluster } from '#manager/ca/found.ts';
 import { unlockKeyFor } from '#manager/ca/unlock-key.ts';
@@ -10,6 +12,8 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import type { Cluster } from '#proto/types/objects.ts';
+import type { IpamConfig } from '#proto/types/specs.ts';
 
 /** The initial state of a new swarm: the identity of its first node, and the first content of the store. */
 export interface NewSwarm {
@@ -19,18 +23,19 @@ export interface NewSwarm {
 }
 
 const NS_PER_MS = 1_000_000;
-/** Every node gets a /20 of it for published ports (proto/types/mesh.ts). */
-const MESH_POOL = '100.64.0.0/10';
 
 /**
  * Creates a swarm's root certificate, its first manager's certificate and the initial store. Writes nothing to disk;
- * refuses what `manager/control` refuses.
+ * refuses what `manager/control` refuses. `routes` are the subnets to which this machine has a route.
  */
 export async function newSwarm(
   request: InitRequest,
   modules: { readonly clock: Clock; readonly random: Random },
+  routes: readonly string[] = [],
 ): Promise<NewSwarm> {
   const spec = mergedSpec(CLUSTER_DEFAULTS, request.spec);
+  const { addressPools, subnetBits } = request;
+  const meshPool = chooseMeshPool(request.meshPool, { routes, addressPools });
   const key = newPrivateKey();
   const founded = await foundCluster(
     await signingRequest(key),
@@ -43,9 +48,7 @@ export async function newSwarm(
     spec,
     rootCa,
     joinSecrets,
-    addressPools: request.addressPools,
-    subnetBits: request.subnetBits,
-    meshPool: MESH_POOL,
+    ...{ addressPools, subnetBits, meshPool },
     dataPathPort: request.dataPathPort,
     epoch: 1,
     ...unlockKeyFor({ spec }, false, modules.random),
@@ -65,7 +68,12 @@ export async function newSwarm(
       { kind: 'putCluster', cluster },
       { kind: 'putNode', node },
       { kind: 'setNodeSpec', nodeId: node.id, spec: node.spec },
-      ...freshNetworks(modules.random),
+      ...freshNetworks(modules.random, ingressAddresses(cluster)),
     ],
   };
+}
+
+function ingressAddresses(pools: Pick<Cluster, 'addressPools' | 'subnetBits' | 'meshPool'>): IpamConfig {
+  const subnet = chooseIngressSubnet(pools.addressPools, pools.subnetBits, pools.meshPool);
+  return { subnet: formatSubnet(subnet), gateway: formatAddress(subnet.first + 1) };
 }

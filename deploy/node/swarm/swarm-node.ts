@@ -71,7 +71,8 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
 
   init(request: InitRequest): Promise<NodeId> {
     const isMember = this.#membership.state.kind !== 'inactive';
-    return request.forceNewCluster && isMember ? this.recover(request) : initSwarm(this.#membership, request);
+    if (request.forceNewCluster && isMember) return recoverSwarm(this.#membership, request, request.named);
+    return initSwarm(this.#membership, request);
   }
 
   restore(request: RestoreRequest, backup: AsyncIterable<Uint8Array>): Promise<NodeId> {

@@ -4,12 +4,16 @@ import { join } from 'node:path';
 import { readJson, writeJson } from '#agent/session/files.ts';
 import type { Addresses } from '#manager/api/convert/swarm-requests.ts';
 import { SWARM_DEFAULTS } from '#manager/control/cluster-defaults.ts';
+import type { AloneSettings } from '#manager/leader/force-new-cluster.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import {
+  addressTowards,
   advertiseAddress,
   freePort,
   type HostPort,
   interfaceAddresses,
   listenAddress,
+  ownAddresses,
   ownAddressOf,
   PEER_PORT,
 } from './addresses.ts';
@@ -31,6 +35,8 @@ export interface SwarmSettings {
   readonly founding?: boolean;
   /** This manager continues alone: a restart repeats that until this is unset. */
   readonly alone?: boolean;
+  /** What the user changes together with that. */
+  readonly aloneSettings?: AloneSettings;
 }
 
 export interface AddressDefaults {
@@ -38,6 +44,8 @@ export interface AddressDefaults {
   readonly advertiseAddr: string | undefined;
   /** Addresses of this machine that other nodes cannot reach. */
   readonly ignored: ReadonlySet<string>;
+  /** The managers through which this node joins, as host:port. */
+  readonly managers?: readonly string[];
 }
 
 /** Chooses the addresses and free ports of a node that enters a swarm. INVALID_ARGUMENT for unusable addresses. */
@@ -47,7 +55,11 @@ export async function chooseSettings(
 ): Promise<SwarmSettings> {
   const { advertiseAddr = defaults.advertiseAddr ?? '', dataPathAddr } = requested;
   const listen = listenAddress(requested.listenAddr);
-  const { host } = advertiseAddress(advertiseAddr, listen, defaults.ignored);
+  const routed =
+    advertiseAddr === ''
+      ? await addressTowards(defaults.managers ?? [], listen, defaults.ignored)
+      : undefined;
+  const host = routed ?? advertisedHost(advertiseAddr, listen, defaults.ignored);
   const settings = {
     listen,
     raftPort: await freePort(listen.host, listen.port + 1),
@@ -58,6 +70,16 @@ export async function chooseSettings(
   return withCurrentAddresses(settings, interfaceAddresses());
 }
 
+/** INVALID_ARGUMENT for another port than that of `listen`: other nodes are told the ports on which this one listens. */
+function advertisedHost(requested: string, listen: HostPort, ignored?: ReadonlySet<string>): string {
+  const { host, port } = advertiseAddress(requested, listen, ignored);
+  if (port === listen.port) return host;
+  throw new ShoalError(
+    'INVALID_ARGUMENT',
+    `invalid --advertise-addr: ${requested}: this node listens on port ${listen.port}, and cannot advertise another: leave the port out, or add --listen-addr ${listen.host}:${port}`,
+  );
+}
+
 /** Returns the settings with the requested addresses; others stay as they are, unless the machine has lost them. */
 export function withAddresses(
   settings: SwarmSettings,
@@ -66,18 +88,30 @@ export function withAddresses(
   const { listenAddr, advertiseAddr = '', dataPathAddr } = requested;
   const isDefault = listenAddr === '' || listenAddr === SWARM_DEFAULTS.listenAddr;
   const listen = isDefault ? settings.listen : listenAddress(listenAddr);
-  // The interface of the previous address would replace a new one that no interface has, such as that of a router.
-  const { advertiseDevice: _previous, ...others } = settings;
   const advertised =
-    advertiseAddr === ''
-      ? settings
-      : { ...others, advertiseHost: advertiseAddress(advertiseAddr, listen).host };
+    advertiseAddr === '' ? settings : withAdvertisedHost(settings, advertisedHost(advertiseAddr, listen));
   const next = {
     ...advertised,
     listen,
     ...(dataPathAddr !== undefined && { dataPathAddr: ownAddressOf(dataPathAddr, '--data-path-addr') }),
   };
   return withCurrentAddresses(next, interfaceAddresses());
+}
+
+/** Returns true if the data path has an address that no interface ever had: that of a router with 1:1 NAT. */
+export function isBehindNat({ dataPathAddr, dataPathDevice }: SwarmSettings): boolean {
+  return dataPathDevice === undefined && !dataPathAddr.startsWith('127.');
+}
+
+/** The data path follows, unless it has an address of its own or would change from an interface to a router. */
+function withAdvertisedHost(settings: SwarmSettings, host: string): SwarmSettings {
+  // The interface of the previous address would replace a new one that no interface has, such as that of a router.
+  const { advertiseDevice: _advertised, ...others } = settings;
+  const isUsable = isBehindNat(settings) || ownAddresses().includes(host);
+  if (settings.dataPathAddr !== settings.advertiseHost || !isUsable)
+    return { ...others, advertiseHost: host };
+  const { dataPathDevice: _dataPath, ...rest } = others;
+  return { ...rest, advertiseHost: host, dataPathAddr: host };
 }
 
 /** The folder with everything that this node stores as a member of a swarm. */

@@ -33,6 +33,18 @@ export interface InitRequest extends Addresses {
   readonly addressPools: readonly string[];
   readonly subnetBits: number;
   readonly dataPathPort: number;
+  /** Pool of the mesh addresses; chosen by the node if absent. */
+  readonly meshPool?: string;
+  readonly spec: SwarmSpecRequest;
+  /** Only with `forceNewCluster`: what the request says about a cluster that exists, without any defaults. */
+  readonly named?: NamedSettings;
+}
+
+/** Settings that a user has named. All others keep their values. */
+export interface NamedSettings
+  extends Partial<
+    Pick<InitRequest, 'availability' | 'addressPools' | 'subnetBits' | 'dataPathPort' | 'meshPool'>
+  > {
   readonly spec: SwarmSpecRequest;
 }
 
@@ -60,6 +72,7 @@ interface WireInit {
   readonly dataPathPort?: number;
   readonly addressPools?: readonly string[];
   readonly subnetBits?: number;
+  readonly meshPool?: string;
   readonly forceNewCluster?: boolean;
   readonly spec?: WireSpec;
   readonly autoLockManagers?: boolean;
@@ -73,6 +86,7 @@ const wireInit = objectField<WireInit>({
   dataPathPort: ['DataPathPort', countField],
   addressPools: ['DefaultAddrPool', textListField],
   subnetBits: ['SubnetSize', countField],
+  meshPool: ['MeshAddrPool', textField],
   forceNewCluster: ['ForceNewCluster', booleanField],
   spec: ['Spec', swarmSpec],
   autoLockManagers: ['AutoLockManagers', booleanField],
@@ -89,7 +103,11 @@ const wireRestore = objectField<Partial<RestoreRequest>>({
 /** Decodes the body of POST /swarm/init. */
 export function initRequest(body: unknown): InitRequest {
   const wire = decodeBody(wireInit, body);
-  const spec = ungroupedSpec(wire.spec ?? {});
+  refuseSuppliedRoot(wire.spec);
+  const spec = {
+    ...ungroupedSpec(wire.spec ?? {}),
+    ...(wire.autoLockManagers && { autoLockManagers: true }),
+  };
   return {
     ...addressesOf(wire),
     forceNewCluster: wire.forceNewCluster ?? false,
@@ -97,7 +115,37 @@ export function initRequest(body: unknown): InitRequest {
     addressPools: checkedPools(wire.addressPools ?? SWARM_DEFAULTS.addressPools),
     subnetBits: checkedSubnetBits(wire.subnetBits ?? SWARM_DEFAULTS.subnetBits),
     dataPathPort: checkedDataPathPort(wire.dataPathPort ?? SWARM_DEFAULTS.dataPathPort),
-    spec: wire.autoLockManagers ? { ...spec, autoLockManagers: true } : spec,
+    ...(wire.meshPool !== undefined && { meshPool: wire.meshPool }),
+    spec,
+    ...(wire.forceNewCluster && { named: namedSettings(wire, spec) }),
+  };
+}
+
+function refuseSuppliedRoot({ ca }: WireSpec = {}): void {
+  if (ca?.rootCertificate === undefined && ca?.rootKey === undefined) return;
+  throw new ShoalError(
+    'INVALID_ARGUMENT',
+    'swarm init takes no SigningCACert and no SigningCAKey: leave them out, then run "docker swarm ca --rotate --ca-cert FILE --ca-key FILE"',
+  );
+}
+
+/** Docker's client sends the default subnet size and `AutoLockManagers: false` also if the user has named neither. */
+function namedSettings(
+  wire: WireInit,
+  { autoLockManagers, labels = {}, ...spec }: SwarmSpecRequest,
+): NamedSettings {
+  const { availability, addressPools, subnetBits = SWARM_DEFAULTS.subnetBits, dataPathPort, meshPool } = wire;
+  return {
+    ...(availability && { availability }),
+    ...(addressPools && { addressPools }),
+    ...(subnetBits !== SWARM_DEFAULTS.subnetBits && { subnetBits }),
+    ...(dataPathPort !== undefined && { dataPathPort }),
+    ...(meshPool !== undefined && { meshPool }),
+    spec: {
+      ...spec,
+      ...(autoLockManagers && { autoLockManagers }),
+      ...(Object.keys(labels).length > 0 && { labels }),
+    },
   };
 }
 

@@ -192,6 +192,7 @@ function isDefaultPool({ addressPools }: Cluster): boolean {
 export function swarmView(cluster: Cluster): Record<string, unknown> {
   return {
     ...clusterView(cluster),
+    MeshAddrPool: cluster.meshPool,
     JoinTokens: { Worker: joinToken(cluster, 'worker'), Manager: joinToken(cluster, 'manager') },
   };
 }

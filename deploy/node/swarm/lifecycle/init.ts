@@ -1,3 +1,4 @@
+import { routedSubnets } from '#agent/core/linux/net/routes.ts';
 import type { InitRequest, RestoreRequest } from '#manager/api/convert/swarm-requests.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { newSwarm } from '../founding.ts';
@@ -9,7 +10,7 @@ export function initSwarm(membership: SwarmMembership, request: InitRequest): Pr
   const { modules } = membership;
   return membership.change(() =>
     membership.enter(request, { founding: true }, async (settings) => {
-      const { nodeId, identity, changes } = await newSwarm(request, modules);
+      const { nodeId, identity, changes } = await newSwarm(request, modules, routedSubnets());
       await modules.identity.adopt(identity);
       const beginning = { start: { kind: 'bootstrap' }, firstChanges: () => changes } as const;
       await membership.start(settings, { beginning });

@@ -1,7 +1,8 @@
-import type { Addresses } from '#manager/api/convert/swarm-requests.ts';
+import type { Addresses, NamedSettings } from '#manager/api/convert/swarm-requests.ts';
 import { refusalOf } from '#manager/api/manager.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
 import { hasRaftState } from '#manager/consensus/state.ts';
+import { checkAloneSettings } from '#manager/leader/force-new-cluster.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { openingLock } from '../manager-lock.ts';
@@ -13,9 +14,13 @@ const NOT_MANAGER = 'This node is not a swarm manager: only a manager can contin
 
 /**
  * Continues the swarm with this manager alone, because the others are lost for good. `requested` replaces the node's
- * addresses. NOT_MANAGER if this node has no manager state.
+ * addresses, `named` other settings. NOT_MANAGER if this node has no manager state.
  */
-export function recoverSwarm(membership: SwarmMembership, requested?: Addresses): Promise<NodeId> {
+export function recoverSwarm(
+  membership: SwarmMembership,
+  requested?: Addresses,
+  named?: NamedSettings,
+): Promise<NodeId> {
   return membership.change(async () => {
     const { folder } = membership.modules;
     if (membership.state.kind === 'locked') throw refusalOf('locked');
@@ -23,7 +28,12 @@ export function recoverSwarm(membership: SwarmMembership, requested?: Addresses)
     const { certified } = membership;
     if (settings === undefined || certified === undefined || !holdsManager(membership))
       throw new ShoalError('NOT_MANAGER', NOT_MANAGER);
-    const next = { ...withAddresses(settings, requested), alone: true };
+    if (named) checkAloneSettings(membership.services?.manager.current?.store.view().cluster, named);
+    const next = {
+      ...withAddresses(settings, requested),
+      alone: true,
+      ...(named && { aloneSettings: named }),
+    };
     await folder.write(next);
     await membership.stop();
     await startAgain(membership, next);

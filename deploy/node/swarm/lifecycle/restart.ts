@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
+import { type AloneSettings, aloneChanges } from '#manager/leader/force-new-cluster.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { interfaceAddresses } from '../addresses.ts';
 import { withCurrentAddresses } from '../current-addresses.ts';
@@ -51,16 +51,22 @@ function refuseMissingFile(
 /** Starts the services of a node that has its certificate and settings from an earlier start. */
 export async function startAgain(membership: SwarmMembership, settings: SwarmSettings): Promise<void> {
   membership.apply({ kind: 'starting', settings });
-  await membership.start(settings, settings.alone ? { beginning: aloneBeginning(membership.modules) } : {});
+  await membership.start(
+    settings,
+    settings.alone ? { beginning: aloneBeginning(membership.modules, settings.aloneSettings) } : {},
+  );
 }
 
 /** Returns the start of a manager that continues without the others. */
-function aloneBeginning({ identity, clock }: SwarmServicesModules): ManagerStart {
+function aloneBeginning(
+  { identity, clock, random }: SwarmServicesModules,
+  settings: AloneSettings = { spec: {} },
+): ManagerStart {
   const { nodeId } = identity.peer();
   const nowMs = clock.wallMs();
   return {
     start: { kind: 'restart' },
     forceNewCluster: true,
-    firstChanges: (view) => forceNewClusterChanges(view, nodeId, nowMs),
+    firstChanges: (view) => aloneChanges(view, { self: nodeId, nowMs, settings }, random),
   };
 }

@@ -1,9 +1,10 @@
-import type { Addresses } from '#manager/api/convert/swarm-requests.ts';
+import type { Addresses, JoinRequest } from '#manager/api/convert/swarm-requests.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { PeerIdentity } from '#proto/rpc/types.ts';
 import type { DaemonOpts } from '../../config/flags.ts';
 import { bridgeAddresses } from '../../machine.ts';
+import { managerAddress } from '../addresses.ts';
 import {
   type SwarmServices,
   type SwarmServicesModules,
@@ -75,7 +76,7 @@ export class SwarmMembership implements AsyncDisposable {
    * UNAVAILABLE if the node is in a swarm.
    */
   async enter<T>(
-    requested: Addresses,
+    requested: Addresses & Partial<Pick<JoinRequest, 'remoteAddrs'>>,
     { founding }: Pick<SwarmSettings, 'founding'>,
     run: (settings: SwarmSettings) => Promise<T>,
   ): Promise<T> {
@@ -84,6 +85,7 @@ export class SwarmMembership implements AsyncDisposable {
     const chosen = await chooseSettings(requested, {
       advertiseAddr: this.opts.swarmDefaultAdvertiseAddr,
       ignored: bridgeAddresses(machine),
+      managers: (requested.remoteAddrs ?? []).map(managerAddress),
     });
     const settings = { ...chosen, ...(founding && { founding }) };
     await folder.write(settings);
@@ -138,7 +140,12 @@ export class SwarmMembership implements AsyncDisposable {
   }
 
   /** Stores that the operation which these settings name is finished, so that a restart does not repeat it. */
-  async #settle({ founding, alone, ...settled }: SwarmSettings): Promise<SwarmSettings> {
+  async #settle({
+    founding,
+    alone,
+    aloneSettings: _applied,
+    ...settled
+  }: SwarmSettings): Promise<SwarmSettings> {
     if (founding || alone) await this.modules.folder.write(settled);
     return settled;
   }

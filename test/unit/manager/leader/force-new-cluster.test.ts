@@ -1,5 +1,12 @@
 import test from 'ava';
-import { forceNewClusterChanges, nextEpoch } from '#manager/leader/force-new-cluster.ts';
+import { initRequest, type NamedSettings } from '#manager/api/convert/swarm-requests.ts';
+import {
+  aloneChanges,
+  checkAloneSettings,
+  forceNewClusterChanges,
+  nextEpoch,
+} from '#manager/leader/force-new-cluster.ts';
+import { seededRandom } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { clusterRow, testCa } from '#test/support/certificates.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
@@ -47,4 +54,42 @@ test('force new cluster: the clock is wrong, the next epoch is still higher', (t
   t.is(nextEpoch(NOW_MS / 1_000, NOW_MS), NOW_MS / 1_000 + 1);
   t.is(nextEpoch(7, 0), 8);
   t.is(nextEpoch(2 ** 32 - 1, NOW_MS), 2 ** 32 - 1);
+});
+
+/** Returns the settings of a request with the fields that Docker's client always sends. */
+function named(body: object): NamedSettings {
+  const always = {
+    SubnetSize: 24,
+    AutoLockManagers: false,
+    Spec: { EncryptionConfig: { AutoLockManagers: false } },
+  };
+  return initRequest({ ...always, ForceNewCluster: true, ...body }).named as NamedSettings;
+}
+
+test('force new cluster: named settings are applied, and all others keep their values', async (t) => {
+  const cluster = { kind: 'putCluster', cluster: clusterRow(await testCa()) } as const;
+  await using at = await openTestStoreWith([cluster, node('m1', 'manager', true)]);
+  const continueWith = async (body: object) => {
+    const how = { self: SELF, nowMs: NOW_MS, settings: named(body) };
+    await at.store.update({ changes: aloneChanges(at.store.view(), how, seededRandom(1)) });
+    const { cluster: now, nodes } = at.store.view();
+    return { ...now?.spec, unlockKey: now?.unlockKey, availability: nodes.get(SELF)?.spec.availability };
+  };
+  const Spec = { Orchestration: { TaskHistoryRetentionLimit: 2 } };
+  const changed = await continueWith({ AutoLockManagers: true, Availability: 'drain', Spec });
+  t.like(changed, { autoLockManagers: true, taskHistoryPerSlot: 2, availability: 'drain' });
+  t.is(typeof changed.unlockKey, 'string');
+  t.deepEqual(await continueWith({}), changed);
+});
+
+test('force new cluster: invalid settings, and new values of those that never change, are refused', async (t) => {
+  await using at = await openTestStoreWith([{ kind: 'putCluster', cluster: clusterRow(await testCa()) }]);
+  const { cluster } = at.store.view();
+  const check = (body: object) => () => checkAloneSettings(cluster, named(body));
+  t.notThrows(check({ DefaultAddrPool: cluster?.addressPools, DataPathPort: cluster?.dataPathPort }));
+  t.throws(check({ DataPathPort: 5000 }), { message: /cannot change --data-path-port from 4789 to 5000/ });
+  t.throws(check({ DefaultAddrPool: ['172.28.0.0/16'] }), { message: /cannot change --default-addr-pool / });
+  t.throws(check({ SubnetSize: 26 }), { message: /--default-addr-pool-mask-length from 24 to 26/ });
+  t.throws(check({ MeshAddrPool: '248.0.0.0/10' }), { message: /--mesh-addr-pool from 100.64.0.0\/10/ });
+  t.throws(check({ Spec: { CAConfig: { NodeCertExpiry: 1e9 } } }), { message: /minimum certificate expiry/ });
 });

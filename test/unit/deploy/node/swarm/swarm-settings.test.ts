@@ -19,3 +19,18 @@ test('settings: without requested addresses, those that the machine has lost are
     t.is(withAddresses({ ...SETTINGS, advertiseHost: lost, advertiseDevice: device }).advertiseHost, address);
   t.is(withAddresses({ ...SETTINGS, advertiseHost: lost, advertiseDevice: 'none' }).advertiseHost, lost);
 });
+
+test('settings: behind NAT, the data path follows a new advertised address', (t) => {
+  const before = { ...SETTINGS, advertiseHost: '203.0.113.7', dataPathAddr: '203.0.113.7' };
+  t.is(withAddresses(before, { listenAddr: '', advertiseAddr: '203.0.113.8' }).dataPathAddr, '203.0.113.8');
+});
+
+test('settings: an advertised port on which the node does not listen is refused', (t) => {
+  t.throws(() => withAddresses(SETTINGS, { listenAddr: '', advertiseAddr: '203.0.113.7:4000' }), {
+    message: /listens on port 2377.*--listen-addr 0.0.0.0:4000/,
+  });
+  t.is(
+    withAddresses(SETTINGS, { listenAddr: '0.0.0.0:4000', advertiseAddr: '203.0.113.7:4000' }).listen.port,
+    4000,
+  );
+});

@@ -1,0 +1,80 @@
+import { ShoalError } from '#proto/base/errors.ts';
+import { type AddressRange, firstFreeSubnet, formatSubnet, parseSubnet, rangesOverlap } from './subnet.ts';
+
+/*
+ * The address ranges of a new cluster. They never change afterwards.
+ */
+
+/**
+ * Where the default mesh pool is looked for. The first is reserved by IANA (RFC 1112, section 4), so no LAN, VPN or cloud
+ * network of a node that joins later uses it. Mesh addresses never leave the nodes except inside VXLAN.
+ */
+const MESH_CANDIDATES = ['248.0.0.0/6', '10.0.0.0/8'];
+/** Room for 1,023 nodes (proto/types/mesh.ts). */
+const MESH_BITS = 10;
+/** From 4,095 nodes, which is the most that packet marks can name, to 3. */
+const MESH_BITS_MIN = 8;
+const MESH_BITS_MAX = 18;
+/** This network, loopback, link-local, multicast, broadcast. */
+const UNUSABLE = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/4', '255.255.255.255/32'];
+/** A wider route stands for a default route, such as the two halves with which a VPN replaces it. */
+const ROUTE_BITS_MIN = 8;
+
+/**
+ * Returns the pool of the mesh addresses: the requested one, else one that overlaps neither the machine's `routes` nor
+ * the pools of overlay networks. INVALID_ARGUMENT if the requested one cannot be used, or if none is free.
+ */
+export function chooseMeshPool(
+  requested: string | undefined,
+  { routes, addressPools }: { readonly routes: readonly string[]; readonly addressPools: readonly string[] },
+): string {
+  const routed = rangesOf(routes).filter(({ prefixBits }) => prefixBits >= ROUTE_BITS_MIN);
+  if (requested !== undefined) return checkedMeshPool(requested, routed);
+  const taken = [...routed, ...rangesOf(addressPools)];
+  const [free] = rangesOf(MESH_CANDIDATES).flatMap((range) => firstFreeSubnet(range, MESH_BITS, taken) ?? []);
+  if (free !== undefined) return formatSubnet(free);
+  throw invalid(
+    `no /${MESH_BITS} of ${MESH_CANDIDATES.join(' or ')} is free for the routing mesh: name a range that no node has a route to with "shoal swarm init --mesh-addr-pool"`,
+  );
+}
+
+function checkedMeshPool(text: string, routed: readonly AddressRange[]): string {
+  const pool = parseSubnet(text);
+  const refusal = (reason: string): ShoalError => invalid(`invalid mesh address pool ${text}: ${reason}`);
+  if (pool === undefined || pool.prefixBits < MESH_BITS_MIN || pool.prefixBits > MESH_BITS_MAX)
+    throw refusal(
+      `expected an IPv4 subnet from /${MESH_BITS_MIN} to /${MESH_BITS_MAX}; each node takes a /20`,
+    );
+  const unusable = rangesOf(UNUSABLE).find((range) => rangesOverlap(range, pool));
+  if (unusable) throw refusal(`containers cannot have the addresses ${formatSubnet(unusable)}`);
+  const route = routed.find((range) => rangesOverlap(range, pool));
+  if (route) throw refusal(`this machine has a route to ${formatSubnet(route)}: choose another range`);
+  return formatSubnet(pool);
+}
+
+/** Returns the first subnet of the pools, for the network `ingress`. INVALID_ARGUMENT if a pool cannot be divided. */
+export function chooseIngressSubnet(
+  addressPools: readonly string[],
+  subnetBits: number,
+  meshPool: string,
+): AddressRange {
+  const pools = rangesOf(addressPools);
+  const small = pools.find(({ prefixBits }) => prefixBits > subnetBits);
+  if (small)
+    throw invalid(
+      `default address pool ${formatSubnet(small)} is smaller than its subnets of /${subnetBits}: set --default-addr-pool-mask-length to ${small.prefixBits} or more`,
+    );
+  const [first] = pools.flatMap((pool) => firstFreeSubnet(pool, subnetBits, rangesOf([meshPool])) ?? []);
+  if (first !== undefined) return first;
+  throw invalid(
+    `the mesh address pool ${meshPool} leaves no subnet in the default address pool ${addressPools.join(', ')}: choose ranges that do not overlap`,
+  );
+}
+
+function rangesOf(subnets: readonly string[]): AddressRange[] {
+  return subnets.flatMap((subnet) => parseSubnet(subnet) ?? []);
+}
+
+function invalid(message: string): ShoalError {
+  return new ShoalError('INVALID_ARGUMENT', message);
+}
