@@ -1,5 +1,5 @@
 import type { EncryptionMode } from '#proto/types/encryption.ts';
-import type { ServiceId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
 import type {
   ContainerSpec,
@@ -38,6 +38,9 @@ export interface Demand {
   readonly relations?: readonly Relation[] | undefined;
   /** What follows from `relations`, and from those of other services, for nodes at this moment. */
   readonly neighbours?: readonly Neighbour[] | undefined;
+  /** Set while better nodes are tried first: those without conditions, and those that have not rejected such a task. */
+  readonly avoidsConditions?: boolean;
+  readonly avoidedNodes?: ReadonlySet<NodeId> | undefined;
   /** The task mounts a cluster volume. */
   readonly clusterVolumes: boolean;
   /** The encrypted networks of the task. A node must be able to encrypt them in their mode. */

@@ -1,7 +1,9 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
+import { avoidedConditions } from './conditions.ts';
 import { type Demand, demandOf } from './demand.ts';
 import { networkDemandOf } from './demands.ts';
+import { conditionDetails } from './explain.ts';
 import { fits, type Refusal, refusalsOf } from './filters.ts';
 import { isPlaced, type NeighbourFacts, neighboursOf } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
@@ -41,10 +43,22 @@ export function examine(
     },
   });
   const candidates = isGlobal ? loads.filter((load) => load.serviceTasks === 0) : loads;
+  const fitting = candidates.filter((load) => fits(load, demand));
+  const refusals = refusalsOf(candidates, demand, (port) => holdersOf(facts, port));
+  const { avoided, sound } = Object.groupBy(fitting, ({ node }) =>
+    avoidedConditions(node).length > 0 ? 'avoided' : 'sound',
+  );
+  if (isGlobal || avoided === undefined || sound === undefined) return { loads: byNode, fitting, refusals };
+  return { loads: byNode, fitting: sound, refusals: [...refusals, avoidance(avoided)] };
+}
+
+function avoidance(loads: readonly NodeLoad[]): Refusal {
   return {
-    loads: byNode,
-    fitting: candidates.filter((load) => fits(load, demand)),
-    refusals: refusalsOf(candidates, demand, (port) => holdersOf(facts, port)),
+    loads,
+    isOnlyReason: true,
+    summary: 'used only if no other node fits',
+    details: conditionDetails(loads, avoidedConditions),
+    remedy: 'repair the node',
   };
 }
 

@@ -1,5 +1,8 @@
+import { conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
+import type { Node } from '#proto/types/objects.ts';
 import { isKnownKey } from './comparisons.ts';
+import { barringConditions } from './conditions.ts';
 import { meetsConstraint, textOf } from './constraints.ts';
 import { amountsOf, type Demand, textOfAmount } from './demand.ts';
 import type { Neighbour } from './neighbours.ts';
@@ -85,6 +88,15 @@ export const explanations = {
       summary: `unsupported platform on ${counted(loads.length)}`,
       details: `the image is for ${[...new Set(wanted)].join(', ')}`,
       remedy: 'use an image for the platform of the nodes or add a node',
+    };
+  },
+
+  conditions: ({ loads }) => {
+    const kinds = loads.flatMap(({ node }) => barringConditions(node).map(({ kind }) => kind));
+    return {
+      summary: `${[...new Set(kinds)].sort().join(' or ')} on ${counted(loads.length)}`,
+      details: conditionDetails(loads, barringConditions),
+      remedy: `repair ${namesOf(loads)} or add a node`,
     };
   },
 
@@ -201,6 +213,17 @@ function namesOf(loads: readonly NodeLoad[]): string {
   const names = loads.map(({ node }) => node.description?.hostname || node.id).sort();
   const more = names.length - NAMES_MAX;
   return more > 0 ? `${names.slice(0, NAMES_MAX).join(', ')} and ${more} more` : names.join(', ');
+}
+
+/** For example `w1 has DiskFull: …`, for the first nodes by name. */
+export function conditionDetails(
+  loads: readonly NodeLoad[],
+  conditionsOf: (node: Node) => readonly NodeCondition[],
+): string {
+  const lines = loads.flatMap((load) =>
+    conditionsOf(load.node).map((condition) => `${namesOf([load])} has ${conditionText(condition)}`),
+  );
+  return lines.sort().slice(0, NAMES_MAX).join('; ');
 }
 
 /** For example `start w1 or activate w2, w3`. */

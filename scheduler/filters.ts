@@ -1,4 +1,5 @@
 import { isOlderEngine } from '#proto/types/version.ts';
+import { avoidedConditions, barringConditions } from './conditions.ts';
 import { meetsConstraints, meetsPlatforms } from './constraints.ts';
 import type { Demand } from './demand.ts';
 import { type Explanation, explanations, type Reason, type RejectedNodes } from './explain.ts';
@@ -31,6 +32,10 @@ const FILTERS: readonly Filter[] = [
   {
     meetsRequirements: ({ node }, demand) => meetsPlatforms(node, demand.platforms),
     explain: explanations.platforms,
+  },
+  {
+    meetsRequirements: ({ node }) => barringConditions(node).length === 0,
+    explain: explanations.conditions,
   },
   {
     meetsRequirements: ({ node }, { need }) =>
@@ -76,8 +81,10 @@ export function fits(load: NodeLoad, demand: Demand): boolean {
   return FILTERS.every((filter) => filter.meetsRequirements(load, demand));
 }
 
-/** Whether a node meets the requirements that do not depend on its tasks. */
+/** Whether a node meets the requirements that do not depend on its tasks, and is not avoided. */
 export function suits(load: NodeLoad, demand: Demand): boolean {
+  if (demand.avoidedNodes?.has(load.id)) return false;
+  if (demand.avoidsConditions && avoidedConditions(load.node).length > 0) return false;
   return NODE_FILTERS.every((filter) => filter.meetsRequirements(load, demand));
 }
 

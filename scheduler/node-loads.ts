@@ -3,6 +3,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import { type NodeColumns, Verdict } from './candidates.ts';
+import { avoidedConditions } from './conditions.ts';
 import { KnownDemands } from './demands.ts';
 import { LoadTable } from './load-table.ts';
 import type { NodeUsage } from './node-counters.ts';
@@ -35,6 +36,7 @@ export class NodeLoads {
   /** By the key of a demand. */
   readonly #verdicts = new Map<string, Uint8Array>();
   readonly #older = new Set<NodeLoad>();
+  readonly #avoided = new Set<NodeLoad>();
 
   /** In the order of the nodes. */
   get all(): readonly NodeLoad[] {
@@ -84,6 +86,11 @@ export class NodeLoads {
     return this.#older.size > 0;
   }
 
+  /** Whether a node has a condition because of which others are preferred. */
+  get hasAvoided(): boolean {
+    return this.#avoided.size > 0;
+  }
+
   get(id: NodeId | undefined): NodeLoad | undefined {
     return id === undefined ? undefined : this.#byId.get(id);
   }
@@ -111,7 +118,7 @@ export class NodeLoads {
     if (node === undefined || load === undefined) return false;
     if (labelsOf(node) !== labelsOf(load.node)) this.#spreads.clear();
     load.set(node, usageOf(node.id));
-    this.#noteRelease(load);
+    this.#classify(load);
     for (const verdicts of this.#verdicts.values()) verdicts[load.row] = Verdict.Unknown;
     return true;
   }
@@ -122,10 +129,11 @@ export class NodeLoads {
     this.#rows = new Int32Array(nodes.length).map((_, row) => row);
     this.#spreads = this.#spreadsOver(this.#rows);
     this.#older.clear();
+    this.#avoided.clear();
     this.#verdicts.clear();
     this.#all = nodes.map((node) => {
       const load = new NodeLoad(node, usageOf(node.id), table);
-      this.#noteRelease(load);
+      this.#classify(load);
       return load;
     });
     this.#byId = new Map(this.#all.map((load) => [load.node.id, load]));
@@ -141,9 +149,11 @@ export class NodeLoads {
     this.#spreads.clear();
   }
 
-  #noteRelease(load: NodeLoad): void {
+  #classify(load: NodeLoad): void {
     if (isOlderEngine(load.node.description?.engine.version ?? '', SHOAL_VERSION)) this.#older.add(load);
     else this.#older.delete(load);
+    if (avoidedConditions(load.node).length > 0) this.#avoided.add(load);
+    else this.#avoided.delete(load);
   }
 }
 

@@ -75,6 +75,8 @@ export function place(
   return new PlacementPass(facts, nowMs, pending, usage).run();
 }
 
+const NO_DEMANDS: readonly KeyedDemand[] = [];
+
 class PlacementPass {
   readonly #loads: NodeLoads;
   readonly #facts: ClusterFacts;
@@ -191,14 +193,37 @@ class PlacementPass {
   #placeGroup(tasks: readonly Task[], used: () => readonly NodeLoad[]): void {
     const demand = this.#demandOf(tasks[0] as Task);
     if (typeof demand === 'string') return this.#refuse(tasks, demand);
+    let next = 0;
+    for (const stricter of this.#stricterDemands(demand)) next = this.#spread(tasks, next, stricter, used);
+    next = this.#spread(tasks, next, demand, used);
+    if (next < tasks.length) this.#refuse(tasks.slice(next), this.#explain(this.#loads.all, demand));
+  }
+
+  /** Returns the demands to try first, which leave out nodes with conditions and nodes that have rejected such a task. */
+  #stricterDemands(demand: KeyedDemand): readonly KeyedDemand[] {
+    const avoidedNodes = this.#used.get(demand.serviceId)?.rejecting(demand.specVersion);
+    const untried = avoidedNodes === undefined ? NO_DEMANDS : [{ ...demand, avoidedNodes }];
+    if (!this.#loads.hasAvoided) return untried;
+    return [{ ...demand, avoidedNodes, avoidsConditions: true, key: `${demand.key} sound` }, ...untried];
+  }
+
+  /** Places the tasks from index `from` on. Returns the index of the first one that found no node. */
+  #spread(
+    tasks: readonly Task[],
+    from: number,
+    demand: KeyedDemand,
+    used: () => readonly NodeLoad[],
+  ): number {
+    if (from === tasks.length) return from;
     const spread = this.#spreadsFor(demand).of(demand);
     spread.begin(demand, used);
-    for (let index = 0; index < tasks.length; index++) {
+    for (let index = from; index < tasks.length; index++) {
       const load = spread.choose();
-      if (load === undefined) return this.#refuse(tasks.slice(index), this.#explain(this.#loads.all, demand));
+      if (load === undefined) return index;
       this.#assign(tasks[index] as Task, load, demand);
       spread.assigned();
     }
+    return tasks.length;
   }
 
   #spreadsFor({ idleFirst }: Demand): Spreads {

@@ -15,6 +15,8 @@ export class ServiceNodes {
   readonly #survey: TaskSurvey;
   /** For each node, its slots that are not steady. */
   readonly #others = new Map<NodeId | undefined, number>();
+  /** By spec version. */
+  readonly #rejecting = new Map<number, Set<NodeId>>();
 
   /** Notes recent failures in `loads`, and takes tasks out of their count that are being replaced. */
   constructor(loads: NodeLoads, survey: TaskSurvey, nowMs: number) {
@@ -22,7 +24,7 @@ export class ServiceNodes {
     this.#survey = survey;
     const newest = new Map<SlotKey, LazyTask>();
     for (const task of survey.others) {
-      if (failedRecently(task, nowMs)) loads.get(task.nodeId)?.noteFailure(task.serviceId, task.specVersion);
+      if (failedRecently(task, nowMs)) this.#noteFailure(task);
       if (!isAskedToStop(task) && !isTerminal(task.state)) this.#keepNewest(newest, task);
     }
     for (const { state, nodeId } of newest.values())
@@ -32,6 +34,11 @@ export class ServiceNodes {
   /** Returns the number of slots on a node. */
   slotsOn(id: NodeId): number {
     return steadySlotsOn(this.#survey, id).length + (this.#others.get(id) ?? 0);
+  }
+
+  /** Returns the nodes that have recently rejected a task of this spec version; undefined if there are none. */
+  rejecting(specVersion: number): ReadonlySet<NodeId> | undefined {
+    return this.#rejecting.get(specVersion);
   }
 
   /** Returns the node of each slot. */
@@ -44,6 +51,12 @@ export class ServiceNodes {
     for (const [id, slots] of this.#others) add(id, slots);
     for (const id of this.#survey.steady.nodeIds()) add(id, steadySlotsOn(this.#survey, id).length);
     return all;
+  }
+
+  #noteFailure({ nodeId, serviceId, specVersion, state }: LazyTask): void {
+    this.#loads.get(nodeId)?.noteFailure(serviceId, specVersion);
+    if (state === TaskState.Rejected && nodeId !== undefined)
+      this.#rejecting.set(specVersion, (this.#rejecting.get(specVersion) ?? new Set<NodeId>()).add(nodeId));
   }
 
   #keepNewest(newest: Map<SlotKey, LazyTask>, task: LazyTask): void {

@@ -1,4 +1,5 @@
 import { Command, Option } from 'commander';
+import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { availabilityOption } from './option-values.ts';
@@ -13,7 +14,10 @@ interface ApiNode {
     readonly Role: string;
     readonly Availability: string;
   };
-  readonly Description: { readonly Hostname: string; readonly Engine: { readonly EngineVersion: string } };
+  readonly Description: {
+    readonly Hostname: string;
+    readonly Engine: { readonly EngineVersion: string; readonly Labels?: Record<string, string> };
+  };
   readonly Status: { readonly State: string; readonly Addr: string };
   readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string };
 }
@@ -125,6 +129,13 @@ async function listNodes(command: Command, quiet: boolean): Promise<void> {
     headings,
     nodes.map((node) => rowOf(node, self)),
   );
+  for (const node of nodes)
+    for (const condition of conditionsOf(node))
+      console.error(`WARNING: ${node.Description.Hostname} has ${conditionText(condition)}`);
+}
+
+function conditionsOf({ Description, Status }: ApiNode): readonly NodeCondition[] {
+  return conditionsIn(Description.Engine.Labels, Status.State);
 }
 
 function rowOf({ ID, Description, Status, Spec, ManagerStatus }: ApiNode, self: string): string[] {

@@ -5,7 +5,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { findNode } from '../control/lookup.ts';
 import type { StoreView } from '../store/view.ts';
-import { type ManagerView, nodeRequest, nodeView } from './convert/node.ts';
+import { type ManagerView, nodeRequest, nodeView, withConditionsInVersion } from './convert/node.ts';
 import { NO_TLS, nodeTls, type TlsInfo } from './convert/tls-info.ts';
 import { type Handlers, pathParam, versionQuery } from './handlers.ts';
 import type { ManagerParts } from './manager.ts';
@@ -27,7 +27,9 @@ async function list(view: StoreView, { query }: ApiRequest, parts: ManagerParts)
   checkWords(filters, 'membership', ['accepted', 'pending']);
   const managers = await managerViews(parts);
   const chosen = [...view.nodes.all()].filter((node) => isChosen(node, filters));
-  return json(chosen.map((node) => nodeView(node, tlsOf(node, view), managers.get(node.id))));
+  return json(
+    chosen.map((node) => nodeView(withConditionsInVersion(node), tlsOf(node, view), managers.get(node.id))),
+  );
 }
 
 function checkWords(filters: Filters, key: string, words: readonly string[]): void {

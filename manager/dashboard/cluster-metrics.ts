@@ -1,4 +1,5 @@
 import type { Metrics } from '#proto/base/metrics.ts';
+import { ConditionKind, conditionsOf } from '#proto/types/conditions.ts';
 import { TaskState, taskStateName } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Store } from '../store/view.ts';
@@ -32,8 +33,10 @@ export function observeCluster({ store, consensus, metrics }: ClusterMetricsModu
     'swarm_manager_networks_total',
     'The number of networks in the cluster object store',
   );
+  const setConditions = conditionsGauge(metrics);
   const end = metrics.onScrape(() => {
     const view = store.view();
+    setConditions([...view.nodes.all()].flatMap(conditionsOf).map(({ kind }) => kind));
     leader.set(consensus.leadership().leading ? 1 : 0);
     manager.set(1);
     services.set(view.services.size);
@@ -48,9 +51,21 @@ export function observeCluster({ store, consensus, metrics }: ClusterMetricsModu
   return {
     [Symbol.dispose]() {
       end();
+      setConditions([]);
       leader.set(0);
       manager.set(0);
     },
+  };
+}
+
+/** Returns a function that sets the number of nodes for each kind of condition, also for kinds that have ended. */
+function conditionsGauge(metrics: Metrics): (kinds: readonly string[]) => void {
+  const gauge = metrics.gauge('shoal_cluster_node_conditions', 'Nodes that report a condition', ['kind']);
+  let shown = new Set<string>(Object.values(ConditionKind));
+  return (kinds) => {
+    const counts = counted(kinds);
+    shown = shown.union(counts);
+    for (const kind of shown) gauge.set(counts.get(kind) ?? 0, { kind });
   };
 }
 

@@ -1,3 +1,4 @@
+import { conditionsOf, conditionText } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
@@ -28,6 +29,8 @@ export interface NodeSummary {
   readonly leader: boolean;
   readonly state: string;
   readonly availability: string;
+  /** One line for each condition. */
+  readonly conditions: readonly string[];
   readonly tasks: readonly TaskSummary[];
   /** Number of tasks that are not in `tasks`. */
   readonly more: number;
@@ -95,6 +98,7 @@ function nodePicture(
     leader: node.id === leader,
     state: node.status.state,
     availability: node.spec.availability,
+    conditions: conditionsOf(node).map(conditionText),
     tasks: tasks
       .slice(0, TASKS_DRAWN_PER_NODE)
       .map((task) => taskPicture(task, view, names))

@@ -1,3 +1,6 @@
+import type { Node, NodeDescription } from './objects.ts';
+import type { LabelMap } from './specs.ts';
+
 /** The kinds of conditions that this release reports. Newer nodes may report others. */
 export const ConditionKind = {
   DiskNearlyFull: 'DiskNearlyFull',
@@ -19,4 +22,38 @@ export interface NodeCondition {
 /** Returns a condition as one line for operators. */
 export function conditionText({ kind, message }: NodeCondition): string {
   return `${kind}: ${message}`;
+}
+
+/**
+ * Conditions travel as engine labels in the node's description, one for each kind. Managers of every release store labels
+ * alike, so their states stay equal during an upgrade.
+ */
+const LABEL_PREFIX = 'shoal.condition.';
+
+/** Returns the description with the engine labels for these conditions. */
+export function withConditions(
+  description: NodeDescription,
+  conditions: readonly NodeCondition[],
+): NodeDescription {
+  if (conditions.length === 0) return description;
+  const labels = { ...description.engine.labels };
+  for (const [kind, ofKind] of Map.groupBy(conditions, ({ kind }) => kind))
+    labels[`${LABEL_PREFIX}${kind}`] = ofKind.map(({ message }) => message).join(' | ');
+  return { ...description, engine: { ...description.engine, labels } };
+}
+
+const NONE: readonly NodeCondition[] = [];
+
+/** Returns the conditions in the engine labels of a node, sorted by kind. Those of a node that is down are outdated. */
+export function conditionsIn(labels: LabelMap | undefined, state: string): readonly NodeCondition[] {
+  if (labels === undefined || state === 'down') return NONE;
+  return Object.entries(labels)
+    .filter(([name]) => name.startsWith(LABEL_PREFIX))
+    .map(([name, message]) => ({ kind: name.slice(LABEL_PREFIX.length), message }))
+    .sort((a, b) => (a.kind < b.kind ? -1 : 1));
+}
+
+/** Returns the conditions that a node has reported. */
+export function conditionsOf({ description, status }: Node): readonly NodeCondition[] {
+  return conditionsIn(description?.engine.labels, status.state);
 }

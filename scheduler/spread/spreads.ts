@@ -40,8 +40,9 @@ export class Spreads {
 
   /** Returns the spread for a demand. Until the next placement, nodes may only gain tasks. */
   of(demand: KeyedDemand): Spread {
-    // Neighbours are those of one service, at this moment.
-    if (demand.neighbours !== undefined) return this.#build(demand, undefined);
+    // Neighbours and avoided nodes are those of one service, at this moment.
+    if (demand.neighbours !== undefined || demand.avoidedNodes !== undefined)
+      return this.#build(demand, undefined);
     const kept = this.#kept.get(demand.key);
     if (kept !== undefined && this.#maybeCatchUp(kept, demand)) return kept.spread;
     if (kept === undefined && this.#kept.size >= SPREADS_MAX) this.#kept.clear();

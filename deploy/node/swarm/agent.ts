@@ -12,6 +12,7 @@ import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
+import { withConditions } from '#proto/types/conditions.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { Machine } from '../machine.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
@@ -52,8 +53,9 @@ const MEASURE_EVERY_MS = 10_000;
 export async function startAgent(opts: AgentOpts, modules: AgentModules): Promise<AgentPart> {
   await using stack = new AsyncDisposableStack();
   const { clock, log, identity } = modules;
-  const describe = (): NodeDescription => ({ ...modules.describe(), tls: identity.tls() });
   const { conditions } = modules.machine;
+  const describe = (): NodeDescription =>
+    withConditions({ ...modules.describe(), tls: identity.tls() }, conditions.list());
   const executor = executorOf(opts, modules);
   let membership: Membership | undefined;
   const worker = stack.use(
@@ -97,6 +99,9 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   };
   stack.defer(repeat(clock, MEASURE_EVERY_MS, measureAgain));
   stack.defer(identity.onChange(describeAgain));
+  stack.defer(conditions.onChange(describeAgain));
+  // Conditions may have changed while the membership was opened.
+  describeAgain();
   const running = stack.move();
   return {
     membership,

@@ -1,3 +1,4 @@
+import { conditionsOf, conditionText } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { NodeSpec } from '#proto/types/specs.ts';
 import type { Reachability } from '#proto/types/states.ts';
@@ -48,7 +49,8 @@ export interface ManagerView {
 
 /** Converts a node for the API. */
 export function nodeView(node: Node, tls: TlsInfo, manager?: ManagerView): Record<string, unknown> {
-  const { state, message, addr } = node.status;
+  const { state, addr } = node.status;
+  const message = [node.status.message ?? [], conditionsOf(node).map(conditionText)].flat().join('; ');
   return {
     ID: node.id,
     ...metaView(node),
@@ -67,6 +69,19 @@ export function nodeView(node: Node, tls: TlsInfo, manager?: ManagerView): Recor
       },
     }),
   };
+}
+
+/**
+ * Returns the node with the kinds of its conditions appended to its engine version: `28.3.3+shoal.0.4.0-DiskFull`. No other
+ * column of `docker node ls` can show them: programs compare the state, and send the availability back. After the `+` they are
+ * build metadata, which comparisons of versions ignore (Semantic Versioning 2.0.0, item 10).
+ */
+export function withConditionsInVersion(node: Node): Node {
+  const { description } = node;
+  const kinds = conditionsOf(node).map(({ kind }) => kind.replace(/[^0-9A-Za-z]/g, ''));
+  if (description === undefined || kinds.length === 0) return node;
+  const version = [description.engine.version, ...kinds].join('-');
+  return { ...node, description: { ...description, engine: { ...description.engine, version } } };
 }
 
 function descriptionView({ description }: Node, tls: TlsInfo): Record<string, unknown> {

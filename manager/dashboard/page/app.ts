@@ -149,6 +149,7 @@ function Node(node: NodeSummary): ComponentChildren {
   return html`
     <article class=${`node ${node.state} ${node.availability}`}>
       <h2>${node.name} <span class="quiet">${node.leader ? 'leader' : node.role} · ${state}</span></h2>
+      ${node.conditions.map((condition) => html`<p class="bad">${condition}</p>`)}
       <div class="tasks">
         ${node.tasks.map((task) => html`<${Task} key=${task.id} ...${task} />`)}
         ${node.more > 0 && html`<span class="quiet">and ${node.more} more</span>`}

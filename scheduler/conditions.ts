@@ -1,0 +1,24 @@
+import { type ConditionKind, conditionsOf, type NodeCondition } from '#proto/types/conditions.ts';
+import type { Node } from '#proto/types/objects.ts';
+
+/**
+ * `barred`: no task can start on the node. `avoided`: tasks may work there, so the node gets those that fit no other node.
+ * Kinds that are not listed do not affect placement.
+ */
+const EFFECTS: ReadonlyMap<string, 'barred' | 'avoided'> = new Map<ConditionKind, 'barred' | 'avoided'>([
+  ['DiskFull', 'barred'],
+  ['DiskReadOnly', 'barred'],
+  ['DiskNearlyFull', 'avoided'],
+  ['DataPlaneNotApplied', 'avoided'],
+  ['ClockOff', 'avoided'],
+]);
+
+/** Returns the conditions because of which a node gets no new task. */
+export function barringConditions(node: Node): NodeCondition[] {
+  return conditionsOf(node).filter(({ kind }) => EFFECTS.get(kind) === 'barred');
+}
+
+/** Returns the conditions because of which other nodes are preferred. */
+export function avoidedConditions(node: Node): NodeCondition[] {
+  return conditionsOf(node).filter(({ kind }) => EFFECTS.get(kind) === 'avoided');
+}
