@@ -9,6 +9,7 @@ import type { StoreView } from '../store/view.ts';
 import type { Controller, Scope } from './controller.ts';
 import { servicesInScope, stateOf } from './in-scope.ts';
 import { hasTasksOn } from './network-tasks.ts';
+import { rejectionsOf } from './rejections.ts';
 import { type ServiceState, updateConfigOf } from './service-state.ts';
 import { activeOf, newestOf, type Slot } from './slots.ts';
 import { isFailure, type Progress } from './update-progress.ts';
@@ -47,7 +48,9 @@ function history(state: ServiceState, nowMs: number): Change[] {
   return (isSteadyAbove ? state.slots : state.restless).flatMap((slot) => {
     if (state.isGlobal && state.node(slot) === undefined) return slot.tasks.map(markForRemoval);
     const dead = slot.tasks.filter((task) => isDead(task) && !isStillNeeded(progress, slot, task));
-    return limit < 0 ? [] : dead.slice(0, Math.max(0, dead.length - limit)).map(drop);
+    const excess = limit < 0 ? [] : dead.slice(0, Math.max(0, dead.length - limit));
+    const rejections = excess.length === 0 ? [] : rejectionsOf(slot);
+    return excess.filter((task) => !rejections.includes(task)).map(drop);
   });
 }
 

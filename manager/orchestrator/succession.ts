@@ -5,6 +5,7 @@ import type { RestartPolicy } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { endedAtMs, isActive } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
+import { triesAnotherNode } from './rejections.ts';
 import { restartDelayMs } from './restart-delay.ts';
 import type { ServiceState } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot, tasksStillStopping } from './slots.ts';
@@ -35,7 +36,9 @@ export function restartOf(state: ServiceState, slot: Slot, nowMs: number): Resta
   if (!keepsSpec(state, slot, ended)) return { kind: 'now', attempt: 0 };
   if (ended.startAfterMs !== undefined && nowMs < ended.startAfterMs)
     return { kind: 'wait', untilMs: ended.startAfterMs };
-  const delayMs = restartDelayMs(ended, policy);
+  // The last attempt waits, so that a short failure of a registry does not use up all of them.
+  const isLast = restarts + 1 === policy.maxAttempts;
+  const delayMs = !isLast && triesAnotherNode(state, slot, ended) ? 0 : restartDelayMs(ended, policy);
   return {
     kind: 'now',
     attempt: restarts + 1,

@@ -1,0 +1,46 @@
+import type { Task } from '#proto/types/objects.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { barringConditions } from '#scheduler/conditions.ts';
+import { runningSinceMs } from '#scheduler/slots.ts';
+import type { ServiceState } from './service-state.ts';
+import { endedByItself, isAccepting, type Slot } from './slots.ts';
+
+/* A node may reject a task for a reason of its own, such as a missing folder. Another node is then tried at once. */
+
+/** Nodes that a slot tries without a delay. If that many reject its task, the cause is probably in the service. */
+const TRIES_MAX = 5;
+
+/**
+ * Returns the newest tasks of a slot that were rejected since a task last ran in it. They are kept whatever the limit of the
+ * task history is: only they tell which nodes were tried.
+ */
+export function rejectionsOf({ key, tasks }: Slot): readonly Task[] {
+  if (typeof key !== 'number') return [];
+  const newest = tasks.at(-1) as Task;
+  const since = tasks.slice(tasks.findLastIndex(wasStarted) + 1);
+  return since
+    .filter((task) => isRejected(task) && task.specVersion === newest.specVersion)
+    .slice(-TRIES_MAX);
+}
+
+/** Whether the newest task of a slot was rejected, and a node that has not been tried should get its successor at once. */
+export function triesAnotherNode(state: ServiceState, slot: Slot, ended: Task): boolean {
+  const rejections = rejectionsOf(slot);
+  const tried = new Set(rejections.map(({ nodeId }) => nodeId));
+  // A node that was tried twice shows that the scheduler finds no other.
+  if (!isRejected(ended) || tried.size === 0 || tried.size < rejections.length || tried.size === TRIES_MAX)
+    return false;
+  for (const node of state.view.nodes.all()) {
+    const isOpen = !tried.has(node.id) && isAccepting(node) && barringConditions(node).length === 0;
+    if (isOpen && state.suits(node, ended.specVersion)) return true;
+  }
+  return false;
+}
+
+function isRejected({ status }: Task): boolean {
+  return status.state === TaskState.Rejected;
+}
+
+function wasStarted(task: Task): boolean {
+  return runningSinceMs(task) !== undefined || (endedByItself(task) && !isRejected(task));
+}
