@@ -5,6 +5,7 @@ import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { EventBatch, Store } from '../store/view.ts';
+import { wholeLines, withEnds } from './lines.ts';
 import { StreamMerger } from './merge.ts';
 import type { LogOpts, LogRecord, LogSelector } from './records.ts';
 import { type TaskSourceModules, taskRecords } from './task-source.ts';
@@ -21,7 +22,7 @@ const SOURCES_MAX = 500;
 /** Reasons for missing output that are listed in a response. There may be one per task. */
 const REASONS_MAX = 20;
 
-/** A log record; or, at the end, the reasons why some output is missing. */
+/** A line; or, at the end, the reasons why some output is missing. */
 export type LogPiece = LogRecord | { readonly gaps: readonly string[] };
 
 /** Merges the output of tasks from the nodes on which they run, in order of time. */
@@ -45,7 +46,7 @@ export class LogBroker {
     try {
       reading.start(chosenTasks(tasksOf(this.#modules.store, selector)));
       if (!opts.follow || 'taskId' in selector) reading.merge.close();
-      yield* reading.merge.records(stop);
+      yield* wholeLines(reading.merge.records(stop));
       if (!opts.follow && reading.gaps.size > 0) yield { gaps: [...reading.gaps].slice(0, REASONS_MAX) };
     } finally {
       unfollow?.();
@@ -108,7 +109,17 @@ class Reading {
   #add(task: Task, opts: LogOpts): void {
     if (this.merge.size >= SOURCES_MAX || this.#seen.has(task.id)) return;
     this.#seen.add(task.id);
-    this.merge.add(this.#records(task, opts));
+    this.merge.add(this.#ofStoredTask(this.#records(task, opts)));
+  }
+
+  /** Yields nothing if the task was deleted before its first record: Docker's client inspects it then, and ends if it cannot. */
+  async *#ofStoredTask(records: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
+    let isFirst = true;
+    for await (const record of records) {
+      if (isFirst && this.#modules.store.view().tasks.get(record.taskId) === undefined) return;
+      isFirst = false;
+      yield record;
+    }
   }
 
   async *#records(task: Task, opts: LogOpts): AsyncGenerator<LogRecord> {
@@ -118,7 +129,7 @@ class Reading {
       if (opts.follow && source.nodeId !== undefined) gaps.push(this.#gapRecord(source, reason));
     };
     const modules: TaskSourceModules = { ...this.#modules, onGap };
-    yield* taskRecords(task.id, opts, modules, this.#modules.signal);
+    yield* withEnds(taskRecords(task.id, opts, modules, this.#modules.signal));
     yield* gaps;
   }
 

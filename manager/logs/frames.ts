@@ -1,5 +1,6 @@
+import type { TaskId } from '#proto/types/ids.ts';
 import type { LogPiece } from './broker.ts';
-import type { LogRecord } from './records.ts';
+import { endsLine, type LogRecord } from './records.ts';
 
 /** Format of a logs response. */
 export interface LogShape {
@@ -15,30 +16,37 @@ export interface LogShape {
 
 const STREAMS = { stdout: 1, stderr: 2, error: 3 } as const;
 const HEADER_BYTES = 8;
-const NEWLINE = 0x0a;
+const NEWLINE = Buffer.from('\n');
 
 const INCOMPLETE =
   'Error grabbing logs: rpc error: code = Unknown desc = warning: incomplete log stream. some logs could not be retrieved for the following reasons: ';
 
-/** Encodes the body of a logs response as Docker does. */
+/**
+ * Encodes the body of a logs response as Docker does, with one frame for each line. A missing newline is added if lines have
+ * a prefix, or when another task's output follows: the plain output of one task stays as it is.
+ */
 export async function* encodeLogs(
   pieces: AsyncIterable<LogPiece>,
   shape: LogShape,
 ): AsyncGenerator<Uint8Array> {
-  const withinLine = new Set<string>();
+  /** The task whose line has not ended, by stream. */
+  const unfinished = new Map<string, TaskId>();
   for await (const piece of pieces) {
     if ('gaps' in piece) {
       yield frame('error', Buffer.from(`${INCOMPLETE}${piece.gaps.join(', ')}\n`), shape);
       continue;
     }
-    const { taskId, stderr, data } = piece;
-    const stream = stderr ? 'stderr' : 'stdout';
-    const line = `${taskId}/${stream}`;
-    const prefix = withinLine.has(line) ? '' : prefixOf(piece, shape);
-    if (data.at(-1) === NEWLINE) withinLine.delete(line);
-    else withinLine.add(line);
-    yield frame(stream, prefix === '' ? data : Buffer.concat([Buffer.from(prefix), data]), shape);
+    const stream = piece.stderr && shape.multiplexed ? 'stderr' : 'stdout';
+    if ((unfinished.get(stream) ?? piece.taskId) !== piece.taskId) yield frame(stream, NEWLINE, shape);
+    const prefix = prefixOf(piece, shape);
+    if (prefix === '' && !endsLine(piece)) unfinished.set(stream, piece.taskId);
+    else unfinished.delete(stream);
+    yield frame(stream, prefix === '' ? piece.data : prefixed(prefix, piece), shape);
   }
+}
+
+function prefixed(prefix: string, line: LogRecord): Uint8Array {
+  return Buffer.concat([Buffer.from(prefix), line.data, ...(endsLine(line) ? [] : [NEWLINE])]);
 }
 
 function prefixOf({ at, nodeId, serviceId, taskId }: LogRecord, { timestamps, details }: LogShape): string {

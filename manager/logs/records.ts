@@ -15,7 +15,7 @@ export interface LogOpts {
 /** The tasks to read: all present and future tasks of a service, or one task. */
 export type LogSelector = { readonly serviceId: ServiceId } | { readonly taskId: TaskId };
 
-/** A line of a task's output, or a part of a long line. */
+/** A line of a task's output, or a piece of it: nodes record what a program writes at once, up to 8 KiB. */
 export interface LogRecord {
   readonly taskId: TaskId;
   readonly serviceId: ServiceId;
@@ -25,6 +25,14 @@ export interface LogRecord {
   readonly at: string;
   readonly atNs: bigint;
   readonly data: Uint8Array;
+  /** No more output of this stream follows, although the line has no newline. */
+  readonly isLast?: true;
+}
+
+const NEWLINE = 0x0a;
+
+export function endsLine({ data }: LogRecord): boolean {
+  return data.at(-1) === NEWLINE;
 }
 
 const NS_PER_MS = 1_000_000n;

@@ -38,7 +38,7 @@ export async function* taskRecords(
   modules: TaskSourceModules,
   signal: AbortSignal,
 ): AsyncGenerator<LogRecord> {
-  let lastNs: bigint | undefined;
+  const position = new Position();
   let tries = 0;
   while (!signal.aborted) {
     const place = placeOf(id, modules);
@@ -49,13 +49,8 @@ export async function* taskRecords(
       continue;
     }
     try {
-      for await (const record of nodeRecords(
-        place,
-        lastNs === undefined ? opts : after(opts, lastNs),
-        modules,
-        signal,
-      )) {
-        lastNs = record.atNs;
+      for await (const record of nodeRecords(place, position.resume(opts), modules, signal)) {
+        if (!position.advance(record)) continue;
         tries = 0;
         yield record;
       }
@@ -142,9 +137,28 @@ function* recordsOf({ records }: LogRecords, { id, serviceId }: Task, nodeId: No
     yield { taskId: id, serviceId, nodeId, stderr, at, atNs: nanoseconds(at), data };
 }
 
-/** Returns the options to continue after the record with this time. */
-function after({ tail: _, ...opts }: LogOpts, lastNs: bigint): LogOpts {
-  return { ...opts, sinceNs: lastNs + 1n };
+/** How far the output of a task was read. Lines that a program writes at once have the same time, so they are counted. */
+class Position {
+  #lastNs: bigint | undefined;
+  /** Records with that time that were read, and those that the node will repeat. */
+  #read = 0;
+  #repeated = 0;
+
+  /** Returns the options of the next request. */
+  resume(opts: LogOpts): LogOpts {
+    if (this.#lastNs === undefined) return opts;
+    this.#repeated = this.#read;
+    const { tail: _, ...rest } = opts;
+    return { ...rest, sinceNs: this.#lastNs };
+  }
+
+  /** Returns false for a record that was read before. */
+  advance({ atNs }: LogRecord): boolean {
+    if (atNs !== this.#lastNs) [this.#lastNs, this.#read, this.#repeated] = [atNs, 0, 0];
+    if (this.#repeated-- > 0) return false;
+    this.#read++;
+    return true;
+  }
 }
 
 /** Waits before reconnecting. Returns false if reading should end instead. */
@@ -162,11 +176,18 @@ async function isWorthAnotherTry(
     // The node has no container of this task: not created yet, or removed.
     if (!follow || hasEnded || tries > TRIES_MAX) return false;
   } else if (!follow || tries > TRIES_MAX) {
-    modules.onGap(task, `node ${task.nodeId} is not available: ${messageOf(error)}`);
+    modules.onGap(task, gapReason(task, error));
     return false;
   }
   await modules.clock.sleep(backoffMs(RETRY, tries - 1, modules.random), signal).catch(() => undefined);
   return !signal.aborted;
+}
+
+function gapReason({ id, nodeId }: Task, error: unknown): string {
+  const code = codeOf(error);
+  if (code === 'UNAVAILABLE' || code === 'DEADLINE_EXCEEDED')
+    return `node ${nodeId} is not available: ${messageOf(error)}`;
+  return `node ${nodeId} cannot read the output of task ${id}: ${messageOf(error)}`;
 }
 
 /** Resolves when the task's row changes or the signal aborts. */

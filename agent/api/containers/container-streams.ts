@@ -61,10 +61,10 @@ interface LogShape {
 }
 
 async function* shaped(records: AsyncIterable<LogRecord>, shape: LogShape): AsyncGenerator<Uint8Array> {
-  let starts = true;
+  const startsLine = { stdout: true, stderr: true };
   for await (const record of records) {
-    const prefix = starts ? prefixOf(record, shape) : '';
-    starts = record.data.at(-1) === NEWLINE;
+    const prefix = startsLine[record.stream] ? prefixOf(record, shape) : '';
+    startsLine[record.stream] = record.data.at(-1) === NEWLINE;
     const data = prefix === '' ? record.data : Buffer.concat([Buffer.from(prefix), record.data]);
     yield shape.tty ? data : streamFrame(record.stream, data);
   }

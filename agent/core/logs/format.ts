@@ -7,6 +7,8 @@ import type { LogRecord } from '../engine.ts';
 
 const NEWLINE = 0x0a;
 const SPACE = 0x20;
+/** Not anchored at the start: after a crash or a full disk, a record follows the rest of another. */
+const TIME = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}\+00:00$/;
 
 /** A log record that may be a part of a line. */
 export interface ParsedRecord extends LogRecord {
@@ -21,13 +23,14 @@ export function parseRecord(line: Buffer): ParsedRecord | undefined {
   const flag = line[afterStream + 1];
   if (afterTime < 20 || afterStream < 0 || line[afterStream + 2] !== SPACE) return undefined;
   const stream = line.toString('latin1', afterTime + 1, afterStream);
-  if (stream !== 'stdout' && stream !== 'stderr') return undefined;
+  const [at] = TIME.exec(line.toString('latin1', 0, afterTime)) ?? [];
+  if (at === undefined || (stream !== 'stdout' && stream !== 'stderr')) return undefined;
   const full = flag === 0x46;
   const text = line.subarray(afterStream + 3);
   return {
     stream,
     full,
-    at: line.toString('latin1', 0, afterTime).replace('+00:00', 'Z'),
+    at: at.replace('+00:00', 'Z'),
     data: full ? Buffer.concat([text, Buffer.of(NEWLINE)]) : text,
   };
 }

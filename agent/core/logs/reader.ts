@@ -20,10 +20,10 @@ export async function* readLog(
 ): AsyncGenerator<LogRecord> {
   const start = await startOf(await logFiles(path), opts);
   const wanted = recordFilter(opts);
-  let { skip } = start;
-  const skipping = (record: ParsedRecord): boolean => {
-    if (skip === 0) return false;
-    if (record.full && isOfStream(record, opts)) skip -= 1;
+  const skip = { ...start.skip };
+  const skipping = ({ stream, full }: ParsedRecord): boolean => {
+    if (skip[stream] === 0) return false;
+    if (full) skip[stream] -= 1;
     return true;
   };
   const newest = start.files.length - 1;
@@ -63,37 +63,57 @@ function isAfterUntil({ at }: LogRecord, { untilNs }: LogOpts): boolean {
   return untilNs !== undefined && nanosecondsOf(at) > untilNs;
 }
 
-/** Where to begin reading: the files, the offset in the newest one, and the number of lines to skip after it. */
+type Stream = LogRecord['stream'];
+/** Numbers of lines by stream: the pieces of a line can lie between lines of the other stream. */
+type LineCounts = Record<Stream, number>;
+
+/** Where to begin reading: the files, the offset in the newest one, and the lines to skip after it. */
 interface Start {
   readonly files: readonly string[];
   readonly offset: number;
-  readonly skip: number;
+  readonly skip: Readonly<LineCounts>;
 }
 
 async function startOf(files: readonly string[], opts: LogOpts): Promise<Start> {
   const { tail } = opts;
-  if (tail === undefined) return { files, offset: 0, skip: 0 };
+  if (tail === undefined) return { files, offset: 0, skip: { stdout: 0, stderr: 0 } };
   const newest = files.slice(-1);
   const size = (await stat(newest[0] as string).catch(() => undefined))?.size ?? 0;
   const offset = Math.max(0, size - TAIL_BYTES);
-  const near = await countLines(newest, offset, opts);
-  // Reading from an offset begins inside a line, so one more line than `tail` must follow.
-  if (near > tail) return { files: newest, offset, skip: near - tail };
-  return { files, offset: 0, skip: Math.max(0, (await countLines(files, 0, opts)) - tail) };
+  const { skip, first } = await linesBefore(tail, newest, offset, opts);
+  // Reading from an offset begins inside a line, which must be one to skip.
+  if (first !== undefined && skip[first] > 0) return { files: newest, offset, skip };
+  return { files, offset: 0, skip: (await linesBefore(tail, files, 0, opts)).skip };
 }
 
-async function countLines(files: readonly string[], offset: number, opts: LogOpts): Promise<number> {
-  let total = 0;
-  // Streams whose last record is a part of a line; that part counts as a line too.
-  const unfinished = new Set<LogRecord['stream']>();
+/** Counts the lines that end before the last `tail` ones. `first` is the stream of the first record. */
+async function linesBefore(
+  tail: number,
+  files: readonly string[],
+  offset: number,
+  opts: LogOpts,
+): Promise<{ readonly skip: LineCounts; readonly first: Stream | undefined }> {
+  const skip = { stdout: 0, stderr: 0 };
+  const last: Stream[] = [];
+  let count = 0;
+  const add = (stream: Stream): void => {
+    const pushedOut = tail === 0 ? stream : last[count % tail];
+    if (pushedOut !== undefined) skip[pushedOut] += 1;
+    if (tail > 0) last[count++ % tail] = stream;
+  };
+  let first: Stream | undefined;
+  const unfinished = new Set<Stream>();
   for (const file of files)
     for await (const record of fileRecords(file, offset, undefined)) {
       if (!isOfStream(record, opts)) continue;
-      if (record.full) total += 1;
-      if (record.full) unfinished.delete(record.stream);
+      first ??= record.stream;
+      unfinished.delete(record.stream);
+      if (record.full) add(record.stream);
       else unfinished.add(record.stream);
     }
-  return total + unfinished.size;
+  // For a reader that follows, a line that has not ended is new output.
+  if (!opts.follow) for (const stream of unfinished) add(stream);
+  return { skip, first };
 }
 
 async function* fileRecords(

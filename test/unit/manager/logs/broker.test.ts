@@ -1,7 +1,8 @@
 import test from 'ava';
 import { LogBroker, type LogPiece } from '#manager/logs/broker.ts';
 import { encodeLogs } from '#manager/logs/frames.ts';
-import { type LogOpts, nanoseconds } from '#manager/logs/records.ts';
+import { wholeLines } from '#manager/logs/lines.ts';
+import { type LogOpts, type LogRecord, nanoseconds } from '#manager/logs/records.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
@@ -110,6 +111,54 @@ test("logs: output of a service's tasks is merged in order of time, and ends", a
   t.deepEqual(await allOf(broker.read({ serviceId: WEB }, ALL)), ['a1', 'b1', 'b2', 'a2', 'b3']);
 });
 
+const piece = (second: number, text: string, stderr = false): Record_ => ({
+  ...line(second, '', stderr),
+  text,
+});
+
+for (const opts of [ALL, FOLLOW])
+  test(`logs: pieces of lines are joined for each task and stream (follow: ${opts.follow})`, async (t) => {
+    const { nodes, broker, opened } = await setUp();
+    nodes.says(
+      'n1:2378',
+      piece(1, 'a'),
+      piece(2, 'e', true),
+      line(4, '1'),
+      line(6, '1', true),
+      piece(7, 'last'),
+    );
+    nodes.says('n2:2378', piece(1, 'b'), piece(3, '1'), line(5, '1'), line(8, 'b2'));
+    const { told } = reading(broker.read({ serviceId: WEB }, opts));
+    await opened.clock.advance(5_000);
+    t.deepEqual(told, ['a1', 'b11', 'e1', 'last', 'b2']);
+  });
+
+test('logs: a node cannot read one log, the reason names the task and the others are complete', async (t) => {
+  const { nodes, broker, web2 } = await setUp();
+  nodes.says('n1:2378', line(1, 'a1'));
+  nodes.scripts.set('n2:2378', async function* () {
+    yield [piece(2, 'half')];
+    throw new ShoalError('INTERNAL', 'i/o error');
+  });
+  t.deepEqual(await allOf(broker.read({ serviceId: WEB }, ALL)), [
+    'a1',
+    'half',
+    `gaps: node n2 cannot read the output of task ${web2}: i/o error`,
+  ]);
+});
+
+test('logs follow: a task is deleted before its first line arrives, the line is left out', async (t) => {
+  const { nodes, broker, opened, web2 } = await setUp();
+  nodes.says('n1:2378', line(1, 'a1'));
+  nodes.scripts.set('n2:2378', async function* () {
+    await opened.store.update({ changes: [{ kind: 'delete', table: 'task', id: web2 }] });
+    yield [line(2, 'b1')];
+  });
+  const { told } = reading(broker.read({ serviceId: WEB }, FOLLOW));
+  await opened.clock.advance(5_000);
+  t.deepEqual(told, ['a1']);
+});
+
 test('logs: the options of the request are passed to the nodes', async (t) => {
   const { nodes, broker, web2 } = await setUp();
   nodes.says('n2:2378', line(1, 'b1'));
@@ -193,7 +242,8 @@ test('logs follow: after a broken connection, continues after the last record', 
   let times = 0;
   nodes.scripts.set('n1:2378', async function* () {
     times++;
-    yield [line(times, `part ${times}`)];
+    // All have the same time, so the node repeats the earlier ones.
+    yield Array.from({ length: times }, (_, index) => line(1, `part ${index + 1}`));
     if (times < 3) throw new ShoalError('UNAVAILABLE', 'broken');
   });
   const { told, ended } = reading(broker.read({ taskId: web1 }, { ...FOLLOW, tail: 5 }));
@@ -204,8 +254,8 @@ test('logs follow: after a broken connection, continues after the last record', 
     nodes.requests.map(({ sinceNs, tail }) => [sinceNs, tail]),
     [
       ['', 5],
-      [String(nanoseconds(line(1, '').at) + 1n), -1],
-      [String(nanoseconds(line(2, '').at) + 1n), -1],
+      [String(nanoseconds(line(1, '').at)), -1],
+      [String(nanoseconds(line(1, '').at)), -1],
     ],
   );
 });
@@ -251,7 +301,7 @@ test('logs: times are compared to the nanosecond', (t) => {
   t.is(nanoseconds('soon'), 0n);
 });
 
-const record = (text: string, more: object = {}): LogPiece => ({
+const record = (text: string, more: object = {}): LogRecord => ({
   taskId: 't1' as TaskId,
   serviceId: WEB,
   nodeId: 'n1' as never,
@@ -297,13 +347,26 @@ test('logs format: records have the header of their stream; gaps are sent as an 
   );
 });
 
-test('logs format: timestamps and details are added once per line, also if it has several parts', async (t) => {
+test('logs format: every line has the prefix and a newline', async (t) => {
   const shape = { multiplexed: false, timestamps: true, details: true };
-  const who = 'com.docker.swarm.node.id=n1,com.docker.swarm.service.id=web,com.docker.swarm.task.id=';
-  const other = { taskId: 't2' as TaskId };
-  const pieces = [record('half '), record('other\n', other), record('whole\n'), record('next\n')];
+  const who = 'com.docker.swarm.node.id=n1,com.docker.swarm.service.id=web,com.docker.swarm.task.id=t1';
   t.is(
-    (await bytesOf(pieces, shape)).toString(),
-    `2026-01-01T00:00:00Z ${who}t1 half 2026-01-01T00:00:00Z ${who}t2 other\nwhole\n2026-01-01T00:00:00Z ${who}t1 next\n`,
+    (await bytesOf([record('cut'), record('rest\n')], shape)).toString(),
+    `2026-01-01T00:00:00Z ${who} cut\n2026-01-01T00:00:00Z ${who} rest\n`,
   );
+});
+
+test('logs format: without a prefix, a newline is only added before the output of another task', async (t) => {
+  const shape = { multiplexed: false, timestamps: false, details: false };
+  const pieces = [record('cut'), record(' rest'), record('other', { taskId: 't2' })];
+  t.is((await bytesOf(pieces, shape)).toString(), 'cut rest\nother');
+});
+
+test('logs: unfinished lines exceed the limit, the longest is cut and no byte is lost', async (t) => {
+  const long = record('x'.repeat(600));
+  const other = { taskId: 't2' };
+  const source = (async function* () {
+    yield* [record('a', other), long, long, record('b\n', other), record('y\n')];
+  })();
+  t.deepEqual(await allOf(wholeLines(source, 1_000)), ['x'.repeat(1_200), 'ab', 'y']);
 });

@@ -84,6 +84,32 @@ test.serial('reading: an unfinished last line counts as a line', async (t) => {
   t.is(await read({ tail: 2 }), 'two\nhalf');
 });
 
+test.serial('reading: the pieces of a line lie around other lines, the tail has all of them', async (t) => {
+  const records = [
+    line(1, 'one'),
+    line(2, 'half ', 'stdout', 'P'),
+    line(3, 'error', 'stderr'),
+    line(4, 'whole'),
+  ];
+  writeFileSync(join(folder, 'log'), records.join(''));
+  t.is(await read({ tail: 1 }), 'half whole\n');
+  t.is(await read({ tail: 2 }), 'half error\nwhole\n');
+});
+
+test.serial('reading: the last line has megabytes, the tail has all of it', async (t) => {
+  const piece = line(2, 'x'.repeat(8192), 'stdout', 'P');
+  writeFileSync(
+    join(folder, 'log'),
+    line(1, 'one') + piece.repeat(256) + line(3, 'error', 'stderr') + line(4, ''),
+  );
+  t.is((await read({ tail: 1 })).length, 256 * 8192 + 1);
+});
+
+test.serial('reading: a record follows one that a crash cut off, is read with its own time', async (t) => {
+  writeFileSync(join(folder, 'log'), `${line(1, 'one')}2026-11\0\0${line(3, 'three')}`);
+  t.is(await read({ sinceNs: nanosecondsOf('2026-11-21T09:17:02Z') }), 'three\n');
+});
+
 test.serial('reading: the tail of a large file is exact', async (t) => {
   const lines = Array.from({ length: 40_000 }, (_all, index) => line(5, `line ${index}`));
   writeFileSync(join(folder, 'log'), lines.join(''));

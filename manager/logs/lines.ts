@@ -1,0 +1,85 @@
+import type { TaskId } from '#proto/types/ids.ts';
+import { endsLine, type LogRecord } from './records.ts';
+
+/** Memory for the unfinished lines of one request. Above it, the longest one is cut. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
+/** Memory per piece in addition to its data. */
+const PIECE_BYTES = 128;
+
+interface OpenLine {
+  readonly pieces: Uint8Array[];
+  last: LogRecord;
+  bytes: number;
+}
+
+/**
+ * Joins the pieces of lines, for each task and stream: Docker's client takes every frame for a line. A line has the time of
+ * its last piece. It lacks the newline only if it is the last output of its task, or was cut.
+ */
+export async function* wholeLines(
+  records: AsyncIterable<LogRecord>,
+  heldBytesMax = HELD_BYTES_MAX,
+): AsyncGenerator<LogRecord> {
+  const open = new OpenLines();
+  for await (const record of records) {
+    const key = keyOf(record.taskId, record.stderr);
+    if (endsLine(record) && !open.has(key)) {
+      yield record;
+      continue;
+    }
+    // The line was cut after its last piece.
+    if (record.isLast && !open.has(key)) continue;
+    open.add(key, record);
+    if (endsLine(record) || record.isLast) yield open.take(key);
+    while (open.bytes > heldBytesMax) yield open.take(open.longest());
+  }
+}
+
+function keyOf(taskId: TaskId, stderr: boolean): string {
+  return `${taskId}/${stderr}`;
+}
+
+class OpenLines {
+  readonly #lines = new Map<string, OpenLine>();
+  #bytes = 0;
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  has(key: string): boolean {
+    return this.#lines.has(key);
+  }
+
+  add(key: string, record: LogRecord): void {
+    const line = this.#lines.get(key) ?? { pieces: [], last: record, bytes: 0 };
+    this.#lines.set(key, line);
+    // A copy: the data may be a part of a large message, which it would keep in memory.
+    line.pieces.push(new Uint8Array(record.data));
+    line.last = record;
+    line.bytes += record.data.length + PIECE_BYTES;
+    this.#bytes += record.data.length + PIECE_BYTES;
+  }
+
+  take(key: string): LogRecord {
+    const { pieces, last, bytes } = this.#lines.get(key) as OpenLine;
+    this.#lines.delete(key);
+    this.#bytes -= bytes;
+    return { ...last, data: Buffer.concat(pieces) };
+  }
+
+  longest(): string {
+    return [...this.#lines].reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a))[0];
+  }
+}
+
+/** Adds an empty record with `isLast` for each stream of a task that ends within a line. */
+export async function* withEnds(records: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
+  const unfinished = new Map<boolean, LogRecord>();
+  for await (const record of records) {
+    if (endsLine(record)) unfinished.delete(record.stderr);
+    else unfinished.set(record.stderr, record);
+    yield record;
+  }
+  for (const last of unfinished.values()) yield { ...last, data: new Uint8Array(), isLast: true };
+}
