@@ -105,9 +105,10 @@ async function callLeader(
   const stop = consensus.onLeadership(() => wake.up());
   try {
     while (clock.monotonicMs() < untilMs) {
-      const { leading, leader } = consensus.leadership();
+      const { leading, leader, isOutOfContact } = consensus.leadership();
       if (leading) return 'local';
-      const answer = leader && (await callManager(dialer, leader, call, signal));
+      // A request that a silent leader may have received could not be repeated on the next one.
+      const answer = leader && !isOutOfContact ? await callManager(dialer, leader, call, signal) : undefined;
       if (answer !== undefined) return answer;
       await wake.within(RETRY_MS, clock, signal);
     }

@@ -50,11 +50,27 @@ export function quorumText(quorum: Quorum, sinceMs: number | undefined): string 
   );
 }
 
+/** Returns a message for users of a manager that knows no leader, while `follower` follows `leader`. */
+export function cutFromLeaderText(leader: Member, follower: Member, view: Pick<StoreView, 'nodes'>): string {
+  const name = hostnameOf(leader.nodeId, view);
+  const witness =
+    leader.nodeId === follower.nodeId ? '' : `, which ${hostnameOf(follower.nodeId, view)} follows`;
+  return (
+    `This manager is cut off from the leader ${name}${witness}: the cluster works, but not through this manager. ` +
+    `Use another manager, and check that this one and ${name} (${leader.raftAddr}) reach each other at their Raft addresses.`
+  );
+}
+
 type Knowing = Pick<ManagerParts, 'consensus' | 'store' | 'nodeId' | 'leaderless'>;
 
-/** Returns the message if the quorum is lost, else undefined. */
-async function quorumLossText(parts: Knowing): Promise<string | undefined> {
+/** Returns the message if another manager has a leader or the quorum is lost, else undefined. */
+async function noLeaderCause(parts: Knowing): Promise<string | undefined> {
   const { members } = await parts.consensus.status();
+  for (const { member, follows } of members) {
+    const leader = members.find((other) => other.member.raftId === follows)?.member;
+    if (leader !== undefined && leader.nodeId !== parts.nodeId)
+      return cutFromLeaderText(leader, member, parts.store.view());
+  }
   const reached = new Set(members.filter(({ reachable }) => reachable).map(({ member }) => member.nodeId));
   const quorum = quorumOf(
     members.map(({ member }) => member),
@@ -64,11 +80,11 @@ async function quorumLossText(parts: Knowing): Promise<string | undefined> {
   return hasQuorum(quorum) ? undefined : quorumText(quorum, parts.leaderless?.()?.sinceMs);
 }
 
-/** Adds the cause to Docker's "no leader" error if the quorum is lost; returns other errors unchanged. */
+/** Adds the cause to Docker's "no leader" error if it is known; returns other errors unchanged. */
 export async function withQuorumReason(error: unknown, parts: Knowing): Promise<unknown> {
   const noLeaderText = noLeaderError().message;
   if (codeOf(error) !== 'UNAVAILABLE' || messageOf(error) !== noLeaderText) return error;
-  const trouble = await quorumLossText(parts).catch(() => undefined);
+  const trouble = await noLeaderCause(parts).catch(() => undefined);
   return trouble === undefined
     ? error
     : new ShoalError('UNAVAILABLE', `${noLeaderText} ${trouble}`, { cause: error });

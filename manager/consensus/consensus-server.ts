@@ -25,6 +25,8 @@ import { decodeSnapshotInfo, type SnapshotInfo } from './snapshots/snapshot-info
 import { SnapshotManager } from './snapshots/snapshot-manager.ts';
 import { StallDetector } from './stall-detector.ts';
 import { type MemberState, openState } from './state.ts';
+import { Pacer } from './timing/pacer.ts';
+import { PROBE_EVERY_TICKS } from './timing/probes.ts';
 
 /**
  * Limits on the entries of one message to a member, and on committed entries that the main thread has not applied yet.
@@ -33,6 +35,10 @@ const MESSAGE_ENTRIES_BYTES = 1024 * 1024;
 const APPLYING_BYTES = 16 * 1024 * 1024;
 /** How long a stopping leader tries to transfer leadership, in election timeouts. */
 const STOP_TRANSFER_ELECTIONS = 3;
+/** A connection that ends after this much silence has timed out (proto/rpc/line.ts): no process has closed it. */
+const TIMED_OUT_LINE_MS = 4_000;
+/** Silence after which contact counts as lost: two answers to probes are missing. */
+const CONTACT_TICKS = 2 * PROBE_EVERY_TICKS;
 
 /**
  * The Raft thread's side of consensus: owns the state on disk, the Raft loop and the connections to other managers, and
@@ -51,6 +57,7 @@ export class ConsensusServer implements AsyncDisposable {
   readonly #roster: PeerTracker;
   readonly #snapshots: SnapshotManager;
   readonly #rotation: KeyRotation;
+  readonly #pacer: Pacer;
   readonly #stalls = new StallDetector();
   readonly #news = new RaftLogLevels();
   readonly #metrics: RaftMetrics;
@@ -59,6 +66,7 @@ export class ConsensusServer implements AsyncDisposable {
   #stopped: Promise<void> | undefined;
   #failed = false;
   #removalReported = false;
+  #isOutOfContact = false;
 
   /** Opens the state, connects to the other managers and starts the Raft loop. Throws what openState throws. */
   static async start(opts: ServerOpts, modules: ServerModules, port: ServerPort): Promise<ConsensusServer> {
@@ -77,11 +85,15 @@ export class ConsensusServer implements AsyncDisposable {
     this.#modules = modules;
     this.#port = port;
     this.#metrics = new RaftMetrics(modules.metrics);
-    this.#state = openState(opts, modules, (seconds) => this.#metrics.synced(seconds));
+    this.#pacer = this.#makePacer();
+    this.#state = openState(opts, modules, (seconds) => {
+      this.#metrics.synced(seconds);
+      this.#pacer.synced(seconds * 1_000);
+    });
     const { snapshot, storage, self } = this.#state;
     const { limits } = opts;
     this.#history = new MembershipHistory(snapshot?.index ?? 0, snapshot?.membership ?? NO_MEMBERSHIP);
-    const reachableMs = 2 * limits.electionTicks * limits.tickMs;
+    const reachableMs = (): number => this.#pacer.reachableMs;
     this.#roster = new PeerTracker({ self, reachableMs }, { ...modules, history: this.#history });
     const snapshotOpts = { policy: policyOf(limits), pauseMs: limits.snapshotPauseMs };
     const snapshotModules = { ...modules, state: this.#state, history: this.#history, port };
@@ -92,6 +104,17 @@ export class ConsensusServer implements AsyncDisposable {
     this.#disk = this.#makeDisk();
     this.#loop = this.#makeLoop();
     this.#admin = this.#makeAdmin();
+  }
+
+  #makePacer(): Pacer {
+    return new Pacer(this.#opts.limits, {
+      ...this.#modules,
+      self: () => this.#state.self.raftId,
+      members: () => this.#history.current.peers,
+      node: () => this.#node,
+      send: (message) => this.#transport?.send(message),
+      answered: (raftId) => this.#roster.messageReceived(raftId),
+    });
   }
 
   #makeNode(storage: LogStorage): RawNode {
@@ -108,6 +131,7 @@ export class ConsensusServer implements AsyncDisposable {
       inflightBytesMax: LIMITS.raftInflightBytesMax,
       checkQuorum: true,
       preVote: true,
+      preVoteTieBreak: true,
       reads: this.#opts.reads ?? 'safe',
       disableProposalForwarding: true,
       stepDownOnRemoval: true,
@@ -149,7 +173,7 @@ export class ConsensusServer implements AsyncDisposable {
     const opts = {
       self: this.#state.self,
       requestTimeoutMs: limits.requestTimeoutMs,
-      transferMs: limits.electionTicks * limits.tickMs,
+      transferMs: () => this.#pacer.electionMs,
     };
     return new MembershipAdmin(opts, {
       ...this.#modules,
@@ -188,7 +212,10 @@ export class ConsensusServer implements AsyncDisposable {
       const nowMs = clock.monotonicMs();
       this.#metrics.ticked(nowMs - dueMs, tickMs);
       this.#stalls.tickArrived(nowMs, nowMs - dueMs, (electionTicks * tickMs) / 2);
+      this.#pacer.tick(nowMs, nowMs - dueMs);
       this.#tick();
+      // After a pause, the messages that have arrived meanwhile are not read yet.
+      if (nowMs - dueMs < tickMs) this.#reportContact();
       if (this.#loop.leadership.leading) this.#transferWhenStalled(nowMs);
       this.#tickAt(dueMs + tickMs > nowMs ? dueMs + tickMs : nowMs + tickMs);
     });
@@ -203,6 +230,13 @@ export class ConsensusServer implements AsyncDisposable {
     } catch (error) {
       this.#fail(error);
     }
+  }
+
+  #reportContact(): void {
+    const { leader } = this.#loop.leadership;
+    const isLost = leader !== 0 && !this.#roster.hasContact(leader, CONTACT_TICKS * this.#opts.limits.tickMs);
+    if (isLost !== this.#isOutOfContact) this.#port.post({ kind: 'contact', isLost });
+    this.#isOutOfContact = isLost;
   }
 
   /** If the disk, the processor or the main thread of a leader stalls, it transfers leadership. */
@@ -228,7 +262,7 @@ export class ConsensusServer implements AsyncDisposable {
       case 'request':
         return void this.#answer(message.id, message.request);
       case 'leader-grace':
-        return this.#loop.setLeaderGrace(message.graceMs);
+        return this.#pacer.setLeaderGrace(message.graceMs, message.heartbeatMs);
       default:
         return this.#loop.run(() => this.#snapshots.handle(message));
     }
@@ -277,9 +311,8 @@ export class ConsensusServer implements AsyncDisposable {
 
   /** Transfers leadership before stopping, so that the cluster need not wait for an election. */
   async #transferBeforeStop(): Promise<void> {
-    const { limits } = this.#opts;
     const giveUp = new AbortController();
-    const untilMs = STOP_TRANSFER_ELECTIONS * limits.electionTicks * limits.tickMs;
+    const untilMs = STOP_TRANSFER_ELECTIONS * this.#pacer.electionMs;
     const cancel = this.#modules.clock.timer(untilMs, () => giveUp.abort(new Error('took too long')));
     await this.#admin.transfer(giveUp.signal).catch((error) => {
       this.#modules.log.debug('cannot transfer leadership', { err: error });
@@ -293,7 +326,9 @@ export class ConsensusServer implements AsyncDisposable {
       admit: (sender) => this.#roster.admit(sender),
       received: (messages) => this.#received(messages),
       unreachable: (raftId) => this.#loop.run(() => this.#node.reportUnreachable(raftId)),
-      lineEnded: (raftId) => this.#loop.lineEnded(raftId),
+      lineEnded: (raftId) => {
+        if (this.#roster.wasHeard(raftId, TIMED_OUT_LINE_MS)) this.#loop.lineEnded(raftId);
+      },
       snapshotSent: (raftId, ok) => this.#loop.run(() => this.#node.reportSnapshot(raftId, ok)),
       openSnapshot: (info) => snapshots.read(info),
       receiveSnapshot: (info) =>
@@ -302,10 +337,13 @@ export class ConsensusServer implements AsyncDisposable {
     };
   }
 
-  #received(messages: readonly Message[]): void {
+  #received(batch: readonly Message[]): void {
+    const messages = batch.filter((message) => !this.#pacer.take(message));
     const from = messages[0]?.from;
-    if (from !== undefined) this.#roster.messageReceived(from);
+    if (from === undefined) return;
+    this.#roster.messageReceived(from);
     this.#loop.received(messages);
+    if (this.#isOutOfContact) this.#reportContact();
   }
 
   /** Raft accepts or rejects the snapshot; an accepted one is installed by the disk write that follows. */
@@ -354,6 +392,8 @@ export class ConsensusServer implements AsyncDisposable {
   #reportLeadership({ term, leader, leading }: LocalLeadership): void {
     if (leader !== 0) this.#news.leaderKnown();
     this.#metrics.leadershipChanged(term, leading);
+    this.#pacer.leadershipChanged(term, leader);
+    this.#isOutOfContact = false;
     const member = this.#roster.find(leader);
     const leadership = { term, leading, ...(member !== undefined && { leader: member }) };
     this.#port.post({ kind: 'leadership', leadership });
@@ -370,14 +410,17 @@ export class ConsensusServer implements AsyncDisposable {
   }
 
   #status(): ServerStatus {
-    const { term, commit, progress } = this.#node.status();
+    const { term, commit, progress, leader } = this.#node.status();
     const hears = (raftId: number): boolean => this.#transport?.hears(raftId) === true;
     return {
       self: this.#roster.self,
       term,
       commitIndex: commit,
       snapshotIndex: this.#state.snapshots.latest?.index ?? 0,
-      members: this.#roster.status(progress, hears),
+      members: this.#roster.status(progress, hears).map((status) => {
+        const follows = leader === 0 ? this.#pacer.leaderOf(status.member.raftId) : 0;
+        return follows === 0 ? status : { ...status, follows };
+      }),
     };
   }
 

@@ -18,6 +18,11 @@ export interface Leadership {
   readonly leader?: Member;
   /** This member is the leader and has committed an entry of its term, so it accepts writes. */
   readonly leading: boolean;
+  /**
+   * The leader has been silent for a moment, or this member leads and its quorum has. Long election timeouts make this
+   * state last. Changes without a call of the `onLeadership` listeners.
+   */
+  readonly isOutOfContact?: boolean;
 }
 
 /**
@@ -50,6 +55,8 @@ export interface MemberStatus {
   readonly reachable: boolean;
   /** Last log index known to be stored by the member. Set on the leader only. */
   readonly matchIndex?: number;
+  /** Raft id of the leader that the member follows. Set only while this manager knows no leader. */
+  readonly follows?: number;
 }
 
 export interface ConsensusStatus {
@@ -90,8 +97,11 @@ export interface Membership {
   removeMember(raftId: number): Promise<void>;
   /** Transfers leadership to another voter with an up-to-date log. Resolves once another manager leads. */
   transferLeadership(): Promise<void>;
-  /** Sets how much longer than the election timeout a silent leader stays, unless its connections break. */
-  setLeaderGrace(graceMs: number): void;
+  /**
+   * Sets how much longer than the election timeout a silent leader stays, unless its process closes its connections. As
+   * leader, this manager sends a heartbeat only every `heartbeatMs` if all others wait that long.
+   */
+  setLeaderGrace(graceMs: number, heartbeatMs?: number): void;
   /** Whether this manager was removed from the group. */
   isRemoved(): boolean;
   /**

@@ -62,7 +62,7 @@ export type ToServer =
   /** Starts a linearizable read. The answer `read` says which index must be applied first. */
   | { readonly kind: 'read'; readonly id: number }
   | { readonly kind: 'request'; readonly id: number; readonly request: Request }
-  | { readonly kind: 'leader-grace'; readonly graceMs: number }
+  | { readonly kind: 'leader-grace'; readonly graceMs: number; readonly heartbeatMs: number }
   | SnapshotToServer;
 
 export type SnapshotToServer =
@@ -111,6 +111,8 @@ export type OrderedToClient =
   /** These reads may continue once `index` is applied. */
   | { readonly kind: 'read'; readonly ids: readonly number[]; readonly index: number }
   | { readonly kind: 'leadership'; readonly leadership: Leadership }
+  /** See Leadership.isOutOfContact. */
+  | { readonly kind: 'contact'; readonly isLost: boolean }
   | { readonly kind: 'members'; readonly members: readonly Member[] }
   /** This manager was removed from the Raft group. A removed Raft id is never used again. */
   | { readonly kind: 'removed' }

@@ -43,7 +43,6 @@ const NO_BYTES = new Uint8Array();
 
 export interface RaftLoopOpts {
   readonly raftId: number;
-  readonly tickMs: number;
   readonly requestTimeoutMs: number;
 }
 
@@ -143,10 +142,6 @@ export class RaftLoop implements Disposable {
       this.#reads.tick(this.#modules.clock.monotonicMs());
       if (this.#applying.shouldAsk()) this.#modules.port.post({ kind: 'how-far' });
     });
-  }
-
-  setLeaderGrace(graceMs: number): void {
-    this.run(() => this.#modules.node.setGraceTicks(Math.ceil(graceMs / this.#opts.tickMs)));
   }
 
   /**

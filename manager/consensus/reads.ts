@@ -4,13 +4,8 @@ const ANSWER_TICKS_MAX = 15;
 interface WaitingRead {
   readonly id: number;
   readonly untilMs: number;
-}
-
-/** One read-index request and the reads that share it. */
-interface Round {
-  readonly context: Uint8Array;
-  readonly reads: readonly WaitingRead[];
-  ticks: number;
+  /** Number of the first request after the read arrived. The answer to it or to any later one is new enough. */
+  readonly round: number;
 }
 
 export interface PendingReadsModules {
@@ -23,15 +18,17 @@ export interface PendingReadsModules {
 }
 
 /**
- * Linearizable reads that wait for a read index. All waiting reads share one request; reads that arrive while it runs
- * share the next one.
+ * Linearizable reads that wait for a read index. Reads that arrive while a request runs share the next one. That is sent
+ * after the answer or with the next tick, so that a read takes one round trip, however long that is.
  */
 export class PendingReads {
   readonly #modules: PendingReadsModules;
-  #waiting: WaitingRead[] = [];
-  #round: Round | undefined;
-  #rounds = 0;
   readonly #processId: Uint8Array;
+  /** Oldest first. */
+  #waiting: WaitingRead[] = [];
+  /** Number of the last request. */
+  #round = 0;
+  #ticksSinceRequest = 0;
 
   /** `processId`: random bytes that tell the requests of this process from those before a restart. */
   constructor(processId: Uint8Array, modules: PendingReadsModules) {
@@ -40,57 +37,57 @@ export class PendingReads {
   }
 
   add(id: number, untilMs: number): void {
-    this.#waiting.push({ id, untilMs });
+    this.#waiting.push({ id, untilMs, round: this.#round + 1 });
   }
 
   /** Requests the read index for the waiting reads, unless a request is running. */
   flush(): void {
-    if (this.#round !== undefined || this.#waiting.length === 0) return;
-    const context = this.#nextContext();
-    if (!this.#modules.ask(context)) return;
-    this.#round = { context, reads: this.#waiting, ticks: 0 };
-    this.#waiting = [];
+    if (this.#isUnasked(this.#waiting[0])) this.#ask();
   }
 
-  /**
-   * Handles a read index from Raft. Answers to abandoned requests are ignored: they may be older than reads added
-   * since.
-   */
+  /** Handles a read index from Raft. It holds for the reads that arrived before its request, however late it comes. */
   answered(context: Uint8Array, index: number): void {
-    const round = this.#round;
-    if (round === undefined || Buffer.compare(round.context, context) !== 0) return;
-    this.#round = undefined;
-    this.#modules.answer(
-      round.reads.map((read) => read.id),
-      index,
-    );
+    const round = this.#roundOf(context);
+    const ids = this.#take((read) => read.round <= round);
+    if (ids.length === 0) return;
+    this.#modules.answer(ids, index);
     this.flush();
   }
 
   tick(nowMs: number): void {
-    const round = this.#round;
-    if (round !== undefined) {
-      round.ticks += 1;
-      if (round.ticks >= ANSWER_TICKS_MAX) this.#askAgain(round.reads);
-    }
-    const late = this.#waiting.filter((read) => read.untilMs <= nowMs);
-    if (late.length > 0) {
-      this.#waiting = this.#waiting.filter((read) => read.untilMs > nowMs);
-      this.#modules.giveUp(late.map((read) => read.id));
-    }
-    this.flush();
+    if (this.#waiting.length === 0) return;
+    const late = this.#take((read) => read.untilMs <= nowMs);
+    if (late.length > 0) this.#modules.giveUp(late);
+    this.#ticksSinceRequest += 1;
+    const isOverdue = this.#waiting.length > 0 && this.#ticksSinceRequest >= ANSWER_TICKS_MAX;
+    if (isOverdue || this.#isUnasked(this.#waiting.at(-1))) this.#ask();
   }
 
-  #nextContext(): Uint8Array {
-    this.#rounds += 1;
+  #isUnasked(read: WaitingRead | undefined): boolean {
+    return read !== undefined && read.round > this.#round;
+  }
+
+  /** Removes the matching reads and returns their ids. */
+  #take(matches: (read: WaitingRead) => boolean): number[] {
+    const ids = this.#waiting.filter(matches).map(({ id }) => id);
+    if (ids.length > 0) this.#waiting = this.#waiting.filter((read) => !matches(read));
+    return ids;
+  }
+
+  #ask(): void {
     const context = Buffer.alloc(this.#processId.length + 8);
     context.set(this.#processId);
-    context.writeDoubleLE(this.#rounds, this.#processId.length);
-    return context;
+    context.writeDoubleLE(this.#round + 1, this.#processId.length);
+    if (!this.#modules.ask(context)) return;
+    this.#round += 1;
+    this.#ticksSinceRequest = 0;
   }
 
-  #askAgain(reads: readonly WaitingRead[]): void {
-    this.#round = undefined;
-    this.#waiting = [...reads, ...this.#waiting];
+  /** Returns the number of the request; 0 if another process has made it. */
+  #roundOf(context: Uint8Array): number {
+    const { length } = this.#processId;
+    const isOwn =
+      context.length === length + 8 && Buffer.compare(context.subarray(0, length), this.#processId) === 0;
+    return isOwn ? Buffer.from(context).readDoubleLE(length) : 0;
   }
 }

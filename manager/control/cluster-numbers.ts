@@ -1,6 +1,7 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
+import { CLUSTER_DEFAULTS } from './cluster-defaults.ts';
 
 const NS_PER_MS = 1_000_000;
 
@@ -25,6 +26,51 @@ export function checkClusterNumbers(spec: ClusterSpec): void {
     throw invalid(
       `invalid HeartbeatPeriod ${periodMs}ms: expected ${heartbeatPeriodMsMin}ms to ${heartbeatPeriodMsMax}ms`,
     );
+}
+
+/*
+ * ElectionTick and HeartbeatTick of the Engine API. A tick is a second, as in Docker Swarm. Every cluster stores Docker's
+ * defaults, 10 and 1, so these are no choice of its operator: they leave the times to the managers.
+ */
+
+const TICK_MS = 1_000;
+/** A cluster accepts no change for this long after its leader has lost power. */
+const ELECTION_TICKS_MAX = 300;
+
+type RaftTicks = Pick<ClusterSpec, 'electionTicks' | 'heartbeatTicks'>;
+
+export interface RequestedRaftTimes {
+  /** Least time that a silent leader stays; 0 if the managers choose. */
+  readonly electionMs: number;
+  /** Time between two heartbeats of the leader; 0 if the managers choose. */
+  readonly heartbeatMs: number;
+}
+
+/** Returns the times that the settings ask for. Values that earlier releases stored without a check are brought into range. */
+export function requestedRaftTimes(spec: RaftTicks): RequestedRaftTimes {
+  const { electionTicks, heartbeatTicks } = withDefaults(spec);
+  const isHeartbeatChosen = heartbeatTicks !== CLUSTER_DEFAULTS.heartbeatTicks;
+  const isChosen = isHeartbeatChosen || electionTicks !== CLUSTER_DEFAULTS.electionTicks;
+  const electionMs = isChosen ? Math.min(electionTicks, ELECTION_TICKS_MAX) * TICK_MS : 0;
+  const heartbeatMs = isHeartbeatChosen ? Math.min(heartbeatTicks * TICK_MS, electionMs - TICK_MS) : 0;
+  return { electionMs, heartbeatMs };
+}
+
+/** Throws INVALID_ARGUMENT for ticks that cannot be applied. Stored values pass, because clients send them with every update. */
+export function checkRaftTicks(spec: RaftTicks, stored: RaftTicks): void {
+  if (spec.electionTicks === stored.electionTicks && spec.heartbeatTicks === stored.heartbeatTicks) return;
+  const { electionTicks, heartbeatTicks } = withDefaults(spec);
+  if (electionTicks > heartbeatTicks && electionTicks <= ELECTION_TICKS_MAX) return;
+  throw invalid(
+    `invalid ElectionTick ${electionTicks}: expected more than HeartbeatTick (${heartbeatTicks}) and at most ${ELECTION_TICKS_MAX}; a tick is one second`,
+  );
+}
+
+function withDefaults({ electionTicks, heartbeatTicks }: RaftTicks): RaftTicks {
+  return {
+    electionTicks: electionTicks || CLUSTER_DEFAULTS.electionTicks,
+    heartbeatTicks: heartbeatTicks || CLUSTER_DEFAULTS.heartbeatTicks,
+  };
 }
 
 function invalid(message: string): ShoalError {

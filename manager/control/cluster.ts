@@ -6,7 +6,7 @@ import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
 import type { Store } from '../store/view.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
-import { checkClusterNumbers } from './cluster-numbers.ts';
+import { checkClusterNumbers, checkRaftTicks } from './cluster-numbers.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
 import { withoutStoredFields } from './unstored.ts';
 
@@ -67,7 +67,7 @@ export class ClusterSettings {
       throw new ShoalError('OUT_OF_SEQUENCE', 'update out of sequence');
     const { forceRotate } = cluster.spec;
     const defaults = { ...CLUSTER_DEFAULTS, ...(forceRotate !== undefined && { forceRotate }) };
-    const spec = mergedSpec(defaults, requested);
+    const spec = mergedSpec(defaults, requested, cluster.spec);
     const joinSecrets = rotatedSecrets(cluster, rotate.tokens, random);
     const { unlockKey: _key, settingsVersion: _version, ...rest } = withoutStoredFields(cluster);
     const unlockKey = unlockKeyFor({ ...cluster, spec }, rotate.unlockKey, random);
@@ -93,7 +93,11 @@ const EXPIRY_HOURS_MAX = 2_562_047;
  * Applies the requested settings to the default ones and checks the result. Throws INVALID_ARGUMENT or NOT_IMPLEMENTED
  * with Swarm's messages.
  */
-export function mergedSpec(defaults: ClusterSpec, requested: Partial<ClusterSpec>): ClusterSpec {
+export function mergedSpec(
+  defaults: ClusterSpec,
+  requested: Partial<ClusterSpec>,
+  stored = defaults,
+): ClusterSpec {
   const spec = { ...defaults, ...requested };
   if (spec.name !== CLUSTER_NAME) throw invalid(`swarm spec must be named "${CLUSTER_NAME}"`);
   if (spec.nodeCertExpiryNs < HOUR_NS) throw invalid('minimum certificate expiry time is: 1h0m0s');
@@ -103,6 +107,7 @@ export function mergedSpec(defaults: ClusterSpec, requested: Partial<ClusterSpec
   if (spec.taskHistoryPerSlot < 0)
     throw notYet('an unlimited task history is not supported yet: set a limit');
   checkClusterNumbers(spec);
+  checkRaftTicks(spec, stored);
   return spec;
 }
 

@@ -1,4 +1,6 @@
 import type { Membership } from '#manager/consensus/consensus.ts';
+import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
+import { requestedRaftTimes } from '#manager/control/cluster-numbers.ts';
 import type { Store } from '#manager/store/view.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 
@@ -13,16 +15,22 @@ export interface LeaderGraceModules {
   readonly membership: Pick<Membership, 'setLeaderGrace'>;
 }
 
-/** Makes this manager wait longer for a silent leader while the cluster is large, until disposed of. */
+/** Makes this manager wait longer for a silent leader while the cluster is large or its settings ask for it, until disposed of. */
 export function followLeaderGrace({ store, membership }: LeaderGraceModules): Disposable {
-  let wasLarge = false;
+  let set = { graceMs: 0, heartbeatMs: 0 };
   const follow = (): void => {
-    const isLarge = store.view().nodes.size >= LIMITS.largeClusterNodesMin;
-    if (isLarge !== wasLarge) membership.setLeaderGrace(isLarge ? LARGE_CLUSTER_GRACE_MS : 0);
-    wasLarge = isLarge;
+    const { nodes, cluster } = store.view();
+    const { electionMs, heartbeatMs } = requestedRaftTimes(cluster?.spec ?? CLUSTER_DEFAULTS);
+    const graceMs = Math.max(
+      electionMs,
+      nodes.size >= LIMITS.largeClusterNodesMin ? LARGE_CLUSTER_GRACE_MS : 0,
+    );
+    if (graceMs !== set.graceMs || heartbeatMs !== set.heartbeatMs)
+      membership.setLeaderGrace(graceMs, heartbeatMs);
+    set = { graceMs, heartbeatMs };
   };
   const unfollow = store.subscribe(({ events }) => {
-    if (events.some(({ table }) => table === 'node')) follow();
+    if (events.some(({ table }) => table === 'node' || table === 'cluster')) follow();
   });
   follow();
   return { [Symbol.dispose]: unfollow };

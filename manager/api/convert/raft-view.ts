@@ -1,7 +1,7 @@
 import type { RaftLatency } from '#proto/gen/shoal.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { spareAfterMs } from '../../leader/spares.ts';
-import { quorumText } from '../quorum.ts';
+import { cutFromLeaderText, quorumText } from '../quorum.ts';
 import type { MemberReport, RaftReport } from '../raft-status.ts';
 import { hasQuorumAndLeader } from '../raft-status.ts';
 import { timestamp } from './time.ts';
@@ -101,7 +101,18 @@ function spareView(node: Node): SpareView[] {
   return [{ NodeID: id, Hostname: description?.hostname ?? '', Ready, AfterSeconds: afterMs / 1_000 }];
 }
 
-function messageOf({ quorum, leaderlessSinceMs }: RaftReport): string {
+function messageOf({
+  self,
+  view,
+  members,
+  quorum,
+  leader: ownLeader,
+  leaderlessSinceMs,
+}: RaftReport): string {
+  for (const { member, standing } of ownLeader === undefined ? members : []) {
+    const leader = members.find((other) => other.member.nodeId === standing?.leader)?.member;
+    if (leader !== undefined && leader.nodeId !== self) return cutFromLeaderText(leader, member, view);
+  }
   if (quorum.reachable < quorum.needed) return quorumText(quorum, leaderlessSinceMs);
   return 'There is no leader although enough managers answer: an election is running. If it does not end, check that the managers reach each other at their Raft addresses.';
 }

@@ -127,6 +127,8 @@ export class ConsensusClient implements ConsensusParts {
         return this.raftLog.releaseReads(this.#state.appliedIndex);
       case 'leadership':
         return this.consensus.setLeadership(message.leadership);
+      case 'contact':
+        return this.consensus.setOutOfContact(message.isLost);
       case 'members':
         return this.consensus.setMembers(message.members);
       case 'removed':

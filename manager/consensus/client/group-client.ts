@@ -45,6 +45,11 @@ export class GroupClient implements Consensus {
     this.#leadershipListeners.notify(leadership);
   }
 
+  setOutOfContact(isOutOfContact: boolean): void {
+    const { isOutOfContact: _before, ...leadership } = this.#leadership;
+    this.#leadership = isOutOfContact ? { ...leadership, isOutOfContact } : leadership;
+  }
+
   setMembers(members: readonly Member[]): void {
     this.#members = members;
     this.#memberListeners.notify(members);

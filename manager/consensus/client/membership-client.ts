@@ -24,8 +24,8 @@ export class MembershipClient implements Membership {
     await this.#connection.ask({ ask: 'transfer-leadership' });
   }
 
-  setLeaderGrace(graceMs: number): void {
-    this.#connection.post({ kind: 'leader-grace', graceMs });
+  setLeaderGrace(graceMs: number, heartbeatMs = 0): void {
+    this.#connection.post({ kind: 'leader-grace', graceMs, heartbeatMs });
   }
 
   isRemoved(): boolean {

@@ -33,8 +33,8 @@ const APPLIED_CHECK_MS = 5;
 export interface MembershipAdminOpts {
   readonly self: Peer;
   readonly requestTimeoutMs: number;
-  /** Time limit of one attempt to transfer leadership. */
-  readonly transferMs: number;
+  /** Returns the time limit of one attempt to transfer leadership. */
+  readonly transferMs: () => number;
 }
 
 export interface MembershipAdminModules {
@@ -116,10 +116,10 @@ export class MembershipAdmin {
       const target = this.#transferTargets()[attempt] ?? this.#transferTargets()[0];
       if (target === undefined) break;
       run(() => node.transferLeader(target.id));
-      const untilMs = clock.monotonicMs() + this.#opts.transferMs;
+      const untilMs = clock.monotonicMs() + this.#opts.transferMs();
       while (clock.monotonicMs() < untilMs) {
         if (this.#isOtherLeading()) return;
-        await clock.sleep(this.#opts.transferMs / 20, signal);
+        await clock.sleep(this.#opts.transferMs() / 20, signal);
       }
     }
     throw new ShoalError(

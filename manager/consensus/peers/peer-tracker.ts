@@ -10,8 +10,8 @@ const INTRODUCED_MAX = 256;
 
 export interface PeerTrackerOpts {
   readonly self: Peer;
-  /** A member is reachable if a message from it arrived within this time. */
-  readonly reachableMs: number;
+  /** A member is reachable if a message from it arrived within the returned time. */
+  readonly reachableMs: () => number;
 }
 
 export interface PeerTrackerModules {
@@ -62,9 +62,21 @@ export class PeerTracker {
   }
 
   isReachable(raftId: number): boolean {
+    return this.wasHeard(raftId, this.#opts.reachableMs());
+  }
+
+  /** Whether a message from the member arrived in the last `withinMs`; true for this member itself. */
+  wasHeard(raftId: number, withinMs: number): boolean {
     if (raftId === this.#opts.self.raftId) return true;
     const atMs = this.#heardAtMs.get(raftId);
-    return atMs !== undefined && this.#modules.clock.monotonicMs() - atMs <= this.#opts.reachableMs;
+    return atMs !== undefined && this.#modules.clock.monotonicMs() - atMs <= withinMs;
+  }
+
+  /** Whether the leader was heard in the last `withinMs`; if this member is the leader, whether a quorum was. */
+  hasContact(leader: number, withinMs: number): boolean {
+    if (leader !== this.#opts.self.raftId) return this.wasHeard(leader, withinMs);
+    const { voters } = this.#modules.history.current.confState;
+    return voters.filter((raftId) => this.wasHeard(raftId, withinMs)).length > voters.length / 2;
   }
 
   /** Forgets removed members. */

@@ -86,6 +86,13 @@ export interface Config {
   readonly preVote?: boolean;
 
   /**
+   * Of two members whose pre-votes cross, only the one with the newer log, or else the lower id, continues. Otherwise both
+   * may win theirs and split the votes, which is frequent if a round trip is not much shorter than electionTicks.
+   * Default: false.
+   */
+  readonly preVoteTieBreak?: boolean;
+
+  /**
    * How reads are confirmed. `lease` requires checkQuorum and members whose ticks run at about the same rate: see
    * leaseMarginTicks and the README. Default: `safe`.
    */
@@ -147,6 +154,7 @@ export function validate(config: Config): Settings {
     inflightBytesMax: config.inflightBytesMax ?? 0,
     checkQuorum: config.checkQuorum ?? false,
     preVote: config.preVote ?? false,
+    preVoteTieBreak: config.preVoteTieBreak ?? false,
     reads: config.reads ?? 'safe',
     leaseMarginTicks: config.leaseMarginTicks ?? 1,
     pendingReadsMax: config.pendingReadsMax ?? 65_536,

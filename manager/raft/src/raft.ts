@@ -66,6 +66,13 @@ export class Raft {
    */
   electionTimeout = 0;
 
+  /** The random part of electionTimeout, as a share of electionTicks. */
+  timeoutShare = 0;
+
+  /** The values of the configuration, or greater ones, see RawNode.setTimeouts. */
+  electionTicks: number;
+  heartbeatTicks: number;
+
   /** Ticks that a known leader gets beyond the election timeout, see RawNode.setGraceTicks. */
   graceTicks = 0;
 
@@ -99,6 +106,8 @@ export class Raft {
   constructor(config: Config) {
     this.settings = validate(config);
     this.id = config.id;
+    this.electionTicks = config.electionTicks;
+    this.heartbeatTicks = config.heartbeatTicks;
     this.trace = config.trace;
     this.log = new RaftLog(this.settings, config.storage);
     this.tracker = new Tracker(this.settings);

@@ -11,7 +11,7 @@ import { step } from './messages/step.ts';
 import { proposeAsLeader } from './messages/step-leader.ts';
 import { NO_MEMBER, Raft } from './raft.ts';
 import { appendResponses, applyResponse, hasReady, makeReady, type ReportedStates } from './ready.ts';
-import { becomeFollower } from './roles.ts';
+import { becomeFollower, scaleElectionTimeout } from './roles.ts';
 import { type Status, statusOf } from './status.ts';
 import { tick } from './tick.ts';
 import {
@@ -81,6 +81,22 @@ export class RawNode {
     if (!Number.isSafeInteger(ticks) || ticks < 0)
       throw new ConfigError(`graceTicks is ${ticks}: it must be a whole number from 0`);
     this.#raft.graceTicks = ticks;
+  }
+
+  /**
+   * Replaces electionTicks and heartbeatTicks, also for the running timers. Neither may be less than in the configuration,
+   * on which leases rest. Members need not agree on the values. Throws ConfigError.
+   */
+  setTimeouts(timeouts: Pick<Config, 'electionTicks' | 'heartbeatTicks'>): void {
+    const raft = this.#raft;
+    for (const name of ['electionTicks', 'heartbeatTicks'] as const) {
+      const [ticks, least] = [timeouts[name], raft.settings[name]];
+      if (!Number.isSafeInteger(ticks) || ticks < least)
+        throw new ConfigError(`${name} is ${ticks}: it must be a whole number from ${least}`);
+    }
+    raft.electionTicks = timeouts.electionTicks;
+    raft.heartbeatTicks = timeouts.heartbeatTicks;
+    scaleElectionTimeout(raft);
   }
 
   /** Campaigns now, as after an election timeout. */

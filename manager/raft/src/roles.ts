@@ -49,6 +49,12 @@ export function becomeLeader(raft: Raft): void {
   raft.trace?.({ kind: 'role-changed', role: 'leader', term: raft.term });
 }
 
+/** Gives up a pre-vote. The election timer keeps running, so that the next attempt is not delayed. */
+export function abandonPreVote(raft: Raft): void {
+  assert(raft.role === 'pre-candidate', `a ${raft.role} has no pre-vote to give up`);
+  enter(raft, 'follower');
+}
+
 function enter(raft: Raft, role: Role): void {
   raft.role = role;
   raft.trace?.({ kind: 'role-changed', role, term: raft.term });
@@ -62,7 +68,8 @@ function reset(raft: Raft, term: number): void {
   raft.leader = NO_MEMBER;
   raft.electionElapsed = 0;
   raft.heartbeatElapsed = 0;
-  drawElectionTimeout(raft);
+  raft.timeoutShare = raft.settings.random();
+  scaleElectionTimeout(raft);
   raft.transferee = NO_MEMBER;
   raft.timeoutNowSent = false;
   raft.pendingConfIndex = 0;
@@ -74,7 +81,7 @@ function reset(raft: Raft, term: number): void {
   if (raft.self !== undefined) raft.self.match = lastIndex;
 }
 
-function drawElectionTimeout(raft: Raft): void {
-  const { electionTicks, random } = raft.settings;
-  raft.electionTimeout = electionTicks + Math.floor(random() * electionTicks);
+/** Computes the election timeout from electionTicks and the random share that was drawn. */
+export function scaleElectionTimeout(raft: Raft): void {
+  raft.electionTimeout = Math.floor(raft.timeoutShare * raft.electionTicks) + raft.electionTicks;
 }

@@ -16,12 +16,12 @@ export function tick(raft: Raft): void {
 }
 
 function tickLeader(raft: Raft): void {
-  const { electionTicks, heartbeatTicks, checkQuorum } = raft.settings;
+  const { electionTicks, heartbeatTicks } = raft;
   raft.heartbeatElapsed += 1;
   const isTransferLate = raft.electionElapsed >= electionTicks;
   if (raft.overdueTicks >= electionTicks) {
     raft.electionElapsed = 0;
-    if (checkQuorum && !keepsQuorum(raft)) return;
+    if (raft.settings.checkQuorum && !keepsQuorum(raft)) return;
   }
   if (isTransferLate) abortTransfer(raft);
   if (raft.heartbeatElapsed < heartbeatTicks) return;

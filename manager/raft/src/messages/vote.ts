@@ -1,4 +1,5 @@
 import { NO_MEMBER, type Raft } from '../raft.ts';
+import { abandonPreVote } from '../roles.ts';
 import type { EntryId } from '../trace.ts';
 import { type Message, MessageType } from '../types.ts';
 import { isByTransfer, responseType } from './election.ts';
@@ -26,10 +27,9 @@ function ballot(raft: Raft, message: Message) {
  */
 export function withholdsVote(raft: Raft, message: Message): boolean {
   if (isByTransfer(message)) return false;
-  const { electionTicks, checkQuorum } = raft.settings;
   const remainingTicks =
-    checkQuorum && raft.leader !== NO_MEMBER
-      ? electionTicks - raft.overdueTicks
+    raft.settings.checkQuorum && raft.leader !== NO_MEMBER
+      ? raft.electionTicks - raft.overdueTicks
       : raft.silentUntil - raft.ticks;
   if (remainingTicks <= 0) return false;
   raft.trace?.({ kind: 'vote-ignored', ...ballot(raft, message), remainingTicks });
@@ -51,9 +51,17 @@ export function stepVote(raft: Raft, message: Message): void {
   raft.trace?.({ kind: 'vote-cast', ...ballot(raft, message) });
   // The term of the request: a pre-vote asks about a term that this member has not entered.
   raft.sendAfterAppend({ type: responseType(pre), to: message.from, from: raft.id, term: message.term });
-  if (pre) return;
-  raft.electionElapsed = 0;
-  raft.vote = message.from;
+  if (!pre) {
+    raft.electionElapsed = 0;
+    raft.vote = message.from;
+  } else if (yieldsTo(raft, message)) abandonPreVote(raft);
+}
+
+/** Whether this member leaves the election to the one whose pre-vote it grants, see Config.preVoteTieBreak. */
+function yieldsTo(raft: Raft, message: Message): boolean {
+  if (!raft.settings.preVoteTieBreak || raft.role !== 'pre-candidate') return false;
+  const { term, index } = lastOf(message);
+  return message.from < raft.id || term !== raft.log.last.term || index !== raft.log.last.index;
 }
 
 /** Includes the commit index, see learnCommit. */

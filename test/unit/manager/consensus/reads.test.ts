@@ -35,16 +35,39 @@ test('reads: reads that arrive during a request share the next one', (t) => {
   ]);
 });
 
-test('reads: an unanswered request is repeated, and its late answer is ignored', (t) => {
+test('reads: an unanswered request is repeated, and its late answer counts for the reads before it', (t) => {
   const { asked, answered, reads } = setup();
   reads.add(1, LATER);
   reads.flush();
   for (let tick = 0; tick < 15; tick += 1) reads.tick(0);
   t.is(asked.length, 2);
+  reads.add(2, LATER);
   reads.answered(asked[0] as Uint8Array, 5);
-  t.deepEqual(answered, []);
+  reads.answered(asked[1] as Uint8Array, 7);
+  t.deepEqual(answered, [[[1], 5]]);
+  reads.answered(asked[2] as Uint8Array, 9);
+  t.deepEqual(answered.at(-1), [[2], 9]);
+});
+
+test('reads: a read does not wait for the answer to an earlier request longer than a tick', (t) => {
+  const { asked, answered, reads } = setup();
+  for (const id of [1, 2]) {
+    reads.add(id, LATER);
+    reads.flush();
+  }
+  reads.tick(0);
   reads.answered(asked[1] as Uint8Array, 9);
-  t.deepEqual(answered, [[[1], 9]]);
+  t.deepEqual(answered, [[[1, 2], 9]]);
+});
+
+test('reads: the answer to a request of an earlier process is ignored', (t) => {
+  const { asked, answered, reads } = setup();
+  reads.add(1, LATER);
+  reads.flush();
+  const context = Buffer.from(asked[0] as Uint8Array);
+  context.write('past');
+  reads.answered(context, 5);
+  t.deepEqual(answered, []);
 });
 
 test('reads: without a leader they wait until they time out', (t) => {

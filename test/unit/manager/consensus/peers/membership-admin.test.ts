@@ -25,7 +25,7 @@ class SlowlyApplied {
   constructor() {
     const confState = { ...NO_MEMBERSHIP.confState, voters: [1, 2] };
     const current = { ...NO_MEMBERSHIP, peers: [peer(1), peer(2)], confState };
-    const opts = { self: peer(1), requestTimeoutMs: 1_000, transferMs: 100 };
+    const opts = { self: peer(1), requestTimeoutMs: 1_000, transferMs: () => 100 };
     this.admin = new MembershipAdmin(opts, {
       node: {
         status: () => ({ commit: this.#last, applied: this.#applied }),

@@ -1,0 +1,175 @@
+import type { Message, RawNode } from 'raft-ts';
+import type { Clock } from '#proto/base/clock.ts';
+import type { Metrics } from '#proto/base/metrics.ts';
+import type { ConsensusLimits } from '../opts.ts';
+import { decodeProbe, encodeProbe, PROBE_EVERY_TICKS, type Probe } from './probes.ts';
+import { electionMsOf, syncMsOf } from './timeouts.ts';
+
+/** How long what was measured of another member counts. */
+const MEMORY_MS = 20_000;
+/** Disk writes are remembered by number, because an idle cluster makes none. */
+const SYNCS_KEPT = 8;
+
+export type PacerOpts = Pick<ConsensusLimits, 'tickMs' | 'electionTicks' | 'heartbeatTicks'>;
+
+export interface PacerModules {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly metrics: Pick<Metrics, 'gauge'>;
+  readonly self: () => number;
+  readonly members: () => readonly { readonly raftId: number }[];
+  readonly node: () => Pick<RawNode, 'setTimeouts' | 'setGraceTicks'>;
+  readonly send: (message: Message) => void;
+  /** Called when a member has answered a probe, so that messages pass in both directions. */
+  readonly answered: (raftId: number) => void;
+}
+
+/** What is known of another member. */
+interface Link {
+  roundTrips: { readonly ms: number; readonly atMs: number }[];
+  /** Tick at which the last round trip ended. */
+  measuredTick: number;
+  last: Probe;
+  heardMs: number;
+}
+
+/**
+ * Measures round trips and disk writes, and keeps Raft's timeouts in step with them. Pauses of a process are not measured:
+ * round trips are counted in ticks, which stand still meanwhile, and probes that waited for a paused member get no answer.
+ */
+export class Pacer {
+  readonly #opts: PacerOpts;
+  readonly #modules: PacerModules;
+  readonly #gauge: ReturnType<Metrics['gauge']>;
+  readonly #links = new Map<number, Link>();
+  #syncsMs: readonly number[] = [];
+  #ticks = 0;
+  #tickedMs = Number.NEGATIVE_INFINITY;
+  #wasPaused = false;
+  #probedMs = Number.NEGATIVE_INFINITY;
+  #term = 0;
+  #leader = 0;
+  #leaderlessTerms = 0;
+  #wanted = { graceMs: 0, heartbeatMs: 0 };
+  #timeouts: Pick<PacerOpts, 'electionTicks' | 'heartbeatTicks'>;
+
+  constructor(opts: PacerOpts, modules: PacerModules) {
+    this.#opts = opts;
+    this.#modules = modules;
+    this.#timeouts = opts;
+    const help = 'Time after which this manager may replace a silent leader';
+    this.#gauge = modules.metrics.gauge('shoal_raft_election_timeout_seconds', help);
+  }
+
+  /** The election timeout without the leader's grace. */
+  get electionMs(): number {
+    return this.#timeouts.electionTicks * this.#opts.tickMs;
+  }
+
+  /** The time within which a member that works answers its leader. */
+  get reachableMs(): number {
+    const slowerTicks = this.#timeouts.heartbeatTicks - this.#opts.heartbeatTicks;
+    return 2 * this.electionMs + slowerTicks * this.#opts.tickMs;
+  }
+
+  /** Returns the leader that a member has named in its latest probes; 0 if none. */
+  leaderOf(raftId: number): number {
+    const link = this.#links.get(raftId);
+    const withinMs = this.reachableMs + PROBE_EVERY_TICKS * this.#opts.tickMs;
+    return link !== undefined && this.#modules.clock.monotonicMs() - link.heardMs <= withinMs
+      ? link.last.leader
+      : 0;
+  }
+
+  /** See Membership.setLeaderGrace. */
+  setLeaderGrace(graceMs: number, heartbeatMs: number): void {
+    this.#wanted = { graceMs, heartbeatMs };
+    this.#modules.node().setGraceTicks(Math.ceil(graceMs / this.#opts.tickMs));
+    this.#adjust();
+  }
+
+  synced(ms: number): void {
+    this.#syncsMs = [...this.#syncsMs.slice(1 - SYNCS_KEPT), ms];
+  }
+
+  leadershipChanged(term: number, leader: number): void {
+    if (leader !== 0) this.#leaderlessTerms = 0;
+    else if (term !== this.#term && this.#term !== 0) this.#leaderlessTerms += 1;
+    this.#term = term;
+    this.#leader = leader;
+    this.#adjust();
+  }
+
+  tick(nowMs: number, lateMs: number): void {
+    this.#ticks += 1;
+    this.#tickedMs = nowMs;
+    this.#wasPaused = this.#isPause(lateMs);
+    if (nowMs - this.#probedMs < PROBE_EVERY_TICKS * this.#opts.tickMs) return;
+    this.#probedMs = nowMs;
+    const others = this.#others();
+    for (const [raftId, link] of this.#links) {
+      link.roundTrips = link.roundTrips.filter(({ atMs }) => nowMs - atMs < MEMORY_MS);
+      if (nowMs - link.heardMs >= MEMORY_MS || !others.includes(raftId)) this.#links.delete(raftId);
+    }
+    for (const raftId of others) this.#send(raftId, false, this.#ticks);
+    this.#adjust();
+  }
+
+  /** Handles the message and returns true if it is a probe or the answer to one. */
+  take(message: Message): boolean {
+    const probe = decodeProbe(message);
+    if (probe === undefined) return false;
+    const nowMs = this.#modules.clock.monotonicMs();
+    const known = this.#links.get(message.from) ?? { roundTrips: [], measuredTick: 0 };
+    const link: Link = { ...known, last: probe, heardMs: nowMs };
+    this.#links.set(message.from, link);
+    if (probe.isAnswer) {
+      this.#modules.answered(message.from);
+      this.#measure(link, probe.tick, nowMs);
+    } else if (!this.#wasPaused && !this.#isPause(nowMs - this.#tickedMs))
+      this.#send(message.from, true, probe.tick);
+    return true;
+  }
+
+  /** Measures one probe at a time, so that all probes that one interruption has delayed count once. */
+  #measure(link: Link, sentTick: number, nowMs: number): void {
+    if (sentTick < link.measuredTick || sentTick > this.#ticks) return;
+    link.measuredTick = this.#ticks;
+    link.roundTrips.push({ ms: (this.#ticks - sentTick) * this.#opts.tickMs, atMs: nowMs });
+    this.#adjust();
+  }
+
+  #isPause(ms: number): boolean {
+    return ms > this.#opts.heartbeatTicks * this.#opts.tickMs;
+  }
+
+  #others(): number[] {
+    const self = this.#modules.self();
+    return this.#modules.members().flatMap(({ raftId }) => (raftId === self ? [] : [raftId]));
+  }
+
+  #send(to: number, isAnswer: boolean, tick: number): void {
+    const leader = this.#leader;
+    const graceMs = leader === 0 ? 0 : this.#wanted.graceMs;
+    const probe = { isAnswer, tick, syncMs: syncMsOf(this.#syncsMs), graceMs, leader };
+    this.#modules.send(encodeProbe(this.#modules.self(), to, probe));
+  }
+
+  #adjust(): void {
+    const { tickMs, electionTicks, heartbeatTicks } = this.#opts;
+    const links = [...this.#links.values()];
+    const measurements = {
+      roundTripsMs: links.map(({ roundTrips }) => roundTrips.map(({ ms }) => ms)),
+      syncMs: Math.max(syncMsOf(this.#syncsMs), ...links.map(({ last }) => last.syncMs)),
+      leaderlessTerms: this.#leaderlessTerms,
+    };
+    // A member that knows no leader, or has not applied the cluster's settings, expects frequent heartbeats.
+    const gracesMs = this.#others().map((raftId) => this.#links.get(raftId)?.last.graceMs ?? 0);
+    const heartbeatMs = Math.min(this.#wanted.heartbeatMs, ...gracesMs);
+    this.#timeouts = {
+      electionTicks: Math.ceil(electionMsOf(measurements, electionTicks * tickMs) / tickMs),
+      heartbeatTicks: Math.max(heartbeatTicks, Math.floor(heartbeatMs / tickMs)),
+    };
+    this.#modules.node().setTimeouts(this.#timeouts);
+    this.#gauge.set((this.electionMs + this.#wanted.graceMs) / 1_000);
+  }
+}

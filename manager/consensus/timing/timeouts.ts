@@ -1,0 +1,47 @@
+/*
+ * Chooses Raft's timeouts from what a manager has measured. All times are in milliseconds.
+ */
+
+/** Round trips that are exceptions and do not count: one pause of the network must not delay the next failover. */
+const ROUND_TRIP_OUTLIERS = 1;
+const SYNC_OUTLIERS = 1;
+/** Limit on the time that is added for round trips above the usual one, as lost packets cause them. */
+const SPREAD_MS_MAX = 2_500;
+/** A disk write blocks the Raft thread, and a new segment or a snapshot takes several in a row. */
+const SYNCS_IN_A_ROW = 3;
+const BACKOFF_FACTOR_MAX = 8;
+const ELECTION_MS_MAX = 10_000;
+
+export interface Measurements {
+  /** The recent round trips to each other member. */
+  readonly roundTripsMs: readonly (readonly number[])[];
+  /** Duration of a disk write on the slowest member. */
+  readonly syncMs: number;
+  /** Terms that have begun since a leader was last known. */
+  readonly leaderlessTerms: number;
+}
+
+/**
+ * Returns the election timeout: at least `leastMs`, about three round trips to the farthest member, and long enough for
+ * the slowest disk. It doubles with each election that follows a failed one.
+ */
+export function electionMsOf(
+  { roundTripsMs, syncMs, leaderlessTerms }: Measurements,
+  leastMs: number,
+): number {
+  const usualMs = Math.max(0, ...roundTripsMs.map((times) => longest(times, Math.floor(times.length / 2))));
+  const longMs = Math.max(0, ...roundTripsMs.map((times) => longest(times, ROUND_TRIP_OUTLIERS)));
+  const neededMs = usualMs + Math.max(Math.min(2 * longMs, SPREAD_MS_MAX), SYNCS_IN_A_ROW * syncMs);
+  const factor = Math.min(2 ** Math.max(0, leaderlessTerms - 1), BACKOFF_FACTOR_MAX);
+  return Math.max(leastMs, Math.min(factor * Math.max(leastMs, neededMs), ELECTION_MS_MAX));
+}
+
+/** Returns the duration of a disk write to reckon with, given the recent ones. */
+export function syncMsOf(syncsMs: readonly number[]): number {
+  return longest(syncsMs, SYNC_OUTLIERS);
+}
+
+/** Returns the longest time after the `skipped` longest ones; the shortest if there are too few, 0 if there is none. */
+function longest(times: readonly number[], skipped: number): number {
+  return times.toSorted((a, b) => b - a)[Math.min(skipped, times.length - 1)] ?? 0;
+}
