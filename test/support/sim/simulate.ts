@@ -1,5 +1,6 @@
 import { nullLog } from '#proto/base/log.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
+import { checkDistantGroup } from './checks/distance.ts';
 import { OperationHistories } from './checks/operation-histories.ts';
 import { Clients } from './clients.ts';
 import { Disaster } from './faults/disaster.ts';
@@ -55,6 +56,7 @@ const RARE: readonly FaultKind[] = [
 const QUIET_AFTER_MS = 900;
 const QUIET_MS = 600;
 const FAREWELL_SHARE = 0.25;
+const DISTANCE_SHARE = 0.08;
 
 /**
  * Runs one history: a group forms, clients use it while faults occur, then all faults end and the group must recover.
@@ -187,7 +189,10 @@ class History {
     for (const { life, name } of managers)
       if (life?.parts !== undefined) checker.hash(name, life.machine.version, life.machine.hash());
     if (checker.violation === undefined && this.#group.strangers.length > 0) await this.#stayQuiet();
-    if (checker.violation === undefined && this.#random.next() < FAREWELL_SHARE) await this.#farewell();
+    if (checker.violation !== undefined) return;
+    const dice = this.#random.next();
+    if (dice < FAREWELL_SHARE) await this.#farewell();
+    else if (dice < FAREWELL_SHARE + DISTANCE_SHARE) await checkDistantGroup(this.#group, this.#random);
   }
 
   /** A healthy leader that is stopped must hand over leadership first. */

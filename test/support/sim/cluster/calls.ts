@@ -2,6 +2,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import { type Method, methodsOf } from '#proto/rpc/methods.ts';
 import type { CallInfo, CallOpts, PeerIdentity, RpcDialer, ServiceName } from '#proto/rpc/types.ts';
+import type { SimNetwork } from '../group/network.ts';
 import type { Owner, SimTime } from '../time.ts';
 import { Inbox } from './inbox.ts';
 
@@ -16,7 +17,7 @@ export interface CallProcess {
 export interface SimCallsModules {
   readonly time: SimTime;
   readonly random: Random;
-  readonly network: { isCut(from: string, to: string): boolean };
+  readonly network: Pick<SimNetwork, 'isCut' | 'distanceMs'>;
 }
 
 type Implementations = Partial<Record<ServiceName, object>>;
@@ -76,7 +77,7 @@ export class SimCalls {
     caller: CallProcess,
     { service, method, addr }: { service: ServiceName; method: Method; addr: string },
     messages: AsyncIterable<unknown>,
-    { signal }: CallOpts,
+    { signal, timeoutMs }: CallOpts,
   ): AsyncGenerator<unknown> {
     // An ended process may still run callbacks that were scheduled before.
     if (caller.owner.gone) await new Promise(() => undefined);
@@ -95,9 +96,13 @@ export class SimCalls {
     this.#open.add(call);
     const abort = (): void => call.cancel(signal?.reason);
     signal?.addEventListener('abort', abort, { once: true });
+    const late = (): void => call.cancel(new ShoalError('DEADLINE_EXCEEDED', `no response from ${addr}`));
+    const cancel =
+      timeoutMs === undefined ? undefined : this.#modules.time.after(timeoutMs, late, caller.owner);
     try {
       yield* call.run(messages, handler);
     } finally {
+      cancel?.();
       signal?.removeEventListener('abort', abort);
       call.cancel(new ShoalError('CANCELLED', 'the caller has ended the call'));
     }
@@ -194,7 +199,8 @@ class Call {
     let cutSinceMs: number | undefined;
     const deliver = (): void => {
       if (this.#ended.signal.aborted) return;
-      if (!network.isCut(from.machine, to.machine)) {
+      // TCP needs both directions.
+      if (!network.isCut(from.machine, to.machine) && !network.isCut(to.machine, from.machine)) {
         cutSinceMs = undefined;
         return underWay.shift()?.(inbox);
       }
@@ -205,7 +211,8 @@ class Call {
     return (arrive: (inbox: Inbox) => void): void => {
       if (from.owner.gone) return;
       underWay.push(arrive);
-      lastAtMs = Math.max(lastAtMs, time.nowMs + random.next() * DELAY_MS);
+      const delayMs = network.distanceMs(from.machine, to.machine) + random.next() * DELAY_MS;
+      lastAtMs = Math.max(lastAtMs, time.nowMs + delayMs);
       time.after(lastAtMs - time.nowMs, deliver, to.owner);
     };
   }

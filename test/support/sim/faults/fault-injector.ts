@@ -32,6 +32,7 @@ const END_EACH_WITHIN_MS = 60;
 /** Room left on a nearly full disk: about one segment of the log and the next. */
 const ROOM_BYTES_MAX = 80_000;
 const FULL_MS_MAX = 1500;
+const DISTANCE_MS_MAX = 150;
 const STALL_MS_MAX = 1200;
 /** How long a stopped manager stays away. */
 const STOPPED_MS_MAX = 300;
@@ -125,6 +126,8 @@ export class FaultInjector {
       (manager) => this.#cutOneWay(manager),
       () => this.#split(),
       (manager) => this.#slowLink(manager),
+      (manager) => this.#cutLink(manager),
+      (manager) => this.#moveAway(manager),
     ],
     disks: [
       (manager) => this.#fillDisk(manager),
@@ -217,6 +220,20 @@ export class FaultInjector {
     for (const other of this.#othersThan(manager))
       if (hears) this.#group.network.cut(manager.raftAddr, other.raftAddr);
       else this.#group.network.cut(other.raftAddr, manager.raftAddr);
+  }
+
+  /** Cuts one direction of one link; both managers still reach all others. */
+  #cutLink(manager: SimManager): void {
+    const other = this.#anyone();
+    if (other === manager) return;
+    this.#group.note(`fault: ${other.name} does not hear ${manager.name}`);
+    this.#group.network.cut(manager.raftAddr, other.raftAddr);
+  }
+
+  #moveAway(manager: SimManager): void {
+    const ms = this.#random.next() * DISTANCE_MS_MAX;
+    this.#group.note(`fault: ${manager.name} is ${ms.toFixed(0)} ms away`);
+    this.#group.network.moveAway(manager.raftAddr, ms);
   }
 
   #split(): void {

@@ -52,6 +52,7 @@ export class SimNetwork {
   readonly #stations = new Map<string, Station>();
   readonly #cut = new Set<string>();
   readonly #slowMs = new Map<string, number>();
+  readonly #distanceMs = new Map<string, number>();
   /** Incremented by `forgetAll`: messages of an earlier number are lost. */
   #era = 0;
   snapshotsSent = 0;
@@ -92,7 +93,18 @@ export class SimNetwork {
     this.#slowMs.set(`${from} ${to}`, ms);
   }
 
+  /** Moves a machine away: everything that it sends or receives takes `ms` longer. */
+  moveAway(machine: string, ms: number): void {
+    this.#distanceMs.set(machine, ms);
+  }
+
+  /** Returns the time that the distance between two machines adds in each direction. */
+  distanceMs(from: string, to: string): number {
+    return from === to ? 0 : (this.#distanceMs.get(from) ?? 0) + (this.#distanceMs.get(to) ?? 0);
+  }
+
   heal(): void {
+    this.#distanceMs.clear();
     this.#cut.clear();
     this.#slowMs.clear();
   }
@@ -191,7 +203,8 @@ export class SimNetwork {
     const { delayMsMin, delayMsMax, lateChance } = this.opts;
     const lateMs = random.next() < lateChance ? random.next() * LATE_MS_MAX : 0;
     const slowMs = this.#slowMs.get(`${from.self.raftAddr} ${to.raftAddr}`) ?? 0;
-    return delayMsMin + random.next() * (delayMsMax - delayMsMin) + lateMs + random.next() * slowMs;
+    const leastMs = delayMsMin + this.distanceMs(from.self.raftAddr, to.raftAddr);
+    return leastMs + random.next() * (delayMsMax - delayMsMin) + lateMs + random.next() * slowMs;
   }
 
   #isCut(from: Station, to: Pick<Station, 'self'>): boolean {
