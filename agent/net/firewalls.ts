@@ -5,11 +5,18 @@ import {
   type FirewallAction,
   type ForeignChain,
   iptablesScript,
+  type NftChain,
   nftChainScript,
   type RulesetSummary,
   readChains,
 } from './plan/firewalls.ts';
 import type { InstanceNames } from './plan/names.ts';
+import {
+  iptablesExemption,
+  nftExemption,
+  TAILSCALE_CHAINS,
+  tailscaleChains,
+} from './plan/state/tailscale.ts';
 import { outputOf } from './program-output.ts';
 
 export interface FirewallState extends Pick<RulesetSummary, 'shared'> {
@@ -25,12 +32,13 @@ export interface AdaptOpts {
 }
 
 /**
- * Adds Shoal's rules to the other firewalls of the machine that deny by default, or removes them. Changes no other
- * rules.
+ * Adds Shoal's rules to the other firewalls of the machine that deny by default and to Tailscale's chains, or
+ * removes them. Changes no other rules.
  */
 export async function adaptFirewalls(opts: AdaptOpts, programs: FirewallPrograms): Promise<FirewallState> {
   const { names, presence } = opts;
-  const { foreign, shared } = readChains(await outputOf(programs, ['nft', '-j', 'list', 'chains']), names);
+  const allChains = await outputOf(programs, ['nft', '-j', 'list', 'chains']);
+  const { foreign, shared } = readChains(allChains, names);
   const problems: string[] = [];
   const attempt = async (where: string, work: () => Promise<void>): Promise<void> => {
     await work().catch((error: unknown) => problems.push(problemOf(where, messageOf(error))));
@@ -53,6 +61,8 @@ export async function adaptFirewalls(opts: AdaptOpts, programs: FirewallPrograms
       );
     }
   }
+  for (const chain of tailscaleChains(allChains))
+    await attempt(`chain ${chain.name} of Tailscale`, () => exemptFromChain(opts, programs, chain));
   return { shared, problems };
 }
 
@@ -71,16 +81,7 @@ async function adaptTable(
 ): Promise<void> {
   const scripts: string[] = [];
   for (const chain of chains) {
-    const json = await outputOf(programs, [
-      'nft',
-      '-j',
-      'list',
-      'chain',
-      chain.family,
-      chain.table,
-      chain.name,
-    ]);
-    scripts.push(nftChainScript(names, chain, json, presence) ?? '');
+    scripts.push(nftChainScript(names, chain, await listChain(programs, chain), presence) ?? '');
   }
   const script = scripts.join('');
   const isFirewalld = chains[0]?.table === 'firewalld';
@@ -102,7 +103,42 @@ async function adaptIptables(
     forward: await outputOf(programs, [how.program, '-S', 'FORWARD']),
     input: await outputOf(programs, [how.program, '-S', 'INPUT']),
   };
-  const script = iptablesScript(names, how.family, listing, how.presence);
+  await maybeRestore(programs, how.program, iptablesScript(names, how.family, listing, how.presence));
+  // Tailscale's chains in all other tables are among those that nft lists.
+  if (how.program !== 'iptables-legacy') return;
+  const jumps = `${listing.input}\n${listing.forward}`;
+  for (const chain of TAILSCALE_CHAINS.filter((name) => jumps.includes(`-j ${name}`))) {
+    const rules = await outputOf(programs, [how.program, '-S', chain]);
+    await maybeRestore(programs, how.program, iptablesExemption(names, chain, rules, how.presence));
+  }
+}
+
+/** Tailscale writes the table `ip filter` with iptables or without it. Only in the first case must iptables read it. */
+async function exemptFromChain(
+  { names, presence }: AdaptOpts,
+  programs: FirewallPrograms,
+  chain: NftChain,
+): Promise<void> {
+  const program = 'iptables-nft';
+  const isFilter = chain.family === 'ip' && chain.table === 'filter';
+  const rules = isFilter
+    ? await outputOf(programs, [program, '-S', chain.name]).catch(() => undefined)
+    : undefined;
+  if (rules !== undefined)
+    return await maybeRestore(programs, program, iptablesExemption(names, chain.name, rules, presence));
+  const script = nftExemption(names, chain, await listChain(programs, chain), presence);
+  if (script !== undefined) await outputOf(programs, ['nft', '-f', '-'], script);
+}
+
+function listChain(programs: FirewallPrograms, { family, table, name }: NftChain): Promise<string> {
+  return outputOf(programs, ['nft', '-j', 'list', 'chain', family, table, name]);
+}
+
+async function maybeRestore(
+  programs: FirewallPrograms,
+  program: string,
+  script: string | undefined,
+): Promise<void> {
   if (script !== undefined)
-    await outputOf(programs, [`${how.program}-restore`, '--noflush', '--wait', '5'], script);
+    await outputOf(programs, [`${program}-restore`, '--noflush', '--wait', '5'], script);
 }

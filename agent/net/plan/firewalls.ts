@@ -20,7 +20,7 @@ export interface ForeignChain {
   readonly byIptables: boolean;
 }
 
-interface NftChain {
+export interface NftChain {
   readonly family: string;
   readonly table: string;
   readonly name: string;
@@ -29,13 +29,13 @@ interface NftChain {
   readonly policy?: string;
 }
 
-interface NftRule {
+export interface NftRule {
   readonly handle: number;
   readonly comment?: string;
   readonly expr: readonly Readonly<Record<string, unknown>>[];
 }
 
-function objectsIn<T>(json: string, kind: string): T[] {
+export function objectsIn<T>(json: string, kind: string): T[] {
   const { nftables } = JSON.parse(json) as { nftables: readonly Readonly<Record<string, unknown>>[] };
   return nftables.flatMap((entry) => (kind in entry ? [entry[kind] as T] : []));
 }
@@ -79,7 +79,10 @@ export function nftChainScript(
   const rules = objectsIn<NftRule>(json, 'rule');
   const ownRules = rules.filter(({ comment }) => comment === names.table);
   const last = rules.findLast(({ comment }) => comment !== names.table);
-  const denies = chain.policy === 'drop' || (last !== undefined && isPlainDenial(last));
+  const denies =
+    chain.policy === 'drop' ||
+    (last !== undefined && isPlainDenial(last)) ||
+    (chain.hook === 'input' && rules.some(dropsSharedRange));
   const wanted = denies && presence === 'stay' ? nftRules(names, chain) : [];
   if (ownRules.length === wanted.length) return undefined;
   const which = `${chain.family} ${chain.table} ${chain.name}`;
@@ -100,6 +103,17 @@ function isPlainDenial({ expr }: NftRule): boolean {
     kinds.some((kind) => kind === 'drop' || kind === 'reject')
   );
 }
+
+/** Whether a rule drops packets from 100.64.0.0/10, where older clusters have their mesh addresses. */
+function dropsSharedRange({ expr }: NftRule): boolean {
+  const matches = JSON.stringify(expr).includes(
+    '"saddr"}},"right":{"prefix":{"addr":"100.64.0.0","len":10}}',
+  );
+  return matches && expr.some((statement) => 'drop' in statement);
+}
+
+/** The same, in the format of `iptables -S`. */
+const DROPS_SHARED_RANGE = /^-A INPUT -s 100\.64\.0\.0\/10 .*-j DROP$/;
 
 function nftRules(names: InstanceNames, { family, hook }: ForeignChain): string[] {
   const { insideGroup: inside, meshGroup: mesh } = names;
@@ -138,12 +152,15 @@ function iptablesCommands(names: InstanceNames, text: string, needed: readonly s
   const isOurs = (rule: string): boolean => rule.includes(` --comment ${names.table} `);
   const ownRules = rules.filter(isOurs);
   const others = rules.filter((rule) => !isOurs(rule));
+  const rangeDrop = rules.findIndex((rule) => DROPS_SHARED_RANGE.test(rule));
   const denies =
+    rangeDrop >= 0 ||
     lines.some((line) => /^-P \S+ DROP$/.test(line)) ||
     /^-A \S+ -j (DROP|REJECT)\b/.test(others.at(-1) ?? '');
   const wanted = denies ? needed : [];
   const usersJump = (among: readonly string[]): number => among.indexOf('-A FORWARD -j DOCKER-USER');
-  const inPlace = ownRules.length === 0 || usersJump(rules) < rules.indexOf(ownRules[0] as string);
+  const first = rules.findIndex(isOurs);
+  const inPlace = first < 0 || (usersJump(rules) < first && (rangeDrop < 0 || first < rangeDrop));
   if (inPlace && ownRules.join() === wanted.join()) return [];
   const at = usersJump(others) + 2;
   return [
