@@ -37,6 +37,10 @@ function stateFile(name: string): string {
   return join(STATE_ROOT, name, 'cluster.json');
 }
 
+export function dataRootOf(cluster: string, node: string): string {
+  return join(STATE_ROOT, cluster, node);
+}
+
 /** Creates a client for the node's Engine API. */
 export function clientOf(node: LocalNode): EngineClient {
   return new EngineClient(`unix://${node.socket}`);
@@ -94,7 +98,7 @@ function plannedNodes(opts: UpOpts, lan: Lan): LocalNode[] {
     cluster: opts.name,
     manager: name.startsWith('m'),
     address: nodeAddress(lan, index + 1),
-    dataRoot: join(STATE_ROOT, opts.name, name),
+    dataRoot: dataRootOf(opts.name, name),
     execRoot: join(RUN_ROOT, opts.name, name),
     socket: join(RUN_ROOT, opts.name, `${name}.sock`),
     pidFile: join(RUN_ROOT, opts.name, `${name}.pid`),

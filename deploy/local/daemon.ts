@@ -21,7 +21,7 @@ export interface LocalNode {
 }
 
 /** The daemon of this checkout. */
-const SHOALD = join(import.meta.dirname, '..', 'bin', 'shoald');
+export const SHOALD = join(import.meta.dirname, '..', 'bin', 'shoald');
 /** Port for metrics and dashboard, as in dockerd's documentation. */
 export const METRICS_PORT = 9323;
 const START_WAIT_MS = 60_000;

@@ -1,4 +1,5 @@
 import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 /** A client waits this long for an answer: longer than any lost packet is repeated. */
 const ANSWER_MS_MAX = 30_000;
@@ -12,10 +13,10 @@ export class Traffic implements AsyncDisposable {
   #isStopping = false;
   readonly #clients: Promise<unknown>;
 
-  /** `clients` send one request after the other to each address. */
-  constructor(addresses: readonly string[], port: number, clients = CLIENTS) {
+  /** `clients` send one request after the other to each address, with `pauseMs` between them. */
+  constructor(addresses: readonly string[], port: number, clients = CLIENTS, pauseMs = 0) {
     const sending = addresses.flatMap((host) =>
-      Array.from({ length: clients }, () => this.#send(host, port)),
+      Array.from({ length: clients }, () => this.#send(host, port, pauseMs)),
     );
     this.#clients = Promise.all(sending);
   }
@@ -30,7 +31,7 @@ export class Traffic implements AsyncDisposable {
     return this.stop();
   }
 
-  async #send(host: string, port: number): Promise<void> {
+  async #send(host: string, port: number, pauseMs: number): Promise<void> {
     while (!this.#isStopping) {
       const startedAt = new Date().toISOString();
       try {
@@ -39,6 +40,7 @@ export class Traffic implements AsyncDisposable {
       } catch (error) {
         this.failures.push(`${startedAt} ${host}: ${(error as Error).message}`);
       }
+      if (pauseMs > 0) await sleep(pauseMs);
     }
   }
 }

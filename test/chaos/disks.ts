@@ -1,0 +1,88 @@
+import { closeSync, mkdirSync, openSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import koffi from 'koffi';
+import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+
+const DISK_SIZE = '400M';
+/** From linux/ext4.h: stop the file system, and write neither data nor journal. */
+const EXT4_IOC_SHUTDOWN = 0x8004587d;
+const GOING_FLAGS_NOLOGFLUSH = 2;
+
+const ioctl = koffi.load('libc.so.6').func('int ioctl(int fd, unsigned long request, const uint32_t *flags)');
+
+/** An ext4 file system in a file, so that its faults do not reach the machine's disk. */
+export class Disk implements AsyncDisposable {
+  readonly #file: string;
+  readonly #target: string;
+
+  private constructor(file: string, target: string) {
+    this.#file = file;
+    this.#target = target;
+  }
+
+  /** Creates the file system in `file` and mounts it at `target`. */
+  static async create(file: string, target: string): Promise<Disk> {
+    const disk = new Disk(file, target);
+    await disk.format();
+    return disk;
+  }
+
+  /** Mounts a new, empty file system. The disk must not be mounted. */
+  async format(): Promise<void> {
+    rmSync(this.#file, { force: true });
+    await runCommand(['mkfs.ext4', '-q', '-m0', this.#file, DISK_SIZE]);
+    await this.#mount();
+  }
+
+  /** Large blocks fill the disk quickly, small ones take the rest. */
+  async fill(): Promise<void> {
+    for (const size of ['1M', '1k'])
+      await runIgnoringErrors(['dd', 'if=/dev/zero', `of=${this.#filler(size)}`, `bs=${size}`]);
+  }
+
+  unfill(): void {
+    for (const size of ['1M', '1k']) rmSync(this.#filler(size), { force: true });
+  }
+
+  /** Blocks every write until `resume`. */
+  async stall(): Promise<void> {
+    await runCommand(['fsfreeze', '--freeze', this.#target]);
+  }
+
+  async resume(): Promise<void> {
+    await runIgnoringErrors(['fsfreeze', '--unfreeze', this.#target]);
+  }
+
+  /** Discards all data that was not synced, as a loss of power does. */
+  cutPower(): void {
+    const fd = openSync(this.#target, 'r');
+    try {
+      if (ioctl(fd, EXT4_IOC_SHUTDOWN, [GOING_FLAGS_NOLOGFLUSH]) !== 0)
+        throw new Error(`cannot shut down the file system at ${this.#target}: errno ${koffi.errno()}`);
+    } finally {
+      closeSync(fd);
+    }
+  }
+
+  /** Mounts what the disk kept after `cutPower`. A copy, because another mount namespace may hold the old mount. */
+  async restorePower(): Promise<void> {
+    await runCommand(['cp', '--sparse=always', this.#file, `${this.#file}.new`]);
+    renameSync(`${this.#file}.new`, this.#file);
+    await this.#mount();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.resume();
+    await runIgnoringErrors(['umount', '--recursive', '--lazy', this.#target]);
+  }
+
+  async #mount(): Promise<void> {
+    mkdirSync(this.#target, { recursive: true });
+    await runCommand(['mount', '-o', 'loop', this.#file, this.#target]);
+    rmSync(join(this.#target, 'lost+found'), { recursive: true, force: true });
+  }
+
+  #filler(blockSize: string): string {
+    return join(this.#target, `filler-${blockSize}`);
+  }
+}

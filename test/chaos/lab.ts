@@ -1,0 +1,72 @@
+import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import {
+  dataRootOf,
+  type LocalCluster,
+  removeLocalCluster,
+  startLocalCluster,
+} from '#deploy/local/cluster.ts';
+import { stopDaemon } from '#deploy/local/daemon.ts';
+import type { Lan } from '#deploy/local/lan.ts';
+import { runCommand } from '#deploy/local/run.ts';
+import { DockerCli } from '#test/support/docker-cli.ts';
+import { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { Disk } from './disks.ts';
+import { fence } from './links.ts';
+import { MANAGERS, NODES, WORKERS } from './plan.ts';
+import { Server } from './server.ts';
+
+/** A local cluster in which each node has a disk of its own. */
+export interface Lab extends AsyncDisposable {
+  readonly cluster: E2eCluster;
+  readonly lan: Lan;
+  readonly local: LocalCluster;
+  server(name: string): Server;
+  /** Copies the logs of the daemons into a new folder that outlives the cluster, and returns its path. */
+  saveLogs(): string;
+}
+
+export async function openLab(): Promise<Lab> {
+  await using stack = new AsyncDisposableStack();
+  // Unique among the processes of this machine, and short enough for names of devices.
+  const name = `x${process.pid.toString(36)}`;
+  const folder = mkdtempSync(join(tmpdir(), `shoal-${name}-`));
+  stack.defer(() => rmSync(folder, { recursive: true, force: true }));
+  stack.defer(() => removeLocalCluster(name));
+  const disks = await createDisks(name, join(folder, 'disks'), stack);
+  const local = await startLocalCluster({ name, managers: MANAGERS.length, workers: WORKERS.length });
+  const { lan, nodes } = local;
+  stack.defer(async () => void (await Promise.all(nodes.map(stopDaemon))));
+  for (const node of nodes) await fence(node, lan);
+  const servers = nodes.map((node) => new Server(node, { disk: disks.get(node.name) as Disk, lan, folder }));
+  const cluster = new E2eCluster(local, { docker: stack.use(new DockerCli(name)), folder });
+  const opened = stack.move();
+  return {
+    ...{ cluster, lan, local },
+    server: (node) => servers[NODES.indexOf(node)] as Server,
+    saveLogs: () => saveLogs(local),
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
+  };
+}
+
+/** The disks are in memory, so that clusters of several runs do not wait for one real disk. */
+async function createDisks(
+  cluster: string,
+  folder: string,
+  stack: AsyncDisposableStack,
+): Promise<Map<string, Disk>> {
+  mkdirSync(folder);
+  await runCommand(['mount', '-t', 'tmpfs', 'tmpfs', folder]);
+  stack.defer(async () => void (await runCommand(['umount', '--lazy', folder])));
+  const disks = new Map<string, Disk>();
+  for (const node of NODES)
+    disks.set(node, stack.use(await Disk.create(join(folder, node), dataRootOf(cluster, node))));
+  return disks;
+}
+
+function saveLogs({ nodes }: LocalCluster): string {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-chaos-logs-'));
+  for (const { logFile } of nodes) cpSync(logFile, join(folder, basename(logFile)));
+  return folder;
+}

@@ -1,0 +1,83 @@
+/** `npm run chaos`: a seeded sequence of faults on real daemons under load. Exits with 1 at the first broken promise. */
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { Footprint } from '#test/support/e2e/footprint.ts';
+import { troublesOf } from '#test/support/e2e/troubles.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+import { FAULTS, type FaultKind } from './faults.ts';
+import { type Lab, openLab } from './lab.ts';
+import { type Round, roundsOf } from './plan.ts';
+import { ChaosRun } from './run.ts';
+
+interface Args {
+  readonly seed: number;
+  readonly minutes: number;
+  readonly from: number;
+  readonly faults: readonly FaultKind[];
+}
+
+const KINDS = Object.keys(FAULTS) as FaultKind[];
+
+function readArgs(): Args {
+  return new Command('npm run chaos --')
+    .option('--seed <number>', 'chooses the faults', wholeNumber, 1)
+    .option('--minutes <number>', 'no round begins after this time', wholeNumber, 10)
+    .option('--from <round>', 'skip the earlier rounds', wholeNumber, 1)
+    .addOption(new Option('--faults <kinds...>', 'only these kinds').choices(KINDS).default(KINDS, 'all'))
+    .parse()
+    .opts<Args>();
+}
+
+function wholeNumber(text: string): number {
+  if (!/^[1-9]\d{0,8}$/.test(text)) throw new InvalidArgumentError('A whole number above 0 is expected.');
+  return Number(text);
+}
+
+function describe({ kind, targets, durationMs, change, operator }: Round<FaultKind>): string {
+  const nodes = FAULTS[kind].nodesOf(targets.nodes).join(' ');
+  const hours = kind.includes('clock') ? `, ${targets.clockOffsetSeconds / 3_600} h` : '';
+  const delay = kind === 'distant-managers' ? `, ${targets.roundTripMs} ms` : '';
+  return `${kind} (${nodes}${hours}${delay}) for ${durationMs / 1_000} s; ${change} through ${operator}`;
+}
+
+/** Returns the number of rounds that passed. */
+async function runRounds(run: ChaosRun, args: Args, interrupt: AbortSignal): Promise<number> {
+  const untilMs = performance.now() + args.minutes * 60_000;
+  let number = args.from;
+  for (const round of roundsOf(args.seed, args.faults).drop(args.from - 1)) {
+    if (performance.now() > untilMs || interrupt.aborted) break;
+    process.stdout.write(`${new Date().toISOString().slice(11, 19)} round ${number++}: ${describe(round)}: `);
+    console.log(`healed after ${((await run.round(round)) / 1_000).toFixed(1)} s`);
+  }
+  return number - args.from;
+}
+
+async function runOn(lab: Lab, args: Args, interrupt: AbortSignal): Promise<void> {
+  await using run = new ChaosRun(lab);
+  try {
+    await run.prepare();
+    console.log(
+      `seed ${args.seed}: ${await runRounds(run, args, interrupt)} faults, no violation; ${run.summary}`,
+    );
+  } catch (error) {
+    process.exitCode = 1;
+    console.log('VIOLATION\n', error);
+    console.log(`logs of the daemons: ${lab.saveLogs()}; to repeat a round, add --from ROUND`);
+    console.log((await troublesOf(lab.local.nodes)).join('\n'));
+  }
+}
+
+const args = readArgs();
+const interrupt = new AbortController();
+// The round ends first, because it removes its fault.
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort());
+let footprint: Footprint;
+{
+  await using lab = await openLab();
+  await runOn(lab, args, interrupt.signal);
+  footprint = new Footprint(lab.local);
+}
+await waitFor('nothing of the cluster is left', () => {
+  const traces = footprint.traces();
+  if (traces.length > 0) throw new Error(traces.join(', '));
+  return true;
+});

@@ -1,0 +1,157 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { clientOf } from '#deploy/local/cluster.ts';
+import { Traffic } from '#test/support/e2e/traffic.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+import {
+  type Belongings,
+  belongingsOf,
+  checkNothingLeaked,
+  checkReady,
+  checkServing,
+  usualWarnings,
+} from './checks.ts';
+import { type Chosen, FAULTS, type Fault, type FaultKind } from './faults.ts';
+import type { Lab } from './lab.ts';
+import { NODES, type Round } from './plan.ts';
+import { PORT, Workload } from './workload.ts';
+import { Writer } from './writer.ts';
+
+/** After a fault has ended, every node is ready and serves within this time. */
+const HEAL_MS_MAX = 30_000;
+/** An update that a fault has interrupted may have to wait for restart delays and for absent nodes. */
+const CONVERGE_MS_MAX = 90_000;
+/** Between two requests to one node. */
+const REQUEST_PAUSE_MS = 100;
+
+/** Runs rounds on one cluster. A round throws if the cluster breaks a promise. */
+export class ChaosRun implements AsyncDisposable {
+  readonly #lab: Lab;
+  readonly #workload: Workload;
+  readonly #writer: Writer;
+  #usualWarnings: ReadonlySet<string> = new Set();
+  #idle: Belongings = {};
+  #answered = 0;
+  #failed = 0;
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+    this.#workload = new Workload(lab.cluster);
+    this.#writer = new Writer(this.#managers());
+  }
+
+  get summary(): string {
+    const { acknowledged, failed } = this.#writer;
+    return `${acknowledged} writes acknowledged, ${failed} refused; ${this.#answered} requests answered, ${this.#failed} failed during faults`;
+  }
+
+  /** Runs the services once, so that the nodes have what they keep after any service, and records that. */
+  async prepare(): Promise<void> {
+    const { cluster } = this.#lab;
+    await this.#workload.prepare();
+    await this.#createService();
+    await this.#restartUnderLoad('m1');
+    await this.#workload.remove();
+    // The first container outside services creates the default bridge.
+    for (const node of NODES) await cluster.docker(node, 'run', '--rm', 'web:1', 'true');
+    for (const node of NODES)
+      await waitFor(`${node} is empty`, async () => (await cluster.lines(node, 'ps', '-aq')).length === 0);
+    this.#idle = await belongingsOf(cluster);
+    this.#usualWarnings = await usualWarnings(cluster);
+  }
+
+  /** Returns the milliseconds from the end of the fault until every node was ready and served. */
+  async round(round: Round<FaultKind>): Promise<number> {
+    const { cluster } = this.#lab;
+    await this.#createService();
+    const healMs = await this.#faultUnderLoad(round);
+    await this.#converged();
+    await this.#checkWrites();
+    await this.#restartUnderLoad(round.operator);
+    await this.#workload.remove();
+    await waitFor('nothing has leaked', () => checkNothingLeaked(cluster, this.#idle), CONVERGE_MS_MAX);
+    return healMs;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#writer[Symbol.asyncDispose]();
+  }
+
+  async #createService(): Promise<void> {
+    await this.#workload.create();
+    await this.#converged();
+  }
+
+  async #faultUnderLoad(round: Round<FaultKind>): Promise<number> {
+    const fault: Fault = FAULTS[round.kind];
+    const nodes = fault.nodesOf(round.targets.nodes) as Chosen;
+    const change = await this.#workload.prepareChange(round);
+    const spared = fault.sparesOthers ? NODES.filter((node) => !nodes.includes(node)) : [];
+    await using toSpared = this.#traffic(spared);
+    await using toOthers = this.#traffic(NODES.filter((node) => !spared.includes(node)));
+    const changed = sleep(Math.max(round.changeDelayMs, 0)).then(change);
+    await sleep(Math.max(-round.changeDelayMs, 0));
+    {
+      await using end = new AsyncDisposableStack();
+      await fault.begin(this.#lab, nodes, end, round.targets);
+      await sleep(round.durationMs);
+    }
+    const healMs = await this.#healed();
+    await changed;
+    await this.#count(toOthers);
+    await this.#requireAnswered(toSpared, 'to nodes without the fault');
+    return healMs;
+  }
+
+  async #healed(): Promise<number> {
+    const { cluster } = this.#lab;
+    const startMs = performance.now();
+    const isHealed = async (): Promise<boolean> =>
+      (await checkReady(cluster, this.#usualWarnings)) && checkServing(cluster);
+    await waitFor('every node is ready and serves', isHealed, HEAL_MS_MAX);
+    return performance.now() - startMs;
+  }
+
+  async #converged(): Promise<void> {
+    const runsSpec = async (): Promise<boolean> =>
+      checkServing(this.#lab.cluster, await this.#workload.convergedAnswer());
+    await waitFor('the services run their specs', runsSpec, CONVERGE_MS_MAX);
+  }
+
+  async #checkWrites(): Promise<void> {
+    for (const manager of this.#managers()) {
+      const lost = await this.#writer.lostWrites(manager);
+      if (lost.length > 0)
+        throw new Error(`${lost.length} acknowledged writes are lost: ${lost.slice(0, 5).join(', ')}`);
+    }
+  }
+
+  /** Shows that each node can start tasks, and that its load balancing follows them. */
+  async #restartUnderLoad(operator: string): Promise<void> {
+    await using traffic = this.#traffic(NODES);
+    await this.#workload.restartEverywhere(operator);
+    await this.#converged();
+    await this.#requireAnswered(traffic, 'during an update after the fault');
+  }
+
+  async #requireAnswered(traffic: Traffic, which: string): Promise<void> {
+    await this.#count(traffic);
+    const { failures } = traffic;
+    if (failures.length > 0)
+      throw new Error(`${failures.length} requests ${which} failed, first: ${failures[0]}`);
+  }
+
+  async #count(traffic: Traffic): Promise<void> {
+    await traffic.stop();
+    this.#answered += traffic.answered;
+    this.#failed += traffic.failures.length;
+  }
+
+  #traffic(nodes: readonly string[]): Traffic {
+    const addresses = nodes.map((node) => this.#lab.cluster.node(node).address);
+    return new Traffic(addresses, PORT, 1, REQUEST_PAUSE_MS);
+  }
+
+  #managers(): ReturnType<typeof clientOf>[] {
+    return this.#lab.cluster.nodes.filter(({ manager }) => manager).map(clientOf);
+  }
+}

@@ -1,0 +1,132 @@
+import { globSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
+import { daemonPid, type LocalNode, SHOALD, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
+import { addNode, type Lan, namespaceOf, removeNode } from '#deploy/local/lan.ts';
+import { runCommand } from '#deploy/local/run.ts';
+import { namesIn } from '#test/support/processes.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+import type { Disk } from './disks.ts';
+import { fence, inNode, numberOf } from './links.ts';
+
+export interface ServerModules {
+  readonly disk: Disk;
+  readonly lan: Lan;
+  /** For the files of this run. */
+  readonly folder: string;
+}
+
+/** The machine of one node: its daemon, clock and power. */
+export class Server {
+  readonly node: LocalNode;
+  readonly disk: Disk;
+  readonly #modules: ServerModules;
+  /** Of the interface, while the power is off. */
+  #mac = '';
+
+  constructor(node: LocalNode, modules: ServerModules) {
+    this.node = node;
+    this.disk = modules.disk;
+    this.#modules = modules;
+  }
+
+  start(): Promise<void> {
+    return startDaemon(this.node);
+  }
+
+  async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    await signalDaemon(this.node, signal);
+    await waitFor(
+      `${this.node.name}'s daemon has ended`,
+      async () => (await daemonPid(this.node)) === undefined,
+    );
+  }
+
+  /** Starts the daemon with a clock that `setClock` changes. */
+  async startWithClock(offsetSeconds: number): Promise<void> {
+    const [library] = globSync('/usr/lib/*/faketime/libfaketimeMT.so.1');
+    if (library === undefined) throw new Error('faketime is missing: deploy/setup --release installs it');
+    this.setClock(offsetSeconds);
+    const settings = [
+      ...[
+        `LD_PRELOAD=${library}`,
+        `FAKETIME_TIMESTAMP_FILE=${this.#file('clock')}`,
+        'FAKETIME_CACHE_DURATION=1',
+      ],
+      ...['FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0', 'FAKETIME_DISABLE_SHM=1'],
+    ];
+    const program = this.#file('shoald');
+    writeFileSync(program, `#!/bin/sh\nexec env ${settings.join(' ')} ${SHOALD} "$@"\n`, { mode: 0o755 });
+    await startDaemon(this.node, program);
+  }
+
+  setClock(offsetSeconds: number): void {
+    writeFileSync(this.#file('next-clock'), `${offsetSeconds < 0 ? '' : '+'}${offsetSeconds}\n`);
+    renameSync(this.#file('next-clock'), this.#file('clock'));
+  }
+
+  /** Ends all processes without a word to other nodes, and discards unsynced data and everything in memory. */
+  async powerOff(): Promise<void> {
+    const { cluster, name, dataRoot, execRoot, socket, pidFile } = this.node;
+    this.#mac = (await inNode(this.node, ['ip', '-brief', 'link', 'show', 'eth0'])).split(/\s+/)[2] ?? '';
+    await inNode(this.node, ['ip', 'link', 'set', 'eth0', 'down']);
+    signalAll(await this.#processes(), 'SIGSTOP');
+    this.disk.cutPower();
+    await waitFor(`the processes of ${name} have ended`, async () => {
+      const pids = await this.#processes();
+      signalAll(pids, 'SIGKILL');
+      return pids.length === 0;
+    });
+    for (const folder of [execRoot, dataRoot]) unmountUnder(folder);
+    await this.disk[Symbol.asyncDispose]();
+    for (const path of [execRoot, socket, pidFile]) rmSync(path, { recursive: true, force: true });
+    await removeNode(this.#modules.lan, cluster, name, numberOf(this.node));
+  }
+
+  /** Starts the machine after `powerOff`, with what its disk kept or with an empty one. */
+  async powerOn(disk: 'kept' | 'empty' = 'kept'): Promise<void> {
+    const { lan } = this.#modules;
+    await (disk === 'kept' ? this.disk.restorePower() : this.disk.format());
+    await addNode(lan, this.node.cluster, this.node.name, numberOf(this.node));
+    await inNode(this.node, ['ip', 'link', 'set', 'eth0', 'address', this.#mac]);
+    await fence(this.node, lan);
+    await this.start();
+  }
+
+  /** Returns the processes in the node's network namespace, and their descendants in containers. */
+  async #processes(): Promise<number[]> {
+    const listed = await runCommand(['ip', 'netns', 'pids', namespaceOf(this.node.cluster, this.node.name)]);
+    return [...new Set(numbersIn(listed).flatMap(withDescendants))];
+  }
+
+  #file(name: string): string {
+    return join(this.#modules.folder, `${this.node.name}-${name}`);
+  }
+}
+
+function withDescendants(pid: number): number[] {
+  const children = namesIn(`/proc/${pid}/task`).flatMap((thread) => childrenOf(pid, thread));
+  return [pid, ...children.flatMap(withDescendants)];
+}
+
+function childrenOf(pid: number, thread: string): number[] {
+  try {
+    return numbersIn(readFileSync(`/proc/${pid}/task/${thread}/children`, 'latin1'));
+  } catch {
+    return [];
+  }
+}
+
+function numbersIn(text: string): number[] {
+  return (text.match(/\d+/g) ?? []).map(Number);
+}
+
+function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
+  for (const pid of pids) {
+    try {
+      process.kill(pid, signal);
+    } catch {
+      // The process has ended since it was listed.
+    }
+  }
+}
