@@ -15,6 +15,7 @@ import {
   TemporaryError,
 } from '../executor.ts';
 import { DrainWait } from './drain-wait.ts';
+import { exitReason, unhealthyReason } from './exit-reason.ts';
 import type { PortWaits } from './port-waits.ts';
 import { isDevicePath, type ResourceClaims } from './resource-claims.ts';
 import { containerOf, TASK_LABEL } from './spec.ts';
@@ -73,8 +74,7 @@ export class ContainerController implements TaskController {
     await containers.waitUntilHealthy(id, signal).catch((error: unknown) => {
       if (codeOf(error) !== 'FAILED_PRECONDITION') throw error;
     });
-    if (containers.summary(id).state.Health?.Status === 'unhealthy')
-      throw failure(await this.#stopUnhealthy(id));
+    if (this.#isUnhealthy(id)) throw failure(await this.#stopUnhealthy(id));
     const { task, revision } = this.#context;
     const wait = { taskId: task.id, containerId: id, revision, explain: explain ?? (() => undefined) };
     const reason = await portWaits.listening(wait, signal);
@@ -96,32 +96,29 @@ export class ContainerController implements TaskController {
     const { id } = this.#mustHave();
     const ended = new AbortController();
     const watching = AbortSignal.any([signal, ended.signal]);
-    try {
-      return await Promise.race([this.#exit(id, watching), this.#unhealthy(id, watching)]);
-    } finally {
-      ended.abort();
-    }
+    const unhealthy = this.#modules.containers.waitUntilUnhealthy(id, watching);
+    // The stop begins after the race: otherwise the exit that it causes would win, and hide the reason.
+    const exit = await Promise.race([unhealthy, this.#exit(id, watching)]).finally(() => ended.abort());
+    return exit ?? (await this.#stopUnhealthy(id));
   }
 
   async #exit(id: string, signal: AbortSignal): Promise<TaskExit> {
     const exit = await this.#modules.containers.wait(id, 'not-running', signal);
-    const error = exit.oomKilled ? 'container was killed: out of memory' : exit.error;
+    const error = exitReason(exit);
     return { code: exit.exitCode, ...(error ? { error } : {}) };
   }
 
-  async #unhealthy(id: string, signal: AbortSignal): Promise<TaskExit> {
-    try {
-      await this.#modules.containers.waitUntilUnhealthy(id, signal);
-    } catch {
-      return new Promise(() => undefined);
-    }
-    return await this.#stopUnhealthy(id);
+  /** The engine shows every container with a health check as unhealthy once it has ended, as Docker does. */
+  #isUnhealthy(id: string): boolean {
+    const { Running, Health } = this.#modules.containers.summary(id).state;
+    return Running && Health?.Status === 'unhealthy';
   }
 
   async #stopUnhealthy(id: string): Promise<TaskExit> {
+    // Checks that fail during the stop say nothing about its reason.
+    const error = unhealthyReason(this.#modules.containers.summary(id).state.Health);
     await ignoring('NOT_MODIFIED', this.#modules.containers.stop(id, { graceMs: this.#graceMs() }));
-    const { ExitCode } = this.#modules.containers.summary(id).state;
-    return { code: ExitCode, error: 'dockerexec: unhealthy container' };
+    return { code: this.#modules.containers.summary(id).state.ExitCode, error };
   }
 
   async drain(signal: AbortSignal, drainMs: () => number | undefined = () => undefined): Promise<void> {

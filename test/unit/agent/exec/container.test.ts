@@ -223,6 +223,32 @@ test('start: a container that exits at once fails with its exit code, as in Dock
   await t.notThrowsAsync(startedWith({ ExitCode: 0 }), 'a job that is done at once has not failed');
 });
 
+test('start: a container with a health check exits by itself, is not called unhealthy', async (t) => {
+  const Health = { Status: 'unhealthy', FailingStreak: 0, Log: [] } as const;
+  await t.throwsAsync(startedWith({ ExitCode: 3, Health }), { message: 'task: non-zero exit (3)' });
+  await t.notThrowsAsync(startedWith({ ExitCode: 0, Health }), 'a job that is done before its first check');
+});
+
+test('wait: a container becomes unhealthy and ends with 0 when it is stopped, fails with the output of its check', async (t) => {
+  const exit = Promise.withResolvers<object>();
+  const Health = { Status: 'unhealthy', Log: [{ ExitCode: 1, Output: 'cannot reach db\n' }] };
+  const summary = () => ({ id: 'c1', state: { ExitCode: 0, Health } });
+  const containers = {
+    withLabel: () => [summary()],
+    summary,
+    wait: () => exit.promise,
+    waitUntilUnhealthy: async () => undefined,
+    stop: async () => exit.resolve({ exitCode: 0, oomKilled: false }),
+  };
+  const controller = new ContainerController(contextOf(), {
+    containers,
+  } as unknown as ContainerControllerModules);
+  t.deepEqual(await controller.wait(new AbortController().signal), {
+    code: 0,
+    error: 'dockerexec: unhealthy container: health check exited with 1: cannot reach db',
+  });
+});
+
 test('start: an unhealthy container is stopped and reported as unhealthy', async (t) => {
   const Health = { Status: 'unhealthy', FailingStreak: 3, Log: [] } as const;
   await t.throwsAsync(startedWith({ Running: true, ExitCode: 143, Health }), {

@@ -1,0 +1,51 @@
+import { constants } from 'node:os';
+import { stripVTControlCharacters } from 'node:util';
+import type { HealthState } from '../../core/containers/container-types.ts';
+import type { ContainerExit } from '../../core/engine.ts';
+
+/** conmon and shells report the end by a signal as this plus its number. */
+const BY_SIGNAL = 128;
+const KILLED = BY_SIGNAL + constants.signals.SIGKILL;
+const CODES: Readonly<Record<number, string>> = {
+  126: 'the code of shells for a command that cannot be executed',
+  127: 'the code of shells for a command that was not found',
+  // The engine records this code, too, if it finds no other.
+  [KILLED]: 'ended by SIGKILL, or by a restart of its node',
+};
+
+/** Characters of a check's output in the error of a task, which all managers store. Programs print the cause first or last. */
+const OUTPUT_HEAD_CHARS = 100;
+const OUTPUT_TAIL_CHARS = 200;
+
+/** Returns what is known about the end of a container beyond its exit code. */
+export function exitReason({ exitCode, oomKilled, error }: ContainerExit): string | undefined {
+  if (oomKilled && exitCode === KILLED) return 'container was killed: out of memory';
+  // The kernel killed another process of the container, perhaps long before.
+  if (oomKilled && exitCode !== 0) return 'a process of the container was killed before: out of memory';
+  const signal = Object.entries(constants.signals).find(([, number]) => BY_SIGNAL + number === exitCode);
+  return error ?? CODES[exitCode] ?? (signal && `ended by ${signal[0]}`);
+}
+
+/** Returns Docker's reason for the stop of an unhealthy container, with the last result of its check that is a failure. */
+export function unhealthyReason(health: HealthState | undefined): string {
+  const reason = 'dockerexec: unhealthy container';
+  const last = health?.Log.findLast(({ ExitCode }) => ExitCode !== 0);
+  if (last === undefined) return reason;
+  const output = shortened(oneLine(last.Output));
+  // A check that timed out or could not be started has no exit code, and that as its output.
+  if (last.ExitCode < 0) return `${reason}: ${output}`;
+  return `${reason}: health check exited with ${last.ExitCode}${output === '' ? ' and no output' : `: ${output}`}`;
+}
+
+/** Removes what would change a terminal or break a table, and what was no UTF-8. */
+function oneLine(text: string): string {
+  return stripVTControlCharacters(text)
+    .replace(/[\s\p{C}\uFFFD]+/gu, ' ')
+    .trim();
+}
+
+function shortened(text: string): string {
+  const chars = [...text];
+  if (chars.length <= OUTPUT_HEAD_CHARS + OUTPUT_TAIL_CHARS) return text;
+  return `${chars.slice(0, OUTPUT_HEAD_CHARS).join('')} … ${chars.slice(-OUTPUT_TAIL_CHARS).join('')}`;
+}
