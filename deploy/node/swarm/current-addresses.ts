@@ -16,6 +16,7 @@ export function withCurrentAddresses(settings: SwarmSettings, now: InterfaceAddr
     ...settings,
     listen: listen.host === advertiseHost ? { ...listen, host: advertised.address } : listen,
     advertiseHost: advertised.address,
+    ...(advertised.address !== advertiseHost && { formerHost: advertiseHost }),
     ...(advertised.device !== undefined && { advertiseDevice: advertised.device }),
     dataPathAddr: dataPath.address,
     ...(dataPath.device !== undefined && { dataPathDevice: dataPath.device }),

@@ -11,6 +11,7 @@ import { refusalOf } from '#manager/api/manager.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { interfaceAddresses } from './addresses.ts';
+import { watchForOriginal } from './lifecycle/copied-node.ts';
 import { followAddresses } from './lifecycle/follow-addresses.ts';
 import { localSwarmInfo } from './lifecycle/info.ts';
 import { initSwarm, restoreSwarm } from './lifecycle/init.ts';
@@ -40,6 +41,7 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
     const identity = await NodeIdentity.open(folder.path);
     const membership = new SwarmMembership(opts, { ...modules, folder, identity });
     void followAddresses(membership, { clock: modules.clock, addresses: interfaceAddresses });
+    void watchForOriginal(membership, modules.clock);
     return new SwarmNode(membership);
   }
 

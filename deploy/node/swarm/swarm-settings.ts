@@ -31,6 +31,8 @@ export interface SwarmSettings {
   /** The interfaces that have these addresses; unset if none has. */
   readonly advertiseDevice?: string;
   readonly dataPathDevice?: string;
+  /** The advertised host before the machine lost that address. */
+  readonly formerHost?: string;
   /** The swarm is being created: a restart discards it until this is unset. */
   readonly founding?: boolean;
   /** This manager continues alone: a restart repeats that until this is unset. */

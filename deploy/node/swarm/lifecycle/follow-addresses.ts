@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { type InterfaceAddresses, withCurrentAddresses } from '../current-addresses.ts';
+import { CopiedNodeError } from './copied-node.ts';
 import { startAgain } from './restart.ts';
 import { type SwarmState, settingsOf } from './state.ts';
 import type { SwarmMembership } from './swarm-membership.ts';
@@ -15,7 +16,7 @@ export interface FollowAddressesModules {
 
 /**
  * Starts the swarm services anew when the machine's address has changed, so that other nodes reach this one at its new
- * address. Tasks continue. A failed start is repeated. Returns when the daemon stops.
+ * address. Tasks continue. A failed start is repeated, unless this node is a copy. Returns when the daemon stops.
  */
 export async function followAddresses(
   membership: SwarmMembership,
@@ -28,8 +29,8 @@ export async function followAddresses(
     try {
       await membership.change(() => maybeMove(membership, addresses(), failed));
     } catch (error) {
-      failed = membership.state;
-      modules.log.error('cannot use the new address of this machine in the swarm, retrying', { err: error });
+      failed = error instanceof CopiedNodeError ? undefined : membership.state;
+      modules.log.error('cannot use the new address of this machine in the swarm', { err: error });
     }
   }
 }

@@ -6,6 +6,7 @@ import { withCurrentAddresses } from '../current-addresses.ts';
 import type { ManagerStart } from '../manager.ts';
 import type { SwarmServicesModules } from '../swarm-services.ts';
 import type { SwarmSettings } from '../swarm-settings.ts';
+import { refuseCopy } from './copied-node.ts';
 import type { SwarmMembership } from './swarm-membership.ts';
 
 /** Resumes the membership of the previous daemon. After a failure the state is `error` and the daemon continues. */
@@ -51,6 +52,7 @@ function refuseMissingFile(
 /** Starts the services of a node that has its certificate and settings from an earlier start. */
 export async function startAgain(membership: SwarmMembership, settings: SwarmSettings): Promise<void> {
   membership.apply({ kind: 'starting', settings });
+  await refuseCopy(membership, settings);
   await membership.start(
     settings,
     settings.alone ? { beginning: aloneBeginning(membership.modules, settings.aloneSettings) } : {},

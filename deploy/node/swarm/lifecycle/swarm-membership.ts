@@ -1,10 +1,11 @@
 import type { Addresses, JoinRequest } from '#manager/api/convert/swarm-requests.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
+import { nodeAt } from '#proto/rpc/node-at.ts';
 import type { PeerIdentity } from '#proto/rpc/types.ts';
 import type { DaemonOpts } from '../../config/flags.ts';
 import { bridgeAddresses } from '../../machine.ts';
-import { managerAddress } from '../addresses.ts';
+import { type HostPort, managerAddress } from '../addresses.ts';
 import {
   type SwarmServices,
   type SwarmServicesModules,
@@ -50,6 +51,13 @@ export class SwarmMembership implements AsyncDisposable {
   /** Aborted when the daemon stops. */
   get stopping(): AbortSignal {
     return this.#stopping.signal;
+  }
+
+  /** Returns true if a node with this node's identity answers at the address. */
+  async isThisNodeAt(address: HostPort): Promise<boolean> {
+    const { identity } = this.modules;
+    const { nodeId } = identity.peer();
+    return (await nodeAt(address, identity.current().roots)) === nodeId;
   }
 
   apply(event: SwarmEvent): void {

@@ -23,7 +23,10 @@ test('addresses: an address that is gone is replaced by the one that its interfa
     ['docker0', ['172.17.0.1']],
     ['eth0', ['10.0.0.77', '10.0.0.78']],
   ]);
-  t.deepEqual(withCurrentAddresses(settingsAt('10.0.0.1', ON_ETH0), now), settingsAt('10.0.0.77', ON_ETH0));
+  t.deepEqual(
+    withCurrentAddresses(settingsAt('10.0.0.1', ON_ETH0), now),
+    settingsAt('10.0.0.77', { ...ON_ETH0, formerHost: '10.0.0.1' }),
+  );
   const own = { listen: { host: '10.0.0.1', port: 2377 }, ...ON_ETH0 };
   t.is(withCurrentAddresses(settingsAt('10.0.0.1', own), now).listen.host, '10.0.0.77');
 });

@@ -1,5 +1,6 @@
 import test from 'ava';
 import type { DaemonOpts } from '#deploy/node/config/flags.ts';
+import { watchForOriginal } from '#deploy/node/swarm/lifecycle/copied-node.ts';
 import { followAddresses } from '#deploy/node/swarm/lifecycle/follow-addresses.ts';
 import { SwarmMembership } from '#deploy/node/swarm/lifecycle/swarm-membership.ts';
 import type { SwarmServices, SwarmServicesModules } from '#deploy/node/swarm/swarm-services.ts';
@@ -22,9 +23,19 @@ class RecordedMembership extends SwarmMembership {
   /** Called when the services stop. */
   onStop: () => void = () => undefined;
 
+  /** Whether a node with the same identity answers at the former address. */
+  isAtFormerHost: () => boolean = () => false;
+
   constructor() {
     const folder = { write: async () => undefined };
-    super({} as DaemonOpts, { folder, log: nullLog } as unknown as SwarmServicesModules);
+    super(
+      {} as DaemonOpts,
+      { folder, identity: { joined: false }, log: nullLog } as unknown as SwarmServicesModules,
+    );
+  }
+
+  override async isThisNodeAt(): Promise<boolean> {
+    return this.isAtFormerHost();
   }
 
   override async start(settings: SwarmSettings): Promise<SwarmServices> {
@@ -41,7 +52,10 @@ async function runningNode(address: string) {
   const [clock, membership] = [new VirtualClock(), new RecordedMembership()];
   membership.apply({ kind: 'starting', settings: SETTINGS });
   await membership.start(SETTINGS);
-  const following = followAddresses(membership, { clock, addresses: () => new Map([['eth0', [address]]]) });
+  const following = Promise.all([
+    followAddresses(membership, { clock, addresses: () => new Map([['eth0', [address]]]) }),
+    watchForOriginal(membership, clock),
+  ]);
   return { clock, membership, following };
 }
 
@@ -91,4 +105,37 @@ test('follow addresses: a daemon that stops during the move does not start the s
   await stopped;
   await following;
   t.deepEqual(membership.startedAt, ['10.0.0.1']);
+});
+
+test('copied node: does not start while its original answers, nor when the original stops later', async (t) => {
+  const { clock, membership, following } = await runningNode('10.0.0.7');
+  membership.isAtFormerHost = () => true;
+  await clock.advance(CHECKS_MS);
+  membership.isAtFormerHost = () => false;
+  await clock.advance(CHECKS_MS);
+  t.deepEqual(membership.startedAt, ['10.0.0.1']);
+  t.regex(JSON.stringify(membership.state), /"error":"this machine is a copy of node .* runs at 10\.0\.0\.1/);
+  await membership[Symbol.asyncDispose]();
+  await following;
+});
+
+test('copied node: stops when its original returns', async (t) => {
+  const { clock, membership, following } = await runningNode('10.0.0.7');
+  await clock.advance(CHECKS_MS);
+  t.is(membership.state.kind, 'active');
+  membership.isAtFormerHost = () => true;
+  await clock.advance(CHECKS_MS);
+  t.is(membership.state.kind, 'error');
+  await membership[Symbol.asyncDispose]();
+  await following;
+});
+
+test('copied node: a node to which its former address is forwarded continues, and forgets that address', async (t) => {
+  const { clock, membership, following } = await runningNode('10.0.0.7');
+  membership.isAtFormerHost = () => membership.state.kind === 'active';
+  await clock.advance(CHECKS_MS);
+  t.is(membership.state.kind, 'active');
+  t.deepEqual(membership.startedAt, ['10.0.0.1', '10.0.0.7', '10.0.0.7']);
+  await membership[Symbol.asyncDispose]();
+  await following;
 });

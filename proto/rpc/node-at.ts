@@ -1,0 +1,37 @@
+import { once } from 'node:events';
+import { connect } from 'node:tls';
+import type { NodeId } from '../types/ids.ts';
+import { peerOf, serverName } from './tls.ts';
+
+/** Enough for a handshake between continents. */
+const HANDSHAKE_MS_MAX = 2_000;
+
+/**
+ * Returns the id of the node whose RPC server listens at this address; undefined if there is none with a certificate of
+ * these roots (PEM). Shows no certificate, because the address may belong to a stranger.
+ */
+export async function nodeAt(
+  { host, port }: { readonly host: string; readonly port: number },
+  roots: string,
+): Promise<NodeId | undefined> {
+  const socket = connect({
+    ...{
+      host,
+      port,
+      ca: roots,
+      minVersion: 'TLSv1.3',
+      servername: serverName('node'),
+      ALPNProtocols: ['h2'],
+    },
+    checkServerIdentity: () => undefined,
+  });
+  socket.on('error', () => undefined);
+  try {
+    await once(socket, 'secureConnect', { signal: AbortSignal.timeout(HANDSHAKE_MS_MAX) });
+    return peerOf(socket.getPeerCertificate()).nodeId;
+  } catch {
+    return undefined;
+  } finally {
+    socket.destroy();
+  }
+}
