@@ -11,7 +11,7 @@ import { waitFor } from '#test/support/wait-for.ts';
 const FOLDER = process.env['SHOAL_OLD_RELEASE'];
 const OLD =
   FOLDER === undefined
-    ? join(import.meta.dirname, '../../support/e2e/old-shoald')
+    ? join(import.meta.dirname, '../support/e2e/old-shoald')
     : join(FOLDER, 'deploy/bin/shoald');
 const REPLICAS = 3;
 const ANSWERED_MIN = 100_000;
