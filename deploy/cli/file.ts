@@ -58,17 +58,9 @@ function addChanges(command: Command, kind: Kind): void {
       const { ID, Services } = await client.call<{ ID: string; Services: string[] }>('POST', path, { body });
       console.log(ID);
       if (!opts.detach)
-        for (const service of Services) await followRotation(client, service, `${kind} ${name}`);
+        for (const service of Services)
+          await followProgress(client, service, `the previous version of ${kind} ${name}`);
     });
-}
-
-/** Throws if the service went back to the previous version because its tasks failed. */
-async function followRotation(client: EngineClient, serviceId: string, file: string): Promise<void> {
-  const { Spec, UpdateStatus } = await followProgress(client, serviceId);
-  if (UpdateStatus?.State.startsWith('rollback'))
-    throw new Error(
-      `service ${Spec.Name} went back to the previous version of ${file}: ${UpdateStatus.Message}`,
-    );
 }
 
 async function dataOf(file: string): Promise<string> {

@@ -4,12 +4,24 @@ import type { ApiService } from './service.ts';
 
 const POLL_MS = 100;
 const BAR_CHARS = 40;
+/** The message of the Engine API for a rollback that a user has requested. */
+const REQUESTED_ROLLBACK = 'manually requested rollback';
 
-/** Shows the running replicas and the update status of a service until it has converged. Returns its last state. */
-export async function followProgress(client: EngineClient, serviceId: string): Promise<ApiService> {
+type Client = Pick<EngineClient, 'call'>;
+
+/**
+ * Shows the running replicas and the update status of a service until it has converged. Throws if its update is paused, or
+ * fails and goes back to `before`.
+ */
+export async function followProgress(
+  client: Client,
+  serviceId: string,
+  before = 'an earlier spec',
+): Promise<void> {
   const { createLogUpdate } = await import('log-update');
   const draw = process.stdout.isTTY ? createLogUpdate(process.stdout, { showCursor: true }) : undefined;
   let service = await statusOf(client, serviceId);
+  const isRollbackExpected = isOtherRollback(service);
   for (;;) {
     draw?.(lineOf(service));
     if (isConverged(service) && (await isUpToDate(client, service))) break;
@@ -17,12 +29,21 @@ export async function followProgress(client: EngineClient, serviceId: string): P
     service = await statusOf(client, serviceId);
   }
   draw?.done();
+  const { Spec, UpdateStatus } = service;
+  if (UpdateStatus?.State === 'rollback_completed' && !isRollbackExpected)
+    throw new Error(
+      `the update failed, and service ${Spec.Name} went back to ${before}: ${UpdateStatus.Message}`,
+    );
   console.log('Service converged');
-  return service;
+}
+
+/** Whether the status just after a change is that of a rollback that a user requested, or of one that had ended before. */
+function isOtherRollback({ UpdateStatus }: ApiService): boolean {
+  return UpdateStatus?.State === 'rollback_completed' || UpdateStatus?.Message === REQUESTED_ROLLBACK;
 }
 
 /** Whether all running tasks have the current spec. Just after a change, the status is still that of the last update. */
-async function isUpToDate(client: EngineClient, { ID, ServiceStatus, Spec }: ApiService): Promise<boolean> {
+async function isUpToDate(client: Client, { ID, ServiceStatus, Spec }: ApiService): Promise<boolean> {
   if (Spec.Mode.ReplicatedJob || Spec.Mode.GlobalJob) return true;
   const filters = JSON.stringify({ service: [ID], '_up-to-date': ['true'], 'desired-state': ['running'] });
   const tasks = await client.call<{ Status: { State: string } }[]>('GET', '/tasks', { query: { filters } });
@@ -32,7 +53,7 @@ async function isUpToDate(client: EngineClient, { ID, ServiceStatus, Spec }: Api
 }
 
 /** Requests the list of services, because only the list contains the service status. */
-async function statusOf(client: EngineClient, serviceId: string): Promise<ApiService> {
+async function statusOf(client: Client, serviceId: string): Promise<ApiService> {
   const query = { status: 'true', filters: JSON.stringify({ id: [serviceId] }) };
   const [service] = await client.call<ApiService[]>('GET', '/services', { query });
   if (service === undefined) throw new Error(`the service ${serviceId} was removed meanwhile`);

@@ -1,0 +1,27 @@
+import test from 'ava';
+import { followProgress } from '#deploy/cli/progress.ts';
+
+/** Follows a service without tasks whose update passes these states. */
+function follow(...statuses: readonly (readonly [State: string, Message: string])[]): Promise<void> {
+  let asked = 0;
+  const call = async (_method: string, path: string): Promise<unknown> => {
+    if (path === '/tasks') return [];
+    const [State, Message] = statuses[Math.min(asked++, statuses.length - 1)] ?? [];
+    const ServiceStatus = { RunningTasks: 0, DesiredTasks: 0 };
+    return [{ ID: 's', Spec: { Name: 'web', Mode: {} }, ServiceStatus, UpdateStatus: { State, Message } }];
+  };
+  return followProgress({ call } as Parameters<typeof followProgress>[0], 's');
+}
+
+const ROLLED_BACK = ['rollback_completed', 'rollback completed'] as const;
+
+test('progress: the update fails and is rolled back, the command fails', async (t) => {
+  const message = 'the update failed, and service web went back to an earlier spec: rollback completed';
+  await t.throwsAsync(follow(['updating', 'update in progress'], ROLLED_BACK), { message });
+  await t.throwsAsync(follow(['rollback_started', 'update rolled back due to …'], ROLLED_BACK), { message });
+});
+
+test('progress: a user has requested the rollback, or it had ended before, the command succeeds', async (t) => {
+  await t.notThrowsAsync(follow(['rollback_started', 'manually requested rollback'], ROLLED_BACK));
+  await t.notThrowsAsync(follow(ROLLED_BACK));
+});
