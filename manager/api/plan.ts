@@ -4,7 +4,7 @@ import { seededRandom } from '#proto/base/random.ts';
 import { callApi } from '#proto/http/call.ts';
 import { Router } from '#proto/http/router.ts';
 import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
-import type { ServiceId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { findNode } from '../control/lookup.ts';
 import { forecast } from '../leader/forecast.ts';
 import {
@@ -26,6 +26,8 @@ import {
 } from './convert/fields.ts';
 import type { Handlers } from './handlers.ts';
 import type { ClusterApiModules, ManagerParts } from './manager.ts';
+import { managerViews } from './nodes.ts';
+import { hasQuorum, type Quorum, quorumOf } from './quorum.ts';
 
 /** A request of the Engine API to try out, such as POST /services/create. */
 export interface PlannedRequest {
@@ -68,6 +70,8 @@ export interface PlanView {
   readonly Services: readonly ServicePlan[];
   /** False if the forecast ended before every service had converged. */
   readonly Complete: boolean;
+  /** What happens to the managers, such as the loss of their quorum. */
+  readonly Warnings?: readonly string[];
 }
 
 /** Plans that may wait: one at a time is made, because it can take seconds of the processor. */
@@ -75,8 +79,8 @@ const PLANS_WAITING_MAX = 20;
 
 /** Requests that only use the store. Others could reach nodes or the Raft group. */
 const PLANNED = [
-  /^GET \/(services|secrets|configs)(\/[^/]+)?$/,
-  /^POST \/((services|networks|secrets|configs)\/create|(services|secrets|configs)\/[^/]+\/update)$/,
+  /^GET \/(services|secrets|configs|nodes)(\/[^/]+)?$/,
+  /^POST \/((services|networks|secrets|configs)\/create|(services|secrets|configs|nodes)\/[^/]+\/update)$/,
   /^DELETE \/(services|networks|secrets|configs)\/[^/]+$/,
 ];
 
@@ -113,8 +117,15 @@ async function plan(
   const touched = touchedServices(copy);
   const router = new Router(routesOn(partsOn(parts, copy)));
   const replies: string[] = [];
+  const lost = nodesDown.map((ref) => findNode(before, ref).id);
+  const fail = (): void => void copy.write(lost.map((id) => nodeDown(id, copy.nowMs)));
+  const quorumIn = await quorumWithout(lost, parts);
+  if (!hasQuorum(quorumIn(before))) {
+    fail();
+    return json(planWithoutQuorum(before, copy.view(), quorumIn(before)));
+  }
   const apply = async (): Promise<void> => {
-    copy.write(nodesDown.map((ref) => nodeDown(before, ref, copy.nowMs)));
+    fail();
     for (const each of requests) replies.push(await tryOut(router, each, request.signal));
   };
   if (repliesOnly) {
@@ -123,14 +134,56 @@ async function plan(
   }
   const isComplete = await forecast(copy, apply, request.signal);
   const after = copy.view();
-  const services = [...touched].flatMap((id) => serviceDifference(before, after, id) ?? []);
-  services.sort((a, b) => (a.Name < b.Name ? -1 : 1));
   return json({
     Replies: replies,
     Objects: objectDifferences(before, after),
-    Services: services,
+    Services: serviceDifferences(before, after, touched),
     Complete: isComplete,
+    Warnings: toleranceWarnings((await quorumWithout([], parts))(before), quorumIn(after)),
   } satisfies PlanView);
+}
+
+function serviceDifferences(before: StoreView, after: StoreView, ids: Iterable<ServiceId>): ServicePlan[] {
+  const services = [...ids].flatMap((id) => serviceDifference(before, after, id) ?? []);
+  return services.sort((a, b) => (a.Name < b.Name ? -1 : 1));
+}
+
+/** Returns a function that counts the managers of a view, with the lost ones as unreachable. Demoted ones leave the group. */
+async function quorumWithout(
+  lost: readonly NodeId[],
+  parts: ManagerParts,
+): Promise<(view: StoreView) => Quorum> {
+  const managers = await managerViews(parts);
+  const isReachable = (id: NodeId): boolean =>
+    !lost.includes(id) && managers.get(id)?.reachability === 'reachable';
+  return (view) => {
+    const staying = parts.consensus
+      .members()
+      .filter(({ nodeId }) => view.nodes.get(nodeId)?.spec.role !== 'worker');
+    return quorumOf(staying, isReachable, view);
+  };
+}
+
+/** No controller runs without a quorum, and no request is accepted: the tasks of the lost nodes have no successors. */
+function planWithoutQuorum(before: StoreView, after: StoreView, quorum: Quorum): PlanView {
+  const { reachable, voters, needed, missing } = quorum;
+  const ids = [...before.services.all()].map(({ id }) => id);
+  const Services = serviceDifferences(before, after, ids).map((service) => ({
+    ...service,
+    Tasks: service.Tasks.map((task) => ({ ...task, Reason: 'the managers have no quorum' })),
+  }));
+  const warning =
+    `The quorum is lost: ${reachable} of ${voters} managers would be reachable and ${needed} are needed; not reachable: ${missing.join(', ')}. ` +
+    'Tasks on other nodes continue, but none is moved or restarted, and nothing can be changed, until enough managers return or "shoal swarm recover" is run.';
+  return { Replies: [], Objects: [], Services, Complete: true, Warnings: [warning] };
+}
+
+/** Warns if the plan takes away the last manager that the cluster could do without. */
+function toleranceWarnings(before: Quorum, { reachable, voters, needed }: Quorum): string[] {
+  if (reachable > needed || before.reachable <= before.needed) return [];
+  return [
+    `${reachable} of ${voters} managers would be reachable and ${needed} are needed: no further one may fail.`,
+  ];
 }
 
 /** The manager's parts with the copy instead of the store. The copy accepts writes on every manager. */
@@ -159,7 +212,7 @@ async function tryOut(
   if (!PLANNED.some((pattern) => pattern.test(line)))
     throw new ShoalError(
       'NOT_IMPLEMENTED',
-      `${line} cannot be planned: only services, networks, secrets and configs can`,
+      `${line} cannot be planned: only services, networks, secrets, configs and updates of nodes can`,
     );
   const bytes = Buffer.from(body);
   const headers = { 'content-type': 'application/json', 'content-length': String(bytes.length) };
@@ -170,8 +223,8 @@ async function tryOut(
   throw new ShoalError(reply.status === 404 ? 'NOT_FOUND' : 'INVALID_ARGUMENT', message);
 }
 
-function nodeDown(view: StoreView, ref: string, sinceMs: number): Change {
-  return { kind: 'setNodeStatus', nodeId: findNode(view, ref).id, status: { state: 'down', sinceMs } };
+function nodeDown(nodeId: NodeId, sinceMs: number): Change {
+  return { kind: 'setNodeStatus', nodeId, status: { state: 'down', sinceMs } };
 }
 
 /** Returns the services that writes to the copy change, or whose tasks they change; grows with each write. */

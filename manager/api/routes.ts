@@ -38,7 +38,12 @@ export function leaderRoutes(modules: ClusterApiModules): Route[] {
 /** The routes of requests that POST /shoal/plan can try out. */
 function plannedRoutes(modules: ClusterApiModules): Route[] {
   const handlers = handlersOf(modules);
-  return [...serviceRoutes(handlers), ...fileRoutes(handlers), ...networkCallRoutes(handlers, modules)];
+  return [
+    ...serviceRoutes(handlers),
+    ...fileRoutes(handlers),
+    ...nodeRoutes(handlers),
+    ...networkCallRoutes(handlers, modules),
+  ];
 }
 
 function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {

@@ -30,7 +30,7 @@ export interface TaskPlan {
   /** Names of nodes; absent if there is none. */
   readonly From?: string;
   readonly To?: string;
-  /** Why no node was found. */
+  /** Why no node was found, or a lost task is not replaced. */
   readonly Reason?: string;
 }
 

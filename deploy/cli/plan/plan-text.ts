@@ -8,8 +8,9 @@ export function printPlan(plan: PlanView, json: boolean): void {
 }
 
 /** Returns a plan as text, one line for each object and task that changes. */
-export function planLines({ Objects, Services, Complete }: PlanView): string[] {
+export function planLines({ Objects, Services, Complete, Warnings = [] }: PlanView): string[] {
   const lines = [
+    ...Warnings,
     ...Objects.map(({ Kind, Name, Action }) => `${Kind} ${Name}: ${Action}`),
     ...Services.flatMap(serviceLines),
     ...(Complete ? [] : ['The forecast ended early: more tasks will change.']),
@@ -26,6 +27,7 @@ function serviceLines({ Name, Action, Tasks, Kept }: ServicePlan): string[] {
 }
 
 function taskLine({ Name, Action, From, To, Reason }: TaskPlan): string {
+  if (Action === 'remove' && Reason !== undefined) return `  ${Name}: lost with ${From}: ${Reason}`;
   if (Reason !== undefined) return `  ${Name}: ${Action}, finds no node: ${Reason}`;
   if (Action === 'remove') return `  ${Name}: remove${From === undefined ? '' : ` from ${From}`}`;
   const from = From === undefined || From === To ? '' : ` from ${From}`;
