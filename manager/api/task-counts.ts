@@ -2,13 +2,13 @@ import { iterationOf } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import { isLost } from '../orchestrator/slots.ts';
+import { isLost, isUnconfirmed } from '../orchestrator/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import type { TaskCounts } from './convert/service-view.ts';
 
 /**
- * Returns the running, desired and completed tasks of a service. Tasks on nodes that are down do not count, and tasks of a job
- * only in its current run.
+ * Returns the running, desired and completed tasks of a service. Tasks on nodes that are down do not count, those on nodes
+ * that have not reported not as running, and tasks of a job only in its current run.
  */
 export function taskCounts(view: StoreView, service: Service): TaskCounts {
   const isOfJob = isJob(service.spec.mode);
@@ -19,10 +19,9 @@ export function taskCounts(view: StoreView, service: Service): TaskCounts {
   view.tasks.forEachSummary(service.id, (task) => {
     const { state, specVersion } = task;
     if (isOfJob && specVersion !== run) return;
-    const isCounted = !isLost(task, view.nodes);
-    if (state === TaskState.Running && isCounted) running++;
+    if (state === TaskState.Running && !isUnconfirmed(task, view.nodes)) running++;
     if (isOfJob && state === TaskState.Complete) completed++;
-    else if (!isAskedToStop(task) && isCounted) wanted++;
+    else if (!isAskedToStop(task) && !isLost(task, view.nodes)) wanted++;
   });
   return { running, desired: desiredTasks(service, wanted), completed };
 }

@@ -3,7 +3,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
-import { isLost } from '../orchestrator/slots.ts';
+import { isLost, isUnconfirmed } from '../orchestrator/slots.ts';
 import type { StoreView } from '../store/view.ts';
 
 /** Tasks shown individually on each node; for the rest only their number is sent. */
@@ -125,7 +125,8 @@ function taskPicture(task: Task, view: StoreView, names: ReadonlyMap<string, str
 function servicePicture(service: Service, view: StoreView): ServiceSummary {
   const tasks = view.tasks.byService(service.id);
   const running = tasks.filter(
-    (task) => task.status.state === TaskState.Running && !isAskedToStop(task) && !isLost(task, view.nodes),
+    (task) =>
+      task.status.state === TaskState.Running && !isAskedToStop(task) && !isUnconfirmed(task, view.nodes),
   );
   const update = currentUpdateOf(service);
   return {

@@ -60,7 +60,7 @@ function refuseChange(name: string, named: Value, stored: Value): void {
 
 /**
  * Raises the epoch of the cluster, so that ids and entries of the lost history are not mistaken for new ones, and turns
- * all other managers into workers. They can be promoted again.
+ * all other managers into workers. They can be promoted again. The state of all other nodes is unknown until they report.
  */
 export function forceNewClusterChanges(
   view: Pick<StoreView, 'cluster' | 'nodes'>,
@@ -70,9 +70,11 @@ export function forceNewClusterChanges(
   const { cluster } = view;
   if (cluster === undefined) return [];
   const epoch = nextEpoch(cluster.epoch, nowMs);
+  const others = [...view.nodes.all()].filter(({ id }) => id !== self);
   return [
     { kind: 'putCluster', cluster: { ...withoutStoredFields(cluster), epoch } },
-    ...[...view.nodes.all()].filter(({ id }) => id !== self).flatMap(demote),
+    ...others.flatMap(demote),
+    ...others.flatMap((node) => doubt(node, nowMs)),
   ];
 }
 
@@ -107,6 +109,14 @@ function withSpec(cluster: Cluster, named: Partial<ClusterSpec>, random: Pick<Ra
  */
 export function nextEpoch(epoch: number, nowMs: number): number {
   return Math.min(EPOCH_MAX, Math.max(epoch + 1, Math.floor(nowMs / S_MS)));
+}
+
+/** Not `down`: the tasks of a node that is about to connect would be replaced. */
+function doubt({ id, status }: Node, nowMs: number): Change[] {
+  if (status.state === 'down') return [];
+  const message = 'has not reported since the swarm was restored or recovered';
+  const sinceMs = Math.floor(nowMs);
+  return [{ kind: 'setNodeStatus', nodeId: id, status: { ...status, state: 'unknown', message, sinceMs } }];
 }
 
 function demote(node: Node): Change[] {

@@ -124,6 +124,14 @@ export function isLost(task: { readonly nodeId?: NodeId | undefined }, nodes: No
   return task.nodeId !== undefined && isGone(nodes.get(task.nodeId));
 }
 
+/**
+ * Whether the state of a task is only the last one known: its node is lost, or the leader has not heard from it, as after the
+ * restore of a backup. Such a task is not shown as running, although it is only replaced when its node is down.
+ */
+export function isUnconfirmed(task: { readonly nodeId?: NodeId | undefined }, nodes: NodeLookup): boolean {
+  return task.nodeId !== undefined && nodes.get(task.nodeId)?.status.state !== 'ready';
+}
+
 /** Whether a node is down or was removed. */
 export function isGone(node: Node | undefined): boolean {
   return node === undefined || node.status.state === 'down';

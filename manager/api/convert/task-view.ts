@@ -2,7 +2,7 @@ import type { Network, Revision, Task, TaskStatus } from '#proto/types/objects.t
 import { type IpamConfig, isJob } from '#proto/types/specs.ts';
 import { taskStateName } from '#proto/types/states.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
-import { nextTryOf } from '../../orchestrator/explain/task-reason.ts';
+import { nextTryOf, silenceOf } from '../../orchestrator/explain/task-reason.ts';
 import { iterationOfTasks } from '../../orchestrator/schedules/iteration.ts';
 import type { StoreView } from '../../store/view.ts';
 import { listField } from './fields.ts';
@@ -25,7 +25,7 @@ export function taskView(view: StoreView, task: Task): Record<string, unknown> {
     ServiceID: task.serviceId,
     ...slotView(view, task),
     ...(task.nodeId !== undefined && { NodeID: task.nodeId }),
-    Status: statusView(task.status, nextTryOf(task)),
+    Status: statusView(task.status, silenceOf(task, view.nodes) ?? nextTryOf(task)),
     DesiredState: taskStateName(task.desired),
     ...(attachments.length > 0 && { NetworksAttachments: attachments }),
     Volumes: null,
@@ -46,8 +46,9 @@ function specView(revision: Revision | undefined): unknown {
   return spec;
 }
 
-function statusView(status: TaskStatus, nextTry: string | undefined): Record<string, unknown> {
-  const { container, error = nextTry } = status;
+/** `note` is shown as the error if the task has none. */
+function statusView(status: TaskStatus, note: string | undefined): Record<string, unknown> {
+  const { container, error = note } = status;
   return {
     Timestamp: timestamp(status.atMs),
     State: taskStateName(status.state),

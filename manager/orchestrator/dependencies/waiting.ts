@@ -7,6 +7,7 @@ import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
 import { resultOfRun } from '../jobs.ts';
 import { ServiceState } from '../service-state.ts';
+import { isLost, isUnconfirmed } from '../slots.ts';
 import { type Condition, type Dependency, dependenciesOf } from './settings.ts';
 
 const REASONS: Readonly<Record<Condition, string>> = {
@@ -59,8 +60,9 @@ function isMet(view: StoreView, service: Service, condition: Condition): boolean
   view.tasks.forEachSummary(service.id, (task) => {
     if (run !== undefined && task.specVersion !== run) return;
     const slot = task.slot || (task.nodeId ?? '');
-    if (meets(task, condition)) met.add(slot);
-    else if (!isAskedToStop(task)) unmet.add(slot);
+    const isKnown = task.state === TaskState.Complete || !isUnconfirmed(task, view.nodes);
+    if (isKnown && meets(task, condition)) met.add(slot);
+    else if (!isAskedToStop(task) && !isLost(task, view.nodes)) unmet.add(slot);
   });
   if (mode.kind === 'global') return met.size > 0 && unmet.isSubsetOf(met);
   return met.size >= (mode.kind === 'replicated' ? Math.max(1, mode.replicas) : 1);

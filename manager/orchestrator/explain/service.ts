@@ -8,14 +8,14 @@ import type { CountedNodes } from '#scheduler/place.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type ScalingView, scalingView } from '../autoscale/view.ts';
 import { ServiceState } from '../service-state.ts';
-import { newestOf, type Slot } from '../slots.ts';
-import { reasonOf } from './task-reason.ts';
+import type { Slot } from '../slots.ts';
+import { reasonOf, shownTask } from './task-reason.ts';
 
 /** Why the tasks of a service are where they are; also the reply of GET /shoal/services/{id}/explain. */
 export interface ServiceExplanation {
   readonly ID: string;
   readonly Name: string;
-  /** The newest task of each slot. */
+  /** For each slot, the newest task that should run, else the newest. */
   readonly Tasks: readonly TaskExplanation[];
   /** Names of the nodes that could run one more task now. */
   readonly FittingNodes: readonly string[];
@@ -49,7 +49,7 @@ export function explainService(view: StoreView, usage: CountedNodes, service: Se
   const state = new ServiceState(view, service);
   const found = examineService(state, usage);
   const explainTask = (slot: Slot): TaskExplanation => {
-    const task = newestOf(slot);
+    const task = shownTask(slot);
     const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
     return {
       ID: task.id,

@@ -1,26 +1,80 @@
 import type { Service, Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
-import { isTerminal, TaskState } from '#proto/types/states.ts';
+import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import type { Examination } from '#scheduler/examine.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
-import type { ServiceState } from '../service-state.ts';
-import { endedByItself, newestOf, type Slot } from '../slots.ts';
+import { currentUpdateOf, type ServiceState } from '../service-state.ts';
+import {
+  activeOf,
+  endedByItself,
+  isRunning,
+  isUnconfirmed,
+  type NodeLookup,
+  newestOf,
+  type Slot,
+} from '../slots.ts';
+import { restartOf } from '../succession.ts';
+import { isOpenSlot } from '../update-progress.ts';
 
-/** Returns why the newest task of a slot is on its node, or what it waits for. */
+/**
+ * Returns the task that stands for a slot: the newest that should run, else the newest. A task that failed to replace
+ * another one is newer than that.
+ */
+export function shownTask(slot: Slot): Task {
+  return activeOf(slot).at(-1) ?? newestOf(slot);
+}
+
+/** Returns why the shown task of a slot is on its node, or what it waits for. */
 export function reasonOf(state: ServiceState, slot: Slot, found: Examination): string {
-  const task = newestOf(slot);
+  const task = shownTask(slot);
+  if (isTerminal(task.status.state)) return endReason(state, slot, task);
+  const reason = silenceOf(task, state.view.nodes) ?? livingReason(state, slot, task, found);
+  const before = activeOf(slot).find((other) => other !== task && isRunning(other));
+  return before === undefined ? reason : `${reason}; task ${before.id} runs until it is replaced`;
+}
+
+/** Says that the state of a task that has not ended is only the last one known. Clients of Docker show the first 30 characters. */
+export function silenceOf(task: Task, nodes: NodeLookup): string | undefined {
   const { status, nodeId } = task;
+  if (status.state < TaskState.Assigned || isTerminal(status.state) || !isUnconfirmed(task, nodes))
+    return undefined;
+  const node = nodeId && nodes.get(nodeId);
+  if (!node) return 'its node was removed';
+  return `its node ${node.status.state === 'down' ? 'is down' : 'has not reported'}: this is the last known state`;
+}
+
+function endReason(state: ServiceState, slot: Slot, task: Task): string {
+  const { status } = task;
   if (status.state === TaskState.Complete && isJob(state.service.spec.mode)) return 'has completed';
-  if (isTerminal(status.state))
-    return `${status.error ?? status.message}; the restart policy starts no other task`;
+  const end = status.error ?? status.message;
+  if (endedByItself(task) && restartOf(state, slot, 0).kind === 'never')
+    return `${end}; the restart policy starts no other task`;
+  if (!isOpenSlot(state, slot)) return `${end}; its node takes no task of this service now`;
+  return `${end}; no other task has been created yet`;
+}
+
+function livingReason(state: ServiceState, slot: Slot, task: Task, found: Examination): string {
+  const { status, nodeId } = task;
+  if (isAskedToStop(task)) return 'was asked to stop';
   if (status.state < TaskState.Pending) return status.error ?? 'waits for its addresses';
   if (status.state < TaskState.Assigned)
     return found.fitting.length === 0 ? 'no node fits' : (status.error ?? 'waits for the scheduler');
   const load = nodeId && found.loads.get(nodeId);
   if (!load) return 'its node was removed';
   if (status.state < TaskState.Running) return startReason(slot, task);
+  const misfit = isJob(state.service.spec.mode) ? undefined : misfitReason(state, task);
+  if (misfit !== undefined) return misfit;
   if (state.isGlobal) return 'a global service has a task on each node that fits';
   return placementReason(state.service, load, found.fitting);
+}
+
+/** Why a running task is to be replaced. */
+function misfitReason(state: ServiceState, task: Task): string | undefined {
+  const misfit = state.misfitOf(task);
+  if (misfit === 'drained') return 'waits to be moved: its node is drained';
+  if (misfit === 'unsuitable') return 'waits to be moved: its node no longer satisfies the placement';
+  if (!state.isOutdated(task)) return undefined;
+  return `runs an earlier spec: ${currentUpdateOf(state.service)?.message ?? 'its update has not begun'}`;
 }
 
 /** What a task waits for that has a node and does not run yet. */
@@ -28,7 +82,7 @@ function startReason(slot: Slot, task: Task): string {
   const { status, desired } = task;
   if (status.state < TaskState.Ready)
     return status.error ?? 'its node prepares it, for example pulls the image';
-  if (desired === TaskState.Running) return 'its container starts, or is not healthy yet';
+  if (desired === TaskState.Running) return status.error ?? 'its container starts, or is not healthy yet';
   const nextTry = nextTryOf(task);
   if (nextTry === undefined) return 'starts when the task before it has stopped';
   const ended = slot.tasks.findLast((other) => other !== task && endedByItself(other));

@@ -4,6 +4,7 @@ import type { ServiceExplanation } from '#manager/orchestrator/explain/service.t
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { placeTask, taskStatusIs } from '#test/support/store-changes.ts';
 import { ApiLab, node, web } from './lab.ts';
 
 const GIB = 1024 ** 3;
@@ -162,3 +163,48 @@ test('explain: an unknown service is not found', async (t) => {
     body: { message: 'service web not found' },
   });
 });
+
+test('explain: a newer task has failed to replace a running one, the running one stands for the slot', async (t) => {
+  await using lab = await ApiLab.open();
+  await serviceOn(lab, ['local-manager'], 0);
+  const { id, spec } = lab.view.services.byName('web') ?? t.fail();
+  await lab.write({
+    kind: 'putService',
+    service: { id, spec: { ...spec, task: { ...spec.task, forceUpdate: 1 } } },
+  });
+  const newer = await placeTask(lab.opened, { service: id, slot: 1, node: 'local-manager' });
+  t.regex(
+    (await explain(lab))[0] ?? '',
+    /\(assigned\): its node prepares it.*; task \w+ runs until it is replaced$/,
+  );
+  await lab.write(taskStatusIs(newer, TaskState.Failed));
+  t.regex((await explain(lab))[0] ?? '', /\(running\): runs an earlier spec: /);
+  await lab.write({ kind: 'rollBackService', serviceId: id });
+  t.regex((await explain(lab))[0] ?? '', /\(running\): fits/);
+});
+
+test('explain: a task has ended and the restart policy asks for another, does not blame the policy', async (t) => {
+  await using lab = await ApiLab.open();
+  await serviceOn(lab, ['local-manager'], 0);
+  const [task] = [...lab.view.tasks.all()] as [Task];
+  await lab.write(taskStatusIs(task.id, TaskState.Failed));
+  t.regex((await explain(lab))[0] ?? '', /\(failed\): .*; no other task has been created yet$/);
+});
+
+for (const [state, reason] of [
+  ['unknown', 'its node has not reported: this is the last known state'],
+  ['down', 'its node is down: this is the last known state'],
+] as const)
+  test(`explain, ls and ps: the node of a running task is ${state}, the task does not count as running`, async (t) => {
+    await using lab = await ApiLab.open();
+    await lab.write(node('w1'));
+    await serviceOn(lab, ['w1', 'local-manager'], 0);
+    await lab.write({ kind: 'setNodeStatus', nodeId: 'w1' as NodeId, status: { state } });
+    t.is((await explain(lab))[0], `web.1 on w1 (running): ${reason}`);
+    t.like((await lab.get('/services?status=true')).body, [{ ServiceStatus: { RunningTasks: 1 } }]);
+    const tasks = (await lab.get('/tasks')).body as { NodeID: string; Status: { Err?: string } }[];
+    t.deepEqual(
+      tasks.flatMap(({ NodeID, Status }) => (Status.Err ? [[NodeID, Status.Err]] : [])),
+      [['w1', reason]],
+    );
+  });

@@ -46,7 +46,8 @@ test('force new cluster: there are other managers, turns them into workers and r
     t.is(nodes.get(id)?.manager, undefined);
     t.deepEqual(nodes.get(id)?.spec.labels, { kept: 'yes' });
   }
-  t.deepEqual(nodes.get('w1' as NodeId), before.nodes.get('w1' as NodeId));
+  t.deepEqual(nodes.get('w1' as NodeId)?.spec, before.nodes.get('w1' as NodeId)?.spec);
+  for (const id of ['m2', 'm3', 'w1'] as NodeId[]) t.is(nodes.get(id)?.status.state, 'unknown');
 });
 
 test('force new cluster: the clock is wrong, the next epoch is still higher', (t) => {

@@ -94,3 +94,15 @@ test('depends-on: tasks of a global service still wait when one of their nodes i
   t.regex(reason(sim, web), /waits for service db, which does not exist$/);
   t.is(sim.running(web).length, 0);
 });
+
+test('depends-on: the node of the other service has not reported, its task does not count as healthy', (t) => {
+  const sim = cluster();
+  const db = sim.service('db');
+  sim.settle();
+  const nodeId = sim.running(db)[0]?.nodeId ?? t.fail();
+  sim.nodeState(nodeId, 'unknown');
+  const web = dependent(sim, 'db:healthy');
+  t.is(reason(sim, web), 'waits for service db to be healthy');
+  sim.nodeState(nodeId, 'ready');
+  t.is(reason(sim, web), '');
+});
