@@ -1,3 +1,4 @@
+import { ShoalError } from '#proto/base/errors.ts';
 import {
   checkSecurityOption,
   invalidSeccompProfile,
@@ -10,13 +11,15 @@ import type { SeccompProfile, SyscallArg, SyscallRule } from '../linux/security/
 /** The system call filter of a container. */
 export type SeccompChoice = 'default' | 'unconfined' | SeccompProfile;
 
-/** Parses `--security-opt seccomp=…`. Labels for other security modules are accepted and ignored. */
+/**
+ * Parses `--security-opt seccomp=…`. A privileged container has a filter only if it names one. Labels for other security
+ * modules are accepted and ignored.
+ */
 export function seccompChoice(hostConfig: HostConfig, capabilities: readonly string[]): SeccompChoice {
-  if (hostConfig.Privileged) return 'unconfined';
-  const options = hostConfig.SecurityOpt ?? [];
-  for (const option of options) checkSecurityOption(option);
-  const [, value = ''] = options.map(splitSecurityOption).findLast(([name]) => name === 'seccomp') ?? [];
-  const choice = seccompProfile(value);
+  for (const option of hostConfig.SecurityOpt ?? []) checkSecurityOption(option);
+  const choice = seccompProfile(
+    namedProfile(hostConfig, 'seccomp') || (hostConfig.Privileged ? 'unconfined' : ''),
+  );
   if (typeof choice === 'string') return choice;
   try {
     return ociProfile(choice.profile as DockerProfile, capabilities);
@@ -26,9 +29,25 @@ export function seccompChoice(hostConfig: HostConfig, capabilities: readonly str
 }
 
 /** Returns the AppArmor profile that a container requests; undefined without one, or for `unconfined`. */
-export function appArmorProfile({ Privileged, SecurityOpt }: HostConfig): string | undefined {
-  const named = (SecurityOpt ?? []).map(splitSecurityOption).findLast(([name]) => name === 'apparmor')?.[1];
-  return Privileged || !named || named === 'unconfined' ? undefined : named;
+export function appArmorProfile(hostConfig: HostConfig): string | undefined {
+  const named = namedProfile(hostConfig, 'apparmor');
+  return !named || named === 'unconfined' ? undefined : named;
+}
+
+function namedProfile({ SecurityOpt }: HostConfig, module: 'seccomp' | 'apparmor'): string | undefined {
+  return (SecurityOpt ?? []).map(splitSecurityOption).findLast(([name]) => name === module)?.[1];
+}
+
+export const NO_SECCOMP =
+  'Your kernel does not support seccomp. The system calls of containers are not filtered.';
+
+/** Throws FAILED_PRECONDITION if a container names a seccomp profile; for kernels that cannot apply any. */
+export function refuseNamedSeccomp(hostConfig: HostConfig): void {
+  if ((namedProfile(hostConfig, 'seccomp') || 'unconfined') === 'unconfined') return;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    'seccomp is not enabled in your kernel, cannot run a custom seccomp profile: use a kernel with CONFIG_SECCOMP_FILTER',
+  );
 }
 
 /** Returns a warning if a container requests an AppArmor profile on a machine that cannot apply it. */

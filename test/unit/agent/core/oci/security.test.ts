@@ -34,13 +34,13 @@ test("seccomp option: default, unconfined or a user's profile; labels of other m
   t.throws(() => seccompChoice({ SecurityOpt: ['nosuch=1'] }, []), { message: /invalid --security-opt/ });
 });
 
-test('AppArmor: the last named profile applies, and none to privileged containers', (t) => {
+test('AppArmor: the last named profile applies, also to privileged containers', (t) => {
   const profileOf = (SecurityOpt: string[], Privileged = false): string | undefined =>
     appArmorProfile({ SecurityOpt, Privileged });
   t.is(profileOf(['apparmor=mine']), 'mine');
   t.is(profileOf(['apparmor:first', 'label=disable', 'apparmor=mine']), 'mine');
   t.is(profileOf(['apparmor=unconfined']), undefined);
-  t.is(profileOf(['apparmor=mine'], true), undefined);
+  t.is(profileOf(['apparmor=mine'], true), 'mine');
   t.is(profileOf([]), undefined);
 });
 
@@ -101,4 +101,12 @@ test('user: unknown names and numbers out of range are refused', (t) => {
   t.throws(() => resolveUser('0:nosuch', [], accounts), { message: /unable to find group nosuch/ });
   t.throws(() => resolveUser('4294967296', [], accounts), { message: /must be in range 0-2147483647/ });
   t.is(resolveUser('', [], accounts).home, '/root');
+});
+
+test('seccomp: a privileged container gets the profile that it names', (t) => {
+  const choiceOf = (profile: string) =>
+    seccompChoice({ Privileged: true, SecurityOpt: [`seccomp=${profile}`] }, []);
+  t.like(choiceOf('{"defaultAction":"SCMP_ACT_LOG"}'), { defaultAction: 'SCMP_ACT_LOG' });
+  t.is(choiceOf('builtin'), 'default');
+  t.is(choiceOf('unconfined'), 'unconfined');
 });
