@@ -8,6 +8,7 @@ import type { Node } from '#proto/types/objects.ts';
 const EFFECTS: ReadonlyMap<string, 'barred' | 'avoided'> = new Map<ConditionKind, 'barred' | 'avoided'>([
   ['DiskFull', 'barred'],
   ['DiskReadOnly', 'barred'],
+  ['ShuttingDown', 'barred'],
   ['DiskNearlyFull', 'avoided'],
   ['DataPlaneNotApplied', 'avoided'],
   ['ClockOff', 'avoided'],

@@ -3,11 +3,12 @@ import { checkOpts } from '../node/config/check-opts.ts';
 import { type ReadOpts, readFlags } from '../node/config/flags.ts';
 import { runDaemon } from '../node/daemon.ts';
 import { removeEverything } from '../node/remove-everything.ts';
+import { stopContainers } from '../node/shutdown.ts';
 
 function read(): ReadOpts {
   const config = readFlags(process.argv.slice(2));
-  // A wrong setting must not prevent the removal of a daemon.
-  if (!config.commands.removeEverything) checkOpts(config.opts);
+  // A wrong setting must not prevent the removal of a daemon or the stop of its containers.
+  if (!config.commands.removeEverything && !config.commands.stopContainers) checkOpts(config.opts);
   return config;
 }
 
@@ -20,6 +21,7 @@ try {
   const { commands, ...config } = read();
   if (commands.validate) reportValid(config);
   else if (commands.removeEverything) await removeEverything(config.opts, commands);
+  else if (commands.stopContainers) await stopContainers(config.opts);
   else await runDaemon(config, read);
   process.exit(0);
 } catch (error) {

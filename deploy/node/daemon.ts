@@ -1,10 +1,7 @@
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
 import { connectionsOf } from '#agent/api/connections.ts';
 import { attachUpgrade } from '#agent/api/containers/attach-socket.ts';
 import { buildkitUpgrade, buildkitWhenAsked } from '#agent/buildkit/upgrade.ts';
 import { systemClock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { type ServeOpts, serveApi } from '#proto/http/server.ts';
@@ -19,7 +16,10 @@ import { type DaemonLog, openLog } from './log.ts';
 import { type Machine, openMachine } from './machine.ts';
 import { keepMemorySmall } from './memory.ts';
 import type { MetricsRegistry } from './metrics.ts';
+import { writePidFile } from './pid-file.ts';
+import { requirePrograms } from './program-versions.ts';
 import { answerWatchdog, notifyServiceManager } from './service-manager.ts';
+import { STOP_CONTAINERS_SIGNAL, stopForShutdown } from './shutdown.ts';
 import { hostPortOf } from './swarm/addresses.ts';
 import { AttachableSwitch } from './swarm/attachable-switch.ts';
 import { PeersSwitch } from './swarm/peers-switch.ts';
@@ -36,6 +36,9 @@ export async function runDaemon(
   const ended = Promise.withResolvers<void>();
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => ended.resolve());
   const started = Promise.withResolvers<RunningNode>();
+  process.on(STOP_CONTAINERS_SIGNAL, () => {
+    started.promise.then((node) => node.stopContainers()).then(ended.resolve, ended.reject);
+  });
   process.on('SIGHUP', () => void started.promise.then((node) => reload(node, readAgain, log)));
   for (const { setting, because } of ignored) log.warn('this setting has no effect', { setting, because });
   for (const warning of hostWarnings(opts)) log.warn(warning);
@@ -64,6 +67,8 @@ interface RunningNode extends AsyncDisposable {
   reload(next: DaemonOpts): void;
   /** Returns the number of containers with processes. */
   countRunning(): number;
+  /** Stops all containers, because the machine shuts down. */
+  stopContainers(): Promise<void>;
 }
 
 /** Starts all parts in order. Disposing of the result stops them in reverse order and leaves containers running. */
@@ -73,6 +78,7 @@ async function startNode(
   onFailure: (error: Error) => void,
 ): Promise<RunningNode> {
   await using stack = new AsyncDisposableStack();
+  await requirePrograms();
   stack.use(lockDataRoot(given.dataRoot));
   stack.use(lockExecRoot(given.execRoot));
   stack.use(writePidFile(given.pidFile));
@@ -113,6 +119,7 @@ async function startNode(
       log.setLevel(opts.logLevel);
       machine.engine.parts.events.emit('daemon', 'reload', machine.engine.id, reloadAttributes(opts));
     },
+    stopContainers: () => stopForShutdown(machine),
     countRunning: () =>
       machine.engine.containers.all().filter(({ run }) => ['running', 'paused'].includes(run.status)).length,
     [Symbol.asyncDispose]: () => running.disposeAsync(),
@@ -154,36 +161,4 @@ async function maybeServeDashboard(
   const connections = (serviceId: string) => connectionsOf(machine.engine.parts.net, serviceId);
   const modules = { metrics: () => registry.scrape(), feed, hostname: opts.hostname, connections };
   stack.use(await serveDashboard(where, modules));
-}
-
-/** CONFLICT if another daemon that wrote this file still runs. */
-function writePidFile(path: string): Disposable {
-  const other = pidIn(path);
-  if (other !== undefined && isDaemon(other)) {
-    throw new ShoalError(
-      'CONFLICT',
-      `pid file found, ensure shoald is not running or delete ${path}: process ${other} is a shoald. A second daemon needs a --pidfile of its own`,
-    );
-  }
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, String(process.pid));
-  return { [Symbol.dispose]: () => rmSync(path, { force: true }) };
-}
-
-function pidIn(path: string): number | undefined {
-  try {
-    return Number.parseInt(readFileSync(path, 'utf8'), 10);
-  } catch {
-    return undefined;
-  }
-}
-
-/** The process id may have been reused by another program. */
-function isDaemon(pid: number): boolean {
-  if (pid === process.pid) return false;
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('shoald');
-  } catch {
-    return false;
-  }
 }

@@ -18,7 +18,7 @@ import { conditionText } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from './config/flags.ts';
 import { hostWarnings } from './config/hosts.ts';
 import type { RemappedOpts } from './config/userns-remap.ts';
-import { findProgram } from './find-program.ts';
+import { runtimeProgram } from './program-versions.ts';
 import { serviceSocketStore } from './service-manager.ts';
 
 /** The container core of this machine. */
@@ -96,7 +96,8 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
         instance: instance || 'default',
         defaults: opts,
         ...(opts.idMaps && { idMaps: opts.idMaps }),
-        crun: findProgram('crun') ?? '/usr/bin/crun',
+        crun: runtimeProgram('crun') ?? '/usr/bin/crun',
+        conmon: runtimeProgram('conmon') ?? 'conmon',
       },
       {
         ...{ clock, random, log: log.child('engine'), attachable: modules.attachable },

@@ -35,8 +35,8 @@ export function buildDeb(repo: string, folder: string, opts: DebOpts = {}): stri
     writeProgram(repo, join(root, PROGRAM), architecture);
     writeSharedFiles(join(root, 'usr/share'));
     for (const name of ['shoal', 'shoald']) link(root, `usr/bin/${name}`, `${PROGRAM}/deploy/bin/${name}`);
-    copy(root, 'shoal.service', 'usr/lib/systemd/system');
-    copy(root, 'shoal.socket', 'usr/lib/systemd/system');
+    for (const unit of ['shoal.service', 'shoal-shutdown.service', 'shoal.socket'])
+      copy(root, unit, 'usr/lib/systemd/system');
     copy(root, 'daemon.json', 'etc/shoal');
     const { version } = JSON.parse(readFileSync(join(repo, 'package.json'), 'utf8')) as { version: string };
     writeDebianDocs(repo, root, version);

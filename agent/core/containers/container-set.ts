@@ -7,6 +7,9 @@ export class ContainerSet {
   /** Includes names reserved for containers that are being created. */
   readonly #idByName = new Map<string, string>();
 
+  /** Set when the machine shuts down: no container starts any more. */
+  isShuttingDown = false;
+
   get size(): number {
     return this.#byId.size;
   }

@@ -26,7 +26,7 @@ import type { Creator } from './creator.ts';
 import type { ExitHandler } from './exits.ts';
 import type { MemoryFile } from './memory-files.ts';
 import type { Remover } from './remover.ts';
-import { stopDefaults } from './restart.ts';
+import { STOPPED_FOR_SHUTDOWN, stopDefaults } from './restart.ts';
 import type { Starter } from './starter.ts';
 
 const SIGKILL = 9;
@@ -73,6 +73,8 @@ export class ContainerEngine implements Containers {
     const container = this.find(idOrName);
     await container.lock.run(async () => {
       const { status } = container.run;
+      if (this.#parts.containers.isShuttingDown)
+        throw new ShoalError('UNAVAILABLE', 'cannot start a container while the machine shuts down');
       if (status === 'paused')
         throw new ShoalError('CONFLICT', 'cannot start a paused container, try unpause instead');
       if (status === 'running')
@@ -108,10 +110,39 @@ export class ContainerEngine implements Containers {
     emitContainer(this.#parts.events, container, 'stop');
   }
 
-  /** Sends the signal, then SIGKILL after the grace period. A negative grace period has no end. */
+  /**
+   * Stops all containers at the same time, because the machine shuts down, and starts none afterwards. This does not count
+   * as a stop by the user, so restart policies apply when the next engine opens.
+   */
+  async stopAll(): Promise<void> {
+    const { containers, log } = this.#parts;
+    containers.isShuttingDown = true;
+    const stops = containers.all().map((container) =>
+      this.#stopForShutdown(container).catch((err: unknown) => {
+        log.error('cannot stop container', { container: container.id, err });
+      }),
+    );
+    await Promise.all(stops);
+  }
+
+  async #stopForShutdown(container: Container): Promise<void> {
+    // The lock lets a start that has begun finish.
+    if (!(await container.lock.run(async () => container.hasProcess))) return;
+    // With an error, a task counts as failed whatever its exit code is: a job that was interrupted is not complete.
+    container.setRun({ ...container.run, error: STOPPED_FOR_SHUTDOWN });
+    const { signal, graceMs } = stopDefaults(container.spec.config);
+    await this.#end(container, signalNumber(signal), graceMs);
+    emitContainer(this.#parts.events, container, 'stop');
+  }
+
   async #stop(container: Container, signal: number, graceMs: number): Promise<void> {
     if (await this.#cancelRestart(container)) return;
     this.#recordStopByUser(container);
+    await this.#end(container, signal, graceMs);
+  }
+
+  /** Sends the signal, then SIGKILL after the grace period. A negative grace period has no end. */
+  async #end(container: Container, signal: number, graceMs: number): Promise<void> {
     this.#send(container, signal);
     if (signal !== SIGKILL && !(await this.#endsWithin(container, graceMs))) this.#send(container, SIGKILL);
     if (!(await this.#endsWithin(container, KILL_WAIT_MS)))

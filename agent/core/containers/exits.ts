@@ -86,7 +86,7 @@ export class ExitHandler implements Disposable {
    * requested. The caller holds the lock.
    */
   async handleExit(container: Container, exit: { code: number; atMs: number }): Promise<void> {
-    const { runtime, events } = this.#parts;
+    const { runtime, events, containers } = this.#parts;
     const { starter } = this.#modules;
     container.stopHealth?.();
     container.stopHealth = undefined;
@@ -98,7 +98,10 @@ export class ExitHandler implements Disposable {
     const oomKilled = seen || sawMore;
     const { status: _status, init: _init, conmon: _conmon, sandbox: _sandbox, ...before } = container.run;
     const atMs = endedAtMs(exit.atMs, before);
-    const again = shouldRestart(container.spec.hostConfig.RestartPolicy, { ...before, exitCode: exit.code });
+    // During a shutdown, the next engine applies the restart policy.
+    const again =
+      !containers.isShuttingDown &&
+      shouldRestart(container.spec.hostConfig.RestartPolicy, { ...before, exitCode: exit.code });
     const after: ContainerRun = {
       ...before,
       status: again ? 'restarting' : 'exited',
@@ -156,7 +159,7 @@ export class ExitHandler implements Disposable {
   }
 
   async #restart(container: Container): Promise<void> {
-    if (container.run.status !== 'restarting') return;
+    if (container.run.status !== 'restarting' || this.#parts.containers.isShuttingDown) return;
     try {
       container.updateRun({ restartCount: container.run.restartCount + 1 });
       await this.#modules.starter.start(container);

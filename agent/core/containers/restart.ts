@@ -5,6 +5,9 @@ const DELAY_MS_MAX = 60_000;
 /** After a run of at least this length the restart delay begins at its minimum again. */
 const GOOD_RUN_MS = 10_000;
 
+/** The error of a container that the engine has stopped for this reason. */
+export const STOPPED_FOR_SHUTDOWN = 'stopped because the machine shuts down';
+
 export type RestartPolicy = NonNullable<HostConfig['RestartPolicy']>;
 
 /** The properties of an exit that decide about a restart. */
@@ -34,11 +37,12 @@ export function shouldRestart(policy: RestartPolicy | undefined, ended: ExitFact
 /** Returns true if a stopped container is started when the engine starts. */
 export function startsWithEngine(
   policy: RestartPolicy | undefined,
-  last: ExitFacts & { readonly everStarted: boolean },
+  last: ExitFacts & { readonly everStarted: boolean; readonly error?: string },
 ): boolean {
   if (!last.everStarted) return false;
   if (policy?.Name === 'always') return true;
-  return shouldRestart(policy, last);
+  // A container that a shutdown interrupted has not finished its work, whatever its exit code is.
+  return shouldRestart(policy, last.error === STOPPED_FOR_SHUTDOWN ? { ...last, exitCode: 1 } : last);
 }
 
 /** Returns the delay before the next restart. It doubles until a run lasts `GOOD_RUN_MS`. */

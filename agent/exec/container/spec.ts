@@ -83,6 +83,8 @@ function configOf(spec: ContainerSpec, context: TaskContext, name: string): Cont
     OpenStdin: spec.openStdin ?? false,
     Labels: { ...spec.labels, ...swarmLabels(context, name) },
     ...(spec.stopSignal === undefined ? {} : { StopSignal: spec.stopSignal }),
+    // For a shutdown of the machine, when the engine stops the container by itself.
+    ...(spec.stopGracePeriodNs === undefined ? {} : { StopTimeout: Math.ceil(spec.stopGracePeriodNs / 1e9) }),
     ...(spec.healthcheck === undefined ? {} : { Healthcheck: healthOf(spec.healthcheck) }),
     ExposedPorts: Object.fromEntries((context.revision.ports ?? []).map((port) => [portKey(port), {}])),
   };

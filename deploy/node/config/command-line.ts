@@ -23,6 +23,7 @@ export interface CommandLine {
   readonly configFile: { readonly path: string; readonly isDefault: boolean };
   readonly validate: boolean;
   readonly removeEverything: boolean;
+  readonly stopContainers: boolean;
   readonly yes: boolean;
 }
 
@@ -40,6 +41,7 @@ export function readCommandLine(argv: readonly string[]): CommandLine {
     },
     validate: flags['validate'] === true,
     removeEverything: flags['removeEverything'] === true,
+    stopContainers: flags['stopContainers'] === true,
     yes: flags['yes'] === true,
   };
 }
@@ -56,6 +58,11 @@ export function daemonCommand(): { readonly command: Command; readonly keyOf: Re
     .option(
       '--remove-everything',
       'remove all containers, interfaces and files of this daemon, then exit',
+      false,
+    )
+    .option(
+      '--stop-containers',
+      'stop all containers and the daemon before the machine shuts down, then exit',
       false,
     )
     .option('-y, --yes', 'remove without asking', false);

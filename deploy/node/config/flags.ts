@@ -73,6 +73,8 @@ export interface Commands {
   readonly validate: boolean;
   /** Remove every container, interface and file of this daemon and exit. */
   readonly removeEverything: boolean;
+  /** Stop all containers and the running daemon, and exit. */
+  readonly stopContainers: boolean;
   /** Do not ask before removing. */
   readonly yes: boolean;
 }

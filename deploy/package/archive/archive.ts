@@ -47,6 +47,8 @@ export function writeArchive(repo: string, folder: string, architecture: Archite
   copyFileSync(join(import.meta.dirname, 'install.sh'), join(folder, 'install.sh'));
   copyFileSync(join(repo, 'LICENSE'), join(folder, 'LICENSE'));
   for (const name of ['daemon.json', 'shoal.socket']) copyFileSync(join(UNITS, name), join(folder, name));
-  const unit = readFileSync(join(UNITS, 'shoal.service'), 'utf8');
-  writeFileSync(join(folder, 'shoal.service'), unit.replace('/usr/bin/shoald', '/usr/local/bin/shoald'));
+  for (const name of ['shoal.service', 'shoal-shutdown.service']) {
+    const unit = readFileSync(join(UNITS, name), 'utf8');
+    writeFileSync(join(folder, name), unit.replace('/usr/bin/shoald', '/usr/local/bin/shoald'));
+  }
 }

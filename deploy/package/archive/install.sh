@@ -23,6 +23,12 @@ is_missing() {
   case $(readlink -f "$found") in "$program"/* | */busybox*) return 0 ;; *) return 1 ;; esac
 }
 
+# Whether a program is an nft before 1.0.2. The daemon takes crun and conmon from $program by itself.
+is_too_old() {
+  [ "$1" = nft ] || return 1
+  case $(nft --version) in 'nftables v0.'* | 'nftables v1.0.'[01]' '*) return 0 ;; *) return 1 ;; esac
+}
+
 link() {
   mkdir -p "$(dirname "$2")"
   ln -sfn "$1" "$2"
@@ -48,9 +54,13 @@ install_links() {
   done
   for path in "$program"/linux/bin/*; do
     name=${path##*/}
-    is_missing "$name" || continue
-    say "Linking $name into /usr/local/bin, because this machine has none"
-    link "$path" "/usr/local/bin/$name"
+    if is_missing "$name"; then
+      say "Linking $name into /usr/local/bin, because this machine has none"
+      link "$path" "/usr/local/bin/$name"
+    elif is_too_old "$name" && [ ! -e "/usr/local/sbin/$name" ] && [ ! -e "/usr/local/bin/$name" ]; then
+      say "Linking $name into /usr/local/bin, because that of this machine is too old"
+      link "$path" "/usr/local/bin/$name"
+    fi
   done
   # The daemon looks for the init of containers only here.
   if [ ! -e /usr/bin/catatonit ]; then link "$program/linux/bin/catatonit" /usr/bin/catatonit; fi
@@ -73,8 +83,8 @@ start() {
     say 'Installed. This machine has no systemd; start the daemon with: shoald --group shoal'
     return 0
   fi
-  say "Adding shoal.service and shoal.socket to $units, and starting them"
-  cp "$from/shoal.service" "$from/shoal.socket" "$units/"
+  say "Adding shoal.service, shoal-shutdown.service and shoal.socket to $units, and starting them"
+  cp "$from/shoal.service" "$from/shoal-shutdown.service" "$from/shoal.socket" "$units/"
   systemctl daemon-reload
   systemctl enable --quiet shoal.socket shoal.service
   systemctl restart shoal.service
@@ -85,7 +95,8 @@ stop() {
   if has_systemd && [ -e "$units/shoal.service" ]; then
     say 'Stopping shoal.service'
     systemctl disable --quiet --now shoal.socket shoal.service || true
-    rm -f "$units/shoal.service" "$units/shoal.socket"
+    systemctl stop shoal-shutdown.service 2>/dev/null || true
+    rm -f "$units/shoal.service" "$units/shoal-shutdown.service" "$units/shoal.socket"
     systemctl daemon-reload
   fi
 }

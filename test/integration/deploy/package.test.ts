@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { VERSIONS_MIN } from '#deploy/node/program-versions.ts';
 import { compileProgram } from '#deploy/package/compile.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
 import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
@@ -25,7 +26,9 @@ function run(program: string, ...args: readonly string[]): string {
 test('Debian package: its client and daemon work without the checkout', async (t) => {
   const folder = folderFor(t);
   const deb = buildDeb(REPO, folder, { compression: 'none' });
-  t.regex(run('dpkg-deb', '--field', deb, 'Depends'), /crun, conmon, nftables/);
+  const { crun, conmon, nft } = VERSIONS_MIN;
+  const versions = `crun (>= ${crun}), conmon (>= ${conmon}), nftables (>= ${nft})`;
+  t.true(run('dpkg-deb', '--field', deb, 'Depends').includes(versions));
   run('dpkg-deb', '--extract', deb, join(folder, 'root'));
   const docs = join(folder, 'root/usr/share/doc/shoal');
   t.regex(run('zcat', join(docs, 'changelog.gz')), /^shoal \(\d/);

@@ -144,7 +144,12 @@ export class LoneDaemon {
 
   /** Runs `shoald --remove-everything` for the stopped daemon and returns its output. */
   removeEverything(): Promise<string> {
-    return runCommand(['nsenter', ...this.#command('--remove-everything', '--yes')]);
+    return runCommand(this.command('--remove-everything', '--yes'));
+  }
+
+  /** Returns the command line of `shoald` with the folders of this daemon and more flags. */
+  command(...flags: string[]): [string, ...string[]] {
+    return ['nsenter', ...this.#command(...flags)];
   }
 
   /** Removes everything. Does nothing if nothing is left. */

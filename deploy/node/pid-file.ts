@@ -1,0 +1,41 @@
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { ShoalError } from '#proto/base/errors.ts';
+
+/** CONFLICT if another daemon that wrote this file still runs. */
+export function writePidFile(path: string): Disposable {
+  const other = daemonIn(path);
+  if (other !== undefined) {
+    throw new ShoalError(
+      'CONFLICT',
+      `pid file found, ensure shoald is not running or delete ${path}: process ${other} is a shoald. A second daemon needs a --pidfile of its own`,
+    );
+  }
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, String(process.pid));
+  return { [Symbol.dispose]: () => rmSync(path, { force: true }) };
+}
+
+/** Returns the process id of the daemon that wrote this file; undefined if it has ended. */
+export function daemonIn(path: string): number | undefined {
+  const pid = pidIn(path);
+  return pid !== undefined && isDaemon(pid) ? pid : undefined;
+}
+
+function pidIn(path: string): number | undefined {
+  try {
+    return Number.parseInt(readFileSync(path, 'utf8'), 10);
+  } catch {
+    return undefined;
+  }
+}
+
+/** The process id may have been reused by another program. */
+function isDaemon(pid: number): boolean {
+  if (pid === process.pid) return false;
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('shoald');
+  } catch {
+    return false;
+  }
+}

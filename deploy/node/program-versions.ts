@@ -1,0 +1,89 @@
+import { join } from 'node:path';
+import { runProgram } from '#agent/core/linux/net/net-program.ts';
+import { systemClock } from '#proto/base/clock.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { findProgram, isExecutable } from './find-program.ts';
+
+/** The programs whose old versions fail or leave out a protection, with the oldest version that does not. */
+export const VERSIONS_MIN = {
+  // Older ones ignore the seccomp filter of a container (before 0.18) and read-only mounts of folders (before 1.4).
+  crun: '1.8',
+  // Older ones lack flags that the daemon passes.
+  conmon: '2.0.25',
+  // Older ones cannot read rules from the daemon's socket.
+  nft: '1.0.2',
+} as const;
+type ProgramName = keyof typeof VERSIONS_MIN;
+
+/** Where the archive has its own programs. */
+const BUNDLED = join(import.meta.dirname, '../../linux/bin');
+
+/** Why a program of this machine cannot be used. */
+export interface ProgramFault {
+  readonly what: string;
+  readonly advice: string;
+}
+
+/** Returns the path of crun or conmon. Those of the archive come first: the machine's may be too old. */
+export function runtimeProgram(name: 'crun' | 'conmon'): string | undefined {
+  return [join(BUNDLED, name)].find(isExecutable) ?? findProgram(name);
+}
+
+/** Throws FAILED_PRECONDITION, with the remedy, unless the daemon can use crun, conmon and nft. */
+export async function requirePrograms(): Promise<void> {
+  const faults = await programFaults();
+  if (faults.length === 0) return;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    faults.map(({ what, advice }) => `${what}: ${advice}`).join('\n'),
+  );
+}
+
+/** Runs each program as the daemon finds it, and returns what is wrong with them. */
+export async function programFaults(): Promise<ProgramFault[]> {
+  const faults = await Promise.all([
+    tryProgram('crun', runtimeProgram('crun')),
+    tryProgram('conmon', runtimeProgram('conmon')),
+    tryProgram('nft', findProgram('nft') && 'nft'),
+  ]);
+  return faults.filter((fault) => fault !== undefined);
+}
+
+async function tryProgram(name: ProgramName, path: string | undefined): Promise<ProgramFault | undefined> {
+  if (path === undefined) return { what: `the program ${name} is missing`, advice: remedy(name) };
+  const output = await runProgram(undefined, [path, '--version'], '', { clock: systemClock }).then(
+    ({ stdout, stderr }) => stdout || stderr,
+    messageOf,
+  );
+  return faultIn(name, path, output);
+}
+
+/** Returns what is wrong with a program that prints `output` for `--version`; undefined if it can be used. */
+export function faultIn(name: ProgramName, path: string, output: string): ProgramFault | undefined {
+  const advice = remedy(name);
+  const [, version] = new RegExp(`^${name}(?: version |ables v)(\\d+(?:\\.\\d+)+)`, 'm').exec(output) ?? [];
+  if (version === undefined)
+    return {
+      what: `${path} is no working ${name}: for --version it prints "${output.split('\n')[0]}"`,
+      advice,
+    };
+  if (isOlder(version, VERSIONS_MIN[name]))
+    return { what: `${path} is too old: it has version ${version}`, advice };
+  if (name === 'crun' && !output.includes('+SECCOMP'))
+    return {
+      what: `${path} was built without seccomp, so it cannot filter the system calls of containers`,
+      advice,
+    };
+  return undefined;
+}
+
+function isOlder(version: string, than: string): boolean {
+  const parts = version.split('.').map(Number);
+  const differences = than.split('.').map((part, at) => (parts[at] ?? 0) - Number(part));
+  return (differences.find((difference) => difference !== 0) ?? 0) < 0;
+}
+
+function remedy(name: ProgramName): string {
+  const source = name === 'nft' ? 'nftables' : name;
+  return `install the package ${source} in version ${VERSIONS_MIN[name]} or later, or install Shoal from its archive, which contains it`;
+}

@@ -1,0 +1,48 @@
+import { join } from 'node:path';
+import { NO_ATTACHABLE_NETWORKS } from '#agent/core/engine.ts';
+import { systemClock } from '#proto/base/clock.ts';
+import { systemRandom } from '#proto/base/random.ts';
+import { ConditionKind } from '#proto/types/conditions.ts';
+import type { DaemonOpts } from './config/flags.ts';
+import { entryNames } from './config/own-files.ts';
+import { withRemappedRoots } from './config/userns-remap.ts';
+import { isInUse, lockDataRoot, lockExecRoot } from './data-root-lock.ts';
+import { openLog } from './log.ts';
+import { type Machine, openMachine } from './machine.ts';
+import { daemonIn } from './pid-file.ts';
+import { PeersSwitch } from './swarm/peers-switch.ts';
+
+/** Makes the daemon stop all containers and then end. */
+export const STOP_CONTAINERS_SIGNAL = 'SIGUSR2';
+/** Time for the reports of the last tasks to reach a manager, so that successors start before the node is found down. */
+const REPORT_MS = 500;
+const POLL_MS = 50;
+
+/** Stops all containers with their signals and grace periods. Restart policies apply when the next daemon starts. */
+export async function stopForShutdown({ engine, conditions }: Machine): Promise<void> {
+  conditions.set(ConditionKind.ShuttingDown, 'the machine shuts down, and its containers are being stopped');
+  await engine.containers.stopAll();
+  await engine.parts.clock.sleep(REPORT_MS);
+}
+
+/**
+ * `shoald --stop-containers`. A running daemon does the work, because containers need its resolver until they have
+ * ended. Containers also outlive a daemon that was stopped or has crashed: those are stopped from here.
+ */
+export async function stopContainers(given: DaemonOpts): Promise<void> {
+  const pid = isInUse(given.dataRoot) ? daemonIn(given.pidFile) : undefined;
+  if (pid !== undefined) {
+    process.kill(pid, STOP_CONTAINERS_SIGNAL);
+    while (isInUse(given.dataRoot) && daemonIn(given.pidFile) === pid) await systemClock.sleep(POLL_MS);
+  }
+  const log = openLog(given.logLevel);
+  const opts = withRemappedRoots(given, log);
+  if (entryNames(join(opts.execRoot, 'engine', 'c')).length === 0) return;
+  using _data = lockDataRoot(given.dataRoot);
+  using _run = lockExecRoot(given.execRoot);
+  await using machine = await openMachine(opts, {
+    ...{ clock: systemClock, random: systemRandom, log, peers: new PeersSwitch() },
+    ...{ attachable: NO_ATTACHABLE_NETWORKS, dataPathAddr: () => undefined },
+  });
+  await machine.engine.containers.stopAll();
+}
