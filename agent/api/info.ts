@@ -1,10 +1,12 @@
 import { ENGINE_VERSION } from '#proto/types/version.ts';
 import { timestamp } from '../core/containers/record.ts';
 import type { EngineDefaults } from '../core/defaults.ts';
+import type { LimitKind } from '../core/linux/cgroups/cgroup-limits.ts';
 import { openFileCount, readSetting } from '../core/linux/settings.ts';
+import { machineLimitWarnings } from '../core/oci/missing-limits.ts';
+import { NO_SECCOMP } from '../core/oci/security.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { type ProxyOpts, withoutPassword } from '../core/registry/proxies.ts';
-import type { NodeNetwork } from '../net/node-network.ts';
 
 /** Daemon options that are used only for `docker info`. */
 export interface InfoOpts {
@@ -52,8 +54,13 @@ const FIXED = {
   CDISpecDirs: [],
 };
 
-function warningsOf(net: Pick<NodeNetwork, 'problems'>, opts: InfoOpts): readonly string[] | null {
-  const warnings = [...(opts.warnings ?? []), ...(net.problems?.() ?? [])];
+function warningsOf({ net, machine }: Engine['parts'], opts: InfoOpts): readonly string[] | null {
+  const warnings = [
+    ...(opts.warnings ?? []),
+    ...(net.problems?.() ?? []),
+    ...machineLimitWarnings(machine),
+    ...(machine.seccomp ? [] : [NO_SECCOMP]),
+  ];
   return warnings.length === 0 ? null : warnings.map((warning) => `WARNING: ${warning}`);
 }
 
@@ -106,7 +113,7 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
     HttpsProxy: withoutPassword(opts.proxies?.https ?? ''),
     NoProxy: opts.proxies?.no ?? '',
     ...FIXED,
-    Warnings: warningsOf(parts.net, opts),
+    Warnings: warningsOf(parts, opts),
     SecurityOptions: [
       ...(machine.seccomp ? ['name=seccomp,profile=builtin'] : []),
       ...(parts.userNamespace ? ['name=userns'] : []),
@@ -132,16 +139,17 @@ function containerCounts({ containers }: Engine): Record<string, number> {
 }
 
 function limits({ parts: { machine } }: Engine): Record<string, boolean> {
+  const has = (kind: LimitKind): boolean => !machine.missingLimits?.includes(kind);
   return {
-    MemoryLimit: true,
+    MemoryLimit: has('memory'),
     SwapLimit: machine.swapLimit,
     KernelMemoryTCP: false,
-    CpuCfsPeriod: true,
-    CpuCfsQuota: true,
-    CPUShares: true,
-    CPUSet: true,
-    PidsLimit: true,
+    CpuCfsPeriod: has('CPU time'),
+    CpuCfsQuota: has('CPU time'),
+    CPUShares: has('CPU shares'),
+    CPUSet: has('cpuset'),
+    PidsLimit: has('pids'),
     IPv4Forwarding: readSetting('net/ipv4/conf/default/forwarding') === '1',
-    OomKillDisable: machine.cgroupVersion === 1,
+    OomKillDisable: machine.cgroupVersion === 1 && has('memory'),
   };
 }

@@ -6,6 +6,8 @@ import { signalNumber } from '../linux/processes/signals.ts';
 import { checkLogOptions, LOG_DRIVERS } from '../logs/options.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { MASKED_PATHS, READONLY_PATHS } from '../oci/config.ts';
+import { missingLimitWarnings, withoutMissingLimits } from '../oci/missing-limits.ts';
+import { NO_SECCOMP, refuseNamedSeccomp } from '../oci/security.ts';
 import { checkModes } from './conflicts.ts';
 import { withContainerDefaults } from './container-defaults.ts';
 import type { ContainerConfig, HealthConfig, HostConfig } from './container-types.ts';
@@ -23,6 +25,8 @@ const CPU_PERIOD_MAX_US = 1_000_000;
 const NS_PER_MS = 1_000_000;
 export const WEIGHT_DISCARDED =
   'Your kernel does not support Block I/O weight or the cgroup is not mounted. Weight discarded.';
+export const SWAP_DISCARDED =
+  'Your kernel does not support swap limit capabilities or the cgroup is not mounted. Memory limited without swap.';
 const SWAPPINESS_DISCARDED =
   'Your kernel does not support memory swappiness capabilities or the cgroup is not mounted. Memory swappiness discarded.';
 const NO_OOM_KILLER =
@@ -142,6 +146,7 @@ export function checkConfig(config: ContainerConfig, hostConfig: HostConfig, mac
   checkPolicy(hostConfig);
   checkResources(hostConfig, machine);
   requestedCapabilities(hostConfig);
+  if (!machine.seccomp) refuseNamedSeccomp(hostConfig);
   const driver = hostConfig.LogConfig?.Type ?? '';
   if (driver !== '' && !LOG_DRIVERS.includes(driver))
     throw invalid(`logger: no log driver named '${driver}' is registered`);
@@ -233,7 +238,8 @@ function checkCpuset(what: string, key: string, requested: string | undefined, u
 }
 
 /** Returns warnings about settings that this machine ignores. */
-export function warningsOf(hostConfig: HostConfig, machine: Machine): string[] {
+export function warningsOf(given: HostConfig, machine: Machine): string[] {
+  const hostConfig = withoutMissingLimits(given, machine);
   const requested =
     !hostConfig.Privileged && (hostConfig.CapAdd ?? []).length > 0 ? requestedCapabilities(hostConfig) : [];
   const missing = requested.filter((name) => !machine.capabilities.has(name));
@@ -241,11 +247,9 @@ export function warningsOf(hostConfig: HostConfig, machine: Machine): string[] {
     ...(missing.length > 0
       ? [`This machine cannot give the capabilities ${missing.join(', ')}. They are left out.`]
       : []),
-    ...(hostConfig.Memory && !machine.swapLimit
-      ? [
-          'Your kernel does not support swap limit capabilities or the cgroup is not mounted. Memory limited without swap.',
-        ]
-      : []),
+    ...(machine.seccomp === false && !hostConfig.Privileged ? [NO_SECCOMP] : []),
+    ...missingLimitWarnings(given, machine),
+    ...(hostConfig.Memory && !machine.swapLimit ? [SWAP_DISCARDED] : []),
     ...oomKillerWarnings(hostConfig, machine),
     ...((hostConfig.MemorySwappiness ?? -1) >= 0 && machine.cgroupVersion === 2
       ? [SWAPPINESS_DISCARDED]

@@ -1,12 +1,13 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { changeLimits, type LimitChanges } from '../linux/cgroups/cgroup-update.ts';
 import type { Machine } from '../linux/machine.ts';
+import { missingLimitWarnings, withoutMissingLimits } from '../oci/missing-limits.ts';
 import { cpuBandwidth } from '../oci/resources.ts';
 import type { EngineParts } from '../parts.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import type { HostConfig } from './container-types.ts';
-import { checkPolicy, checkResources, WEIGHT_DISCARDED } from './settings.ts';
+import { checkPolicy, checkResources, SWAP_DISCARDED, WEIGHT_DISCARDED } from './settings.ts';
 import type { Starter } from './starter.ts';
 
 /** The settings that `docker update` can change. */
@@ -43,16 +44,21 @@ export class Updater {
   async update(idOrName: string, requested: HostConfigChanges): Promise<string[]> {
     const container = this.#parts.containers.find(idOrName);
     const { machine } = this.#parts;
-    const changes = withoutUnset(requested, machine);
+    const changes = withoutUnset(withoutMissingLimits(requested, machine), machine);
     await container.lock.run(async () => {
       const before = container.spec.hostConfig;
       const hostConfig: HostConfig = { ...before, ...changes };
       this.#check(container, hostConfig, changes);
-      if (container.hasProcess) changeLimits(this.#starter.cgroup(container.spec), limitsOf(changes));
+      if (container.hasProcess)
+        changeLimits(this.#starter.cgroup(container.spec), limitsOf(changes, machine));
       container.updateSpec({ hostConfig });
       emitContainer(this.#parts.events, container, 'update');
     });
-    return requested.BlkioWeight && changes.BlkioWeight === undefined ? [WEIGHT_DISCARDED] : [];
+    return [
+      ...missingLimitWarnings(requested, machine),
+      ...(changes.MemorySwap && !machine.swapLimit ? [SWAP_DISCARDED] : []),
+      ...(requested.BlkioWeight && !machine.blockWeight ? [WEIGHT_DISCARDED] : []),
+    ];
   }
 
   #check(
@@ -113,12 +119,12 @@ function withoutUnset(
   return (changes.PidsLimit ?? 0) < 0 ? { ...changes, PidsLimit: 0 } : changes;
 }
 
-function limitsOf(changes: HostConfigChanges): LimitChanges {
+function limitsOf(changes: HostConfigChanges, { swapLimit }: Pick<Machine, 'swapLimit'>): LimitChanges {
   const { quota, period } = cpuBandwidth(changes);
   const cpuQuota = changes.CpuQuota && changes.CpuQuota < 0 ? -1 : quota;
   return {
     ...(changes.Memory === undefined ? {} : { memory: changes.Memory }),
-    ...(changes.MemorySwap === undefined ? {} : { memorySwap: changes.MemorySwap }),
+    ...(changes.MemorySwap === undefined || !swapLimit ? {} : { memorySwap: changes.MemorySwap }),
     ...(changes.MemoryReservation === undefined ? {} : { memoryReservation: changes.MemoryReservation }),
     ...(changes.CpuShares === undefined ? {} : { cpuShares: changes.CpuShares }),
     ...(cpuQuota === undefined ? {} : { cpuQuotaUs: cpuQuota }),

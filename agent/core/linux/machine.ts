@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { cpus, hostname, release, totalmem } from 'node:os';
 import { join } from 'node:path';
 import type { CgroupLayout } from './cgroups/cgroup-layout.ts';
+import { type LimitKind, missingLimits } from './cgroups/cgroup-limits.ts';
 import { capabilityName } from './security/capability-names.ts';
 import { hasMountAttributes } from './sys.ts';
 
@@ -21,7 +22,9 @@ export interface Machine {
   /** Hard limits of this process, named as in ulimit (nofile, nproc …); absent for no limit. */
   readonly hardLimits: Readonly<Record<string, number>>;
   readonly cgroupVersion: 1 | 2;
-  /** True if the kernel can limit swap (version 1: only with swap accounting). */
+  /** The limits that the kernel cannot set; by default none. */
+  readonly missingLimits?: readonly LimitKind[];
+  /** True if the kernel can limit swap, which needs swap accounting. */
   readonly swapLimit: boolean;
   /** True if the kernel supports block I/O weights (version 1: only with a suitable scheduler). */
   readonly blockWeight: boolean;
@@ -31,6 +34,7 @@ export interface Machine {
 }
 
 export function readMachine(layout: CgroupLayout): Machine {
+  const missing = missingLimits(layout);
   return {
     hostname: hostname(),
     kernel: release(),
@@ -43,16 +47,12 @@ export function readMachine(layout: CgroupLayout): Machine {
     capabilities: ownCapabilities(),
     hardLimits: ownHardLimits(),
     cgroupVersion: layout.version,
-    swapLimit: layout.version === 2 || hasFile(layout, 'memory', 'memory.memsw.limit_in_bytes'),
-    blockWeight: layout.version === 2 || hasFile(layout, 'blkio', 'blkio.weight'),
+    missingLimits: missing,
+    swapLimit: !missing.includes('swap'),
+    blockWeight: !missing.includes('block I/O weight'),
     seccomp: existsSync('/proc/sys/kernel/seccomp/actions_avail'),
     recursiveReadOnly: hasMountAttributes(),
   };
-}
-
-function hasFile({ rootOf }: CgroupLayout, controller: string, file: string): boolean {
-  const root = rootOf.get(controller);
-  return root !== undefined && existsSync(join(root, file));
 }
 
 /** Returns the CPUs and memory nodes of the cpuset controller; without that controller, all of them. */

@@ -57,7 +57,7 @@ export interface ContainerPlan {
   readonly rootfsPropagation?: string;
   readonly machine: Pick<
     Machine,
-    'capabilities' | 'hardLimits' | 'swapLimit' | 'blockWeight' | 'cgroupVersion'
+    'capabilities' | 'hardLimits' | 'swapLimit' | 'blockWeight' | 'cgroupVersion' | 'missingLimits'
   >;
 }
 

@@ -37,7 +37,9 @@ export function sharedMemory(bytes: number): OciMount {
   };
 }
 
-export function bindMount(source: string, destination: string, options: readonly string[]): OciMount {
+/** `rro` gets `ro` beside it: a runtime ignores options that it does not know, and the mount would be writable. */
+export function bindMount(source: string, destination: string, given: readonly string[]): OciMount {
+  const options = given.flatMap((option) => (option === 'rro' ? ['ro', 'rro'] : option));
   return { destination, type: 'bind', source, options };
 }
 

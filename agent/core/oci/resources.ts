@@ -1,6 +1,7 @@
 import type { HostConfig } from '../containers/container-types.ts';
 import type { Machine } from '../linux/machine.ts';
 import { blockIoOf } from './block-io.ts';
+import { withoutMissingLimits } from './missing-limits.ts';
 import type { OciDeviceRule, OciProcess, OciResources } from './types.ts';
 
 const DEFAULT_PERIOD_US = 100_000;
@@ -23,10 +24,12 @@ export function cpuBandwidth(config: CpuConfig): { quota?: number; period?: numb
 
 /** Returns the resource limits of a container in the format of the OCI runtime specification. */
 export function resourcesOf(
-  config: HostConfig,
+  stored: HostConfig,
   devices: readonly OciDeviceRule[],
-  machine: Pick<Machine, 'swapLimit' | 'blockWeight' | 'cgroupVersion'>,
+  machine: Pick<Machine, 'swapLimit' | 'blockWeight' | 'cgroupVersion' | 'missingLimits'>,
 ): OciResources {
+  // The container may have been created under another kernel.
+  const config = withoutMissingLimits(stored, machine);
   const memory = memoryOf(config, machine);
   const cpu = cpuOf(config);
   const blockIO = blockIoOf(config, machine.blockWeight);

@@ -1,5 +1,8 @@
+import type { LimitKind } from '#agent/core/linux/cgroups/cgroup-limits.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
+import type { ProgramFault } from '../../node/program-versions.ts';
 import type { LinuxProgram } from '../../node/programs.ts';
+import { checkMeshRange, type RouteFacts } from './mesh-range.ts';
 
 /** What a machine is and can do. Undefined values could not be determined. */
 export interface MachineFacts {
@@ -8,12 +11,17 @@ export interface MachineFacts {
   readonly isRoot: boolean;
   /** Programs that the daemon runs and that were not found. */
   readonly missingPrograms: readonly LinuxProgram[];
+  /** Why crun, conmon or nft cannot be used. */
+  readonly programFaults: readonly ProgramFault[];
   /** File systems and protocols of the kernel that could not be used, also not after loading a module. */
   readonly missingFeatures: readonly string[];
   /** How this machine can encrypt overlay networks. */
   readonly encryptionModes: readonly EncryptionMode[];
-  /** Control group controllers. */
-  readonly controllers: readonly string[];
+  /** The limits of containers that the kernel cannot set. */
+  readonly missingLimits: readonly LimitKind[];
+  readonly hasSeccomp: boolean;
+  /** IPv4 routes of all tables, except default routes. */
+  readonly routes: readonly RouteFacts[];
   readonly conntrackMax: number | undefined;
   readonly conntrackUsed: number | undefined;
   readonly fileHandlesMax: number | undefined;
@@ -51,7 +59,6 @@ export interface Finding {
 }
 
 const KERNEL_MIN = [5, 10] as const;
-const CONTROLLERS = ['cpu', 'memory', 'pids'];
 const CONNTRACK_MIN = 65_536;
 const CONNTRACK_FULL = 0.8;
 const FREE_BYTES_MIN = 5e9;
@@ -65,7 +72,9 @@ export function diagnose(facts: MachineFacts): Finding[] {
   return [
     checkKernel(facts),
     ...checkPrograms(facts),
-    ...checkControllers(facts),
+    checkLimits(facts),
+    ...checkSeccomp(facts),
+    ...checkMeshRange(facts.routes),
     checkEncryption(facts),
     ...checkConntrack(facts),
     ...checkDisk(facts),
@@ -88,7 +97,7 @@ function checkKernel({ kernel, isRoot }: MachineFacts): Finding {
     : { level: 'ok', what: `Linux ${kernel}` };
 }
 
-function checkPrograms({ missingPrograms, missingFeatures }: MachineFacts): Finding[] {
+function checkPrograms({ missingPrograms, programFaults, missingFeatures }: MachineFacts): Finding[] {
   const programs = missingPrograms.map(({ name, package: source, lost }): Finding => {
     const what = `the program ${name} is missing`;
     const advice = `install it: apt install ${source}`;
@@ -99,21 +108,30 @@ function checkPrograms({ missingPrograms, missingFeatures }: MachineFacts): Find
   const features = missingFeatures.map((name): Finding => {
     return { level: 'error', what: `the kernel has no ${name}`, advice: `load its module: modprobe ${name}` };
   });
-  if (programs.length + features.length > 0) return [...programs, ...features];
+  const faults = programFaults.map((fault): Finding => ({ level: 'error', ...fault }));
+  const findings = [...programs, ...faults, ...features];
+  if (findings.length > 0) return findings;
   return [{ level: 'ok', what: 'programs and kernel features are complete' }];
 }
 
-function checkControllers({ controllers }: MachineFacts): Finding[] {
-  const missing = CONTROLLERS.filter((name) => !controllers.includes(name));
-  if (missing.length === 0) return [{ level: 'ok', what: 'limits for CPU, memory and processes work' }];
-  return [
-    {
-      level: 'warning',
-      what: `control groups lack ${missing.join(', ')}: limits of containers have no effect`,
-      advice:
-        'start the kernel with cgroup_enable=memory, or enable the controllers for the daemon (Delegate=yes)',
-    },
-  ];
+function checkLimits({ missingLimits }: MachineFacts): Finding {
+  // Weights depend on the scheduler of a disk, and most machines have none that supports them.
+  const missing = missingLimits.filter((kind) => kind !== 'block I/O weight');
+  if (missing.length === 0) return { level: 'ok', what: 'limits for CPU, memory and processes work' };
+  const isMemory = missing.includes('memory') || missing.includes('swap');
+  return {
+    level: 'warning',
+    what: `control groups cannot limit ${missing.join(', ')}: containers start without these limits`,
+    advice: isMemory
+      ? "add cgroup_enable=memory swapaccount=1 to the kernel's command line (Raspberry Pi OS: /boot/firmware/cmdline.txt), and reboot"
+      : 'use a kernel with these controllers; in a container, delegate them to it',
+  };
+}
+
+function checkSeccomp({ hasSeccomp }: MachineFacts): Finding[] {
+  if (hasSeccomp) return [];
+  const what = 'the kernel has no seccomp: the system calls of containers are not filtered';
+  return [{ level: 'warning', what, advice: 'use a kernel with CONFIG_SECCOMP_FILTER' }];
 }
 
 function checkEncryption({ encryptionModes: modes }: MachineFacts): Finding {

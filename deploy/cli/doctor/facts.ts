@@ -14,14 +14,17 @@ import { release } from 'node:os';
 import { dirname, join } from 'node:path';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readMounts } from '#agent/core/linux/files/mounts.ts';
+import { readMachine } from '#agent/core/linux/machine.ts';
 import { readSetting } from '#agent/core/linux/settings.ts';
 import { encryptionModes } from '#agent/net/encryption/modes.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { findProgram } from '../../node/find-program.ts';
+import { programFaults, VERSIONS_MIN } from '../../node/program-versions.ts';
 import { LINUX_PROGRAMS } from '../../node/programs.ts';
 import type { EngineClient } from '../engine-client.ts';
 import type { ClusterFacts, MachineFacts, NodeFacts } from './checks.ts';
+import { parseRouteFacts, type RouteFacts } from './mesh-range.ts';
 
 const MODULES = ['overlay', 'vxlan', 'nf_tables', 'nf_conntrack'];
 /** Ports on which every node, and every manager, accepts connections of the other nodes. */
@@ -34,13 +37,19 @@ const SYNC_WRITES = 20;
 export async function readMachineFacts(dataRoot: string): Promise<MachineFacts> {
   const folder = existingParent(dataRoot);
   const { bavail, bsize } = statfsSync(folder);
+  const machine = readMachine(readCgroupLayout());
   return {
     kernel: release(),
     isRoot: process.getuid?.() === 0,
-    missingPrograms: LINUX_PROGRAMS.filter(({ name }) => findProgram(name) === undefined),
+    missingPrograms: LINUX_PROGRAMS.filter(
+      ({ name }) => !(name in VERSIONS_MIN) && findProgram(name) === undefined,
+    ),
+    programFaults: await programFaults(),
     missingFeatures: MODULES.filter((name) => !isLoadable(name)),
     encryptionModes: await encryptionModes({ clock: systemClock }),
-    controllers: controllers(),
+    missingLimits: machine.missingLimits ?? [],
+    hasSeccomp: machine.seccomp,
+    routes: readRoutes(),
     conntrackMax: numberIn('net/netfilter/nf_conntrack_max'),
     conntrackUsed: numberIn('net/netfilter/nf_conntrack_count'),
     fileHandlesMax: numberIn('fs/file-max'),
@@ -65,16 +74,11 @@ function isLoadable(name: string): boolean {
   return status === null || status === 0;
 }
 
-function controllers(): string[] {
-  const { version, roots, rootOf } = readCgroupLayout();
-  if (version === 1) return [...rootOf.keys()];
-  try {
-    return readFileSync(join(roots[0] ?? '', 'cgroup.controllers'), 'latin1')
-      .trim()
-      .split(' ');
-  } catch {
-    return [];
-  }
+/** Empty without the program `ip`, which is a finding of its own. */
+function readRoutes(): RouteFacts[] {
+  const args = ['-j', '-4', 'route', 'show', 'table', 'all'];
+  const { status, stdout } = spawnSync(findProgram('ip') ?? 'ip', args, { encoding: 'utf8' });
+  return status === 0 ? parseRouteFacts(stdout) : [];
 }
 
 function numberIn(setting: string): number | undefined {

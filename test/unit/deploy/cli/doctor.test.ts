@@ -1,5 +1,6 @@
 import test from 'ava';
 import { diagnose, type MachineFacts } from '#deploy/cli/doctor/checks.ts';
+import { parseRouteFacts } from '#deploy/cli/doctor/mesh-range.ts';
 
 const GOOD: MachineFacts = {
   kernel: '6.1.0-18-amd64',
@@ -7,7 +8,10 @@ const GOOD: MachineFacts = {
   missingPrograms: [],
   missingFeatures: [],
   encryptionModes: ['esp', 'userspace'],
-  controllers: ['cpu', 'memory', 'pids', 'io'],
+  programFaults: [],
+  missingLimits: ['block I/O weight'],
+  hasSeccomp: true,
+  routes: [],
   conntrackMax: 262_144,
   conntrackUsed: 100,
   fileHandlesMax: 1_000_000,
@@ -43,8 +47,13 @@ test('doctor: each problem is named, with advice', (t) => {
     [{ encryptionModes: [] }, 'warning: this machine cannot take part in encrypted overlay networks'],
     [{ missingFeatures: ['vxlan'] }, 'error: the kernel has no vxlan'],
     [
-      { controllers: ['cpu', 'pids'] },
-      'warning: control groups lack memory: limits of containers have no effect',
+      { missingLimits: ['memory', 'swap'] },
+      'warning: control groups cannot limit memory, swap: containers start without these limits',
+    ],
+    [{ programFaults: [{ what: 'crun is too old', advice: 'upgrade' }] }, 'error: crun is too old'],
+    [
+      { hasSeccomp: false },
+      'warning: the kernel has no seccomp: the system calls of containers are not filtered',
     ],
     [{ conntrackMax: 8192 }, 'warning: the kernel tracks at most 8192 connections, further ones are dropped'],
     [{ conntrackUsed: 250_000 }, 'warning: 250000 of 262144 tracked connections are in use'],
@@ -72,4 +81,21 @@ test('doctor: nodes that are down, do not answer or run another version are name
     'error: port 7946 of node b does not answer',
     'warning: node b runs version 0.0.9, this one 0.1.0',
   ]);
+});
+
+test('doctor: another network in the range of the routing mesh is named', (t) => {
+  const beside = (range: string, ...others: readonly object[]): string => {
+    const own = [
+      { dst: `${range}.16.1`, dev: 'shoal-mesh' },
+      { dst: `${range}.32.0/20`, dev: 'shoal-mesh', flags: ['onlink'] },
+      { dst: `${range}.16.16/28`, dev: 'task', flags: ['onlink'] },
+      { dst: 'default', dev: 'eth0' },
+    ];
+    return problems({ routes: parseRouteFacts(JSON.stringify([...own, ...others])) }).join();
+  };
+  const tailscale = { dst: '100.100.100.100', dev: 'tailscale0' };
+  t.is(beside('100.64'), '');
+  t.is(beside('248.0', tailscale, { dst: '128.0.0.0/1', dev: 'tun0' }), '');
+  t.regex(beside('100.64', tailscale), /Tailscale and the routing mesh both use 100.64.0.0\/10/);
+  t.regex(beside('100.64', { dst: '100.64.17.0/24', dev: 'eth1' }), /100.64.17.0\/24 on eth1 overlaps/);
 });
