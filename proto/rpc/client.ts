@@ -20,9 +20,13 @@ export interface RpcDialerModules {
 
 const CHANNELS_MAX = 1_024;
 
+/** Bytes of replies per round trip. With the default of 64 KiB, an image from another continent arrives at 200 kB/s. */
+const WINDOW_BYTES = 2 * 1024 * 1024;
+
 const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   'grpc.max_receive_message_length': LIMITS.grpcMessageBytesMax,
   'grpc.max_send_message_length': LIMITS.grpcMessageBytesMax,
+  'grpc-node.flow_control_window': WINDOW_BYTES,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 2_000,
   'grpc.client_idle_timeout_ms': 5 * 60_000,
