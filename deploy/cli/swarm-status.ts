@@ -27,12 +27,13 @@ writes of its log took in the last minute, half of them and all but one in a hun
 
 /** Returns the lines above the table. */
 export function headlines({ Quorum, ClusterID, Stale }: RaftView, nowMs: number): string[] {
-  const { Kept, Voters, Needed, Reachable, LostSince, Message } = Quorum;
+  const { Kept, Voters, Needed, Reachable, LostSince, CutOff, Message } = Quorum;
   const count = `${Reachable} of ${Voters} managers reachable, ${Needed} needed`;
   const voters = Voters === 2 ? [TWO] : [];
   if (Kept) return [`Cluster ${ClusterID}: quorum kept, ${count}.`, ...voters, ''];
   const since = LostSince === undefined ? '' : ` for ${humanAge(Date.parse(LostSince), nowMs).toLowerCase()}`;
-  const lines = [`Cluster ${ClusterID}: NO LEADER${since}, ${count}.`, '', Message];
+  const trouble = CutOff ? 'THIS MANAGER IS CUT OFF FROM THE LEADER' : 'NO LEADER';
+  const lines = [`Cluster ${ClusterID}: ${trouble}${since}, ${count}.`, '', Message];
   if (Stale)
     lines.push('The following is the last state of this manager, and the replies of reachable ones.');
   return [...lines, ''];

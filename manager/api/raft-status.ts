@@ -21,8 +21,8 @@ export interface RaftStatusParts extends RaftStatusSources {
   readonly dialer: Pick<RpcDialer, 'client'>;
 }
 
-/** A manager that does not answer within this time counts as unreachable. */
-const ANSWER_MS_MAX = 2_000;
+/** A manager that does not answer within this time counts as unreachable. A first call takes four round trips. */
+const ANSWER_MS_MAX = 3_000;
 
 type Standing = RaftStandingReply;
 

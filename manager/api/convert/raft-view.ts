@@ -19,6 +19,8 @@ export interface RaftView {
     readonly Reachable: number;
     /** Time since which there has been no leader. */
     readonly LostSince?: string;
+    /** True if other managers have a leader, which the answering one does not reach. */
+    readonly CutOff?: boolean;
     /** The problem and how to solve it; empty if there is none. */
     readonly Message: string;
   };
@@ -73,6 +75,7 @@ export interface LatencyView {
 export function raftView(report: RaftReport): RaftView {
   const { view, self, quorum, members, leader, leaderlessSinceMs } = report;
   const hasQuorum = hasQuorumAndLeader(report);
+  const cutOff = cutOffMessage(report);
   const furthest = Math.max(0, ...members.map(({ standing }) => standing?.commitIndex ?? 0));
   return {
     ClusterID: view.cluster?.id ?? '',
@@ -84,7 +87,8 @@ export function raftView(report: RaftReport): RaftView {
       Needed: quorum.needed,
       Reachable: quorum.reachable,
       ...(leaderlessSinceMs !== undefined && { LostSince: timestamp(leaderlessSinceMs) }),
-      Message: hasQuorum ? '' : messageOf(report),
+      ...(cutOff !== undefined && { CutOff: true }),
+      Message: hasQuorum ? '' : (cutOff ?? messageOf(report)),
     },
     Stale: leader === undefined,
     Members: members.map((member) => memberView(member, leader, furthest)),
@@ -101,18 +105,17 @@ function spareView(node: Node): SpareView[] {
   return [{ NodeID: id, Hostname: description?.hostname ?? '', Ready, AfterSeconds: afterMs / 1_000 }];
 }
 
-function messageOf({
-  self,
-  view,
-  members,
-  quorum,
-  leader: ownLeader,
-  leaderlessSinceMs,
-}: RaftReport): string {
-  for (const { member, standing } of ownLeader === undefined ? members : []) {
+/** Returns the message if the answering manager knows no leader while another one does; else undefined. */
+function cutOffMessage({ self, view, members, leader: ownLeader }: RaftReport): string | undefined {
+  if (ownLeader !== undefined) return undefined;
+  for (const { member, standing } of members) {
     const leader = members.find((other) => other.member.nodeId === standing?.leader)?.member;
     if (leader !== undefined && leader.nodeId !== self) return cutFromLeaderText(leader, member, view);
   }
+  return undefined;
+}
+
+function messageOf({ quorum, leaderlessSinceMs }: RaftReport): string {
   if (quorum.reachable < quorum.needed) return quorumText(quorum, leaderlessSinceMs);
   return 'There is no leader although enough managers answer: an election is running. If it does not end, check that the managers reach each other at their Raft addresses.';
 }

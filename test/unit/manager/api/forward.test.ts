@@ -1,6 +1,7 @@
 import test from 'ava';
 import { controlService } from '#manager/api/forward.ts';
 import { clusterNetworks } from '#manager/api/networks.ts';
+import type { Leadership } from '#manager/consensus/consensus.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { callApi } from '#proto/http/call.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
@@ -147,6 +148,24 @@ test('no leader: a request waits for the length of an election and then fails', 
   await lab.opened.clock.advance(10_000);
   t.like(await made, { status: 503 });
   t.regex(JSON.stringify((await made).body), /The swarm does not have a leader/);
+});
+
+test('silent leader: a request waits, and goes to the next leader', async (t) => {
+  const calls: Calls = [];
+  await using later = await ApiLab.open();
+  await using lab = await follower(dialerTo({ 'later:2377': later }, calls));
+  const { log, clock } = lab.opened;
+  let leadership: Leadership = { term: 1, leading: false, leader: LEADER, isOutOfContact: true };
+  Object.assign(log, { leadership: () => leadership });
+  const made = lab.call('POST', '/services/create', web());
+  await clock.advance(1_000);
+  leadership = { term: 2, leading: false, leader: LATER };
+  await clock.advance(1_000);
+  t.like(await made, { status: 201 });
+  t.deepEqual(
+    calls.map(({ addr }) => addr),
+    ['later:2377'],
+  );
 });
 
 test('unreachable leader: the error says so, and the request is not sent twice', async (t) => {

@@ -107,6 +107,38 @@ test('raft status: without a quorum, names the missing managers, the time and th
   t.regex(lines[0] ?? '', /NO LEADER for 3 minutes, 1 of 3 managers reachable, 2 needed/);
 });
 
+test('raft status: a follower that is cut from the leader only says so, and reports no election', async (t) => {
+  await using lab = await ApiLab.open();
+  await using other = await ApiLab.open();
+  await lab.write(node('m2', { role: 'manager' }), node('m3', { role: 'manager' }));
+  const members = [member(1, SELF), member(2, 'm2'), member(3, 'm3')];
+  const there = { ...partsOf(other, members, nobody), nodeId: 'm2' as NodeId };
+  other.opened.log.loseLeadership(member(3, 'm3'));
+  lab.opened.log.loseLeadership();
+  const parts = partsOf(lab, members, dialerTo({ '10.0.0.2:2377': there }));
+  const view = raftView(await collectRaftReport(parts, signal));
+  t.regex(
+    view.Quorum.Message,
+    /^This manager is cut off from the leader m3, which m2 follows\. .*10\.0\.0\.3:2378/,
+  );
+  t.regex(headlines(view, 0)[0] ?? '', /CUT OFF FROM THE LEADER/);
+});
+
+test('follower cut from the leader only: errors name the leader', async (t) => {
+  await using lab = await ApiLab.open();
+  const { log } = lab.opened;
+  const members = [
+    { member: member(1, SELF), reachable: true },
+    { member: member(2, 'm2'), reachable: true, follows: 3 },
+    { member: member(3, 'm3'), reachable: false },
+  ];
+  const before = await log.status();
+  Object.assign(log, { status: async (): Promise<ConsensusStatus> => ({ ...before, members }) });
+  log.loseLeadership();
+  Object.assign(lab.parts, { leaderless: () => ({ sinceMs: 0, forMs: 60_000 }) });
+  t.regex(JSON.stringify((await lab.get('/nodes')).body), /cut off from the leader m3, which m2 follows/);
+});
+
 test('raft status: contains the spares, their delay and the autolock setting', async (t) => {
   await using lab = await ApiLab.open();
   const labels = { 'shoal.spare-manager': '60' };
