@@ -4,8 +4,6 @@ import type { StartTransport, Transport, TransportEvents } from '#manager/consen
 import { decodeSnapshotInfo } from '#manager/consensus/snapshots/snapshot-info.ts';
 import type { Clock } from '#proto/base/clock.ts';
 
-const DELAY_MS = 1;
-
 interface Station {
   readonly self: Peer;
   readonly events: TransportEvents;
@@ -14,7 +12,7 @@ interface Station {
   readonly introduced: Map<number, Peer>;
 }
 
-/** Delivers messages between members in one process after a millisecond, unless a test isolates a member. */
+/** Delivers messages between members in one process after `delayMs`, unless a test isolates a member. */
 export class MemoryNetwork {
   readonly #clock: Clock;
   readonly #stations = new Map<string, Station>();
@@ -22,6 +20,8 @@ export class MemoryNetwork {
   readonly #cutOff = new Set<string>();
   /** Number of pieces after which the transfer of a snapshot breaks. */
   snapshotPiecesMax = Number.POSITIVE_INFINITY;
+  delayMs = 1;
+  onSend: ((message: Message) => void) | undefined;
   snapshotsSent = 0;
   snapshotPieces = 0;
 
@@ -57,7 +57,8 @@ export class MemoryNetwork {
       send: (message) => {
         const to = introduced.get(message.to) ?? peers.get(message.to);
         if (this.#stations.get(self.raftAddr) !== station || to === undefined) return;
-        this.#clock.timer(DELAY_MS, () => this.#deliver(station, to, message));
+        this.onSend?.(message);
+        this.#clock.timer(this.delayMs, () => this.#deliver(station, to, message));
       },
       setPeers(members) {
         const removed = [...peers.keys()].filter((id) => !members.some((peer) => peer.raftId === id));
