@@ -1,3 +1,4 @@
+import { LIMITS } from '#proto/base/limits.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
@@ -50,6 +51,8 @@ export function runningSinceMs(task: Task): number | undefined {
   return task.status.state === TaskState.Running ? endedAtMs(task) : undefined;
 }
 
+/** A time long before `low` comes from a clock that is behind and says nothing; `high` shortens no delay. */
 function between(low: number, value: number, high: number): number {
+  if (value < low - LIMITS.clockStepMsMin) return Math.max(low, high);
   return Math.max(low, Math.min(value, high));
 }

@@ -76,7 +76,7 @@ export class TaskManager implements AsyncDisposable {
   }
 
   #noteLeaving(): void {
-    if (this.#task.desired >= TaskState.Shutdown) this.#leavingSinceMs ??= this.#modules.clock.wallMs();
+    if (this.#task.desired >= TaskState.Shutdown) this.#leavingSinceMs ??= this.#modules.clock.monotonicMs();
   }
 
   #next(): Step {
@@ -85,7 +85,7 @@ export class TaskManager implements AsyncDisposable {
       task: this.#task,
       ...(this.#leavingSinceMs === undefined ? {} : { leavingSinceMs: this.#leavingSinceMs }),
       releaseWaitMs: LIMITS.releaseWaitMsMax,
-      nowMs: this.#modules.clock.wallMs(),
+      nowMs: this.#modules.clock.monotonicMs(),
     });
   }
 
@@ -104,7 +104,7 @@ export class TaskManager implements AsyncDisposable {
     const closed = onceAborted(this.#closing.signal, woken.signal);
     const waits: Promise<void>[] = [this.#changed.promise, closed];
     if (untilMs !== undefined) {
-      const leftMs = Math.max(0, untilMs - this.#modules.clock.wallMs());
+      const leftMs = Math.max(0, untilMs - this.#modules.clock.monotonicMs());
       waits.push(this.#modules.clock.sleep(leftMs, woken.signal).catch(() => undefined));
     }
     await Promise.race(waits);

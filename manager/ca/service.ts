@@ -44,6 +44,7 @@ export class CaService implements Implementation<'Ca'> {
       certificate: cluster.rootCa.certificate,
       rootCertificates: trustedRoots(cluster),
       crossSigned: crossSignedRoots(cluster),
+      nowMs: Math.floor(this.#modules.clock.wallMs()),
     };
   }
 

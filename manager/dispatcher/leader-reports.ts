@@ -3,7 +3,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
-import type { NodeReports } from '#proto/gen/shoal.ts';
+import type { NodeReports, NodeReportsReply } from '#proto/gen/shoal.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -69,11 +69,12 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
   }
 
   /** Handles the RPC. FORBIDDEN unless the manager reports for itself. */
-  async report(request: NodeReports, call: CallInfo): Promise<LeaderReply> {
+  async report(request: NodeReports, call: CallInfo): Promise<NodeReportsReply> {
     if (call.peer?.nodeId !== request.managerId) {
       throw new ShoalError('FORBIDDEN', `node ${call.peer?.nodeId} may not report for ${request.managerId}`);
     }
-    return await this.receive(reportFromWire(request));
+    const reply = await this.receive(reportFromWire(request));
+    return { ...reply, storeTimeMs: Math.floor(this.#modules.clock.wallMs()) };
   }
 
   /** Resolves once the reported states are in the log. */

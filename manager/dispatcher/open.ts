@@ -6,6 +6,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { Implementation, RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Consensus } from '../consensus/consensus.ts';
+import type { StoreClock } from '../store/store-clock.ts';
 import type { Store } from '../store/view.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { LeaderReports } from './leader-reports.ts';
@@ -21,6 +22,8 @@ export interface DispatcherPartsModules {
   readonly consensus: Pick<Consensus, 'leadership' | 'onLeadership'>;
   readonly dialer: RpcDialer;
   readonly clock: Clock;
+  /** Learns the leader's time while this manager follows. */
+  readonly storeClock?: Pick<StoreClock, 'follow'>;
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;

@@ -10,6 +10,7 @@ import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
+import type { StoreClock } from '../store/store-clock.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { gatheringMs } from './gathering.ts';
 import type { LivenessClock } from './liveness-clock.ts';
@@ -36,6 +37,7 @@ export interface ReporterModules {
   readonly periodMs: () => number;
   readonly livenessClock: LivenessClock;
   readonly clock: Clock;
+  readonly storeClock?: Pick<StoreClock, 'follow'>;
   readonly random: Random;
   readonly log: Log;
 }
@@ -176,11 +178,15 @@ export class Reporter implements AsyncDisposable {
   }
 
   async #send(report: ManagerReport, signal: AbortSignal): Promise<LeaderReply> {
-    const { consensus, dialer, leaderReports, nodeId } = this.#modules;
+    const { consensus, dialer, leaderReports, nodeId, clock, storeClock } = this.#modules;
     const { leading, leader } = consensus.leadership();
     if (leading) return await leaderReports.receive(report);
     if (leader === undefined || leader.nodeId === nodeId) throw new NotLeaderError(undefined);
     const client = dialer.client('LeaderReports', leader.controlAddr, 'manager');
-    return await client.report(reportToWire(report), { signal });
+    const askedAtMs = clock.monotonicMs();
+    const reply = await client.report(reportToWire(report), { signal });
+    if (reply.storeTimeMs > 0 && !consensus.leadership().leading)
+      storeClock?.follow(reply.storeTimeMs, askedAtMs);
+    return reply;
   }
 }

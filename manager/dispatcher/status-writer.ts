@@ -107,12 +107,22 @@ export class StatusWriter {
   #statusChange(nodeId: NodeId, task: Task | undefined, status: TaskStatus): Change | undefined {
     if (task?.nodeId !== nodeId || status.state < task.status.state) return undefined;
     if (status.state < TaskState.Accepted || status.state > TaskState.Rejected) return undefined;
-    if (sameValue(status, task.status)) return undefined;
+    if (isRepeated(status, task.status)) return undefined;
     if (status.state === TaskState.Running && task.status.state < TaskState.Running) {
       this.#delay.observe((this.#modules.clock.wallMs() - task.createdAtMs) / 1000);
     }
     return { kind: 'setTaskStatus', taskId: task.id, status };
   }
+}
+
+/** Times are not compared: the stored ones are shifted after a step of the leader's clock. */
+function isRepeated(status: TaskStatus, stored: TaskStatus): boolean {
+  const undated = (of: TaskStatus): TaskStatus => ({
+    ...of,
+    atMs: 0,
+    startedAtMs: Math.sign(of.startedAtMs ?? 0),
+  });
+  return sameValue(undated(status), undated(stored));
 }
 
 function nodeChange(view: StoreView, nodeId: NodeId, update: NodeUpdate, nowMs: number): Change | undefined {

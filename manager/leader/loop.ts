@@ -7,6 +7,7 @@ import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { ReconcileContext, Scope, TaskLoads } from '../orchestrator/controller.ts';
 import type { Store, StoreView } from '../store/view.ts';
+import type { ClockSteps } from './clock-steps.ts';
 import { CHANGES_MAX, commit } from './commit.ts';
 import { CONTROLLERS } from './controllers.ts';
 import { PendingWork } from './pending-work.ts';
@@ -51,6 +52,8 @@ export interface LeaderLoopModules {
   readonly loads?: TaskLoads;
   /** Returns the processors that the tasks of a node use, as measured. */
   readonly measuredCpus?: UsageCounters['measuredCpus'];
+  /** Without it, a step of the clock changes the length of delays. */
+  readonly clockSteps?: Pick<ClockSteps, 'maybeShift'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -83,7 +86,7 @@ export class LeaderLoop {
 
   /** Runs until the signal aborts, which happens when this manager stops leading. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const { store, network, scaling } = this.#modules;
+    const { store, network, scaling, clockSteps } = this.#modules;
     using stack = new DisposableStack();
     stack.defer(
       store.subscribe((batch) => {
@@ -99,6 +102,7 @@ export class LeaderLoop {
     await this.#untilDone(() => store.readBarrier(signal), signal);
     while (!signal.aborted && this.#usage.countSome(store.view())) await yieldToEventLoop();
     while (!signal.aborted) {
+      if (clockSteps !== undefined && (await clockSteps.maybeShift())) this.#work.changes.addAll();
       if (await this.#reconcileNext(signal)) continue;
       await this.#waitForWork(signal);
     }

@@ -44,8 +44,9 @@ interface EncryptedNetwork extends Network {
 function dueRotations({ store, appliedVersions, clock }: NetworkKeysModules): EncryptedNetwork[][] {
   const view = store.view();
   const nowMs = clock.wallMs();
+  // A rotation in the future was dated by a clock that was wrong.
   return networksByKeys(view)
-    .filter(([first]) => nowMs - (first?.encryption.rotatedAtMs ?? nowMs) >= ROTATION_MS)
+    .filter(([first]) => Math.abs(nowMs - (first?.encryption.rotatedAtMs ?? nowMs)) >= ROTATION_MS)
     .filter((networks) => networks.every((network) => isApplied(view, network, appliedVersions())));
 }
 

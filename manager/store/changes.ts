@@ -150,6 +150,8 @@ export type Change =
     }
   /** From now on, replaced specs of services are kept, within limits. All managers must run a release that does so. */
   | { readonly kind: 'keepRevisions' }
+  /** After a step of the leader's clock: moves the times later than `afterMs` from which delays and deadlines count. */
+  | { readonly kind: 'shiftTimes'; readonly byMs: number; readonly afterMs: number }
   /** Sets the user's settings of a node and its specVersion; status, role and description stay. */
   | { readonly kind: 'setNodeSpec'; readonly nodeId: NodeId; readonly spec: NodeSpec }
   /**

@@ -23,6 +23,7 @@ import {
   type Converter,
   flag,
   id,
+  int64,
   list,
   messageConverter,
   newestNeed,
@@ -202,6 +203,13 @@ const bodies: { readonly [K in Kind]: Converter<Body<K>, WireBody<K>> } = {
   keepRevisions: since(
     REVISIONS,
     messageConverter<Body<'keepRevisions'>, wire.ChangeKeepRevisions>('keep revisions', {}),
+  ),
+  shiftTimes: since(
+    { release: '0.4.0', what: 'times that were shifted after a step of the clock' },
+    messageConverter<Body<'shiftTimes'>, wire.ChangeShiftTimes>('shift times', {
+      byMs: int64,
+      afterMs: uint64,
+    }),
   ),
   delete: messageConverter<Body<'delete'>, wire.ChangeDelete>('delete', {
     table: word<Body<'delete'>['table']>('table', {

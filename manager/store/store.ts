@@ -5,6 +5,7 @@ import type { Consensus, RaftLog } from '../consensus/consensus.ts';
 import type { Change, Expectation } from './changes.ts';
 import type { StoreMachine } from './machine.ts';
 import { Proposer, type ProposerOpts } from './proposer.ts';
+import { StoreClock } from './store-clock.ts';
 import type { StoreCopy } from './store-copy.ts';
 import type { Draft, EventBatch, Store, StoreView } from './view.ts';
 
@@ -23,6 +24,8 @@ const LATENCY_BUCKETS_SECONDS = [
 
 /** The Store of a manager: reads the local replica and writes through the Raft log. */
 export class ReplicatedStore implements Store, AsyncDisposable {
+  /** Dates the writes. Code that compares stored times with the present must read this clock. */
+  readonly clock: StoreClock;
   readonly #modules: ReplicatedStoreModules;
   readonly #proposer: Proposer;
   readonly #readSeconds: Histogram;
@@ -30,6 +33,7 @@ export class ReplicatedStore implements Store, AsyncDisposable {
 
   constructor(opts: ProposerOpts, modules: ReplicatedStoreModules) {
     this.#modules = modules;
+    this.clock = new StoreClock(modules.clock);
     this.#proposer = new Proposer(opts, modules);
     const latency = (name: string, help: string): Histogram =>
       modules.metrics.histogram(name, help, LATENCY_BUCKETS_SECONDS);
@@ -43,11 +47,11 @@ export class ReplicatedStore implements Store, AsyncDisposable {
   }
 
   draft(): Draft {
-    return this.#modules.machine.draft(this.#modules.clock.wallMs());
+    return this.#modules.machine.draft(this.clock.wallMs());
   }
 
   copy(): StoreCopy {
-    return this.#modules.machine.copy(this.#modules.clock.wallMs());
+    return this.#modules.machine.copy(this.clock.wallMs());
   }
 
   update(transaction: {
@@ -55,7 +59,7 @@ export class ReplicatedStore implements Store, AsyncDisposable {
     readonly changes: readonly Change[];
   }): Promise<number> {
     const { expects = [], changes } = transaction;
-    const atMs = Math.floor(this.#modules.clock.wallMs());
+    const atMs = Math.floor(this.clock.wallMs());
     return this.#timed(this.#writeSeconds, () => this.#proposer.submit({ atMs, expects, changes }));
   }
 

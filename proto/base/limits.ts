@@ -106,6 +106,8 @@ export const LIMITS = {
   listenBusyWaitMsMax: 60_000,
   /** Events kept for `GET /events?since` (Docker keeps 256). */
   eventsKept: 256,
+  /** Smaller changes of a clock, or differences between the managers' clocks, are not compensated. */
+  clockStepMsMin: 10_000,
 } as const;
 
 assert(LIMITS.raftEntryBytesMax * 2 < LIMITS.raftMessageBytesMax, 'an entry and its envelope fit a message');

@@ -4,6 +4,7 @@ import {
   withHastyHandover,
   withoutAddressCounters,
   withoutController,
+  withoutShiftedTimes,
 } from '../support/sim/faults/cluster-bugs.ts';
 import { findViolation } from '../support/sim/find-violation.ts';
 
@@ -32,6 +33,11 @@ const PLANTED = [
     what: 'two tasks get the same address',
     plant: withoutAddressCounters,
     sign: / and .* have 10\./,
+  },
+  {
+    what: 'restarts and updates wait longer after the clock was set back',
+    plant: withoutShiftedTimes,
+    sign: /^future: /,
   },
 ] as const;
 

@@ -42,9 +42,9 @@ export class ClusterApi {
 
   /** Connects a started manager to the API, and serves requests that other managers forward to it. */
   readonly onManager = (manager: ManagerPart, dialer: RpcDialer): void => {
-    const { machine, clock, random, log } = this.#modules;
+    const { machine, random, log } = this.#modules;
     const { store, consensus, membership, server, nodeId, identity } = manager;
-    const others = { consensus, membership, identity, images: machine.images, clock, log };
+    const others = { consensus, membership, identity, images: machine.images, clock: store.clock, log };
     const controlOf = (of: ControlModules['store'], by: Random): Control =>
       openControl({ pinImages: true }, { store: of, random: by, ...others });
     this.#manager = {

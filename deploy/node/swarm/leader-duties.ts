@@ -1,5 +1,6 @@
 import type { Consensus, Leadership, Membership } from '#manager/consensus/consensus.ts';
 import type { DispatcherParts } from '#manager/dispatcher/open.ts';
+import { ClockSteps } from '#manager/leader/clock-steps.ts';
 import { type DataPlanes, LEADER_LOOP_OPTS, LeaderLoop } from '#manager/leader/loop.ts';
 import { keepNetworkKeys } from '#manager/leader/network-keys.ts';
 import { keepRoles } from '#manager/leader/role-keeper.ts';
@@ -7,7 +8,6 @@ import { keepRoot } from '#manager/leader/root-keeper.ts';
 import { ScaleAdvisor } from '#manager/leader/scale-advisor.ts';
 import { SilentMachines, type SilentMachinesModules } from '#manager/leader/silent-machines.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
-import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 
@@ -19,7 +19,6 @@ export interface LeaderParts {
 }
 
 export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
-  readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
 }
@@ -27,8 +26,9 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
 /** Runs the leader's work whenever this manager leads. */
 export function leadWhenElected(
   { store, consensus, membership, dispatcher }: LeaderParts,
-  modules: LeaderModules,
+  given: LeaderModules,
 ): AsyncDisposable {
+  const modules = { ...given, clock: store.clock };
   let term: AbortController | undefined;
   let working: Promise<unknown> = Promise.resolve();
   const follow = ({ leading }: Leadership): void => {
@@ -45,6 +45,7 @@ export function leadWhenElected(
       store,
       network,
       scaling,
+      clockSteps: new ClockSteps({ ...modules, store }),
       loads: dispatcher.loads,
       measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
     });

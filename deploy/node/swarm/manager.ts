@@ -116,7 +116,14 @@ export async function startManager(
   stack.use(followLeaderGrace({ store, membership }));
   await writeFirst(opts.beginning, { store, consensus }, signal);
   const dispatcher = stack.use(
-    openDispatcher({ nodeId: opts.nodeId, store, consensus, dialer, clock, random, log, metrics }),
+    openDispatcher({
+      ...modules,
+      nodeId: opts.nodeId,
+      store,
+      consensus,
+      clock: store.clock,
+      storeClock: store.clock,
+    }),
   );
   const feed = stack.use(new Feed({ clock, store, leader: () => consensus.leadership().leader?.nodeId }));
   stack.use(new ClusterEvents({ store, clock, tell: modules.onEvent }));

@@ -28,6 +28,8 @@ const RUNS_MAX = 20;
 const ERROR_CHARS_MAX = 200;
 /** Times that are handled further in the future than this come from a clock that was wrong. */
 const AHEAD_MS_MAX = 24 * 3_600_000;
+/** Scheduled times that a job leaves out after its clock was set back, because it has run at these already. */
+const LEFT_OUT_MAX = 2;
 
 function planService(state: ServiceState, nowMs: number): Plan {
   const { service } = state;
@@ -36,7 +38,7 @@ function planService(state: ServiceState, nowMs: number): Plan {
   const { schedule } = service;
   const rule = settings.suspended ? '' : `${settings.expression} ${settings.timeZone}`;
   if (schedule?.rule !== rule) return put(state, begin(service, rule, nowMs));
-  if (schedule.sinceMs > nowMs + AHEAD_MS_MAX) return put(state, { ...schedule, sinceMs: nowMs });
+  if (isTooFarAhead(schedule, settings, nowMs)) return put(state, { ...schedule, sinceMs: nowMs });
   const { forceUpdate = 0 } = service.spec.task;
   // A rollback has restored an older spec.
   if (forceUpdate < schedule.forceUpdate) return put(state, { ...schedule, forceUpdate });
@@ -44,6 +46,18 @@ function planService(state: ServiceState, nowMs: number): Plan {
   if (run === undefined || run.endedAtMs !== undefined) return maybeStart(state, schedule, settings, nowMs);
   // A version newer than the view exists only in this draft. Handle the run after the commit.
   return run.specVersion > state.view.version ? EMPTY_PLAN : maybeEnd(state, schedule, run, settings, nowMs);
+}
+
+/** Whether the clock was set back so far that the job should repeat times instead of pausing until it has caught up. */
+function isTooFarAhead(
+  { sinceMs }: JobSchedule,
+  { cron, timeZone }: ScheduleSettings,
+  nowMs: number,
+): boolean {
+  let atMs = nowMs;
+  for (let count = 0; count <= LEFT_OUT_MAX && atMs <= sinceMs; count++)
+    atMs = nextTime(cron, timeZone, atMs) ?? Number.POSITIVE_INFINITY;
+  return atMs <= sinceMs || sinceMs > nowMs + AHEAD_MS_MAX;
 }
 
 /** Returns the state of a new or changed schedule: later times are due. */

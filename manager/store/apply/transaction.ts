@@ -27,6 +27,7 @@ import {
   setDesired,
   setTaskStatus,
 } from './tasks.ts';
+import { shiftTimes } from './times.ts';
 import { Writer } from './writer.ts';
 
 /** The events of an applied transaction, or the error that refused it. */
@@ -86,6 +87,7 @@ const APPLY: { readonly [Kind in Change['kind']]: (writer: Writer, change: Chang
   setNodeRole,
   setNodeSpec,
   keepRevisions,
+  shiftTimes,
   delete: (writer, { table, id }) => deleteRow(writer, table, id),
 };
 

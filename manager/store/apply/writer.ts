@@ -75,6 +75,12 @@ export class Writer {
     Object.assign(written.row as Task, change);
   }
 
+  /** Replaces a task by one with other times. */
+  redateTask(task: Task): void {
+    const row = { ...this.#copyOf(task, task.createdAtMs), updatedAtMs: task.updatedAtMs };
+    this.#defer(this.#recordWrite('task', task.id, true), row);
+  }
+
   /** Copies the fields by name, which is many times faster than spreading a frozen object. */
   #copyOf(task: TaskFields, createdAtMs: number): Task {
     const row: Mutable<Task> = {

@@ -190,6 +190,10 @@ const otherChanges: fc.Arbitrary<Change>[] = [
     .map(([id, address]) => ({ kind: 'allocateAttachment', attachmentId: id, address })),
   fc.tuple(nodeId, anyNodeSpec).map(([id, spec]) => ({ kind: 'setNodeSpec', nodeId: id, spec })),
   fc.constant({ kind: 'keepRevisions' }),
+  fc.record(
+    { kind: fc.constant('shiftTimes'), byMs: fc.integer(), afterMs: fc.nat() },
+    { noNullPrototype: true },
+  ),
   fc
     .oneof(
       fc.tuple(fc.constant('task'), taskId),

@@ -5,7 +5,8 @@ import { pick } from './random-specs.ts';
 
 const PAUSE_MS_MAX = 4_000;
 const HANG_MS_MAX = 20_000;
-const CLOCK_STEP_MS_MAX = 60_000;
+/** A correction by NTP, and a wrong time zone. */
+const CLOCK_STEPS_MS_MAX = [30_000, 2 * 3_600_000];
 const SLOW_SYNC_MS = 300;
 
 /** Random faults of all nodes of a cluster. */
@@ -15,6 +16,8 @@ export class ClusterFaults {
   /** Nodes that may be down at once: the managers among them keep their quorum most of the time. */
   readonly #downMax: number;
   count = 0;
+  /** Each step of a clock is at most one of these, in either direction. */
+  clockStepsMsMax = CLOCK_STEPS_MS_MAX;
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
@@ -57,9 +60,8 @@ export class ClusterFaults {
       const ms = this.#random.next() * HANG_MS_MAX;
       this.#cluster.note(`${name} hangs for ${ms.toFixed(0)} ms`);
       daemon.heldUntilMs = this.#cluster.group.time.nowMs + ms;
-    } else if (dice < 0.7 && raft?.life !== undefined) {
-      this.#cluster.note(`the clock of ${name} is set`);
-      raft.life.clock.offsetMs += (this.#random.next() - 0.5) * CLOCK_STEP_MS_MAX;
+    } else if (dice < 0.7) {
+      this.#cluster.stepClock(name, (2 * this.#random.next() - 1) * pick(this.#random, this.clockStepsMsMax));
     } else if (raft !== undefined) {
       this.#cluster.note(`the disk of ${name} is slow`);
       raft.syncMsMax = SLOW_SYNC_MS;

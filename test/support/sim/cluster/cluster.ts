@@ -48,6 +48,7 @@ export class SimCluster {
   readonly #log: Log;
   readonly #tell: ((line: string) => void) | undefined;
   readonly #planes = new WeakMap<ProcessState, ControlPlane>();
+  readonly #clocks = new WeakMap<Owner, SkewedClock>();
   #workersMade = 0;
 
   private constructor({ managers, seed = 1, tell }: ClusterOpts) {
@@ -200,6 +201,15 @@ export class SimCluster {
     }
   }
 
+  /** Sets the clock of a node's daemon forward or back. The next daemon begins with the right time. */
+  stepClock(name: string, byMs: number): void {
+    const { daemon } = this.node(name);
+    const clock = daemon && this.#clocks.get(daemon);
+    if (clock === undefined) return;
+    this.note(`the clock of ${name} steps by ${byMs.toFixed(0)} ms`);
+    clock.offsetMs += byMs;
+  }
+
   heal(): void {
     this.note('the network is whole');
     this.group.network.heal();
@@ -310,6 +320,7 @@ export class SimCluster {
 
   #startAgent(node: SimNode, owner: Owner, clock: SkewedClock): void {
     node.daemon = owner;
+    this.#clocks.set(owner, clock);
     node.isOff = false;
     if (node.managers.length === 0)
       node.managers = this.nodes.flatMap(({ controlAddr: addr }) => (addr === undefined ? [] : [{ addr }]));

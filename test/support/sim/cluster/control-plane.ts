@@ -31,10 +31,9 @@ export function startControlPlane(
   process: CallProcess & { readonly owner: ProcessState },
   { calls, random, log, answers }: ControlPlaneModules,
 ): ControlPlane {
-  const { clock } = process.owner;
   const { consensus, membership } = process.owner.parts as ConsensusParts;
   const store = process.owner.store as ReplicatedStore;
-  const shared = { clock, random, log, store, consensus, membership };
+  const shared = { clock: store.clock, storeClock: store.clock, random, log, store, consensus, membership };
   const { nodeId } = process.peer;
   const dialer = calls.dialer(process);
   const dispatcher = openDispatcher({ ...shared, nodeId, dialer, metrics: nullMetrics });

@@ -21,6 +21,8 @@ const STORM_MS_MAX = 15_000;
 const stormMs = (random: Random): number => STORM_MS_MAX * random.next() ** 4;
 /** Three heartbeats, and more if many nodes are silent together. */
 const DOWN_AFTER_MS = 40_000;
+/** Steps of less than ten seconds are not compensated, and several may add up. */
+const AHEAD_MS_MAX = 60_000;
 
 /**
  * Runs one history of a whole cluster: users change services and nodes while nodes fail. Then all faults end, users correct
@@ -35,8 +37,10 @@ export async function simulateCluster({ seed, tell }: ClusterHistoryOpts): Promi
   const faults = new ClusterFaults(cluster);
   const steps = [
     () => storm(cluster, operators, faults),
+    async () => maybeStepLeader(cluster),
     () => cluster.during(operators.correctAll()),
     () => cluster.converge(),
+    async () => checkTimes(cluster),
     async () => operators.checkAwaited(),
     () => loseNode(cluster, operators),
     () => cluster.during(operators.removeAll()),
@@ -88,6 +92,25 @@ async function loseNode(cluster: SimCluster, operators: Operators): Promise<void
   await cluster.converge();
   cluster.restart(name);
   await cluster.converge();
+}
+
+/** Random faults seldom hit the clock that counts, while restarts and updates wait. */
+function maybeStepLeader(cluster: SimCluster): void {
+  const leader = cluster.group.leader();
+  const hours = randomInt(cluster.random, 2) * (randomInt(cluster.random, 5) - 2);
+  if (leader !== undefined && hours !== 0) cluster.stepClock(leader.name, hours * 3_600_000);
+}
+
+/** Restart delays, update delays and monitors count from the times of tasks: one in the leader's future makes them longer. */
+function checkTimes({ group }: SimCluster): void {
+  const store = group.leader()?.life?.store;
+  if (store === undefined) return;
+  const nowMs = store.clock.wallMs();
+  const ahead = [...store.view().tasks.all()].find((task) => task.updatedAtMs > nowMs + AHEAD_MS_MAX);
+  if (ahead !== undefined)
+    group.checker.violate(
+      `future: task ${ahead.id} is dated ${ahead.updatedAtMs - nowMs} ms ahead of the leader`,
+    );
 }
 
 /** Without services there are no tasks and no containers. */

@@ -1,9 +1,11 @@
 import { AddressCounters } from '#manager/allocator/address-counters.ts';
+import { ClockSteps } from '#manager/leader/clock-steps.ts';
 import { CONTROLLERS } from '#manager/leader/controllers.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import { serviceStates } from '#manager/orchestrator/in-scope.ts';
 import { EMPTY_PLAN } from '#manager/orchestrator/plans.ts';
 import { activeOf } from '#manager/orchestrator/slots.ts';
+import { StoreClock } from '#manager/store/store-clock.ts';
 import { TaskState } from '#proto/types/states.ts';
 
 /* Planted bugs in what the leader decides. Each lasts until its result is disposed of. */
@@ -44,6 +46,23 @@ export function withoutAddressCounters(): Disposable {
   return {
     [Symbol.dispose]() {
       AddressCounters.prototype.of = of;
+    },
+  };
+}
+
+/** The leader follows a step of its clock and leaves the stored times as they are. */
+export function withoutShiftedTimes(): Disposable {
+  const { maybeShift } = ClockSteps.prototype;
+  const { wallMs } = StoreClock.prototype;
+  ClockSteps.prototype.maybeShift = () => Promise.resolve(false);
+  StoreClock.prototype.wallMs = function (this: StoreClock) {
+    this.takeMachineTime();
+    return wallMs.call(this);
+  };
+  return {
+    [Symbol.dispose]() {
+      ClockSteps.prototype.maybeShift = maybeShift;
+      StoreClock.prototype.wallMs = wallMs;
     },
   };
 }

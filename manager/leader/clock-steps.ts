@@ -1,0 +1,86 @@
+import { LIMITS } from '#proto/base/limits.ts';
+import type { Log } from '#proto/base/log.ts';
+import type { ChangeOf } from '../store/changes.ts';
+import type { StoreClock } from '../store/store-clock.ts';
+import type { Store, StoreView } from '../store/view.ts';
+
+type Shift = ChangeOf<'shiftTimes'>;
+
+/** A shift rewrites every task in one transaction, which takes about a second for this many. */
+const TASKS_MAX = 50_000;
+
+export interface ClockStepsModules {
+  readonly store: Pick<Store, 'view' | 'update'>;
+  readonly clock: Pick<StoreClock, 'wallMs' | 'startedAtMs' | 'takeMachineTime'>;
+  readonly log: Log;
+}
+
+/**
+ * Keeps the length of delays and deadlines when the leader's clock is set, or differs from that of the leader before: shifts
+ * the stored times by the difference. One object serves one term.
+ */
+export class ClockSteps {
+  readonly #modules: ClockStepsModules;
+  #hasCheckedRows = false;
+
+  constructor(modules: ClockStepsModules) {
+    this.#modules = modules;
+  }
+
+  /** Must run between passes of the controllers. Returns true if times may have changed. Never rejects. */
+  async maybeShift(): Promise<boolean> {
+    const { store, clock } = this.#modules;
+    const byMs = clock.takeMachineTime();
+    if (byMs !== 0) await this.#write({ kind: 'shiftTimes', byMs, afterMs: 0 });
+    if (this.#hasCheckedRows && byMs === 0) return false;
+    this.#hasCheckedRows = true;
+    // The clock may have been set while no manager ran.
+    const view = store.view();
+    const times = view.tasks.size > TASKS_MAX ? [] : [...managersTimes(view)];
+    const shift = shiftOutOfFuture(times, Math.floor(clock.wallMs()), clock.startedAtMs);
+    if (shift !== undefined) await this.#write(shift);
+    return byMs !== 0 || shift !== undefined;
+  }
+
+  async #write(shift: Shift): Promise<void> {
+    const { store, log } = this.#modules;
+    try {
+      if (store.view().tasks.size > TASKS_MAX) throw new Error(`there are more than ${TASKS_MAX} tasks`);
+      await store.update({ changes: [shift] });
+      log.warn('the clock has changed, stored times were shifted', { byMs: shift.byMs });
+    } catch (err) {
+      log.warn('the clock has changed, and stored times cannot be shifted', { byMs: shift.byMs, err });
+    }
+  }
+}
+
+/**
+ * Returns the shift that makes the newest of these times the present; undefined if none is in the future. Times before
+ * `startedAtMs` stay if that keeps the order: they are from before the clock went wrong.
+ */
+export function shiftOutOfFuture(
+  times: readonly number[],
+  nowMs: number,
+  startedAtMs: number,
+): Shift | undefined {
+  const byMs = nowMs - newest(times);
+  if (byMs > -LIMITS.clockStepMsMin) return undefined;
+  const pastMs = newest(times.filter((atMs) => atMs < Math.min(nowMs, startedAtMs)));
+  const keepsOrder = times.every((atMs) => atMs <= nowMs || atMs + byMs > pastMs);
+  return { kind: 'shiftTimes', byMs, afterMs: keepsOrder ? nowMs : 0 };
+}
+
+function newest(times: readonly number[]): number {
+  return times.reduce((a, b) => Math.max(a, b), 0);
+}
+
+/** Yields those of the times that a shift moves which were read from a manager's clock. */
+function* managersTimes({ tasks, services, nodes }: StoreView): Generator<number> {
+  for (const { createdAtMs, updatedAtMs } of tasks.all()) yield* [createdAtMs, updatedAtMs];
+  for (const { status } of nodes.all()) if (status.state !== 'ready') yield status.sinceMs ?? 0;
+  for (const { update, schedule } of services.all()) {
+    const run = schedule?.runs.at(-1);
+    if (run !== undefined && run.endedAtMs === undefined) yield run.startedAtMs;
+    if (update !== undefined) yield update.startedAtMs;
+  }
+}

@@ -1,0 +1,55 @@
+import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
+import type { ChangeOf } from '../changes.ts';
+import { sameValue } from '../same.ts';
+import type { Writer } from './writer.ts';
+
+type Shift = (atMs: number) => number;
+
+/** Moves the times that controllers wait from. The others, such as when a secret was created, stay. */
+export function shiftTimes(writer: Writer, { byMs, afterMs }: ChangeOf<'shiftTimes'>): void {
+  const shift: Shift = (atMs) => (atMs > afterMs ? Math.max(0, atMs + byMs) : atMs);
+  for (const task of [...writer.tables.all('task')]) writer.redateTask(shiftedTask(task, shift));
+  for (const service of [...writer.tables.all('service')]) {
+    const shifted = shiftedService(service, shift);
+    if (!sameValue(shifted, service)) writer.put('service', shifted);
+  }
+  for (const node of [...writer.tables.all('node')]) {
+    const shifted = shiftedNode(node, shift);
+    if (!sameValue(shifted, node)) writer.put('node', shifted);
+  }
+}
+
+function shiftedTask(task: Task, shift: Shift): Task {
+  const { status, startAfterMs } = task;
+  const createdAtMs = shift(task.createdAtMs);
+  const started = status.startedAtMs === undefined ? {} : { startedAtMs: shift(status.startedAtMs) };
+  return {
+    ...task,
+    createdAtMs,
+    updatedAtMs: shift(task.updatedAtMs),
+    status: Object.freeze({ ...status, atMs: shift(status.atMs), ...started }),
+    // The restart delay keeps its length.
+    ...(startAfterMs !== undefined && {
+      startAfterMs: Math.max(0, startAfterMs + createdAtMs - task.createdAtMs),
+    }),
+  };
+}
+
+/** Scheduled times are times of day and stay; only the deadline of a run in progress is a duration. */
+function shiftedService(service: Service, shift: Shift): Service {
+  const { update, schedule } = service;
+  const shiftedRun = (run: JobRun): JobRun =>
+    run.endedAtMs === undefined ? { ...run, startedAtMs: shift(run.startedAtMs) } : run;
+  const completed = update?.completedAtMs === undefined ? {} : { completedAtMs: shift(update.completedAtMs) };
+  return {
+    ...service,
+    ...(update && { update: { ...update, startedAtMs: shift(update.startedAtMs), ...completed } }),
+    ...(schedule && { schedule: { ...schedule, runs: schedule.runs.map(shiftedRun) } }),
+  };
+}
+
+function shiftedNode(node: Node, shift: Shift): Node {
+  const { status } = node;
+  if (status.state === 'ready' || status.sinceMs === undefined) return node;
+  return { ...node, status: { ...status, sinceMs: shift(status.sinceMs) } };
+}
