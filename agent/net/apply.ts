@@ -1,10 +1,13 @@
 import { messageOf } from '#proto/base/errors.ts';
+import { siftTable } from './kernel/refused-parts.ts';
 import type { NetCommands, NetError, NetMachine, NetnsPath } from './net-machine.ts';
 import type { Change, ItemChange, NamespaceChange, TableChange } from './plan/change.ts';
 import { type NamespaceId, NODE_NAMESPACE } from './plan/fragment.ts';
-import { type Item, isPlainPort, moveToGroup } from './plan/items.ts';
+import { type Item, isPlainPort, LINK, moveToGroup } from './plan/items.ts';
 import type { InstanceNames } from './plan/names.ts';
-import { commandText, type NetworkCommand } from './plan/network-command.ts';
+import { commandText, type Link, type NetworkCommand } from './plan/network-command.ts';
+import { missingText } from './plan/state/kernel-features.ts';
+import { nftErrorText, type WholeTable } from './plan/table.ts';
 
 /** A change that could not be made. The state of its namespace must be read again before the next change. */
 export interface NamespaceFailure {
@@ -12,11 +15,17 @@ export interface NamespaceFailure {
   /** The fragments of the plan that wanted the change. */
   readonly causes: readonly string[];
   readonly message: string;
+  /** The table of the namespace was not changed, so it may still send connections to tasks that are about to stop. */
+  readonly keepsOldRules?: true;
+  /** The device that could not be created because another one is in its way. */
+  readonly blocked?: Link;
 }
 
 export interface ApplyOpts {
   readonly names: Pick<InstanceNames, 'leavingGroup' | 'table'>;
   readonly netnsDir: string;
+  /** The causes that failed in the last change. If two parts of a table exclude each other, theirs gives way. */
+  readonly suspects: ReadonlySet<string>;
 }
 
 /** A longer nftables transaction is loaded by a separate `nft` instead of the running one. */
@@ -28,6 +37,7 @@ const EXISTS = 'EEXIST';
 /**
  * Applies a change to the machine: creates new objects before packets are sent to them, and deletes old objects when no
  * packets are sent to them any more. Continues after a failure, so that one faulty service does not block the others.
+ * Failures are in the order in which they happened; objects on a device that failed are not reported again.
  */
 export async function applyChange(
   opts: ApplyOpts,
@@ -64,6 +74,8 @@ class Application {
   readonly #commands: NetCommands;
   readonly #change: Change;
   readonly #failures: NamespaceFailure[] = [];
+  /** Devices that could not be created or brought up (`deviceKey`). The name may belong to a device of another program. */
+  readonly #failedDevices = new Set<string>();
 
   constructor(opts: ApplyOpts, machine: NetMachine, change: Change) {
     this.#opts = opts;
@@ -133,8 +145,21 @@ class Application {
       const again = batch.filter(({ creates, command }) => !creates || commands.has(command));
       failed = await this.#tryBatch(id, again);
     }
-    for (const { namespace, cause, command, error } of failed)
-      this.#fail(namespace, [cause], `${commandText(command)}: ${error.message}`);
+    for (const step of failed) this.#failCommand(step, step.error);
+  }
+
+  #failCommand({ namespace, cause, item, command }: Omit<Step, 'at' | 'creates'>, error: NetError): void {
+    if (this.#isOnFailedDevice(namespace, item)) return;
+    if (item.key.startsWith(LINK)) this.#failedDevices.add(deviceKey(namespace, item));
+    const { object, verb } = command;
+    const isBlocked =
+      object.type === 'link' && verb === 'add' && error.code === EXISTS && item.fixed !== 'veth';
+    const message = `${commandText(command)}: ${error.message}${portAdvice(item, error)}`;
+    this.#fail(namespace, [cause], message, isBlocked ? { blocked: object } : {});
+  }
+
+  #isOnFailedDevice(namespace: NamespaceId, item: Item): boolean {
+    return this.#failedDevices.size > 0 && this.#failedDevices.has(deviceKey(namespace, item));
   }
 
   async #tryBatch(id: NamespaceId, batch: readonly Step[]): Promise<(Step & { error: NetError })[]> {
@@ -153,48 +178,67 @@ class Application {
   /** Changes one namespace in an order that loses no packet: new objects, the nftables table, old objects. */
   async #changeNamespace(id: NamespaceId, wanted: NamespaceChange): Promise<void> {
     try {
-      this.#setSettings(id, wanted.set);
-      if (isLasting(id)) await this.#setItems(id, wanted.set);
+      const set = wanted.set.filter(({ item }) => !this.#isOnFailedDevice(id, item));
+      this.#setSettings(id, set);
+      if (isLasting(id)) await this.#setItems(id, set);
       await this.#setTable(id, wanted);
       await this.#deleteItems(id, wanted.unset);
     } catch (error) {
-      this.#fail(id, causesOf(wanted), messageOf(error));
+      this.#fail(id, causesOf(wanted), messageOf(error), isLasting(id) ? { keepsOldRules: true } : {});
     }
   }
 
   #setSettings(id: NamespaceId, set: readonly ItemChange[]): void {
-    const changes = set.flatMap(({ item: { setting }, cause }) => (setting ? [{ setting, cause }] : []));
-    if (changes.length === 0) return;
-    const settings = changes.map(({ setting }) => [setting.path, setting.value]);
-    try {
-      this.#machine.setSettings(netnsPath(this.#opts, id), Object.fromEntries(settings));
-    } catch (error) {
-      this.#fail(
-        id,
-        changes.map(({ cause }) => cause),
-        messageOf(error),
-      );
+    for (const { item, cause } of set) {
+      if (item.setting === undefined) continue;
+      try {
+        this.#machine.setSettings(netnsPath(this.#opts, id), { [item.setting.path]: item.setting.value });
+      } catch (error) {
+        this.#fail(id, [cause], messageOf(error));
+      }
     }
   }
 
-  async #setItems(id: NamespaceId, set: readonly ItemChange[]): Promise<void> {
-    const changes = set.flatMap(({ item: { set: command }, cause }) => (command ? [{ command, cause }] : []));
+  async #setItems(namespace: NamespaceId, set: readonly ItemChange[]): Promise<void> {
+    const changes = set.flatMap(({ item, cause }) =>
+      item.set ? [{ namespace, cause, item, command: item.set }] : [],
+    );
     if (changes.length === 0) return;
     const errors = await this.#commands.change(
-      netnsPath(this.#opts, id),
+      netnsPath(this.#opts, namespace),
       changes.map(({ command }) => command),
     );
-    for (const [i, { command, cause }] of changes.entries()) {
+    for (const [i, change] of changes.entries()) {
       const error = errors[i];
       // A policy rule that exists already is in the wanted state.
-      if (error === undefined || (command.object.type === 'rule' && error.code === EXISTS)) continue;
-      this.#fail(id, [cause], `${commandText(command)}: ${error.message}`);
+      if (error === undefined || (change.command.object.type === 'rule' && error.code === EXISTS)) continue;
+      this.#failCommand(change, error);
     }
   }
 
+  /** After a refused change of single objects, the next change replaces the whole table. */
   async #setTable(id: NamespaceId, { table, tableCauses }: NamespaceChange): Promise<void> {
     const error = await this.#loadTable(netnsPath(this.#opts, id), table);
-    if (error !== undefined) this.#fail(id, [...tableCauses], `nft: ${error}`);
+    if (error === undefined || ('whole' in table && (await this.#loadAcceptedParts(id, table.whole)))) return;
+    this.#fail(id, [...tableCauses], await this.#nftMessage(error), { keepsOldRules: true });
+  }
+
+  /** Loads a table without the parts that the kernel refuses, and reports these. Returns false if that fails too. */
+  async #loadAcceptedParts(id: NamespaceId, table: WholeTable): Promise<boolean> {
+    const netns = netnsPath(this.#opts, id);
+    const sifted = await siftTable(table, this.#opts.suspects, (script) =>
+      this.#commands.checkNft(netns, script),
+    );
+    if (sifted === undefined || (await this.#commands.loadNft(netns, sifted.script)) !== undefined)
+      return false;
+    for (const [cause, error] of sifted.refused) this.#fail(id, [cause], await this.#nftMessage(error));
+    return true;
+  }
+
+  /** The kernel's error for a missing feature is "No such file or directory". */
+  async #nftMessage(error: string): Promise<string> {
+    const needed = (await this.#machine.tableSupport()).missing.filter(({ lost }) => lost === undefined);
+    return `nft: ${nftErrorText(error)}${needed.length === 0 ? '' : `; ${missingText(needed)}`}`;
   }
 
   async #loadTable(netns: NetnsPath, table: TableChange): Promise<string | undefined> {
@@ -231,9 +275,26 @@ class Application {
     }
   }
 
-  #fail(namespace: NamespaceId, causes: readonly string[], message: string): void {
-    this.#failures.push({ namespace, causes: [...new Set(causes)], message });
+  #fail(
+    namespace: NamespaceId,
+    causes: readonly string[],
+    message: string,
+    more: Pick<NamespaceFailure, 'keepsOldRules' | 'blocked'> = {},
+  ): void {
+    this.#failures.push({ namespace, causes: [...new Set(causes)], message, ...more });
   }
+}
+
+/** Identifies the device that an item is, or is on. */
+function deviceKey(namespace: NamespaceId, { key, device }: Item): string {
+  return `${namespace} ${key.startsWith(LINK) ? key.slice(LINK.length) : device}`;
+}
+
+/** A VXLAN device binds its port when it is brought up. */
+function portAdvice({ fixed = '' }: Item, { code }: NetError): string {
+  const [kind, , , port] = fixed.split(' ');
+  if (kind !== 'vxlan' || code !== 'EADDRINUSE') return '';
+  return `: another program has UDP port ${port}; stop it, or found the swarm with another --data-path-port`;
 }
 
 /**

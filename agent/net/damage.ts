@@ -2,7 +2,7 @@ import { isLasting, netnsPath } from './apply.ts';
 import type { NamespaceChanges, NamespaceWatch, WatchOpts } from './namespace-watch.ts';
 import { isAsPlanned } from './netlink/changes.ts';
 import type { Change, NamespaceChange } from './plan/change.ts';
-import { type Fragments, type NamespaceId, namespacesOf } from './plan/fragment.ts';
+import { type Fragments, type NamespaceId, NODE_NAMESPACE, namespacesOf } from './plan/fragment.ts';
 import type { Item } from './plan/items.ts';
 import type { InstanceNames } from './plan/names.ts';
 
@@ -23,6 +23,7 @@ export class DamageFinder implements Disposable {
   readonly #opts: DamageOpts;
   readonly #modules: DamageModules;
   readonly #watches = new Map<NamespaceId, NamespaceWatch>();
+  #settingsChanged = false;
 
   constructor(opts: DamageOpts, modules: DamageModules) {
     this.#opts = opts;
@@ -62,12 +63,20 @@ export class DamageFinder implements Disposable {
     for (const [id, watch] of this.#watches) {
       watch.restoreFile();
       const changes = watch.read();
+      if (id === NODE_NAMESPACE && changes.settings) this.#settingsChanged = true;
       const ownChange = own?.namespaces.get(id);
       const isTableChanged = changes.transactions > (changesTable(ownChange) ? 1 : 0);
       const items = changedByOthers(changes.items, ownChange);
       if (changes.incomplete || isTableChanged || differs(plan, id, items)) damaged.push(id);
     }
     return damaged;
+  }
+
+  /** Whether find() has seen a change to the settings of the node's devices since the last call. */
+  takeSettingsNotice(): boolean {
+    const changed = this.#settingsChanged;
+    this.#settingsChanged = false;
+    return changed;
   }
 
   [Symbol.dispose](): void {

@@ -23,6 +23,7 @@ export class DataPlane implements Disposable {
   #plan: Plan | undefined;
   /** Namespaces whose state must be read from the kernel before the next change. */
   #unknown = new Set<NamespaceId>();
+  #failedCauses: ReadonlySet<string> = new Set();
   readonly #damage: DamageFinder;
   /** Another program has changed an unknown namespace. */
   #isDamaged = false;
@@ -47,15 +48,32 @@ export class DataPlane implements Disposable {
     this.#unknown = new Set([NODE_NAMESPACE, ...this.#machine.namespaceFiles(this.#opts.netnsDir)]);
   }
 
-  /**
-   * Returns whether the kernel differs from the plan: `damaged` if another program changed it, `failed` if the last
-   * change failed in part. The next call of apply() repairs both.
-   */
-  check(): 'damaged' | 'failed' | undefined {
-    if (this.#plan === undefined || this.#applying) return undefined;
+  /** Whether another program has changed objects of the plan. The next call of apply() restores them. */
+  isDamaged(): boolean {
+    if (this.#plan === undefined || this.#applying) return false;
     this.#findDamage(this.#plan);
-    if (this.#isDamaged) return 'damaged';
-    return this.#unknown.size > 0 ? 'failed' : undefined;
+    return this.#isDamaged;
+  }
+
+  /** Whether settings of the node's devices have changed since the last call, by this daemon or another program. */
+  takeSettingsNotice(): boolean {
+    if (this.#plan !== undefined && !this.#applying) this.#findDamage(this.#plan);
+    return this.#damage.takeSettingsNotice();
+  }
+
+  /**
+   * Writes the settings of the node that differ from the plan, and returns their paths. udev applies the patterns of
+   * /etc/sysctl.d to each new device, a moment after it was created.
+   */
+  restoreSettings(): string[] {
+    if (this.#plan === undefined) return [];
+    const settings: Record<string, number> = {};
+    for (const fragment of this.#plan.fragments.values()) {
+      const part = fragment.get(NODE_NAMESPACE);
+      Object.assign(settings, part?.settings);
+      for (const { setting } of part?.items ?? []) if (setting) settings[setting.path] = setting.value;
+    }
+    return this.#machine.restoreSettings(settings, this.#plan.context.apart.ipv4);
   }
 
   #findDamage(plan: Plan, change?: Change): void {
@@ -80,7 +98,12 @@ export class DataPlane implements Disposable {
     const before = this.#plan?.fragments ?? new Map();
     const change = planDifference(before, plan.fragments, found, this.#opts.names.table);
     for (const id of change.remove) this.#damage.release(id);
-    const failures = await applyChange(this.#opts, this.#machine, change);
+    const failures = await applyChange(
+      { ...this.#opts, suspects: this.#failedCauses },
+      this.#machine,
+      change,
+    );
+    this.#failedCauses = new Set(failures.flatMap(({ causes }) => causes));
     this.#plan = plan;
     this.#adopting = false;
     this.#unknown = new Set(failures.map((failure) => failure.namespace));

@@ -1,5 +1,6 @@
 import type { NetMachine } from './net-machine.ts';
 import type { NodeFacts } from './plan/context.ts';
+import type { FeatureName } from './plan/state/kernel-features.ts';
 
 const LAN_MTU_DEFAULT = 1_500;
 
@@ -40,7 +41,8 @@ export class NodeFactsReader {
     const addresses = [...machine.addresses()].flatMap(([device, own]) =>
       ownDevices.has(device) ? [] : own,
     );
-    const translates = publishes && machine.translatesIpv6();
+    const lacks = (await machine.tableSupport()).missing.map(({ name }) => name);
+    const translates = this.translates(publishes, lacks);
     return {
       names: this.#opts.names,
       netnsDir: this.#opts.netnsDir,
@@ -48,10 +50,16 @@ export class NodeFactsReader {
       resolverPort,
       ...(dataPathAddr === undefined ? {} : { dataPathAddr }),
       translates,
+      lacks,
       apart: machine.openForwarding(ipv6 || translates),
       addresses: addresses.sort(),
       lanMtu: dataPathAddr === undefined ? LAN_MTU_DEFAULT : await this.#mtuOf(dataPathAddr),
     };
+  }
+
+  /** Whether ports must be published for IPv6 clients of containers that only have IPv4. */
+  translates(publishes: boolean, lacks: readonly FeatureName[]): boolean {
+    return publishes && !lacks.includes('ipv6') && this.#modules.machine.translatesIpv6();
   }
 
   async #mtuOf(address: string): Promise<number> {

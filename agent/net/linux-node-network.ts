@@ -1,9 +1,4 @@
-import { backoffMs } from '#proto/base/backoff.ts';
-import type { Clock } from '#proto/base/clock.ts';
-import { Coalescer } from '#proto/base/coalescer.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
-import type { Log } from '#proto/base/log.ts';
-import type { Random } from '#proto/base/random.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { PortConfig, PortProtocol } from '#proto/types/specs.ts';
 import {
@@ -13,15 +8,12 @@ import {
   listeningSctpPorts,
   openSockets,
 } from '../core/linux/net/procnet.ts';
-import { type NamespaceFailure, netnsPath } from './apply.ts';
+import { netnsPath } from './apply.ts';
 import { countByTask } from './connection-counts.ts';
-import { DataPlane } from './data-plane.ts';
 import type { Resolver } from './dns/resolver.ts';
-import type { OverlayEncryption } from './encryption/overlay-encryption.ts';
-import { NodeFactsReader } from './facts.ts';
 import type { FirewallWatch } from './firewall-watch.ts';
 import { FlowRemover } from './flow-remover.ts';
-import type { NetMachine } from './net-machine.ts';
+import { causesNeededBy, concernsCluster } from './kernel/failures.ts';
 import type {
   AttachmentInfo,
   AttachmentRequest,
@@ -34,17 +26,13 @@ import type {
 } from './node-network.ts';
 import { type ChoiceFacts, chooseSandbox, withNetworkChange } from './plan/choose.ts';
 import { conflictsWithSocket } from './plan/choose-ports.ts';
-import type { NodeFacts } from './plan/context.ts';
-import { Directory, directoryOf } from './plan/directory.ts';
-import { bridgeDevice, hasIpv6 } from './plan/local.ts';
+import type { Directory } from './plan/directory.ts';
+import { checkBridge } from './plan/local.ts';
 import type { InstanceNames } from './plan/names.ts';
-import { publishesPorts } from './plan/plan.ts';
 import { meshAddressOf, RESOLVER_ADDRESS } from './plan/sandbox.ts';
 import type { AttachmentRecord, SandboxRecord } from './plan/sandbox-record.ts';
-import { flowsToContainer, isAddressReused, type StaleFlows, staleFlows } from './plan/stale-flows.ts';
-import { TaskAddresses } from './plan/state/task-addresses.ts';
-import type { PortProxy } from './proxy/port-proxy.ts';
-import { RepairPace } from './repair-pace.ts';
+import { flowsToContainer, type StaleFlows } from './plan/stale-flows.ts';
+import { NetworkReconciler, type ReconcilerModules } from './reconciler.ts';
 import { ParentDevices } from './vlan.ts';
 import type { DesiredNetworkState } from './wanted.ts';
 
@@ -57,47 +45,21 @@ export interface LinuxNodeNetworkOpts {
   readonly bridgeNetfilter: 'off' | 'leave';
 }
 
-export interface LinuxNodeNetworkModules {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly random: Random;
-  readonly machine: NetMachine;
-  readonly wanted: DesiredNetworkState;
-  readonly encryption?: OverlayEncryption;
-  readonly proxy?: PortProxy;
-  /** Source address of this node's VXLAN packets; undefined while the node is not in a swarm. */
-  readonly dataPathAddr: () => string | undefined;
+export interface LinuxNodeNetworkModules extends Omit<ReconcilerModules, 'flows'> {
   /** Runs at the end of the disposal. */
   readonly atEnd?: () => Promise<void>;
 }
-
-const DNS_PORT = 53;
-/** Attempts to apply a change before the caller gets the error. */
-const TRIES = 3;
-const BACKOFF = { firstMs: 50, maxMs: 500 };
-/** Longest time between repairs while another program keeps changing the network of containers. */
-const REPAIR_MS_MAX = 2_000;
-/** Longest time until a failed change is tried again. */
-const RETRY_MS_MAX = 60_000;
 
 /** Implements the node's network with the Linux kernel. */
 export class LinuxNodeNetwork implements NodeNetwork {
   readonly #opts: LinuxNodeNetworkOpts;
   readonly #modules: LinuxNodeNetworkModules;
   readonly #wanted: DesiredNetworkState;
-  readonly #plane: DataPlane;
-  readonly #facts: NodeFactsReader;
+  readonly #reconciler: NetworkReconciler;
   readonly #flows: FlowRemover;
   readonly #parents: ParentDevices;
-  readonly #runs = new Coalescer(() => this.#applyOnce());
   #resolver: Resolver | undefined;
   #firewalls: FirewallWatch | undefined;
-  readonly #pace = new RepairPace();
-  #resolverPort = DNS_PORT;
-  #directory: Directory;
-  /** The cluster state that the kernel was last changed to. */
-  #reached: NetworkState | undefined;
-  readonly #taskAddresses = new TaskAddresses();
   #lastSlot = 0;
   #lastPort = 0;
 
@@ -105,37 +67,20 @@ export class LinuxNodeNetwork implements NodeNetwork {
     this.#opts = opts;
     this.#modules = modules;
     this.#wanted = modules.wanted;
-    this.#reached = modules.wanted.cluster;
-    this.#plane = new DataPlane(opts, modules.machine);
     this.#flows = new FlowRemover(opts, modules);
+    this.#reconciler = new NetworkReconciler(opts, { ...modules, flows: this.#flows });
     this.#parents = new ParentDevices({ mark: opts.names.table }, modules.machine);
-    const dataPathAddr = (): string | undefined => modules.dataPathAddr() ?? this.#wanted.dataPathAddr;
-    this.#facts = new NodeFactsReader(opts, { machine: modules.machine, dataPathAddr });
-    this.#directory = directoryOf(this.#wanted.input(this.#savedFacts()));
-  }
-
-  /** The facts that decide about names. The others are read before the first change. */
-  #savedFacts(): NodeFacts {
-    const { dataPathAddr } = this.#wanted;
-    return {
-      ...this.#opts,
-      ownNetns: this.#modules.machine.ownNetns,
-      resolverPort: DNS_PORT,
-      addresses: [],
-      lanMtu: 0,
-      ...(dataPathAddr === undefined ? {} : { dataPathAddr }),
-    };
   }
 
   /** The names that the resolver answers for: after a restart those of the saved state, until recover() is done. */
   get directory(): Directory {
-    return this.#directory;
+    return this.#reconciler.directory;
   }
 
   /** Sets the resolver for containers, which is disposed of with this network. */
   setResolver(resolver: Resolver): void {
     this.#resolver = resolver;
-    this.#resolverPort = resolver.port;
+    this.#reconciler.resolverPort = resolver.port;
   }
 
   /**
@@ -153,65 +98,59 @@ export class LinuxNodeNetwork implements NodeNetwork {
     return this.#firewalls?.problems ?? [];
   }
 
-  /**
-   * Brings the kernel into the planned state again if another program changed it, if a change failed, if packet
-   * forwarding between other devices was switched on or off, or if the node got its first IPv6 address or lost the last.
-   */
-  async repair(): Promise<void> {
-    const context = this.#plane.plan?.context;
-    if (context === undefined) return;
-    const { apart, ipv6, translates } = context;
-    const { machine, encryption, proxy } = this.#modules;
-    const now = machine.openForwarding(ipv6);
-    const isSame =
-      now.ipv4 === apart.ipv4 &&
-      now.ipv6 === apart.ipv6 &&
-      translates === (publishesPorts(this.#wanted) && machine.translatesIpv6());
-    const isEncryptionLost = await encryption?.isDamaged(context);
-    if (!isEncryptionLost && !proxy?.hasMoved && !this.#isRepairDue() && isSame) return;
-    this.#report(await this.#runs.run());
-  }
-
-  #isRepairDue(): boolean {
-    const state = this.#plane.check();
-    if (state === undefined) return false;
-    const delayMsMax = state === 'damaged' ? REPAIR_MS_MAX : RETRY_MS_MAX;
-    if (!this.#pace.take(this.#modules.clock.monotonicMs(), delayMsMax)) return false;
-    if (state === 'damaged' && this.#pace.isFirst)
-      this.#modules.log.warn('another program changed the network of containers, restoring it');
-    return true;
+  /** Restores what another program changed, and repeats what failed. Called every second. */
+  repair(): Promise<void> {
+    return this.#reconciler.repair();
   }
 
   async recover(sandboxes: readonly Sandbox[]): Promise<void> {
     const { machine } = this.#modules;
     this.#wanted.keepOnly(sandboxes, (sandbox) => machine.isNamespace(sandbox.netnsPath));
-    this.#plane.adopt();
-    this.#report(await this.#runs.run());
+    await this.#reconciler.adopt();
     await this.#firewalls?.start();
   }
 
   async applyCluster(state: NetworkState | undefined): Promise<void> {
     this.#wanted.cluster = state;
-    await this.#applyUntilDone((failure) => !failure.causes.some(isLocal));
+    // A new failure gets a second attempt. A part that still fails is left to repair(): no task has to wait for it.
+    const isNew = !this.#reconciler.isFailing;
+    await this.#reconciler.applyUntilDone(
+      (failure, attempt) =>
+        failure.keepsOldRules === true || (isNew && attempt === 0 && concernsCluster(failure)),
+    );
     // The caller reports this state as applied, and tasks that left load balancing stop.
     await this.#flows.idle();
   }
 
   async createLocal(network: LocalNetwork): Promise<void> {
     if (network.macvlan) await this.#parents.need(network.macvlan.parent);
+    if (network.driver !== 'bridge') return this.#wanted.addLocal(network);
+    const { missing } = await this.#modules.machine.tableSupport();
+    const { locals } = this.#wanted;
+    const isNew = !locals.has(network.id);
+    if (isNew) {
+      // Names are unique in the engine: this is the record of a network that was lost with the engine's database.
+      const former = [...locals.values()].find(({ name }) => name === network.name);
+      if (former !== undefined && this.#sandboxesOn(former.id).length === 0)
+        await this.removeLocal(former.id);
+      checkBridge(network, { names: this.#opts.names, others: locals.values(), missing });
+    }
     this.#wanted.addLocal(network);
-    if (network.driver !== 'bridge') return;
     if (this.#opts.bridgeNetfilter === 'off') this.#disableBridgeFilter();
-    await this.#applyUntilDone((failure) => failure.causes.includes(`local:${network.id}`));
+    try {
+      await this.#reconciler.applyUntilDone((failure) => failure.causes.includes(`local:${network.id}`));
+    } catch (error) {
+      if (isNew) await this.removeLocal(network.id).catch((err: unknown) => this.#logFailedUndo(err));
+      throw error;
+    }
   }
 
   async removeLocal(networkId: string): Promise<void> {
-    const sandboxes = [...this.#wanted.sandboxes.values()];
-    const on = sandboxes.filter((one) => one.attachments.some((at) => at.networkId === networkId));
+    const on = this.#sandboxesOn(networkId);
     if (on.length > 0) throw hasEndpoints(this.#wanted.locals.get(networkId), networkId, on);
     const parent = this.#wanted.locals.get(networkId)?.macvlan?.parent;
     this.#wanted.removeLocal(networkId);
-    await this.#applyUntilDone((failure) => failure.causes.length === 0);
+    await this.#reconciler.applyUntilDone((failure) => failure.causes.length === 0);
     const others = [...this.#wanted.locals.values()].map((network) => network.macvlan?.parent);
     if (parent !== undefined && !others.includes(parent)) await this.#parents.release(parent);
   }
@@ -240,7 +179,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     const record = this.#wanted.sandboxes.get(containerId);
     if (record === undefined) return;
     this.#wanted.removeSandbox(containerId);
-    await this.#applyUntilDone((failure) => failure.causes.length === 0);
+    await this.#reconciler.applyUntilDone((failure) => failure.causes.length === 0);
     // The next container may get this address, and must not receive packets that clients still send to this one.
     if (record.ports.some((port) => port.protocol === 'udp'))
       await this.#flows.remove(this.#flowsOf(record, 'udp'));
@@ -286,7 +225,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
   }
 
   async endpointConnections(serviceId: string): Promise<readonly EndpointConnections[]> {
-    const { context, groups } = this.#plane.plan ?? {};
+    const { context, groups } = this.#reconciler.plan ?? {};
     const group = groups?.byService.get(serviceId);
     if (context === undefined || group === undefined) return [];
     return countByTask(group, this.#wanted.sandboxes, context, (namespace, addresses) =>
@@ -303,74 +242,28 @@ export class LinuxNodeNetwork implements NodeNetwork {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#firewalls?.[Symbol.asyncDispose]();
     await this.#resolver?.[Symbol.asyncDispose]();
-    await this.#runs.idle();
+    await this.#reconciler[Symbol.asyncDispose]();
     await this.#flows.idle();
     await this.#wanted.compact();
     await this.#modules.encryption?.[Symbol.asyncDispose]();
     await this.#modules.proxy?.[Symbol.asyncDispose]();
-    this.#plane[Symbol.dispose]();
     await this.#modules.machine[Symbol.asyncDispose]();
     await this.#modules.atEnd?.();
-  }
-
-  async #applyOnce(): Promise<readonly NamespaceFailure[]> {
-    const { names } = this.#opts;
-    const locals = [...this.#wanted.locals.values()];
-    const bridges = new Set(locals.map((network) => bridgeDevice(names, network)));
-    const needs = { bridges, ipv6: hasIpv6(locals), publishes: publishesPorts(this.#wanted) };
-    const facts = await this.#facts.find(this.#resolverPort, needs);
-    const input = this.#wanted.input(facts);
-    await this.#wanted.saveCluster(input);
-    const before = this.#reached;
-    if (isAddressReused(this.#flows.pending, before, input.cluster, this.#plane.plan?.context))
-      await this.#flows.idle();
-    const { encryption, proxy } = this.#modules;
-    const failures = [...((await encryption?.prepare(input)) ?? [])];
-    const proxied = await proxy?.prepare(input.cluster, names);
-    failures.push(...(proxied?.failures ?? []));
-    failures.push(...(await this.#plane.apply({ ...input, ...proxied })));
-    await proxy?.finish();
-    const plan = this.#plane.plan;
-    if (plan !== undefined) failures.push(...((await encryption?.apply(input, plan.context)) ?? []));
-    const { mesh } = plan?.context ?? {};
-    this.#directory = new Directory({
-      groups: plan?.groups.byService ?? new Map(),
-      sandboxes: input.sandboxes,
-      locals: input.locals,
-      ...(mesh === undefined ? {} : { mesh }),
-    });
-    this.#reached = input.cluster;
-    this.#taskAddresses.moveTo(input.cluster?.endpoints ?? new Map());
-    if (plan !== undefined)
-      void this.#flows.remove(staleFlows(before, input.cluster, plan.context, this.#taskAddresses));
-    return failures;
-  }
-
-  /** Applies the wanted state until no failure concerns the caller. Throws UNAVAILABLE after TRIES attempts. */
-  async #applyUntilDone(isOurs: (failure: NamespaceFailure) => boolean): Promise<void> {
-    for (let attempt = 0; ; attempt++) {
-      const failures = await this.#runs.run();
-      this.#report(failures);
-      const ownFailures = failures.filter(isOurs);
-      if (ownFailures.length === 0) return;
-      if (attempt + 1 >= TRIES)
-        throw new ShoalError(
-          'UNAVAILABLE',
-          `cannot change the network of this node: ${ownFailures[0]?.message}`,
-        );
-      await this.#modules.clock.sleep(backoffMs(BACKOFF, attempt, this.#modules.random));
-    }
   }
 
   /** Applies a sandbox record and saves it. */
   async #applySandbox(record: SandboxRecord): Promise<void> {
     this.#wanted.sandboxes.set(record.containerId, record);
-    const causes = [
-      `sandbox:${record.containerId}`,
-      ...record.attachments.map((on) => `network:${on.networkId}`),
-    ];
-    await this.#applyUntilDone((failure) => causes.some((cause) => failure.causes.includes(cause)));
+    const causes = causesNeededBy(record, this.#wanted.locals);
+    await this.#reconciler.applyUntilDone((failure) =>
+      causes.some((cause) => failure.causes.includes(cause)),
+    );
     if (this.#wanted.sandboxes.get(record.containerId) === record) this.#wanted.saveSandbox(record);
+  }
+
+  #sandboxesOn(networkId: string): SandboxRecord[] {
+    const sandboxes = [...this.#wanted.sandboxes.values()];
+    return sandboxes.filter((one) => one.attachments.some((at) => at.networkId === networkId));
   }
 
   #sandbox(containerId: string): SandboxRecord {
@@ -414,7 +307,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
   }
 
   #describe(record: SandboxRecord): Sandbox {
-    const meshAddr = meshAddressOf(this.#plane.plan?.context.mesh, record);
+    const meshAddr = meshAddressOf(this.#reconciler.plan?.context.mesh, record);
     const locals = record.attachments.map((on) => this.#wanted.locals.get(on.networkId));
     const named = locals.some((local) => local?.name !== 'bridge' && local?.driver !== 'macvlan');
     const bridged = locals.some((local) => local?.driver === 'bridge');
@@ -433,7 +326,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
   }
 
   #flowsOf(record: SandboxRecord, kind: 'all' | 'udp'): StaleFlows[] {
-    const plan = this.#plane.plan;
+    const plan = this.#reconciler.plan;
     return plan === undefined ? [] : flowsToContainer(record, kind, plan.context);
   }
 
@@ -448,21 +341,11 @@ export class LinuxNodeNetwork implements NodeNetwork {
     }
   }
 
-  #report(failures: readonly NamespaceFailure[]): void {
-    for (const { namespace, message } of failures)
-      this.#modules.log.warn('network change failed', { namespace, err: message });
-  }
-
   #logFailedUndo(err: unknown): void {
-    this.#modules.log.warn('cannot remove a failed sandbox, retrying with the next change', {
+    this.#modules.log.warn('cannot undo a failed change, retrying with the next change', {
       err: messageOf(err),
     });
   }
-}
-
-/** Whether a failure concerns a container or network of this node only, and not the cluster state. */
-function isLocal(cause: string): boolean {
-  return cause.startsWith('sandbox:') || cause.startsWith('local:');
 }
 
 function infoOf(on: AttachmentRecord): AttachmentInfo {

@@ -7,12 +7,14 @@ import {
 } from '../core/linux/net/netlink-listener.ts';
 import { createNamespace, isNamespace, removeNamespace } from '../core/linux/net/netns.ts';
 import { inNetworkNamespace } from '../core/linux/sys.ts';
-import { changedItem } from './netlink/changes.ts';
+import { changedItem, isSettingsChange } from './netlink/changes.ts';
 
 /** The changes in a namespace since the last call, by this daemon and by other programs. */
 export interface NamespaceChanges {
   /** The last state of each changed object by key; undefined if it was deleted. See ChangedItem. */
   readonly items: ReadonlyMap<string, string | undefined>;
+  /** Kernel settings of a device have changed. */
+  readonly settings?: boolean;
   /** Number of nftables transactions that changed the watched table. */
   readonly transactions: number;
   /** There were so many changes that some are unknown. */
@@ -69,11 +71,13 @@ function openNamespace(netns: string): number {
 
 function readItems(listener: NetlinkListener): NamespaceChanges {
   const items = new Map<string, string | undefined>();
+  let settings = false;
   const complete = listener.read((message) => {
+    settings ||= isSettingsChange(message);
     const changed = changedItem(message, (index) => listener.deviceName(index));
     if (changed !== undefined) items.set(changed.key, changed.value);
   });
-  return { items, transactions: 0, incomplete: !complete };
+  return { items, settings, transactions: 0, incomplete: !complete };
 }
 
 /** Message types of nftables: its subsystem (10), and the message that ends a transaction. */

@@ -2,20 +2,22 @@ import { closeSync, openSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import type { Clock } from '#proto/base/clock.ts';
 import { countConnections, type FlowKind, forgetFlows } from '../core/linux/net/conntrack.ts';
-import { openForwarding } from '../core/linux/net/forwarding.ts';
-import { queryProgram } from '../core/linux/net/net-program.ts';
+import { forwardingSettings, openForwarding } from '../core/linux/net/forwarding.ts';
+import { queryProgram, runNftScript } from '../core/linux/net/net-program.ts';
 import {
   createNamespace,
   isNamespace,
   type KernelSettings,
   namespaceFiles,
   removeNamespace,
+  restoreSettings,
   setSettings,
 } from '../core/linux/net/netns.ts';
 import { NFT_POOL_DEFAULTS, NftPool } from '../core/linux/net/nft-pool.ts';
 import { TableChanger } from '../core/linux/net/nftables.ts';
 import { canBind, hasGlobalIpv6, openSockets, type SocketRow } from '../core/linux/net/procnet.ts';
 import type { NetlinkError } from '../core/linux/net/rtnetlink.ts';
+import { inScratchNamespace, probeTables, type TableSupport } from './kernel/probe.ts';
 import { type NamespaceWatch, type WatchOpts, watchNamespace } from './namespace-watch.ts';
 import { chainRequests } from './netlink/chains.ts';
 import { canTranslate } from './netlink/programs.ts';
@@ -42,6 +44,8 @@ export interface NetCommands {
   runNft(netns: NetnsPath, line: string): Promise<string | undefined>;
   /** Loads an nft script of any length as one transaction. Returns the error, if any. */
   loadNft(netns: NetnsPath, script: string): Promise<string | undefined>;
+  /** Returns the error that loadNft() would return, and changes nothing. */
+  checkNft(netns: NetnsPath, script: string): Promise<string | undefined>;
   /** Returns the output of a program that reads the state of the namespace. */
   query(netns: NetnsPath, argv: readonly [string, ...string[]]): Promise<string>;
   /** Closes the socket and ends the `nft` in the namespace, which would keep the namespace alive. */
@@ -63,6 +67,11 @@ export interface NetMachine extends AsyncDisposable {
   namespaceFiles(directory: string): string[];
   setSettings(netns: NetnsPath, settings: KernelSettings): void;
   /**
+   * Writes those settings of the own namespace that differ, and returns their paths. With `forwarding`, that includes the
+   * forwarding of IPv4 packets by each device.
+   */
+  restoreSettings(settings: KernelSettings, forwarding: boolean): string[];
+  /**
    * Enables packet forwarding. Returns the address families in which Shoal must block forwarding between other devices.
    */
   openForwarding(ipv6: boolean): IsolatedDevices;
@@ -71,6 +80,8 @@ export interface NetMachine extends AsyncDisposable {
    * reach, and its kernel translates packets.
    */
   translatesIpv6(): boolean;
+  /** Returns what the kernel lacks for Shoal's tables. It is tried out at the first call. */
+  tableSupport(): Promise<TableSupport>;
   forgetFlows(netns: NetnsPath, kind: FlowKind, addresses: ReadonlySet<string>): Promise<number>;
   /** Counts the open TCP connections that each address answers; undefined if there are too many. */
   countConnections(
@@ -93,12 +104,14 @@ export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> 
   const tables = new TableChanger();
   const home = openSync('/proc/thread-self/ns/net', 'r');
   const offered = new Map<string, string>();
+  let support: Promise<TableSupport> | undefined;
   return {
     commands: {
       change: changeWithTaps,
       changeChains: (netns, table, chains) => tables.change(netns, chainRequests(table, chains)),
       runNft: (netns, line) => nft.run(netns, line),
       loadNft: (netns, script) => nft.load(netns, script),
+      checkNft: (netns, script) => runNftScript(netns, script, ['--check'], modules),
       query: (netns, argv) => queryProgram(netns, argv, modules),
       release: async (netns) => {
         tables.release(netns);
@@ -116,11 +129,17 @@ export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> 
     watch: watchNamespace,
     namespaceFiles,
     setSettings,
+    restoreSettings: (settings, forwarding) =>
+      restoreSettings({ ...settings, ...(forwarding && forwardingSettings()) }),
     openForwarding: (ipv6) => ({
       ipv4: openForwarding('ipv4'),
       ipv6: ipv6 && openForwarding('ipv6'),
     }),
     translatesIpv6: () => hasGlobalIpv6() && canTranslate(),
+    tableSupport: () => {
+      support ??= probeTables(inScratchNamespace(modules));
+      return support;
+    },
     forgetFlows: (netns, kind, addresses) => forgetFlows(netns, kind, addresses, modules),
     countConnections: (netns, addresses) => countConnections(netns, addresses, modules),
     canBind,

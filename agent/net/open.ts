@@ -1,25 +1,26 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
+import type { ConditionReporter } from '#proto/base/conditions.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { linuxFirewallPrograms } from '../core/linux/net/firewall-programs.ts';
 import { closeForwarding } from '../core/linux/net/forwarding.ts';
-import { DataPlane } from './data-plane.ts';
 import type { SocketStore } from './dns/resolver.ts';
-import { KernelEncryption, removeEsp } from './encryption/kernel-encryption.ts';
+import { KernelEncryption } from './encryption/kernel-encryption.ts';
 import { OverlayEncryption } from './encryption/overlay-encryption.ts';
 import { type TunnelProcess, tunnelProcess } from './encryption/tunnel-process.ts';
 import { FirewallWatch } from './firewall-watch.ts';
 import { devicesToTrust } from './firewalld.ts';
-import { adaptFirewalls } from './firewalls.ts';
+import { type InstanceModules, Obstacles, removeInstance, removeLeftovers } from './kernel/instances.ts';
+import type { TableSupport } from './kernel/probe.ts';
 import { LinuxNodeNetwork } from './linux-node-network.ts';
 import { linuxNetMachine, type NetMachine } from './net-machine.ts';
 import type { LocalNetwork, NodeNetwork } from './node-network.ts';
 import { bridgeDevice } from './plan/local.ts';
 import { type InstanceNames, instanceNames } from './plan/names.ts';
-import { deleteTable } from './plan/table.ts';
+import { remedyFor } from './plan/state/kernel-features.ts';
 import { PortProxy } from './proxy/port-proxy.ts';
 import { NetworkRecords } from './records.ts';
 import { openNodeResolver } from './resolve.ts';
@@ -44,6 +45,7 @@ export interface NodeNetworkModules {
   readonly clock: Clock;
   readonly log: Log;
   readonly random: Random;
+  readonly conditions: ConditionReporter;
   /**
    * Source address of this node's VXLAN packets; undefined while the node is not in a swarm. Called before every
    * change.
@@ -56,7 +58,7 @@ export interface NodeNetworkModules {
 }
 
 /**
- * Opens the network of the node in whose namespace this process runs. The kernel is not changed before `recover` or the
+ * Opens the network of the node in whose namespace this process runs. Its objects are not changed before `recover` or the
  * first change; the resolver answers from now on.
  */
 export async function openNodeNetwork(
@@ -65,7 +67,11 @@ export async function openNodeNetwork(
 ): Promise<NodeNetwork> {
   const names = instanceNames(opts.instance);
   const machine = modules.machine ?? linuxNetMachine(modules);
-  const wanted = new DesiredNetworkState(new NetworkRecords(recordsDir(opts)));
+  // The probe runs while the rest of the daemon starts.
+  void machine.tableSupport().then((support) => logMissing(support, modules.log));
+  const records = new NetworkRecords(recordsDir(opts));
+  await takeOver(opts.instance, records, { ...modules, machine });
+  const wanted = new DesiredNetworkState(records);
   const network = new LinuxNodeNetwork(
     {
       names,
@@ -82,6 +88,7 @@ export async function openNodeNetwork(
         kernel: new KernelEncryption(recordsDir(opts), modules),
       }),
       proxy: proxyOf(opts, modules),
+      obstacles: new Obstacles(names, { ...modules, machine }),
       ...(opts.teardown ? { atEnd: () => teardownNodeNetwork(opts, modules) } : {}),
     },
   );
@@ -103,33 +110,41 @@ export async function teardownNodeNetwork(
   const names = instanceNames(opts.instance);
   const bridges = bridgesOf(names, new NetworkRecords(recordsDir(opts)).read().locals);
   await using machine = linuxNetMachine(modules);
-  using plane = new DataPlane({ names, netnsDir: netnsDir(opts) }, machine);
-  plane.adopt();
-  const facts = {
-    names,
-    netnsDir: netnsDir(opts),
-    ownNetns: machine.ownNetns,
-    resolverPort: 53,
-    addresses: [],
-    lanMtu: 0,
-  };
   await tunnelOf(opts, modules).apply({ local: '', port: 0, peers: [], networks: [] });
   await proxyOf(opts, modules).end();
-  const failures = await plane.apply({ facts, sandboxes: new Map(), locals: new Map() });
+  const { problem, shared } = await removeInstance(
+    names,
+    { netnsDir: netnsDir(opts), bridges },
+    { ...modules, machine },
+  );
   await new ParentDevices({ mark: names.table }, machine).releaseAll();
-  const left = await machine.commands.loadNft(undefined, deleteTable(names.table));
-  // A kernel without IPv6 has no such table: ignore the error.
-  await machine.commands.loadNft(undefined, deleteTable(names.table, 'ip6'));
   rmSync(recordsDir(opts), { recursive: true, force: true });
   rmSync(netnsDir(opts), { recursive: true, force: true });
-  await removeEsp(names.insideGroup, modules);
-  const firewalls = await adaptFirewalls(
-    { names, presence: 'leave', devices: devicesToTrust(names, bridges) },
-    linuxFirewallPrograms(modules),
-  );
-  if (!firewalls.shared) closeForwarding();
-  const problem = failures[0]?.message ?? left ?? firewalls.problems[0];
+  if (!shared) closeForwarding();
   if (problem !== undefined) throw new ShoalError('UNAVAILABLE', `cannot remove the network: ${problem}`);
+}
+
+/**
+ * Makes this instance the owner of the records. If a daemon with another data root had this exec root, removes its network:
+ * its devices, addresses and published ports would be in the way. Containers that have moved with the data root keep their
+ * records, and get new links.
+ */
+async function takeOver(instance: string, records: NetworkRecords, modules: InstanceModules): Promise<void> {
+  const owner = records.owner();
+  if (owner === instance) return;
+  if (owner !== undefined) {
+    await removeLeftovers(owner, bridgesOf(instanceNames(owner), records.read().locals), modules);
+    await records.saveCluster(undefined, undefined);
+    records.saveLocals([]);
+  }
+  records.saveOwner(instance);
+}
+
+function logMissing({ missing }: TableSupport, log: Log): void {
+  for (const feature of missing) {
+    const { option, lost = 'containers get no network, or services no load balancing' } = feature;
+    log.warn('the kernel lacks a feature', { option, effect: lost, remedy: remedyFor(feature) });
+  }
 }
 
 /** The process that encrypts the packets of this instance. */

@@ -15,6 +15,7 @@ export interface RecordedNetworkState {
 }
 
 const LOCALS = 'locals.json';
+const OWNER = 'owner.json';
 const SANDBOXES = 'sandboxes';
 
 /**
@@ -51,6 +52,15 @@ export class NetworkRecords {
   /** Makes the records readable for older releases. Call it before the daemon ends. */
   async compact(): Promise<void> {
     await this.#cluster.compact();
+  }
+
+  /** Returns the instance that wrote the records; undefined if there are none, or release 0.3.0 wrote them. */
+  owner(): string | undefined {
+    return readJson<{ instance: string }>(join(this.#directory, OWNER))?.instance;
+  }
+
+  saveOwner(instance: string): void {
+    this.#write(OWNER, JSON.stringify({ instance }));
   }
 
   saveLocals(locals: readonly LocalNetwork[]): void {

@@ -15,6 +15,11 @@ export interface NodeResolverModules extends ForwarderModules, Pick<ResolverModu
   readonly directory: () => Directory;
 }
 
+/** Returns the ports that the resolver of an instance prefers, in this order. */
+export function resolverPortsOf({ table, insideGroup }: InstanceNames): number[] {
+  return [...(table === 'shoal' ? [DNS_PORT] : []), OWN_PORT + (insideGroup >> 8)];
+}
+
 /**
  * Opens the node's resolver at 127.0.0.11. Only the default instance uses port 53, and only if the port is free; other
  * resolvers use a port of their own.
@@ -43,14 +48,13 @@ export async function openNodeResolver(
       },
     };
   };
-  const own = OWN_PORT + (names.insideGroup >> 8);
   // In a container of Docker, the machine's own resolver is at 127.0.0.11 too and must stay reachable.
-  const first =
-    names.table === 'shoal' && !host.get().nameservers.includes(RESOLVER_ADDRESS) ? [DNS_PORT] : [];
+  const isTaken = host.get().nameservers.includes(RESOLVER_ADDRESS);
+  const ports = resolverPortsOf(names).filter((port) => port !== DNS_PORT || !isTaken);
   const forwarder = new Forwarder({ port: DNS_PORT }, modules);
   const queries = new QueryHandler({ ...modules, containerAt, forwarder });
   const resolver = await Resolver.open(
-    { address: RESOLVER_ADDRESS, ports: [...first, own, 0, 0] },
+    { address: RESOLVER_ADDRESS, ports: [...ports, 0, 0] },
     { ...modules, queries },
   );
   if (resolver.port !== DNS_PORT)

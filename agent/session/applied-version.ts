@@ -11,6 +11,11 @@ import type { Executor } from '../exec/executor.ts';
  */
 
 const RETRY_MS = 1_000;
+/**
+ * After failing for this long, a node reports versions that it could not apply: otherwise no task of the cluster that it
+ * balances to could ever stop. Its requests to such tasks fail, and it reports the failure as a condition.
+ */
+const FAILING_MS_MAX = 10_000;
 
 /** Applies the newest assignments to the data plane, retrying until it succeeds, and reports the version then applied. */
 export class DataPlaneUpdater implements AsyncDisposable {
@@ -20,6 +25,7 @@ export class DataPlaneUpdater implements AsyncDisposable {
   readonly #stopping = new AbortController();
   readonly #applying = new Set<Promise<void>>();
   #newest: NodeAssignments | undefined;
+  #failingSinceMs: number | undefined;
 
   constructor(executor: Pick<Executor, 'applyNetwork'>, clock: Clock, log: Log) {
     this.#executor = executor;
@@ -46,10 +52,18 @@ export class DataPlaneUpdater implements AsyncDisposable {
     while (this.#newest === assigned && !this.#stopping.signal.aborted) {
       try {
         await this.#executor.applyNetwork(assigned);
+        this.#failingSinceMs = undefined;
         return onApplied(assigned.version);
       } catch (error) {
-        this.#log.error('cannot apply the data plane, retrying', { version: assigned.version, err: error });
-        await this.#clock.sleep(RETRY_MS, this.#stopping.signal).catch(() => undefined);
+        const { version } = assigned;
+        if (this.#failingSinceMs === undefined)
+          this.#log.error('cannot apply the data plane, retrying', { version, err: error });
+        this.#failingSinceMs ??= this.#clock.monotonicMs();
+        const isLasting = this.#clock.monotonicMs() - this.#failingSinceMs >= FAILING_MS_MAX;
+        if (isLasting) onApplied(version);
+        await this.#clock
+          .sleep(isLasting ? FAILING_MS_MAX : RETRY_MS, this.#stopping.signal)
+          .catch(() => undefined);
       }
     }
   }

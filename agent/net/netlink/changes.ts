@@ -28,6 +28,7 @@ const RTM = {
   DELNEIGH: 29,
   NEWRULE: 32,
   DELRULE: 33,
+  NEWNETCONF: 80,
 } as const;
 const AF_BRIDGE = 7;
 
@@ -54,6 +55,11 @@ export function changedItem(message: Buffer, nameOf: DeviceName): ChangedItem | 
     default:
       return undefined;
   }
+}
+
+/** Whether the notification is about the settings of a device, such as `rp_filter` and `forwarding`. */
+export function isSettingsChange(message: Buffer): boolean {
+  return message.readUInt16LE(4) === RTM.NEWNETCONF;
 }
 
 /** Whether an item of the plan is in the state that a notification shows. */

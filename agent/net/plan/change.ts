@@ -7,7 +7,16 @@ import {
   namespacesOf,
 } from './fragment.ts';
 import { type Item, LINK } from './items.ts';
-import { type Chain, changedChains, changeTable, replaceTable, type SetElement } from './table.ts';
+import {
+  type Chain,
+  changedChains,
+  changeTable,
+  hasDoubleKey,
+  type SetElement,
+  type TableContents,
+  type WholeTable,
+  wholeTableScript,
+} from './table.ts';
 
 /** An object to create or change, and the fragment that wants it. */
 export interface ItemChange {
@@ -35,7 +44,7 @@ export interface NamespaceChange {
 
 /** A script that replaces the whole table, commands that form one transaction, or existing chains with new content. */
 export type TableChange =
-  | { readonly replace: string }
+  | { readonly replace: string; readonly whole: WholeTable }
   | { readonly commands: readonly string[] }
   | { readonly chains: readonly Chain[] };
 
@@ -75,7 +84,7 @@ export function planDifference(
       continue;
     }
     const is = now.get(id) ?? new Side();
-    const differs = is.base !== was.base || is.base6 !== was.base6;
+    const differs = is.base !== was.base || is.base6 !== was.base6 || hasDoubleKey(is);
     const whole = asFound !== undefined || differs ? sideOf(after, id) : undefined;
     namespaces.set(id, namespaceChange(table, was, asFound === undefined ? is : (whole as Side), whole));
   }
@@ -106,7 +115,7 @@ class Side {
   readonly items: { readonly cause: string; readonly item: Item }[] = [];
   readonly chains: Chain[] = [];
   readonly elements: SetElement[] = [];
-  readonly tableCauses = new Set<string>();
+  readonly tableParts = new Map<string, TableContents>();
   base: string | undefined;
   base6: string | undefined;
   settings: Readonly<Record<string, number>> | undefined;
@@ -115,7 +124,8 @@ class Side {
     for (const item of part.items) this.items.push({ cause, item });
     this.chains.push(...part.chains);
     this.elements.push(...part.elements);
-    if (part.chains.length + part.elements.length > 0) this.tableCauses.add(cause);
+    if (part.base !== undefined || part.chains.length + part.elements.length > 0)
+      this.tableParts.set(cause, part);
     this.base ??= part.base;
     this.base6 ??= part.base6;
     this.settings ??= part.settings;
@@ -177,9 +187,18 @@ function namespaceChange(table: string, was: Side, is: Side, whole: Side | undef
     table:
       whole?.base === undefined
         ? tableChange(table, was, is)
-        : { replace: replaceTable(table, whole.base, whole, whole.base6 ?? (was.base6 && '')) },
-    tableCauses: new Set([...was.tableCauses, ...is.tableCauses]),
+        : replacement({
+            name: table,
+            base: whole.base,
+            base6: whole.base6 ?? (was.base6 && ''),
+            parts: whole.tableParts,
+          }),
+    tableCauses: new Set([...was.tableParts.keys(), ...is.tableParts.keys()]),
   };
+}
+
+function replacement(whole: WholeTable): TableChange {
+  return { replace: wholeTableScript(whole), whole };
 }
 
 function tableChange(table: string, was: Side, is: Side): TableChange {

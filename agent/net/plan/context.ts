@@ -3,8 +3,9 @@ import type { EncryptionMode } from '#proto/types/encryption.ts';
 import { meshNodeAddress, vtepMac } from '#proto/types/mesh.ts';
 import { maybeNumber, withoutPrefixLength } from './ipv4.ts';
 import type { InstanceNames } from './names.ts';
-import { MARK_INDEX_BITS } from './names.ts';
 import type { SandboxRecord } from './sandbox-record.ts';
+import type { FeatureName } from './state/kernel-features.ts';
+import { type ChosenPeers, choosePeers, hasPath } from './state/peers.ts';
 
 /** Size of the VXLAN header with the outer UDP, IP and Ethernet headers. */
 const VXLAN_BYTES = 50;
@@ -49,6 +50,8 @@ export interface NodeFacts {
   readonly translates?: boolean;
   /** By default, forwarding between other devices is allowed. */
   readonly apart?: IsolatedDevices;
+  /** The features that the kernel lacks; by default none. */
+  readonly lacks?: readonly FeatureName[];
 }
 
 /** The node's properties in the mesh, the network that connects published ports of all nodes. */
@@ -81,7 +84,7 @@ export interface RouterContext {
  * The inputs that many fragments share. The object is reused while its content does not change, so that fragments can
  * compare it by identity.
  */
-export interface PlanContext {
+export interface PlanContext extends ChosenPeers {
   readonly names: InstanceNames;
   readonly netnsDir: string;
   readonly ownNetns: string;
@@ -91,11 +94,10 @@ export interface PlanContext {
   /** Whether ports are published for IPv6 clients of containers that only have IPv4. */
   readonly translates: boolean;
   readonly apart: IsolatedDevices;
+  readonly lacks: readonly FeatureName[];
   readonly mesh?: MeshContext;
   /** By network id. */
   readonly routers: Readonly<Record<string, RouterContext>>;
-  /** Mesh index of every peer, by node id. */
-  readonly peers: Readonly<Record<string, number>>;
 }
 
 /** Returns the context for these inputs, or `before` itself if nothing changed. */
@@ -115,9 +117,12 @@ export function planContextOf(
     ipv6: ipv6 || facts.translates === true,
     translates: facts.translates === true,
     apart: facts.apart ?? { ipv4: false, ipv6: false },
+    lacks: facts.lacks ?? [],
     ...(mesh === undefined ? {} : { mesh }),
     routers: mesh === undefined ? {} : routersOf(facts, cluster, sandboxes),
-    peers: mesh === undefined ? {} : peerIndexes(cluster),
+    ...(mesh === undefined || cluster === undefined
+      ? { peers: {}, displaced: [] }
+      : choosePeers(cluster, { dataPathAddr: mesh.local, addresses: facts.addresses })),
   };
   return JSON.stringify(now) === JSON.stringify(before) ? (before as PlanContext) : now;
 }
@@ -125,8 +130,7 @@ export function planContextOf(
 function meshOf(facts: NodeFacts, cluster: NetworkState | undefined): MeshContext | undefined {
   if (cluster === undefined || facts.dataPathAddr === undefined) return undefined;
   const { nodeId, meshIndex, meshPool, dataPathPort } = cluster.self;
-  if (meshIndex <= 0 || meshIndex >= 2 ** MARK_INDEX_BITS) return undefined;
-  if (maybeNumber(facts.dataPathAddr) === undefined) return undefined;
+  if (!hasPath({ meshIndex, dataPathAddr: facts.dataPathAddr })) return undefined;
   return {
     nodeId,
     index: meshIndex,
@@ -181,16 +185,4 @@ function routerContext({ lanMtu }: NodeFacts, info: NetworkInfo): RouterContext 
   if (mode === undefined) return { ...common, mtu: requested || mtu };
   // A larger packet would be sent as two, which costs more than smaller packets do.
   return { ...common, mtu: Math.min(requested || mtu, mtu), encryption: mode };
-}
-
-function peerIndexes(cluster: NetworkState | undefined): Record<string, number> {
-  const indexes = [...(cluster?.peers.values() ?? [])]
-    .filter(
-      (peer) =>
-        peer.nodeId !== cluster?.self.nodeId &&
-        peer.meshIndex > 0 &&
-        maybeNumber(peer.dataPathAddr) !== undefined,
-    )
-    .map((peer) => [peer.nodeId, peer.meshIndex] as const);
-  return Object.fromEntries(indexes.sort(([a], [b]) => (a < b ? -1 : 1)));
 }

@@ -6,12 +6,28 @@ export interface Subnet {
   readonly bits: number;
 }
 
+/** 224.0.0.0 */
+const MULTICAST_FIRST = 0xe0000000;
+
 /** Returns an IPv4 address as a number, or undefined if it is invalid. */
 export function maybeNumber(address: string): number | undefined {
   const parts = address.split('.');
   if (parts.length !== 4 || !parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) < 256))
     return undefined;
   return parts.reduce((sum, part) => sum * 256 + Number(part), 0);
+}
+
+/**
+ * Whether the text is an IPv4 address in the usual form. `nft` reads numbers with a leading zero as octal ones, and asks
+ * DNS for text that it cannot read.
+ */
+export function isAddress(text: string): boolean {
+  return maybeNumber(text) !== undefined && !/(^|\.)0\d/.test(text);
+}
+
+/** Whether packets to this address go to a single machine. */
+export function isMachineAddress(text: string): boolean {
+  return isAddress(text) && !text.startsWith('0.') && numberOf(text) < MULTICAST_FIRST;
 }
 
 /** Returns an IPv4 address as a number. Throws INVALID_ARGUMENT if it is invalid. */

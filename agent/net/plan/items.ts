@@ -251,3 +251,16 @@ export function deviceSetting(
     device,
   };
 }
+
+/**
+ * The settings of a device of the node that leads to containers. `check`: a packet's source must have its route over this
+ * device (`strict`), or over any (`loose`).
+ */
+export function routingSettings(device: string, check: 'strict' | 'loose'): Item[] {
+  return [
+    deviceSetting(device, 'rp_filter', check === 'strict' ? 1 : 2),
+    deviceSetting(device, 'route_localnet', 1),
+    deviceSetting(device, 'send_redirects', 0),
+    deviceSetting(device, 'forwarding', 1),
+  ];
+}

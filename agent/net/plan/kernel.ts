@@ -21,7 +21,7 @@ export interface KernelText {
   readonly rules?: string;
 }
 
-interface LinkRow {
+export interface LinkRow {
   readonly ifname: string;
   readonly mtu: number;
   readonly group: string;
@@ -175,7 +175,7 @@ function ruleItem(row: RuleRow, names: InstanceNames): Item[] {
 }
 
 /** If nothing matches, the programs print nothing or empty objects. */
-function rows<Row>(text: string): Row[] {
+export function rows<Row>(text: string): Row[] {
   if (text.trim() === '') return [];
   return (JSON.parse(text) as Row[]).filter((row) => Object.keys(row as object).length > 0);
 }

@@ -1,3 +1,4 @@
+import { ShoalError } from '#proto/base/errors.ts';
 import type { LocalNetwork } from '../node-network.ts';
 import type { PlanContext } from './context.ts';
 import { type Fragment, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
@@ -12,10 +13,12 @@ import {
   type Item,
   link,
   loopback6,
+  routingSettings,
   setLink,
 } from './items.ts';
 import { type InstanceNames, outerLink } from './names.ts';
 import type { AttachmentRecord } from './sandbox-record.ts';
+import { type KernelFeature, missingText } from './state/kernel-features.ts';
 
 const BRIDGE_MTU = 1_500;
 
@@ -23,6 +26,29 @@ const BRIDGE_MTU = 1_500;
 export function bridgeDevice(names: InstanceNames, network: LocalNetwork): string {
   if (network.bridgeName !== undefined) return network.bridgeName;
   return network.name === 'bridge' ? names.defaultBridge : `br-${network.id.slice(0, 12)}`;
+}
+
+interface BridgeFacts {
+  readonly names: InstanceNames;
+  readonly others: Iterable<LocalNetwork>;
+  readonly missing: readonly KernelFeature[];
+}
+
+/** Throws if the network's bridge would take the device of another network, or needs a table that the kernel cannot load. */
+export function checkBridge(network: LocalNetwork, { names, others, missing }: BridgeFacts): void {
+  const device = bridgeDevice(names, network);
+  const holder = [...others].find(
+    (other) => other.id !== network.id && other.driver === 'bridge' && bridgeDevice(names, other) === device,
+  );
+  const isReserved = [names.meshDevice, names.translator.ipv4, names.translator.ipv6].includes(device);
+  if (holder !== undefined || isReserved)
+    throw new ShoalError(
+      'FORBIDDEN',
+      `network ${network.name}: the device ${device} belongs to ${holder ? `network ${holder.name}` : 'Shoal'}: choose another name for the bridge`,
+    );
+  const ipv6 = missing.filter(({ name }) => name === 'ipv6');
+  if (network.ipv6 !== undefined && ipv6.length > 0)
+    throw new ShoalError('UNAVAILABLE', `network ${network.name} has IPv6, but ${missingText(ipv6)}`);
 }
 
 export function bridgeMtu(network: LocalNetwork): number {
@@ -52,9 +78,7 @@ export function localFragment(context: PlanContext, network: LocalNetwork): Frag
       group,
     }),
     address(device, `${network.gateway}/${subnet.bits}`),
-    deviceSetting(device, 'rp_filter', 1),
-    deviceSetting(device, 'route_localnet', 1),
-    deviceSetting(device, 'send_redirects', 0),
+    ...routingSettings(device, 'strict'),
     ...(network.ipv6 ? ipv6Items(device, network.gateway, network.ipv6) : []),
   ];
   const elements = [

@@ -2,21 +2,21 @@ import type { NetworkPeer } from '#proto/types/assignments.ts';
 import { meshNodeAddress, meshSubnet, vtepMac } from '#proto/types/mesh.ts';
 import { encryptedPorts, type MeshContext, type PlanContext } from './context.ts';
 import { type Fragment, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
-import { maybeNumber } from './ipv4.ts';
+import { isAddress } from './ipv4.ts';
 import {
   addLink,
   address,
-  deviceSetting,
   forwarding,
   type Item,
   link,
   neighbour,
   policyRule,
   route,
+  routingSettings,
 } from './items.ts';
 import { type InstanceNames, routerNamespace } from './names.ts';
 import { proxiedChain } from './published/proxied.ts';
-import type { Family } from './table.ts';
+import { HALF_CLOSED_SETTING, timeoutsOf } from './published/timeouts.ts';
 import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts';
 
 /** The bits of a mark that identify the instance; the other bits are a node's mesh index. */
@@ -25,23 +25,26 @@ const MESH_VNI = 4096;
 /** The device to other nodes in every router. */
 export const ROUTER_DEVICE = 'vx0';
 
-/** Plans the node's nftables table and its mesh device. */
+/** Plans the fixed parts of the node's nftables tables. */
 export function nodeFragment(context: PlanContext): Fragment {
-  const items = [
-    ...(context.mesh === undefined ? [] : meshItems(context, context.mesh)),
-    ...(context.translates ? translatorItems(context) : []),
-  ];
-  return new Map([
-    [
-      NODE_NAMESPACE,
-      fragmentPart({
-        base: nodeTable(context) + clearTextChains(context),
-        ...(context.ipv6 ? { base6: nodeTable6(context) } : {}),
-        items,
-        settings: {},
-      }),
-    ],
-  ]);
+  const settings = context.lacks.includes('timeouts') ? HALF_CLOSED_SETTING : {};
+  return new Map([[NODE_NAMESPACE, fragmentPart({ ...nodeTables(context), settings })]]);
+}
+
+export function nodeTables(context: PlanContext): { readonly base: string; readonly base6?: string } {
+  const base = nodeTable(context) + clearTextChains(context);
+  return context.ipv6 ? { base, base6: nodeTable6(context) } : { base };
+}
+
+/** Plans the device through which published ports reach tasks on other nodes. */
+export function meshFragment(context: PlanContext): Fragment {
+  const items = context.mesh === undefined ? [] : meshItems(context, context.mesh);
+  return new Map([[NODE_NAMESPACE, fragmentPart({ items })]]);
+}
+
+export function translatorFragment(context: PlanContext): Fragment {
+  const items = context.translates ? translatorItems(context) : [];
+  return new Map([[NODE_NAMESPACE, fragmentPart({ items })]]);
 }
 
 function meshItems({ names }: PlanContext, mesh: MeshContext): Item[] {
@@ -62,9 +65,7 @@ function meshItems({ names }: PlanContext, mesh: MeshContext): Item[] {
       group: names.meshGroup,
     }),
     address(device, `${mesh.address}/32`),
-    deviceSetting(device, 'rp_filter', 2),
-    deviceSetting(device, 'route_localnet', 1),
-    deviceSetting(device, 'send_redirects', 0),
+    ...routingSettings(device, 'loose'),
     // Without a route, there would be no packet whose address the kernel can replace. Open connections always need it.
     route({ to: names.balancedSubnet, device }),
     // Packets without a mark of this instance skip the rules for peers.
@@ -128,7 +129,7 @@ export function addressesFragment(
 ): Fragment {
   const all = new Set([...own, ...(local === undefined ? [] : [local])]);
   for (const peer of peers) {
-    for (const ip of [peer.dataPathAddr, ...peer.addresses]) if (maybeNumber(ip) !== undefined) all.add(ip);
+    for (const ip of [peer.dataPathAddr, ...peer.addresses]) if (isAddress(ip)) all.add(ip);
   }
   const elements = [...all].sort().map((key) => ({ set: 'nodeips', key }));
   return new Map([[NODE_NAMESPACE, fragmentPart({ elements })]]);
@@ -179,18 +180,20 @@ const SETS = `  set nodeips { type ipv4_addr; }
 `;
 
 /** Returns the fixed part of the node's IPv4 table. */
-function nodeTable({ names, resolverPort, mesh, apart, translates }: PlanContext): string {
+function nodeTable({ names, resolverPort, mesh, apart, translates, lacks }: PlanContext): string {
+  const timeouts = timeoutsOf('ip', lacks);
   const inside = names.insideGroup;
   const outer = names.meshGroup;
   // Connections from this node to a published port need the node's mesh address as source, so that answers return here.
   const sourceNat = mesh === undefined ? 'masquerade' : `snat to ${mesh.address}`;
   return `
-${SETS}  ${proxiedChain(names)}
-  ${shortTimeout('ip')}
+${SETS}  ${timeouts.object}
+  ${proxiedChain(names, timeouts.rule(''))}
   chain raw_pre { type filter hook prerouting priority raw; policy accept;
+    ${ownSourceOnly(inside)}
     iifgroup ${inside} ip daddr 127.0.0.11 meta l4proto { tcp, udp } th dport 53 accept
     ip daddr 127.0.0.0/8 iifgroup { ${inside}, ${outer} } drop
-    iifgroup ${outer} ct original zone set ether saddr map @maczone
+    ${lacks.includes('zones') ? '' : `iifgroup ${outer} ct original zone set ether saddr map @maczone`}
   }
   chain mark_pre { type filter hook prerouting priority mangle; policy accept;
     iifgroup ${outer} ct state new ct mark set ether saddr map @macmark
@@ -198,8 +201,8 @@ ${SETS}  ${proxiedChain(names)}
   }
   chain mark_post { type filter hook postrouting priority mangle; policy accept;
     oifgroup ${outer} meta mark set 0
-    meta l4proto tcp ct state new ct status dnat ct timeout set "tcp_short"
-    meta l4proto tcp ct state new iifgroup ${outer} ct timeout set "tcp_short"
+    ${timeouts.rule('ct status dnat')}
+    ${timeouts.rule(`iifgroup ${outer}`)}
   }
   chain nat_pre { type nat hook prerouting priority dstnat; policy accept;
     ${resolverPort === 53 ? '' : resolverElsewhere(inside, resolverPort)}
@@ -235,6 +238,14 @@ ${SETS}  ${proxiedChain(names)}
 }
 
 /**
+ * Returns the rule that drops packets of a container with the source address of another. The link's `rp_filter` is not
+ * enough: the kernel takes the higher of it and `all/rp_filter`, which Ubuntu sets to 2, the loose check.
+ */
+function ownSourceOnly(inside: number): string {
+  return `iifgroup ${inside} meta iifkind "veth" fib saddr . iif oif missing drop`;
+}
+
+/**
  * Returns the chains that drop packets of networks encrypted by ESP if they are in clear. The kernel's policies do the same,
  * but only for known nodes.
  */
@@ -258,20 +269,25 @@ const PUBLISHED6 = `fib daddr type local ip6 daddr . meta l4proto . th dport vma
  * Returns the fixed part of the node's IPv6 table. Containers may connect to the outside; connections to containers are
  * accepted only at published ports.
  */
-function nodeTable6({ names, apart, translates }: PlanContext): string {
+function nodeTable6({ names, apart, translates, lacks }: PlanContext): string {
+  const timeouts = timeoutsOf('ip6', lacks);
   const inside = names.insideGroup;
   const outer = names.meshGroup;
   return `
   map ports { type inet_proto . inet_service : verdict; }
   map ports_ip { type ipv6_addr . inet_proto . inet_service : verdict; }
-  ${proxiedChain(names)}
+  ${timeouts.object}
+  ${proxiedChain(names, timeouts.rule(''))}
   chain nat_pre { type nat hook prerouting priority dstnat; policy accept;
     ${PUBLISHED6}
   }
   chain nat_out { type nat hook output priority -100; policy accept;
     ${PUBLISHED6}
   }
-  ${translates ? translatedConnections(names) : ''}
+  chain mark_post { type filter hook postrouting priority mangle; policy accept;
+    ${translates ? translatedSegments(names) : ''}
+    ${timeouts.rule('ct status dnat')}
+  }
   chain nat_post { type nat hook postrouting priority srcnat; policy accept;
     ${translates ? `oifname "${names.translator.ipv6}" snat to ${translated(names.translator.client)}` : ''}
     ct status dnat iifgroup ${inside} masquerade
@@ -288,21 +304,9 @@ function nodeTable6({ names, apart, translates }: PlanContext): string {
   }`;
 }
 
-/**
- * Returns the chain for connections of translated clients: it limits the size of TCP segments that containers send to
- * them, and the time for which closed connections are remembered, because all have the same client address.
- */
-function translatedConnections({ translator }: InstanceNames): string {
-  return `${shortTimeout('ip6')}
-  chain mark_post { type filter hook postrouting priority mangle; policy accept;
-    oifname "${translator.ipv6}" tcp flags syn tcp option maxseg size set ${SEGMENT_BYTES_MAX}
-    oifname "${translator.ipv6}" meta l4proto tcp ct state new ct timeout set "tcp_short"
-  }`;
-}
-
-function shortTimeout(family: Family): string {
-  const policy = 'time_wait: 10, close: 1, close_wait: 60, established: 86400';
-  return `ct timeout tcp_short { protocol tcp; l3proto ${family}; policy = { ${policy} }; }`;
+/** Limits the size of the TCP segments that containers send to translated clients. */
+function translatedSegments({ translator }: InstanceNames): string {
+  return `oifname "${translator.ipv6}" tcp flags syn tcp option maxseg size set ${SEGMENT_BYTES_MAX}`;
 }
 
 /** Redirects DNS queries of containers if another resolver uses port 53 of this namespace. */

@@ -5,7 +5,7 @@ import { type NodeFacts, type PlanContext, planContextOf } from './context.ts';
 import type { Fragment, Fragments } from './fragment.ts';
 import { isIpv6 } from './ipv6.ts';
 import { hasIpv6, localFragment } from './local.ts';
-import { addressesFragment, nodeFragment, peerFragment } from './node.ts';
+import { addressesFragment, meshFragment, nodeFragment, peerFragment, translatorFragment } from './node.ts';
 import type { ProxyListeners } from './published/proxied.ts';
 import { routerFragment } from './router.ts';
 import { isUnspecifiedAddress, sandboxFragment } from './sandbox.ts';
@@ -46,6 +46,8 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
   const cache = new FragmentCache(before);
   const peers = clusterPeers(cluster);
   cache.add('node', [context], () => nodeFragment(context));
+  cache.add('mesh', [context], () => meshFragment(context));
+  cache.add('translator', [context], () => translatorFragment(context));
   cache.add('addresses', [facts.addresses.join(), facts.dataPathAddr, cluster?.peers], () =>
     addressesFragment(facts.addresses, facts.dataPathAddr, peers),
   );

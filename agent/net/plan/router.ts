@@ -5,6 +5,7 @@ import { addLink, address, address6, deviceSetting, LOOPBACK, link } from './ite
 import { routerNamespace } from './names.ts';
 import type { LinkDriver } from './network-command.ts';
 import { ROUTER_DEVICE } from './node.ts';
+import { HALF_CLOSED_SETTING } from './published/timeouts.ts';
 import type { Family } from './table.ts';
 
 /**
@@ -72,6 +73,7 @@ const ROUTER_SETTINGS = {
   'net/netfilter/nf_conntrack_tcp_be_liberal': 1,
   'net/netfilter/nf_conntrack_tcp_timeout_time_wait': 10,
   'net/netfilter/nf_conntrack_tcp_timeout_close': 1,
+  ...HALF_CLOSED_SETTING,
 };
 
 /** Addresses are usable at once: the managers assign each only once. */

@@ -18,6 +18,7 @@ import {
   neighbour,
   route,
   route6,
+  routingSettings,
 } from './items.ts';
 import { bridgeDevice, bridgeMtu, macvlanItems } from './local.ts';
 import { gatewayLink, outerLink, routerNamespace } from './names.ts';
@@ -173,9 +174,7 @@ function gatewayOutside(
       mtu: mesh.mtu,
       group,
     }),
-    deviceSetting(device, 'rp_filter', 1),
-    deviceSetting(device, 'route_localnet', 1),
-    deviceSetting(device, 'send_redirects', 0),
+    ...routingSettings(device, 'strict'),
     neighbour(device, exit, macOf(exit)),
     route({ to: blockOf(exit), via: exit, device, onlink: true }),
   ];

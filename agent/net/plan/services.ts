@@ -11,7 +11,7 @@ import {
   type NamespaceId,
   NODE_NAMESPACE,
 } from './fragment.ts';
-import { maybeNumber, withoutPrefixLength } from './ipv4.ts';
+import { isAddress, withoutPrefixLength } from './ipv4.ts';
 import { bothFamilies, ipv6For, isIpv6 } from './ipv6.ts';
 import { type Item, route } from './items.ts';
 import { routerNamespace } from './names.ts';
@@ -52,9 +52,10 @@ export interface ServicePort {
  */
 export function serviceFragment(
   context: PlanContext,
-  group: ServiceGroup,
+  whole: ServiceGroup,
   ports: readonly ServicePort[],
 ): Fragment {
+  const group = reachablePart(context, whole);
   const parts: [NamespaceId, FragmentPart][] = Object.values(context.routers).map((router) => [
     routerNamespace(router.id),
     routerPart(context, router, group),
@@ -63,6 +64,12 @@ export function serviceFragment(
   if (mesh !== undefined && group.service !== undefined && ports.length > 0)
     parts.push([NODE_NAMESPACE, publishedPart(context, mesh, group, ports)]);
   return new Map(parts.filter(([, { items, elements }]) => items.length + elements.length > 0));
+}
+
+/** Returns the service without its tasks on nodes whose address belongs to another node. */
+function reachablePart({ displaced }: PlanContext, group: ServiceGroup): ServiceGroup {
+  if (displaced.length === 0) return group;
+  return { ...group, endpoints: group.endpoints.filter(({ nodeId }) => !displaced.includes(nodeId)) };
 }
 
 function routerPart(context: PlanContext, router: RouterContext, group: ServiceGroup): FragmentPart {
@@ -105,7 +112,7 @@ export function addressesOn(networkId: string, attachments: readonly NetworkAtta
 /** Returns the address of a CIDR, or undefined if it is invalid: invalid text must not reach an nftables command. */
 function addressIn(cidr: string): string | undefined {
   const address = withoutPrefixLength(cidr);
-  return maybeNumber(address) === undefined ? undefined : address;
+  return isAddress(address) ? address : undefined;
 }
 
 function remoteRoutes(context: PlanContext, router: RouterContext, endpoint: EndpointInfo): Item[] {

@@ -4,7 +4,7 @@ import { MESH_BUCKETS } from '#proto/types/mesh.ts';
 import type { PortProtocol } from '#proto/types/specs.ts';
 import type { PlanContext } from './context.ts';
 import { type NamespaceId, NODE_NAMESPACE } from './fragment.ts';
-import { addressOf, numberOf, withoutPrefixLength } from './ipv4.ts';
+import { addressOf, isAddress, numberOf, withoutPrefixLength } from './ipv4.ts';
 import { bothFamilies, isIpv6 } from './ipv6.ts';
 import { routerNamespace } from './names.ts';
 import { meshAddressOf } from './sandbox.ts';
@@ -107,8 +107,8 @@ function reachedAt(
         (ip): [NamespaceId, string] => [routerNamespace(networkId), ip],
       ),
     );
-  if (mesh === undefined || endpoint.meshAddr === undefined) return overlay;
-  const { meshAddr } = endpoint;
+  const { meshAddr = '' } = endpoint;
+  if (mesh === undefined || !isAddress(meshAddr)) return overlay;
   const protocols = kind === 'all' ? ['udp', 'tcp'] : [kind === 'udp' ? 'udp' : 'tcp'];
   const targets = protocols.map((protocol) => meshTarget(mesh, protocol, meshAddr));
   const published = translates ? [...targets, ...targets.map(translated)] : targets;

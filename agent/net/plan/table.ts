@@ -28,6 +28,24 @@ export interface TableContents {
   readonly elements: readonly SetElement[];
 }
 
+/** Everything in the tables of one namespace; see replaceTable(). */
+export interface WholeTable {
+  readonly name: string;
+  readonly base: string;
+  readonly base6: string | undefined;
+  /** By the cause that wants them. */
+  readonly parts: ReadonlyMap<string, TableContents>;
+}
+
+export function wholeTableScript({ name, base, base6, parts }: WholeTable): string {
+  const all = [...parts.values()];
+  const contents = {
+    chains: all.flatMap((part) => part.chains),
+    elements: all.flatMap((part) => part.elements),
+  };
+  return replaceTable(name, base, contents, base6);
+}
+
 /**
  * Returns a script that replaces the whole table in one transaction. Established connections continue, because
  * connection tracking is separate. `base6` is the fixed part of the IPv6 table; undefined means that there is none, ''
@@ -110,6 +128,11 @@ export function changedChains(before: TableContents, after: TableContents): read
   return after.chains.filter((chain) => !sameRules(old.get(chainKey(chain)), chain));
 }
 
+/** Whether two elements have one key. A change would keep only one of them, without an error. */
+export function hasDoubleKey({ elements }: TableContents): boolean {
+  return new Set(elements.map(elementKey)).size < elements.length;
+}
+
 function sameRules(a: Chain | undefined, b: Chain): boolean {
   return a !== undefined && rulesOf(a).join() === rulesOf(b).join();
 }
@@ -148,4 +171,17 @@ function elementCommands(verb: 'add' | 'delete', table: string, elements: readon
     );
     return `${verb} element ${set} { ${texts.join(', ')} }`;
   });
+}
+
+const ERROR_CHARS_MAX = 300;
+
+/**
+ * Returns the first error that `nft` printed, in one line. `nft` prints the command below each error, which may be very
+ * long, and below that marks the part that it refuses.
+ */
+export function nftErrorText(output: string): string {
+  const [first = '', command = '', marks = ''] = output.trim().split('\n');
+  const reason = first.replace(/^.*?Error: /, '');
+  const refused = command.slice(Math.max(0, marks.indexOf('^')), marks.lastIndexOf('^') + 1).trim();
+  return (refused === '' ? reason : `${reason} (${refused})`).slice(0, ERROR_CHARS_MAX);
 }

@@ -7,6 +7,7 @@
 import { openNodeNetwork } from '#agent/net/open.ts';
 import { applyDiff, NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { nullConditions } from '#proto/base/conditions.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { type AssignmentDiff, NO_CHANGES, type NodeAssignments } from '#proto/types/assignments.ts';
@@ -49,7 +50,13 @@ function memberOf(number: number) {
 
 await using network = await openNodeNetwork(
   { instance: '', execRoot: folder, teardown: true },
-  { clock: systemClock, random: systemRandom, log: nullLog, dataPathAddr: () => lanAddress(1) },
+  {
+    clock: systemClock,
+    random: systemRandom,
+    log: nullLog,
+    conditions: nullConditions,
+    dataPathAddr: () => lanAddress(1),
+  },
 );
 await network.recover([]);
 let state: NodeAssignments = { ...NOTHING_ASSIGNED, ...clusterOf(Number(services)).stateFor(1) };

@@ -5,6 +5,7 @@ import type { NodeNetwork } from '#agent/net/node-network.ts';
 import { type NodeNetworkOpts, openNodeNetwork, teardownNodeNetwork } from '#agent/net/open.ts';
 import { commandText } from '#agent/net/plan/network-command.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { Conditions } from '#proto/base/conditions.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import { type Log, nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
@@ -16,7 +17,8 @@ const log: Log = {
 };
 log.child = (): Log => log;
 
-const modules = { clock: systemClock, random: systemRandom, log };
+const conditions = new Conditions({ log: nullLog });
+const modules = { clock: systemClock, random: systemRandom, log, conditions };
 let network: NodeNetwork | undefined;
 const commands: string[] = [];
 
@@ -46,6 +48,11 @@ const own = {
   dispose: async (): Promise<void> => await network?.[Symbol.asyncDispose](),
   teardown: (opts: NodeNetworkOpts): Promise<void> => teardownNodeNetwork(opts, modules),
   warnings: (): string[] => warnings.splice(0),
+  conditions: (): string =>
+    conditions
+      .list()
+      .map(({ message }) => message)
+      .join('\n'),
   /** Returns the netlink commands since the last call, as text. */
   commands: (): string[] => commands.splice(0),
   pid: (): number => process.pid,

@@ -64,3 +64,16 @@ export function say(text: string): Promise<string> {
 export function hangUp(): void {
   kept?.destroy();
 }
+
+/** Accepts connections, and neither answers nor closes them. */
+export async function serveSilence(port: number): Promise<void> {
+  const silent = createServer({ allowHalfOpen: true }, (socket) =>
+    socket.on('error', () => undefined).resume(),
+  );
+  await new Promise<void>((resolve) => silent.listen(port, resolve));
+}
+
+/** Sends a request and closes the sending half. The connection stays open for the answer. */
+export function halfClose(host: string, port: number): Promise<void> {
+  return new Promise((resolve, reject) => void connect(port, host).on('error', reject).end('?', resolve));
+}

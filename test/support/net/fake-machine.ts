@@ -1,3 +1,4 @@
+import type { TableSupport } from '#agent/net/kernel/probe.ts';
 import type { NamespaceChanges, NamespaceWatch, WatchOpts } from '#agent/net/namespace-watch.ts';
 import type { NetMachine } from '#agent/net/net-machine.ts';
 import { dnatRule } from '#agent/net/plan/balancing.ts';
@@ -11,6 +12,8 @@ export class FakeMachine implements NetMachine {
   readonly namespaces = new Set<string>();
   /** Returns the error of a command; undefined if it succeeds. */
   fault: (command: string) => string | undefined = () => undefined;
+  /** Returns the error of an nft script, by its text. */
+  refusal: (script: string) => string | undefined = () => undefined;
   /** Commands wait while this promise is pending. */
   hold: Promise<void> = Promise.resolve();
   readonly forgotten: string[] = [];
@@ -40,10 +43,11 @@ export class FakeMachine implements NetMachine {
     runNft: async (netns: string | undefined, line: string) => {
       await this.hold;
       this.onNft();
-      return this.#do(`${nameOf(netns)} nft: ${line}`);
+      return this.refusal(line) ?? this.#do(`${nameOf(netns)} nft: ${line}`);
     },
     loadNft: async (netns: string | undefined, script: string) =>
-      this.#do(`${nameOf(netns)} load: ${script.split('\n').length} lines`),
+      this.refusal(script) ?? this.#do(`${nameOf(netns)} load: ${script.split('\n').length} lines`),
+    checkNft: async (_netns: string | undefined, script: string) => this.refusal(script),
     query: async () => '[]',
     release: async (netns: string | undefined) => void this.said.push(`${nameOf(netns)} release`),
   };
@@ -87,12 +91,22 @@ export class FakeMachine implements NetMachine {
 
   setSettings(): void {}
 
+  restoreSettings(): string[] {
+    return [];
+  }
+
   openForwarding(): { ipv4: boolean; ipv6: boolean } {
     return this.apart;
   }
 
   translatesIpv6(): boolean {
     return this.translates;
+  }
+
+  support: TableSupport = { missing: [] };
+
+  async tableSupport(): Promise<TableSupport> {
+    return this.support;
   }
 
   canBind(): boolean {

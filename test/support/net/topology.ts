@@ -93,8 +93,8 @@ export class Topology implements AsyncDisposable {
   }
 
   /** Starts another daemon in a node's namespace; it ends with the topology. */
-  secondNode(node: TestNode, instance: string): TestNode {
-    const second = new TestNode(node.number, node.netns, `${node.execRoot}-${instance}`, instance);
+  secondNode(node: TestNode, instance: string, execRoot = `${node.execRoot}-${instance}`): TestNode {
+    const second = new TestNode(node.number, node.netns, execRoot, instance);
     this.#seconds.push(second);
     return second;
   }

@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs';
-import { readSetting, setSettings } from './netns.ts';
+import { type KernelSettings, readSetting, setSettings } from './netns.ts';
 
 export type ForwardingFamily = 'ipv4' | 'ipv6';
 
@@ -24,6 +24,11 @@ export function openForwarding(family: ForwardingFamily): boolean {
   }
   if (!isRouter) openIpv6();
   return !isRouter || !byDefault;
+}
+
+/** Returns the settings with which `openForwarding` enables IPv4 forwarding for the devices that exist now. */
+export function forwardingSettings(): KernelSettings {
+  return Object.fromEntries(devices('ipv4').map((device) => [deviceSwitch('ipv4', device), 1]));
 }
 
 /** Undoes `openForwarding`, unless another program has made the machine a router since. */

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { inNetworkNamespace } from '../sys.ts';
+import { inNetworkNamespace, inNewNetworkNamespace } from '../sys.ts';
 
 /** Loading the whole table of a large cluster takes several seconds. */
 const RUN_MS_MAX = 60_000;
@@ -13,14 +13,19 @@ const ENVIRONMENT = {
   LC_ALL: 'C',
 };
 
+/** In place of a namespace's file: an empty namespace, which ends with the program. */
+export const NEW_NAMESPACE = Symbol('new network namespace');
+type Place = string | undefined | typeof NEW_NAMESPACE;
+
 /** Starts a program in a network namespace, by default in the daemon's own. */
 export function spawnIn(
-  netns: string | undefined,
+  netns: Place,
   program: string,
   args: readonly string[],
   stdio: readonly ('pipe' | 'ignore')[],
 ): ChildProcess {
   const start = (): ChildProcess => spawn(program, args, { stdio: [...stdio], env: ENVIRONMENT, cwd: '/' });
+  if (netns === NEW_NAMESPACE) return inNewNetworkNamespace(start);
   return netns === undefined ? start() : inNetworkNamespace(netns, start);
 }
 
@@ -35,7 +40,7 @@ export interface ProgramResult {
  * program cannot be started or is killed after RUN_MS_MAX.
  */
 export async function runProgram(
-  netns: string | undefined,
+  netns: Place,
   argv: readonly [string, ...string[]],
   input: string,
   modules: { readonly clock: Pick<Clock, 'timer'> },
@@ -64,6 +69,17 @@ export async function queryProgram(
   const { code, stdout, stderr } = await runProgram(netns, argv, '', modules);
   if (code !== 0) throw new ShoalError('UNAVAILABLE', `${argv.join(' ')}: ${stderr.trim()}`);
   return stdout;
+}
+
+/** Runs an nft script as one transaction. Returns the error message, or undefined on success. */
+export async function runNftScript(
+  netns: Place,
+  script: string,
+  flags: readonly string[],
+  modules: { readonly clock: Pick<Clock, 'timer'> },
+): Promise<string | undefined> {
+  const { code, stderr } = await runProgram(netns, ['nft', ...flags, '-f', '-'], script, modules);
+  return code === 0 ? undefined : stderr.trim() || `nft exited with code ${code}`;
 }
 
 function exitOf(child: ChildProcess, program: string): Promise<number | null> {

@@ -5,8 +5,8 @@ import { AF_NETLINK, HEADER_BYTES, SOCK_RAW_CLOEXEC } from './netlink.ts';
 /** Protocols and their groups of notifications (linux/rtnetlink.h, linux/netfilter/nfnetlink.h). */
 export const ROUTE_NOTIFICATIONS = {
   protocol: 0,
-  // Links, neighbours; IPv4 addresses, routes, rules; IPv6 addresses, routes.
-  groups: [1, 3, 5, 7, 8, 9, 11],
+  // Links, neighbours; IPv4 addresses, routes, rules; IPv6 addresses, routes; IPv4 settings of devices.
+  groups: [1, 3, 5, 7, 8, 9, 11, 24],
 } as const;
 export const NFTABLES_NOTIFICATIONS = { protocol: 12, groups: [7] } as const;
 

@@ -95,6 +95,15 @@ export function setSettings(path: string | undefined, settings: KernelSettings):
   else inNetworkNamespace(path, write);
 }
 
+/** Writes the settings of the daemon's own namespace that differ, and returns their names. Skips those of missing devices. */
+export function restoreSettings(settings: KernelSettings): string[] {
+  const changed = Object.entries(settings).filter(
+    ([name, value]) => (readSetting(undefined, name) ?? value) !== value,
+  );
+  for (const [name, value] of changed) writeSetting(name, value);
+  return changed.map(([name]) => name);
+}
+
 /** Returns a numeric setting or counter of a namespace; undefined if it does not exist. */
 export function readSetting(path: string | undefined, name: string): number | undefined {
   const read = (): number => Number(readFileSync(join('/proc/sys', name), 'utf8'));

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { runProgram } from './net-program.ts';
+import { runNftScript } from './net-program.ts';
 import { NftProcess, type NftProcessOpts } from './nft-process.ts';
 
 export interface NftPoolOpts extends NftProcessOpts {
@@ -38,8 +38,7 @@ export class NftPool implements AsyncDisposable {
 
   /** Runs a script of any length as one transaction. Returns the error message, or undefined on success. */
   async load(netns: string | undefined, script: string): Promise<string | undefined> {
-    const { code, stderr } = await runProgram(netns, ['nft', '-f', '-'], script, { clock: this.#clock });
-    return code === 0 ? undefined : stderr.trim() || `nft exited with code ${code}`;
+    return await runNftScript(netns, script, [], { clock: this.#clock });
   }
 
   /** Ends all processes in a namespace: the namespace exists as long as a process is in it. */

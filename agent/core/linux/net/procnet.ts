@@ -3,8 +3,8 @@ import { closeSync, readFileSync } from 'node:fs';
 import { rawSocket, SyscallError } from '../sys.ts';
 import { ipBytes } from './netlink.ts';
 
-const ESTABLISHED = 0x01;
-const SYN_RECEIVED = 0x03;
+/** ESTABLISHED, SYN_RECV, and CLOSE_WAIT: a client that has closed its half may still wait for the answer. */
+const OPEN_STATES: readonly number[] = [0x01, 0x03, 0x08];
 const LISTENING = 0x0a;
 
 export interface SocketRow {
@@ -33,9 +33,7 @@ export function inboundConnections(
   const tcp = ['tcp', 'tcp6'].flatMap((file) => socketRows(pid, file));
   const associations = parseAssociations(readIfThere(`/proc/${pid}/net/sctp/assocs`));
   const open = [
-    ...tcp.filter(
-      ({ state, port }) => (state === ESTABLISHED || state === SYN_RECEIVED) && ports.tcp.has(port),
-    ),
+    ...tcp.filter(({ state, port }) => OPEN_STATES.includes(state) && ports.tcp.has(port)),
     ...associations.filter(({ state, port }) => state === ASSOCIATION_ESTABLISHED && ports.sctp.has(port)),
   ];
   return { open: open.length, unread: open.filter(({ unreadBytes }) => unreadBytes > 0).length };

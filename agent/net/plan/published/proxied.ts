@@ -83,9 +83,10 @@ export function proxiedElements(
  * Returns the map and chain of the node's tables that send connections to the proxy process. Without a listener the packets
  * are dropped, so that clients try again. The mark identifies the connections for other firewalls.
  */
-export function proxiedChain({ markBase }: InstanceNames): string {
+export function proxiedChain({ markBase }: InstanceNames, timeoutRule: string): string {
   return `map listeners { type inet_service : inet_service; }
   chain proxied {
+    ${timeoutRule}
     meta l4proto tcp ct mark set ${markBase} dnat to :tcp dport map @listeners
     drop
   }`;

@@ -77,10 +77,11 @@ function withListener(one: ServicePort, { service }: ServiceGroup, listeners: Pr
   return isUsed ? { ...one, listener } : one;
 }
 
-/** Returns the ports that the service publishes on every node. */
+/** Returns the ports that the service publishes on every node, each once. */
 function meshPortsOf(group: ServiceGroup | undefined): readonly PortConfig[] {
   const ports = group?.service?.endpoint.ports ?? [];
-  return ports.filter((port) => port.publishMode === 'ingress' && (port.publishedPort ?? 0) > 0);
+  const published = ports.filter((port) => port.publishMode === 'ingress' && (port.publishedPort ?? 0) > 0);
+  return [...new Map(published.map((port) => [portKey(port.protocol, port.publishedPort), port])).values()];
 }
 
 /** Returns the ports of a service, for the families in which they are free on this node. */

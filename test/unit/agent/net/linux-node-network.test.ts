@@ -5,8 +5,10 @@ import test from 'ava';
 import { LinuxNodeNetwork } from '#agent/net/linux-node-network.ts';
 import type { SandboxRequest } from '#agent/net/node-network.ts';
 import { instanceNames } from '#agent/net/plan/names.ts';
+import { KERNEL_FEATURES } from '#agent/net/plan/state/kernel-features.ts';
 import { NetworkRecords } from '#agent/net/records.ts';
 import { DesiredNetworkState } from '#agent/net/wanted.ts';
+import { Conditions } from '#proto/base/conditions.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { Cluster, NETWORK } from '#test/support/net/cluster.ts';
@@ -23,6 +25,8 @@ interface Bench extends Disposable {
   readonly clock: VirtualClock;
   readonly machine: FakeMachine;
   readonly network: LinuxNodeNetwork;
+  /** Returns the node's conditions after the repairs of some seconds. */
+  conditions(): Promise<string>;
   /** Opens the network again on the state that the first instance left. */
   restarted(): LinuxNodeNetwork;
 }
@@ -31,6 +35,7 @@ function bench(): Bench {
   const directory = mkdtempSync(join(tmpdir(), 'shoal-test-node-network-'));
   const machine = new FakeMachine();
   const clock = new VirtualClock();
+  const conditions = new Conditions({ log: nullLog });
   const open = (): LinuxNodeNetwork =>
     new LinuxNodeNetwork(
       {
@@ -44,14 +49,24 @@ function bench(): Bench {
         log: nullLog,
         random: seededRandom(1),
         machine,
+        conditions,
         wanted: new DesiredNetworkState(new NetworkRecords(join(directory, 'net'))),
         dataPathAddr: () => dataPathAddr,
       },
     );
+  const network = open();
   return {
     clock,
     machine,
-    network: open(),
+    network,
+    conditions: async () => {
+      await clock.advance(10_000);
+      await network.repair();
+      return conditions
+        .list()
+        .map(({ message }) => message)
+        .join('\n');
+    },
     restarted: open,
     [Symbol.dispose]: () => rmSync(directory, { recursive: true }),
   };
@@ -94,6 +109,63 @@ test('permanent failure: the caller gets the error, and the next call tries agai
   b.machine.said.length = 0;
   await b.network.applyCluster(clusterWith(['web']).stateFor(1));
   t.true(b.machine.said.some((command) => command.startsWith('node load')));
+});
+
+test('refused service: stays out of the table, is a condition, delays no version, and is tried again', async (t) => {
+  using b = bench();
+  await b.network.applyCluster(clusterWith(['a', 'b']).stateFor(1));
+  const scripts: string[] = [];
+  b.machine.refusal = (script) => {
+    if (script.includes('p_bad_')) return 'Error: Could not process rule: File exists';
+    scripts.push(script);
+    return undefined;
+  };
+  await b.network.applyCluster(clusterWith(['a', 'b', 'bad', 'c']).stateFor(1));
+  for (const name of ['a', 'b', 'c']) t.true(scripts.at(-1)?.includes(`goto p_${name}_tcp`));
+  await b.network.openSandbox(requestOf('a'));
+  t.is(await b.conditions(), 'service bad: nft: Could not process rule: File exists');
+  b.machine.refusal = () => undefined;
+  t.is(await b.conditions(), '');
+});
+
+test('missing device: its error is reported, not those of the objects on it, and only to containers that need it', async (t) => {
+  using b = bench();
+  b.machine.fault = (command) => {
+    if (command.includes('link add shoal-mesh')) return 'Operation not supported';
+    return command.includes('shoal-mesh') ? 'No such device' : undefined;
+  };
+  await b.network.applyCluster(clusterWith(['web']).stateFor(1));
+  await t.throwsAsync(b.network.openSandbox(requestOf('a')), {
+    message: /link add shoal-mesh.*not supported$/,
+  });
+  await b.network.openSandbox(requestOf('b', { mesh: false }));
+  t.regex(await b.conditions(), /^link add shoal-mesh.*not supported$/);
+});
+
+test('kernel without a needed feature: containers are refused with the remedy', async (t) => {
+  using b = bench();
+  await b.network.createLocal(BRIDGE);
+  b.machine.support = { missing: KERNEL_FEATURES.filter(({ name }) => name === 'fib') };
+  b.machine.refusal = (script) => (script.includes('fib') ? 'Error: No such file or directory' : undefined);
+  const restarted = b.restarted();
+  await restarted.recover([]);
+  const attachments = [{ networkId: BRIDGE.id, aliases: [] }];
+  await t.throwsAsync(restarted.openSandbox(requestOf('a', { attachments, mesh: false })), {
+    message: /lacks CONFIG_NFT_FIB_IPV4: run 'modprobe nft_fib_ipv4'/,
+  });
+});
+
+test('bridge: a failed one is forgotten, and the device of another network is refused', async (t) => {
+  using b = bench();
+  const named = { ...BRIDGE, bridgeName: 'br0' };
+  b.machine.fault = (command) => (command.includes('link add br0') ? 'no memory' : undefined);
+  await t.throwsAsync(b.network.createLocal(named), { message: /no memory/ });
+  t.is(await b.conditions(), '');
+  b.machine.fault = () => undefined;
+  await b.network.createLocal({ ...named, id: idOf('e'), name: 'first' });
+  const second = { ...named, subnet: '172.19.0.0/16', gateway: '172.19.0.1' };
+  await t.throwsAsync(b.network.createLocal(second), { message: /br0 belongs to network first/ });
+  await t.notThrowsAsync(b.network.createLocal({ ...second, name: 'first' }), 'it replaces a lost record');
 });
 
 test('concurrent calls: share the next run, which applies the newest state', async (t) => {

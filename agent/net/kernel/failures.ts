@@ -1,0 +1,49 @@
+import type { NamespaceFailure } from '../apply.ts';
+import type { PlanInput } from '../plan/plan.ts';
+import type { SandboxRecord } from '../plan/sandbox-record.ts';
+
+/* Whom the failures of a change concern, and how an operator is told of them. */
+
+type Wanted = Pick<PlanInput, 'sandboxes' | 'locals'> & {
+  readonly cluster?: PlanInput['cluster'] | undefined;
+};
+
+/** Returns the causes of the fragments without which a container's network does not work as requested. */
+export function causesNeededBy(record: SandboxRecord, locals: Wanted['locals']): string[] {
+  const { containerId, attachments, slot, mesh } = record;
+  const isBridged = attachments.some(({ networkId }) => locals.get(networkId)?.driver === 'bridge');
+  return [
+    `sandbox:${containerId}`,
+    ...attachments.flatMap(({ networkId }) => [`network:${networkId}`, `local:${networkId}`]),
+    ...(isBridged || slot !== undefined ? ['node'] : []),
+    ...(mesh ? ['mesh'] : []),
+  ];
+}
+
+/** Whether a failure concerns the cluster state, and not only containers or networks of this node. */
+export function concernsCluster({ causes }: NamespaceFailure): boolean {
+  return causes.length === 0 || !causes.every((cause) => /^(sandbox|local):/.test(cause));
+}
+
+/** Describes the first failure, from which the others often follow, with the name of its object. */
+export function failuresText(
+  [first, ...others]: readonly NamespaceFailure[],
+  wanted: Wanted,
+): string | undefined {
+  if (first === undefined) return undefined;
+  const [cause = '', ...otherCauses] = first.causes;
+  const subject = otherCauses.length === 0 ? subjectOf(cause, wanted) : undefined;
+  const more = others.length === 0 ? '' : ` (and ${others.length} more in the daemon's log)`;
+  return `${subject === undefined ? '' : `${subject}: `}${first.message}${more}`;
+}
+
+function subjectOf(cause: string, { cluster, sandboxes, locals }: Wanted): string | undefined {
+  const [kind, id = ''] = cause.split(':');
+  const nameIn = (table: ReadonlyMap<string, { readonly name: string }> | undefined): string =>
+    table?.get(id)?.name ?? id;
+  if (kind === 'service') return `service ${nameIn(cluster?.services)}`;
+  if (kind === 'network') return `network ${nameIn(cluster?.networks)}`;
+  if (kind === 'local' && locals.has(id)) return `network ${nameIn(locals)}`;
+  if (kind === 'sandbox') return `container ${sandboxes.get(id)?.names[0] ?? id}`;
+  return kind === 'peer' ? `node ${id}` : undefined;
+}

@@ -1,0 +1,48 @@
+import { type TableContents, type WholeTable, wholeTableScript } from '../plan/table.ts';
+import type { TryScript } from './probe.ts';
+
+/** Each check starts `nft`. About 20 find one part among 1,000; parts that are unchecked after this many stay out. */
+const CHECKS_MAX = 100;
+
+type Part = readonly [cause: string, contents: TableContents];
+
+export interface Sifted {
+  /** The table without the refused parts. */
+  readonly script: string;
+  /** The error for each cause whose chains and elements stay out. */
+  readonly refused: ReadonlyMap<string, string>;
+}
+
+/**
+ * Finds the parts of a table for which the kernel refuses the whole transaction, by checking halves. Of two parts that
+ * exclude each other the earlier one stays; `suspects` come last. Returns undefined if not even the fixed part loads.
+ */
+export async function siftTable(
+  table: WholeTable,
+  suspects: ReadonlySet<string>,
+  check: TryScript,
+): Promise<Sifted | undefined> {
+  const scriptOf = (parts: readonly Part[]): string => wholeTableScript({ ...table, parts: new Map(parts) });
+  if ((await check(scriptOf([]))) !== undefined) return undefined;
+  const accepted: Part[] = [];
+  const refused = new Map<string, string>();
+  let checks = 0;
+  const add = async (parts: readonly Part[]): Promise<void> => {
+    if (parts.length === 0) return;
+    const isSpent = ++checks > CHECKS_MAX;
+    const error = isSpent
+      ? 'too many other parts were refused'
+      : await check(scriptOf([...accepted, ...parts]));
+    if (error === undefined) accepted.push(...parts);
+    else if (parts.length === 1 || isSpent) for (const [cause] of parts) refused.set(cause, error);
+    else for (const half of halves(parts)) await add(half);
+  };
+  await add([...table.parts].filter(([cause]) => !suspects.has(cause)));
+  await add([...table.parts].filter(([cause]) => suspects.has(cause)));
+  return { script: scriptOf(accepted), refused };
+}
+
+function halves<T>(list: readonly T[]): (readonly T[])[] {
+  const middle = list.length >> 1;
+  return [list.slice(0, middle), list.slice(middle)];
+}

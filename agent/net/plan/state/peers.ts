@@ -1,0 +1,60 @@
+import type { NetworkPeer, NetworkState } from '#proto/types/assignments.ts';
+import { isMachineAddress } from '../ipv4.ts';
+import { MARK_INDEX_BITS } from '../names.ts';
+
+/*
+ * Several nodes can name one address: a node stays in the cluster until it is removed, also if its server was installed
+ * again or its DHCP lease went to another one. The kernel knows other nodes by address, so each address has one owner.
+ */
+
+type Claim = Pick<NetworkPeer, 'nodeId' | 'meshIndex' | 'dataPathAddr' | 'addresses' | 'up'>;
+
+/** The other nodes as one node sees them. */
+export interface ChosenPeers {
+  /** Mesh index of every node to which packets can be sent, by node id. */
+  readonly peers: Readonly<Record<string, number>>;
+  /** The nodes whose address or mesh index belongs to another node. Their tasks cannot be reached. */
+  readonly displaced: readonly string[];
+  /** The node to which all others send the packets for this node's address. */
+  readonly displacedBy?: string;
+}
+
+/** Chooses one node for each address and mesh index. All nodes choose alike. `own` are the addresses of this node. */
+export function choosePeers(
+  { self, peers }: Pick<NetworkState, 'self' | 'peers'>,
+  own: Pick<Claim, 'dataPathAddr' | 'addresses'>,
+): ChosenPeers {
+  const claims = [...peers.values()].filter((peer) => peer.nodeId !== self.nodeId && hasPath(peer));
+  const taken = new Set<string | number>([own.dataPathAddr, self.meshIndex]);
+  const chosen: Claim[] = [];
+  const displaced: string[] = [];
+  for (const claim of claims.sort(bestFirst)) {
+    if (taken.has(claim.dataPathAddr) || taken.has(claim.meshIndex)) displaced.push(claim.nodeId);
+    else {
+      taken.add(claim.dataPathAddr).add(claim.meshIndex);
+      chosen.push(claim);
+    }
+  }
+  const rival = claims.find(({ dataPathAddr }) => dataPathAddr === own.dataPathAddr);
+  const isDisplaced = rival !== undefined && bestFirst(rival, { ...self, ...own, up: true }) < 0;
+  return {
+    peers: Object.fromEntries(chosen.sort(byId).map(({ nodeId, meshIndex }) => [nodeId, meshIndex])),
+    displaced: displaced.sort(),
+    ...(isDisplaced ? { displacedBy: rival.nodeId } : {}),
+  };
+}
+
+/** Whether a node has what packets to it need. Managers assign the mesh index shortly after a node has joined. */
+export function hasPath({ meshIndex, dataPathAddr }: Pick<Claim, 'meshIndex' | 'dataPathAddr'>): boolean {
+  return meshIndex > 0 && meshIndex < 2 ** MARK_INDEX_BITS && isMachineAddress(dataPathAddr);
+}
+
+/** Nodes that are up come first, then those with the address on an interface, then those that probably joined later. */
+function bestFirst(a: Claim, b: Claim): number {
+  const holds = ({ addresses, dataPathAddr }: Claim): number => Number(addresses.includes(dataPathAddr));
+  return Number(b.up) - Number(a.up) || holds(b) - holds(a) || b.meshIndex - a.meshIndex || byId(a, b);
+}
+
+function byId(a: Claim, b: Claim): number {
+  return a.nodeId < b.nodeId ? -1 : 1;
+}

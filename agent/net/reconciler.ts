@@ -1,0 +1,276 @@
+import { backoffMs } from '#proto/base/backoff.ts';
+import type { Clock } from '#proto/base/clock.ts';
+import { Coalescer } from '#proto/base/coalescer.ts';
+import type { ConditionReporter } from '#proto/base/conditions.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { Log } from '#proto/base/log.ts';
+import type { Random } from '#proto/base/random.ts';
+import type { NetworkState } from '#proto/types/assignments.ts';
+import { ConditionKind } from '#proto/types/conditions.ts';
+import type { NamespaceFailure } from './apply.ts';
+import { DataPlane, type DataPlaneOpts } from './data-plane.ts';
+import type { OverlayEncryption } from './encryption/overlay-encryption.ts';
+import { NodeFactsReader } from './facts.ts';
+import type { FlowRemover } from './flow-remover.ts';
+import { failuresText } from './kernel/failures.ts';
+import type { Obstacles } from './kernel/instances.ts';
+import type { NetMachine } from './net-machine.ts';
+import type { NodeFacts } from './plan/context.ts';
+import { Directory, directoryOf } from './plan/directory.ts';
+import { NODE_NAMESPACE } from './plan/fragment.ts';
+import { bridgeDevice, hasIpv6 } from './plan/local.ts';
+import { type Plan, type PlanInput, publishesPorts } from './plan/plan.ts';
+import { isAddressReused, staleFlows } from './plan/stale-flows.ts';
+import { TaskAddresses } from './plan/state/task-addresses.ts';
+import type { PortProxy } from './proxy/port-proxy.ts';
+import { RepairPace } from './repair-pace.ts';
+import type { DesiredNetworkState } from './wanted.ts';
+
+export interface ReconcilerModules {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly random: Random;
+  readonly machine: NetMachine;
+  readonly wanted: DesiredNetworkState;
+  readonly flows: FlowRemover;
+  readonly encryption?: OverlayEncryption;
+  readonly proxy?: PortProxy;
+  readonly obstacles?: Pick<Obstacles, 'clear'>;
+  /** Source address of this node's VXLAN packets; undefined while the node is not in a swarm. */
+  readonly dataPathAddr: () => string | undefined;
+  readonly conditions: ConditionReporter;
+}
+
+const DNS_PORT = 53;
+/** Attempts to apply a change before the caller gets the error. */
+const TRIES = 3;
+const BACKOFF = { firstMs: 50, maxMs: 500 };
+/** Longest time between repairs while another program keeps changing the network of containers. */
+const REPAIR_MS_MAX = 2_000;
+/** Longest time until a failed change is tried again. */
+const RETRY_MS_MAX = 10_000;
+/** Shorter failures are no problem of the node: they end with a retry, or with the container that could not start. */
+const PROBLEM_AFTER_MS = 2_000;
+/** The kernel does not notify of changes to some settings, such as `route_localnet`. */
+const SETTINGS_EVERY_MS = 10_000;
+/** One missing device can fail an object for each node and task of the cluster. */
+const LOGGED_MAX = 10;
+
+/** Brings the kernel and the helper processes into the wanted state, one run at a time, and keeps them there. */
+export class NetworkReconciler implements AsyncDisposable {
+  readonly #opts: DataPlaneOpts;
+  readonly #modules: ReconcilerModules;
+  readonly #plane: DataPlane;
+  readonly #facts: NodeFactsReader;
+  readonly #runs = new Coalescer(() => this.#runAndRecord());
+  readonly #pace = new RepairPace();
+  readonly #taskAddresses = new TaskAddresses();
+  resolverPort = DNS_PORT;
+  #directory: Directory;
+  /** The cluster state that the kernel was last changed to. */
+  #reached: NetworkState | undefined;
+  /** The failures of the last run, and since when no run was without any. */
+  #failures: readonly NamespaceFailure[] = [];
+  #failingSinceMs: number | undefined;
+  #settingsDueMs = 0;
+
+  constructor(opts: DataPlaneOpts, modules: ReconcilerModules) {
+    const { machine, wanted } = modules;
+    this.#opts = opts;
+    this.#modules = modules;
+    this.#reached = wanted.cluster;
+    this.#plane = new DataPlane(opts, machine);
+    const dataPathAddr = (): string | undefined => modules.dataPathAddr() ?? wanted.dataPathAddr;
+    this.#facts = new NodeFactsReader(opts, { machine, dataPathAddr });
+    this.#directory = directoryOf(wanted.input(this.#savedFacts()));
+  }
+
+  /** The facts that decide about names. The others are read before the first change. */
+  #savedFacts(): NodeFacts {
+    const { dataPathAddr } = this.#modules.wanted;
+    return {
+      ...this.#opts,
+      ownNetns: this.#modules.machine.ownNetns,
+      resolverPort: DNS_PORT,
+      addresses: [],
+      lanMtu: 0,
+      ...(dataPathAddr === undefined ? {} : { dataPathAddr }),
+    };
+  }
+
+  get plan(): Plan | undefined {
+    return this.#plane.plan;
+  }
+
+  get directory(): Directory {
+    return this.#directory;
+  }
+
+  get isFailing(): boolean {
+    return this.#failures.length > 0;
+  }
+
+  /** The first run after a start: reads what the kernel has, and deletes what is not wanted. */
+  async adopt(): Promise<void> {
+    this.#plane.adopt();
+    await this.#runs.run();
+  }
+
+  /** Applies the wanted state until no failure concerns the caller. Throws UNAVAILABLE after TRIES attempts. */
+  async applyUntilDone(isOurs: (failure: NamespaceFailure, attempt: number) => boolean): Promise<void> {
+    for (let attempt = 0; ; attempt++) {
+      const failure = (await this.#runs.run()).find((one) => isOurs(one, attempt));
+      if (failure === undefined) return;
+      if (attempt + 1 >= TRIES)
+        throw new ShoalError('UNAVAILABLE', `cannot change the network of this node: ${failure.message}`);
+      await this.#modules.clock.sleep(backoffMs(BACKOFF, attempt, this.#modules.random));
+    }
+  }
+
+  /** Runs again if another program changed the kernel, if the last run failed in part, or if the machine has changed. */
+  async repair(): Promise<void> {
+    try {
+      this.#maybeRestoreSettings();
+      if ((await this.#hasMachineChanged()) || this.#isRepairDue()) await this.#runs.run();
+    } finally {
+      this.#reportConditions();
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#runs.idle();
+    this.#plane[Symbol.dispose]();
+  }
+
+  /**
+   * Whether forwarding between other devices was switched on or off, the node got its first IPv6 address or lost the last,
+   * keys were deleted, or the proxy process has other ports.
+   */
+  async #hasMachineChanged(): Promise<boolean> {
+    const context = this.#plane.plan?.context;
+    if (context === undefined) return false;
+    const { apart, ipv6, translates, lacks } = context;
+    const { machine, wanted, encryption, proxy } = this.#modules;
+    const now = machine.openForwarding(ipv6);
+    if (now.ipv4 !== apart.ipv4 || now.ipv6 !== apart.ipv6) return true;
+    if (translates !== this.#facts.translates(publishesPorts(wanted), lacks)) return true;
+    return proxy?.hasMoved === true || (await encryption?.isDamaged(context)) === true;
+  }
+
+  #isRepairDue(): boolean {
+    const isDamaged = this.#plane.isDamaged();
+    if (!isDamaged && !this.isFailing) return false;
+    if (!this.#pace.take(this.#modules.clock.monotonicMs(), isDamaged ? REPAIR_MS_MAX : RETRY_MS_MAX))
+      return false;
+    if (isDamaged && this.#pace.isFirst)
+      this.#modules.log.warn('another program changed the network of containers, restoring it');
+    return true;
+  }
+
+  #maybeRestoreSettings(): void {
+    const nowMs = this.#modules.clock.monotonicMs();
+    if (!this.#plane.takeSettingsNotice() && nowMs < this.#settingsDueMs) return;
+    this.#settingsDueMs = nowMs + SETTINGS_EVERY_MS;
+    const [setting, ...others] = this.#plane.restoreSettings();
+    if (setting === undefined) return;
+    this.#modules.log.warn('another program changed kernel settings of network devices, restoring them', {
+      setting,
+      others: others.length,
+    });
+  }
+
+  #reportConditions(): void {
+    const { clock, wanted, conditions } = this.#modules;
+    const isLasting = clock.monotonicMs() - (this.#failingSinceMs ?? Infinity) >= PROBLEM_AFTER_MS;
+    const problems = {
+      change: isLasting ? failuresText(this.#failures, wanted) : undefined,
+      address: this.#addressProblem(),
+    };
+    for (const [subject, problem] of Object.entries(problems)) {
+      if (problem === undefined) conditions.clear(ConditionKind.DataPlaneNotApplied, subject);
+      else conditions.set(ConditionKind.DataPlaneNotApplied, problem, subject);
+    }
+  }
+
+  #addressProblem(): string | undefined {
+    const { displacedBy, mesh } = this.#plane.plan?.context ?? {};
+    if (displacedBy === undefined) return undefined;
+    return (
+      `node ${displacedBy} has the address ${mesh?.local} too, and gets the packets for it: ` +
+      "give one of the two another address, or remove the one that no longer exists ('docker node rm')"
+    );
+  }
+
+  async #runAndRecord(): Promise<readonly NamespaceFailure[]> {
+    try {
+      return this.#record(await this.#run());
+    } catch (error) {
+      this.#record([failureOf(error)]);
+      throw error;
+    }
+  }
+
+  /** Logs each failure once, also if every retry repeats it. */
+  #record(failures: readonly NamespaceFailure[]): readonly NamespaceFailure[] {
+    const { clock, log } = this.#modules;
+    const known = new Set(this.#failures.map(({ message }) => message));
+    const fresh = failures.filter(({ message }) => !known.has(message));
+    for (const { namespace, causes, message } of fresh.slice(0, LOGGED_MAX))
+      log.warn('network change failed', { namespace, cause: causes[0], err: message });
+    this.#failures = failures;
+    this.#failingSinceMs = failures.length === 0 ? undefined : (this.#failingSinceMs ?? clock.monotonicMs());
+    return failures;
+  }
+
+  async #run(): Promise<readonly NamespaceFailure[]> {
+    const { wanted, flows, encryption, proxy } = this.#modules;
+    const input = wanted.input(await this.#readFacts());
+    // The record only serves the next daemon: packets must not depend on the disk.
+    const unsaved = await wanted.saveCluster(input).then(
+      () => [],
+      (error: unknown) => [failureOf(error, 'cannot save the state of the network: ')],
+    );
+    if (isAddressReused(flows.pending, this.#reached, input.cluster, this.plan?.context)) await flows.idle();
+    const failures = [...((await encryption?.prepare(input)) ?? [])];
+    const proxied = await proxy?.prepare(input.cluster, this.#opts.names);
+    failures.push(...(proxied?.failures ?? []), ...(await this.#changeKernel({ ...input, ...proxied })));
+    await proxy?.finish();
+    const plan = this.plan as Plan;
+    failures.push(...((await encryption?.apply(input, plan.context)) ?? []));
+    this.#follow(input, plan);
+    return [...failures, ...unsaved];
+  }
+
+  #readFacts(): Promise<NodeFacts> {
+    const { wanted } = this.#modules;
+    const locals = [...wanted.locals.values()];
+    const bridges = new Set(locals.map((network) => bridgeDevice(this.#opts.names, network)));
+    const needs = { bridges, ipv6: hasIpv6(locals), publishes: publishesPorts(wanted) };
+    return this.#facts.find(this.resolverPort, needs);
+  }
+
+  async #changeKernel(input: PlanInput): Promise<readonly NamespaceFailure[]> {
+    const failures = await this.#plane.apply(input);
+    const result = await this.#modules.obstacles?.clear(failures, this.resolverPort);
+    return result?.isCleared ? await this.#plane.apply(input) : (result?.failures ?? failures);
+  }
+
+  /** Makes names and tracked connections follow the plan that the kernel has now. */
+  #follow({ cluster, sandboxes, locals }: PlanInput, { context, groups }: Plan): void {
+    const { mesh } = context;
+    this.#directory = new Directory({
+      groups: groups.byService,
+      sandboxes,
+      locals,
+      ...(mesh === undefined ? {} : { mesh }),
+    });
+    const before = this.#reached;
+    this.#reached = cluster;
+    this.#taskAddresses.moveTo(cluster?.endpoints ?? new Map());
+    void this.#modules.flows.remove(staleFlows(before, cluster, context, this.#taskAddresses));
+  }
+}
+
+function failureOf(error: unknown, prefix = ''): NamespaceFailure {
+  return { namespace: NODE_NAMESPACE, causes: ['daemon'], message: prefix + messageOf(error) };
+}
