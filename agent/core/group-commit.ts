@@ -8,17 +8,25 @@ export interface GroupCommitModules {
   readonly sync: (fd: number) => Promise<void>;
 }
 
+export interface GroupCommitOpts {
+  readonly file: string;
+  /** Called before each sync; its result is called when that has succeeded. */
+  readonly onSync?: () => () => void;
+}
+
 const REAL: GroupCommitModules = { sync: promisify(fdatasync) };
 
 /** Flushes writes to a file; concurrent callers share one sync. */
 export class GroupCommit implements Disposable {
   readonly #fd: number;
   readonly #modules: GroupCommitModules;
+  readonly #onSync: GroupCommitOpts['onSync'];
   readonly #syncs = new Coalescer(() => this.#sync());
   #written = true;
 
   /** The file must exist. Its directory entry is flushed here. */
-  constructor(opts: { file: string }, modules = REAL) {
+  constructor(opts: GroupCommitOpts, modules = REAL) {
+    this.#onSync = opts.onSync;
     this.#modules = modules;
     this.#fd = openSync(opts.file, 'r');
     const folder = openSync(dirname(opts.file), 'r');
@@ -41,14 +49,18 @@ export class GroupCommit implements Disposable {
 
   /** Flushes synchronously. */
   commitSync(): void {
+    const synced = this.#onSync?.();
     fdatasyncSync(this.#fd);
+    synced?.();
   }
 
   async #sync(): Promise<void> {
     if (!this.#written) return;
     this.#written = false;
     try {
+      const synced = this.#onSync?.();
       await this.#modules.sync(this.#fd);
+      synced?.();
     } catch (error) {
       this.#written = true;
       throw error;

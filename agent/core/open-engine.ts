@@ -51,9 +51,9 @@ import { NetworkMembership } from './networks/network-membership.ts';
 import { LocalNetworks } from './networks/networks.ts';
 import type { EngineOpts, EngineParts } from './parts.ts';
 import { clearAfterBoot, recover } from './recovery.ts';
-import { EngineState } from './state.ts';
+import { EngineState, type EngineStateModules } from './state.ts';
 
-export interface EngineModules {
+export interface EngineModules extends EngineStateModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -88,7 +88,8 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   checkDefaults(opts.defaults ?? {});
   await using stack = new AsyncDisposableStack();
   mkdirSync(opts.dataRoot, { recursive: true, mode: 0o711 });
-  const state = stack.use(new EngineState({ folder: join(opts.dataRoot, 'engine') }));
+  const describes = ['containers', 'volumes'].map((name) => join(opts.dataRoot, name));
+  const state = stack.use(new EngineState({ folder: join(opts.dataRoot, 'engine'), describes }, modules));
   const newParts = makeParts(opts, modules, state, stack);
   const userNamespace = await maybeOpenUserNamespace(opts, stack);
   const parts = userNamespace ? { ...newParts, userNamespace } : newParts;

@@ -1,9 +1,11 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { DatabaseSync, type StatementSync } from 'node:sqlite';
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { ContainerRun, ContainerSpec } from './containers/record.ts';
 import { GroupCommit } from './group-commit.ts';
 import { tryLockFile } from './linux/files/lock.ts';
+import { databasePath, mayLackRoom, openDatabase, type StateFileOpts, SyncSerial } from './state-file.ts';
 
 /** JSON rows by id. Each write is on disk when its call returns. */
 export interface JsonTable<T> {
@@ -13,13 +15,10 @@ export interface JsonTable<T> {
   delete(id: string): void;
 }
 
-const SCHEMA = `
-  CREATE TABLE IF NOT EXISTS containers (id TEXT PRIMARY KEY, spec TEXT NOT NULL, run TEXT NOT NULL) WITHOUT ROWID;
-  CREATE TABLE IF NOT EXISTS networks (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
-  CREATE TABLE IF NOT EXISTS volumes (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
-  CREATE TABLE IF NOT EXISTS tasks (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
-  CREATE TABLE IF NOT EXISTS facts (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
-`;
+export interface EngineStateModules {
+  /** Frees some disk space, if it can, before a failed write is repeated. */
+  readonly makeRoom?: (() => void) | undefined;
+}
 
 /**
  * The engine's persistent state in one SQLite file, with small synchronous calls. A write about a container
@@ -34,22 +33,24 @@ export class EngineState implements Disposable {
   /** Single values, such as the engine's id. */
   readonly facts: JsonTable<unknown>;
   readonly #database: DatabaseSync;
-  readonly #lock: Disposable;
+  readonly #file: string;
+  readonly #modules: EngineStateModules;
+  readonly #opened: DisposableStack;
   readonly #commits: GroupCommit;
   readonly #putContainer: StatementSync;
   readonly #putRun: StatementSync;
   readonly #deleteContainer: StatementSync;
 
-  /** Opens the state in this folder and creates it if necessary. Throws UNAVAILABLE if another engine uses it. */
-  constructor(opts: { folder: string }) {
+  /** Opens the state in this folder and creates it if necessary. Throws UNAVAILABLE if another engine uses it, FAILED_PRECONDITION if it is damaged. */
+  constructor(opts: StateFileOpts, modules: EngineStateModules = {}) {
+    using stack = new DisposableStack();
     mkdirSync(opts.folder, { recursive: true, mode: 0o700 });
-    this.#lock = tryLockFile(join(opts.folder, 'lock'));
-    const file = join(opts.folder, 'engine.db');
-    this.#database = new DatabaseSync(file);
-    // NORMAL appends to the write-ahead log without a sync; `GroupCommit` syncs it.
-    this.#database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;');
-    this.#database.exec(SCHEMA);
-    this.#commits = new GroupCommit({ file: `${file}-wal` });
+    stack.use(tryLockFile(join(opts.folder, 'lock')));
+    this.#file = databasePath(opts.folder);
+    this.#modules = modules;
+    this.#database = stack.use(openDatabase(opts));
+    const serial = stack.use(new SyncSerial(this.#database, opts.folder));
+    this.#commits = stack.use(new GroupCommit({ file: `${this.#file}-wal`, onSync: () => serial.next() }));
     this.networks = this.#table('networks');
     this.volumes = this.#table('volumes');
     this.tasks = this.#table('tasks');
@@ -57,20 +58,21 @@ export class EngineState implements Disposable {
     this.#putContainer = this.#database.prepare('INSERT OR REPLACE INTO containers VALUES (?, ?, ?)');
     this.#putRun = this.#database.prepare('UPDATE containers SET run = ? WHERE id = ?');
     this.#deleteContainer = this.#database.prepare('DELETE FROM containers WHERE id = ?');
+    this.#opened = stack.move();
   }
 
   putContainer(spec: ContainerSpec, run: ContainerRun): void {
-    this.#putContainer.run(spec.id, JSON.stringify(spec), JSON.stringify(run));
+    this.#write(this.#putContainer, spec.id, JSON.stringify(spec), JSON.stringify(run));
     this.#commits.markWritten();
   }
 
   putRun(id: string, run: ContainerRun): void {
-    this.#putRun.run(JSON.stringify(run), id);
+    this.#write(this.#putRun, JSON.stringify(run), id);
     this.#commits.markWritten();
   }
 
   deleteContainer(id: string): void {
-    this.#deleteContainer.run(id);
+    this.#write(this.#deleteContainer, id);
     this.#commits.markWritten();
   }
 
@@ -92,9 +94,20 @@ export class EngineState implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#commits[Symbol.dispose]();
-    this.#database.close();
-    this.#lock[Symbol.dispose]();
+    this.#opened.dispose();
+  }
+
+  /** Throws RESOURCE_EXHAUSTED, naming the file, if the disk refuses the write twice. */
+  #write(statement: StatementSync, ...values: readonly string[]): void {
+    for (const isLast of [false, true])
+      try {
+        return void statement.run(...values);
+      } catch (cause) {
+        if (!mayLackRoom(cause)) throw cause;
+        const message = `cannot write ${this.#file}: ${messageOf(cause)}. "docker info" on this node shows the condition of its disk`;
+        if (isLast) throw new ShoalError('RESOURCE_EXHAUSTED', message, { cause });
+        this.#modules.makeRoom?.();
+      }
   }
 
   #table(name: 'networks' | 'volumes' | 'tasks' | 'facts'): JsonTable<unknown> {
@@ -104,13 +117,13 @@ export class EngineState implements Disposable {
     const remove = this.#database.prepare(`DELETE FROM ${name} WHERE id = ?`);
     return {
       put: (id, value) => {
-        put.run(id, JSON.stringify(value));
+        this.#write(put, id, JSON.stringify(value));
         this.#commits.commitSync();
       },
       get: (id) => parsedRow(get.get(id)),
       all: () => all.all().map(parsedRow),
       delete: (id) => {
-        remove.run(id);
+        this.#write(remove, id);
         this.#commits.commitSync();
       },
     };
