@@ -1,10 +1,12 @@
 import type { Clock } from '#proto/base/clock.ts';
+import { messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { type AssignedTask, type NodeAssignments, revisionKey } from '#proto/types/assignments.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { Revision, TaskStatus } from '#proto/types/objects.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import type { Executor, TaskContext, TaskController } from '../exec/executor.ts';
+import { failedStatus } from '../task/status.ts';
 import { TaskManager } from './task-manager.ts';
 
 /** The stored state of a task, with which a restarted daemon continues without a manager. */
@@ -45,6 +47,9 @@ export class Worker implements AsyncDisposable {
   readonly #entries = new Map<TaskId, Entry>();
   readonly #removing = new Map<TaskId, Promise<void>>();
   readonly #stopping = new AbortController();
+  /** Tasks whose stored record is outdated, because the disk refused a write. */
+  readonly #unsaved = new Set<Entry>();
+  #cancelSave: (() => void) | undefined;
   #swept = false;
 
   constructor(modules: WorkerModules) {
@@ -84,6 +89,7 @@ export class Worker implements AsyncDisposable {
   /** Stops all task managers; containers keep running. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopping.abort(new Error('the agent is stopping'));
+    this.#cancelSave?.();
     await Promise.all([...this.#entries.values()].map(({ manager }) => manager[Symbol.asyncDispose]()));
     await Promise.all(this.#removing.values());
   }
@@ -94,11 +100,18 @@ export class Worker implements AsyncDisposable {
     const revision = assigned.revisions.get(revisionKey(task.serviceId, task.specVersion));
     if (revision === undefined || isTerminal(task.state) || this.#removing.has(task.id)) return;
     const context = this.#contextOf(task, revision, assigned);
-    this.#start({
-      task,
-      context,
-      status: { state: task.state, atMs: this.#modules.clock.wallMs(), message: 'assigned' },
-    });
+    const status = { state: task.state, atMs: this.#modules.clock.wallMs(), message: 'assigned' };
+    this.#start(this.#accept({ task, context, status }));
+  }
+
+  /** Stores the record of a new task. If that fails, returns it as rejected, so that the task goes to another node. */
+  #accept(record: TaskRecord): TaskRecord {
+    try {
+      this.#modules.records.put(record);
+      return record;
+    } catch (error) {
+      return { ...record, status: failedStatus(record.status, messageOf(error), record.status.atMs) };
+    }
   }
 
   /** Ignores unchanged tasks: they are the same object in successive assignments. */
@@ -114,13 +127,12 @@ export class Worker implements AsyncDisposable {
   }
 
   #start(record: TaskRecord): void {
-    const { executor, clock, log, records } = this.#modules;
+    const { executor, clock, log } = this.#modules;
     const controller: TaskController = executor.controller(record.context);
     const saved = (status: TaskStatus): void => {
       this.#save(entry, { ...entry.record, status });
       this.#modules.report(record.task.id, status);
     };
-    records.put(record);
     const manager = new TaskManager(record.task, record.status, { clock, log, controller, saved });
     const entry: Entry = { record, manager };
     this.#entries.set(record.task.id, entry);
@@ -128,15 +140,31 @@ export class Worker implements AsyncDisposable {
     manager.start();
   }
 
+  /** If the disk refuses the record, the task continues from memory: it must still stop, and report its states. */
   #save(entry: Entry, record: TaskRecord): void {
+    const { records, log, clock } = this.#modules;
     entry.record = record;
-    this.#modules.records.put(record);
+    try {
+      records.put(record);
+      this.#unsaved.delete(entry);
+    } catch (err) {
+      if (!this.#unsaved.has(entry)) log.warn('cannot store a task, retrying', { task: record.task.id, err });
+      this.#unsaved.add(entry);
+      if (!this.#stopping.signal.aborted)
+        this.#cancelSave ??= clock.timer(SAVE_RETRY_MS, () => this.#saveAgain());
+    }
+  }
+
+  #saveAgain(): void {
+    this.#cancelSave = undefined;
+    for (const entry of [...this.#unsaved]) this.#save(entry, entry.record);
   }
 
   #remove(taskId: TaskId): void {
     const entry = this.#entries.get(taskId);
     if (entry === undefined) return;
     this.#entries.delete(taskId);
+    this.#unsaved.delete(entry);
     const removed = this.#takeDown(taskId, entry.manager).finally(() => this.#removing.delete(taskId));
     this.#removing.set(taskId, removed);
   }
@@ -158,3 +186,4 @@ export class Worker implements AsyncDisposable {
 }
 
 const REMOVE_RETRY_MS = 1_000;
+const SAVE_RETRY_MS = 5_000;

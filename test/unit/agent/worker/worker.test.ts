@@ -158,3 +158,31 @@ test('worker: a task that the managers know as ended is not started again', asyn
   t.is(records.size, 0);
   await worker[Symbol.asyncDispose]();
 });
+
+/** Records on a disk that can be full. */
+class RecordsOnDisk extends Map<TaskId, TaskRecord> {
+  isFull = false;
+
+  override set(id: TaskId, record: TaskRecord): this {
+    if (this.isFull) throw new Error('disk is full');
+    return super.set(id, record);
+  }
+}
+
+test('worker: on a full disk, rejects new tasks, and stops running ones, which it stores when there is room', async (t) => {
+  const records = new RecordsOnDisk();
+  const { worker, clock, reported, last } = open(records);
+  worker.assign(nodeAssignments([assignedTask('a')]));
+  await clock.advance(1);
+  records.isFull = true;
+  worker.assign(
+    nodeAssignments([assignedTask('a', { desired: Shutdown, released: true }), assignedTask('b')]),
+  );
+  await clock.advance(1_000);
+  t.deepEqual(Object.fromEntries(reported), { a: Shutdown, b: Rejected });
+  t.is(new Map(worker.statuses()).get('b' as TaskId)?.error, 'disk is full');
+  records.isFull = false;
+  await clock.advance(5_000);
+  t.is(last('a')?.state, Shutdown);
+  await worker[Symbol.asyncDispose]();
+});
