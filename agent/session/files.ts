@@ -1,11 +1,37 @@
 import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { messageOf } from '#proto/base/errors.ts';
 
 /** Readable by the owner only: the files hold keys and the addresses of the cluster. */
 const OWNER_ONLY = 0o600;
 
 /** Format that this version writes, and the newest it reads. */
 const FORMAT = 1;
+
+/** What to do about a lost file of a node's membership. */
+const MEMBERSHIP_REMEDY =
+  'Restore it from a backup and restart the daemon. Without one, delete it, restart the daemon, run "docker swarm leave --force" and join again';
+
+/**
+ * Like `readJson`, for a file that cannot be rebuilt: errors end with the remedy. `check` throws for wrong content.
+ */
+export async function readMembershipFile<T>(
+  path: string,
+  check: (content: T) => void,
+): Promise<T | undefined> {
+  const content = (await readJson(path).catch((cause: unknown) => {
+    const isNewer = (cause as Error).cause instanceof NewerFormat;
+    throw isNewer ? cause : new Error(`${messageOf(cause)}. ${MEMBERSHIP_REMEDY}`, { cause });
+  })) as T | undefined;
+  try {
+    if (content !== undefined) check(content);
+    return content;
+  } catch (cause) {
+    throw new Error(`${path} can't be read: ${messageOf(cause)}. ${MEMBERSHIP_REMEDY}`, { cause });
+  }
+}
+
+class NewerFormat extends Error {}
 
 /**
  * Reads a JSON file; undefined if it does not exist. Throws, naming the file, if it is invalid or has a newer format.
@@ -15,7 +41,7 @@ export async function readJson(path: string): Promise<unknown> {
     return contentOf(JSON.parse(await readFile(path, 'utf8')));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw new Error(`${path} can't be read: ${(error as Error).message}`, { cause: error });
+    throw new Error(`${path} can't be read: ${messageOf(error).replace(/\p{C}+/gu, '?')}`, { cause: error });
   }
 }
 
@@ -24,7 +50,7 @@ function contentOf(file: unknown): unknown {
   if (typeof file !== 'object' || file === null || !('format' in file)) return file;
   const { format, content } = file as { format: unknown; content?: unknown };
   if (format === FORMAT) return content;
-  throw new Error(
+  throw new NewerFormat(
     `it has format ${format}, and this Shoal reads format ${FORMAT}: run the version that wrote it`,
   );
 }

@@ -10,7 +10,7 @@ import { rootDigest } from '#proto/rpc/join-token.ts';
 import { identityOf } from '#proto/rpc/tls.ts';
 import type { IdentitySource, PeerIdentity, TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeTls } from '#proto/types/objects.ts';
-import { readJson, removeFile, writeJson } from './files.ts';
+import { readMembershipFile, removeFile, writeJson } from './files.ts';
 
 const NOBODY: TlsIdentity = { certificate: '', key: '', roots: '' };
 const BOX = 'node identity';
@@ -70,10 +70,13 @@ export class NodeIdentity implements IdentitySource {
   static async open(dir: string, random: Pick<Random, 'bytes'> = systemRandom): Promise<NodeIdentity> {
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const path = join(dir, 'identity.json');
-    const found = (await readJson(path)) as StoredIdentity | undefined;
+    const found = await readMembershipFile<StoredIdentity>(path, (stored) =>
+      stored.locked === undefined ? checked(stored) : identityOf(stored.certificate),
+    );
     const identity = new NodeIdentity(path, random);
     if (found?.locked !== undefined) identity.#closed = found;
-    else if (found !== undefined) identity.#held.set(checked(found));
+    else if (found !== undefined)
+      identity.#held.set({ certificate: found.certificate, key: found.key, roots: found.roots });
     return identity;
   }
 

@@ -17,6 +17,9 @@ export interface ManagersModules {
   readonly write: (managers: readonly KnownManager[]) => Promise<void>;
 }
 
+/** The list is stored twice: only a manager could send it again. */
+export const MANAGERS_FILES = ['managers.json', 'managers.copy.json'] as const;
+
 const FULL = 64;
 const MANAGERS_MAX = 64;
 
@@ -36,18 +39,22 @@ export class Managers {
     this.#known = known;
   }
 
-  /** Reads the list of an earlier run from `dir`. An unreadable list counts as empty. */
+  /** Reads the list of an earlier run from `dir`, and repairs one of its two files from the other. If both are lost, it is empty. */
   static async open(
     dir: string,
     { random, log }: { readonly random: Random; readonly log: Log },
   ): Promise<Managers> {
-    const path = join(dir, 'managers.json');
-    const found = await readJson(path).catch((error: unknown) => {
-      log.warn("the list of managers can't be read", { err: error });
-      return undefined;
-    });
-    const write = (managers: readonly KnownManager[]): Promise<void> => writeJson(path, managers);
-    return new Managers((found as readonly KnownManager[] | undefined) ?? [], { random, write });
+    const paths = MANAGERS_FILES.map((name) => join(dir, name));
+    const lists = await Promise.all(paths.map((path) => readList(path, log)));
+    const found = lists.find((list) => list !== undefined);
+    const write = async (managers: readonly KnownManager[]): Promise<void> => {
+      for (const path of paths) await writeJson(path, managers);
+    };
+    if (found !== undefined && JSON.stringify(lists[0]) !== JSON.stringify(lists[1]))
+      await write(found).catch((err: unknown) =>
+        log.warn('the list of managers could not be written', { err }),
+      );
+    return new Managers(found ?? [], { random, write });
   }
 
   all(): readonly KnownManager[] {
@@ -102,5 +109,18 @@ export class Managers {
 
   #weight(addr: string): number {
     return this.#weights.get(addr) ?? FULL;
+  }
+}
+
+/** Returns undefined if the file is missing or damaged. */
+async function readList(path: string, log: Log): Promise<readonly KnownManager[] | undefined> {
+  try {
+    const list = (await readJson(path)) as readonly KnownManager[] | undefined;
+    if (list === undefined || (list.length > 0 && list.every(({ addr }) => typeof addr === 'string')))
+      return list;
+    throw new Error(`${path} lists no managers`);
+  } catch (err) {
+    log.warn("the list of managers can't be read", { err });
+    return undefined;
   }
 }

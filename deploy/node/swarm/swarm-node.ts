@@ -67,8 +67,8 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
   };
 
   info(): LocalSwarmInfo {
-    const { state, certified } = this.#membership;
-    return localSwarmInfo(state, certified?.nodeId);
+    const { state, certified, modules } = this.#membership;
+    return localSwarmInfo(state, certified?.nodeId, modules.folder.path);
   }
 
   init(request: InitRequest): Promise<NodeId> {

@@ -1,7 +1,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readJson, writeJson } from '#agent/session/files.ts';
+import { readMembershipFile, writeJson } from '#agent/session/files.ts';
+import { MANAGERS_FILES } from '#agent/session/managers.ts';
 import type { Addresses } from '#manager/api/convert/swarm-requests.ts';
 import { SWARM_DEFAULTS } from '#manager/control/cluster-defaults.ts';
 import type { AloneSettings } from '#manager/leader/force-new-cluster.ts';
@@ -130,12 +131,17 @@ export class SwarmFolder {
   }
 
   async read(): Promise<SwarmSettings | undefined> {
-    return (await readJson(join(this.path, 'settings.json'))) as SwarmSettings | undefined;
+    return await readMembershipFile(join(this.path, 'settings.json'), checkSettings);
   }
 
   async write(settings: SwarmSettings): Promise<void> {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     await writeJson(join(this.path, 'settings.json'), settings);
+  }
+
+  /** Returns true if the node has stored the addresses of managers, which it does once it has its certificate. */
+  holdsManagers(): boolean {
+    return MANAGERS_FILES.some((name) => existsSync(join(this.path, name)));
   }
 
   /** Returns true if there is any manager state, whole or not. */
@@ -167,6 +173,12 @@ export class SwarmFolder {
   async forget(): Promise<void> {
     await rm(this.path, { recursive: true, force: true });
   }
+}
+
+function checkSettings({ listen, raftPort, peerPort, advertiseHost, dataPathAddr }: SwarmSettings): void {
+  const hasHosts = [listen?.host, advertiseHost, dataPathAddr].every((host) => typeof host === 'string');
+  if (!hasHosts || ![listen.port, raftPort, peerPort].every(Number.isInteger))
+    throw new Error('an address or a port is missing');
 }
 
 function namesIn(path: string): readonly string[] {

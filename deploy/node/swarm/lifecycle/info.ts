@@ -3,11 +3,15 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { type SwarmState, settingsOf } from './state.ts';
 
 /** Returns the swarm fields of GET /info that this node knows without asking a manager. */
-export function localSwarmInfo(state: SwarmState, nodeId: NodeId | undefined): LocalSwarmInfo {
+export function localSwarmInfo(
+  state: SwarmState,
+  nodeId: NodeId | undefined,
+  folder: string,
+): LocalSwarmInfo {
   const settings = settingsOf(state);
   const managers = state.kind === 'active' ? state.services.agent.membership.managers.all() : [];
   return {
-    ...reportedState(state),
+    ...reportedState(state, folder),
     ...(nodeId === undefined ? {} : { nodeId }),
     ...(settings === undefined ? {} : { nodeAddr: settings.advertiseHost }),
     managers: managers.flatMap(({ nodeId: id, addr }) => (id === undefined ? [] : [{ nodeId: id, addr }])),
@@ -15,13 +19,23 @@ export function localSwarmInfo(state: SwarmState, nodeId: NodeId | undefined): L
 }
 
 /** A node that the managers refuse, for example after its removal, is shown as `error` while its services run. */
-function reportedState(state: SwarmState): Pick<LocalSwarmInfo, 'state' | 'error'> {
+function reportedState(state: SwarmState, folder: string): Pick<LocalSwarmInfo, 'state' | 'error'> {
   if (state.kind === 'error') return { state: 'error', error: state.error };
   if (state.kind !== 'active') return { state: state.kind };
   const { agent, manager } = state.services;
   const { refusal } = agent.membership.session.status();
   if (refusal !== undefined) return { state: 'error', error: refusedText(refusal) };
+  if (
+    agent.membership.managers.all().length === 0 &&
+    manager.current === undefined &&
+    manager.failure === undefined
+  )
+    return { state: 'error', error: noManagersText(folder) };
   return { state: 'active', ...(manager.failure !== undefined && { error: manager.failure }) };
+}
+
+function noManagersText(folder: string): string {
+  return `no manager is known: ${folder}/managers.json is missing or damaged. Copy it from another node and restart the daemon, or run "docker swarm leave --force" and join again`;
 }
 
 function refusedText(refusal: string): string {

@@ -40,7 +40,8 @@ function refuseMissingFile(
 ): void {
   let missing: string | undefined;
   if (identity.joined && settings === undefined) missing = 'settings.json';
-  if (!identity.joined && folder.holdsRaft()) missing = 'identity.json';
+  if (!identity.joined && (folder.holdsRaft() || (settings !== undefined && folder.holdsManagers())))
+    missing = 'identity.json';
   if (missing === undefined) return;
   throw new ShoalError(
     'FAILED_PRECONDITION',
