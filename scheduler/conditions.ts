@@ -16,7 +16,11 @@ const EFFECTS: ReadonlyMap<string, 'barred' | 'avoided'> = new Map<ConditionKind
 
 /** Returns the conditions because of which a node gets no new task. */
 export function barringConditions(node: Node): NodeCondition[] {
-  return conditionsOf(node).filter(({ kind }) => EFFECTS.get(kind) === 'barred');
+  return conditionsOf(node).filter(isBarring);
+}
+
+export function isBarring({ kind }: NodeCondition): boolean {
+  return EFFECTS.get(kind) === 'barred';
 }
 
 /** Returns the conditions because of which other nodes are preferred. */

@@ -1,3 +1,4 @@
+import { conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { ENGINE_VERSION } from '#proto/types/version.ts';
 import { timestamp } from '../core/containers/record.ts';
 import type { EngineDefaults } from '../core/defaults.ts';
@@ -20,6 +21,7 @@ export interface InfoOpts {
   readonly debug?: boolean;
   /** Warnings about the daemon's options. */
   readonly warnings?: readonly string[];
+  readonly conditions?: readonly NodeCondition[];
 }
 
 function registryConfig({ registryMirrors = [], insecureRegistries = [] }: InfoOpts): object {
@@ -56,6 +58,7 @@ const FIXED = {
 
 function warningsOf({ net, machine }: Engine['parts'], opts: InfoOpts): readonly string[] | null {
   const warnings = [
+    ...(opts.conditions ?? []).map(conditionText),
     ...(opts.warnings ?? []),
     ...(net.problems?.() ?? []),
     ...machineLimitWarnings(machine),
@@ -114,12 +117,19 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
     NoProxy: opts.proxies?.no ?? '',
     ...FIXED,
     Warnings: warningsOf(parts, opts),
+    ...conditionsView(opts),
     SecurityOptions: [
       ...(machine.seccomp ? ['name=seccomp,profile=builtin'] : []),
       ...(parts.userNamespace ? ['name=userns'] : []),
       'name=cgroupns',
     ],
   };
+}
+
+/** A field of Shoal's own, for `shoal doctor`. */
+function conditionsView({ conditions = [] }: InfoOpts): object {
+  if (conditions.length === 0) return {};
+  return { Conditions: conditions.map(({ kind, message }) => ({ Kind: kind, Message: message })) };
 }
 
 function addressPools({ addressPools: pools = [] }: EngineDefaults = {}): object {

@@ -11,6 +11,8 @@ import type { DaemonOpts, ReadOpts } from './config/flags.ts';
 import { hostWarnings, listensOf } from './config/hosts.ts';
 import { applyReload, reloadAttributes } from './config/reload.ts';
 import { withRemappedRoots } from './config/userns-remap.ts';
+import { explainedStartFailure, withRoomForRemovals } from './data-root/full-disk.ts';
+import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { type DaemonLog, openLog } from './log.ts';
 import { type Machine, openMachine } from './machine.ts';
@@ -42,7 +44,9 @@ export async function runDaemon(
   process.on('SIGHUP', () => void started.promise.then((node) => reload(node, readAgain, log)));
   for (const { setting, because } of ignored) log.warn('this setting has no effect', { setting, because });
   for (const warning of hostWarnings(opts)) log.warn(warning);
-  await using node = await startNode(opts, log, (error) => ended.reject(error));
+  await using node = await startNode(opts, log, (error) => ended.reject(error)).catch((error: unknown) =>
+    Promise.reject(explainedStartFailure(error, opts.dataRoot)),
+  );
   started.resolve(node);
   log.info('ready', { hosts: opts.hosts });
   notifyServiceManager('READY=1', log);
@@ -80,6 +84,8 @@ async function startNode(
   await using stack = new AsyncDisposableStack();
   await requirePrograms();
   stack.use(lockDataRoot(given.dataRoot));
+  // The exec root and the pid file may be on the same full disk.
+  new Reserve(given.dataRoot).makeRoom('start');
   stack.use(lockExecRoot(given.execRoot));
   stack.use(writePidFile(given.pidFile));
   const opts = { ...withRemappedRoots(given, log) };
@@ -105,7 +111,7 @@ async function startNode(
     entitlements: grantedEntitlements(opts.builder),
     hostGateway: () => hostGatewayOf(machine),
   });
-  const routes = nodeRoutes({ machine, swarm, builder, buildkit });
+  const routes = withRoomForRemovals(nodeRoutes({ machine, swarm, builder, buildkit }), machine.reserve);
   const listen = listensOf(opts);
   const [attach, build] = [attachUpgrade(machine), buildkitUpgrade({ log }, buildkit)];
   const upgrade: ServeOpts['upgrade'] = (...request) => attach(...request) || build(...request);
@@ -157,6 +163,8 @@ async function maybeServeDashboard(
   const where = hostPortOf(opts.metricsAddr);
   const { serveDashboard } = await import('#manager/dashboard/server.ts');
   const registry = await metrics();
+  const { observeConditions } = await import('./metrics.ts');
+  stack.defer(observeConditions(registry, machine.conditions));
   const feed = () => swarm.node?.manager?.feed;
   const connections = (serviceId: string) => connectionsOf(machine.engine.parts.net, serviceId);
   const modules = { metrics: () => registry.scrape(), feed, hostname: opts.hostname, connections };

@@ -28,8 +28,12 @@ function lock(folder: string, file: string, flag: 'data-root' | 'exec-root'): Di
     closeSync(handle);
     throw new ShoalError('CONFLICT', inUse(folder, path, flag));
   }
-  ftruncateSync(handle);
-  writeSync(handle, `${process.pid}\n`);
+  try {
+    ftruncateSync(handle);
+    writeSync(handle, `${process.pid}\n`);
+  } catch {
+    // The disk is full. The process id is only for the message of a second daemon.
+  }
   return { [Symbol.dispose]: () => closeSync(handle) };
 }
 

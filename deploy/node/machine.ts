@@ -5,6 +5,7 @@ import type { AttachableNetworks, ContentPeers } from '#agent/core/engine.ts';
 import { imagesForContainers } from '#agent/core/image/image-source.ts';
 import { ImageStore } from '#agent/core/image/image-store.ts';
 import { Images } from '#agent/core/image/images.ts';
+import { droppedImages, maybeRepairIndex } from '#agent/core/image/repair-index.ts';
 import { type Engine, openEngine } from '#agent/core/open-engine.ts';
 import { Registries } from '#agent/core/registry/registries.ts';
 import { caLocations } from '#agent/core/registry/trust-store.ts';
@@ -14,10 +15,14 @@ import type { Clock } from '#proto/base/clock.ts';
 import { Conditions } from '#proto/base/conditions.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import { conditionText } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from './config/flags.ts';
 import { hostWarnings } from './config/hosts.ts';
 import type { RemappedOpts } from './config/userns-remap.ts';
+import { DamageNotes } from './data-root/damage-notes.ts';
+import { checkLayout } from './data-root/layout.ts';
+import { missingFolders } from './data-root/missing-folders.ts';
+import { Reserve } from './data-root/reserve.ts';
+import { DataRootWatch } from './data-root/watch.ts';
 import { runtimeProgram } from './program-versions.ts';
 import { serviceSocketStore } from './service-manager.ts';
 
@@ -28,6 +33,7 @@ export interface Machine extends AsyncDisposable {
   readonly registries: Registries;
   readonly network: NodeNetwork;
   readonly conditions: Conditions;
+  readonly reserve: Reserve;
   /** Start options that `docker info` shows. */
   readonly info: InfoOpts;
 }
@@ -62,6 +68,9 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
   await using stack = new AsyncDisposableStack();
   const { clock, random, log } = modules;
   const instance = instanceOf(opts.dataRoot);
+  const [reserve, damage] = [new Reserve(opts.dataRoot), new DamageNotes(opts.dataRoot, { log })];
+  checkLayout(opts.dataRoot);
+  reserve.makeRoom('start');
   const conditions = new Conditions({ log });
   const network = stack.use(
     await openNodeNetwork(
@@ -71,15 +80,7 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
   );
   let parts: Engine['parts'] | undefined;
   const imageStore = stack.use(
-    await ImageStore.open(
-      { root: join(opts.dataRoot, 'image') },
-      {
-        clock,
-        log: log.child('images'),
-        onEvent: ({ action, id, attributes }) => parts?.events.emit('image', action, id, attributes),
-        isRunning: (id) => parts?.containers.get(id)?.isRunning ?? true,
-      },
-    ),
+    await openImageStore(join(opts.dataRoot, 'image'), { clock, log, damage }, () => parts),
   );
   const registries = stack.use(openRegistries(opts, clock));
   const images = new Images({
@@ -101,21 +102,47 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
       },
       {
         ...{ clock, random, log: log.child('engine'), attachable: modules.attachable },
-        ...{ images: imagesForContainers(imageStore), net: network },
+        ...{
+          images: imagesForContainers(imageStore),
+          net: network,
+          makeRoom: () => reserve.makeRoom('state'),
+        },
       },
     ),
   );
   parts = engine.parts;
   await imageStore.collect();
+  for (const note of missingFolders(opts.dataRoot, parts)) damage.add(note);
+  stack.use(new DataRootWatch(opts.dataRoot, { clock, conditions, reserve, damage }));
   const running = stack.move();
   return {
-    ...{ engine, images, registries, network, conditions },
+    ...{ engine, images, registries, network, conditions, reserve },
     get info() {
-      const warnings = [...conditions.list().map(conditionText), ...hostWarnings(opts)];
-      return { ...opts, debug: opts.logLevel === 'debug', warnings };
+      const warnings = hostWarnings(opts);
+      return { ...opts, debug: opts.logLevel === 'debug', warnings, conditions: conditions.list() };
     },
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+async function openImageStore(
+  root: string,
+  { clock, log, damage }: Pick<MachineModules, 'clock' | 'log'> & { readonly damage: DamageNotes },
+  parts: () => Engine['parts'] | undefined,
+): Promise<ImageStore> {
+  const lost = await maybeRepairIndex(root);
+  if (lost !== undefined) damage.add(lost);
+  const store = await ImageStore.open(
+    { root },
+    {
+      clock,
+      log: log.child('images'),
+      onEvent: ({ action, id, attributes }) => parts()?.events.emit('image', action, id, attributes),
+      isRunning: (id) => parts()?.containers.get(id)?.isRunning ?? true,
+    },
+  );
+  for (const note of await droppedImages(store)) damage.add(note);
+  return store;
 }
 
 function openRegistries(opts: DaemonOpts, clock: Clock): Registries {

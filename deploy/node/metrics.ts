@@ -1,5 +1,7 @@
 import * as prom from 'prom-client';
+import type { Conditions } from '#proto/base/conditions.ts';
 import type { Counter, Gauge, Histogram, Metrics } from '#proto/base/metrics.ts';
+import { ConditionKind } from '#proto/types/conditions.ts';
 
 /** The metrics of a daemon. */
 export interface MetricsRegistry extends Metrics {
@@ -38,6 +40,15 @@ export function openMetrics(): MetricsRegistry {
       return registry.metrics();
     },
   };
+}
+
+/** Exports the conditions of this node. The returned function ends this. */
+export function observeConditions(metrics: Metrics, conditions: Pick<Conditions, 'list'>): () => void {
+  const gauge = metrics.gauge('shoal_node_condition', '1 while this node has the condition', ['kind']);
+  return metrics.onScrape(() => {
+    const kinds = conditions.list().map(({ kind }) => kind);
+    for (const kind of Object.values(ConditionKind)) gauge.set(Number(kinds.includes(kind)), { kind });
+  });
 }
 
 function counterOver(counter: prom.Counter<string>): Counter {

@@ -1,6 +1,8 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NO_ATTACHABLE_NETWORKS } from '#agent/core/engine.ts';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
+import { ACCEPT_LOSS } from '#agent/core/state-file.ts';
 import { teardownNodeNetwork } from '#agent/net/open.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -9,6 +11,7 @@ import { askToConfirm } from '../cli/confirm.ts';
 import type { DaemonOpts } from './config/flags.ts';
 import { entryNames, ownFiles, removeIfEmpty, removeTree } from './config/own-files.ts';
 import { optsOfEveryRemap } from './config/userns-remap.ts';
+import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { openLog } from './log.ts';
 import { instanceOf, openMachine } from './machine.ts';
@@ -44,6 +47,10 @@ function belongings(opts: DaemonOpts): string[] {
 
 async function removeContainers(opts: DaemonOpts): Promise<void> {
   const modules = { clock: systemClock, random: systemRandom, log: openLog('warn') };
+  new Reserve(opts.dataRoot).makeRoom('start');
+  // With a damaged database, the engine ends and removes the containers that it does not know.
+  mkdirSync(join(opts.dataRoot, 'engine'), { recursive: true, mode: 0o700 });
+  writeFileSync(join(opts.dataRoot, 'engine', ACCEPT_LOSS), '');
   {
     await using machine = await openMachine(opts, {
       ...modules,

@@ -8,6 +8,7 @@ export const ConditionKind = {
   DiskReadOnly: 'DiskReadOnly',
   DataPlaneNotApplied: 'DataPlaneNotApplied',
   ClockOff: 'ClockOff',
+  FileDamaged: 'FileDamaged',
   ShuttingDown: 'ShuttingDown',
 } as const;
 export type ConditionKind = (typeof ConditionKind)[keyof typeof ConditionKind];

@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
 import { diagnose, type Finding } from './checks.ts';
+import { findConditions } from './conditions.ts';
 
 const MARKS = { error: 'ERROR  ', warning: 'WARNING', ok: 'ok     ' } as const;
 
@@ -18,7 +19,7 @@ export function doctorCommand(): Command {
         ...(await readMachineFacts(opts.dataRoot)),
         ...(cluster === undefined ? {} : { cluster }),
       };
-      const findings = diagnose(facts);
+      const findings = [...diagnose(facts), ...(await findConditions(clientFor(command)))];
       if (opts.json) printJson(findings);
       else for (const finding of findings) console.log(lineOf(finding));
       if (findings.some(({ level }) => level === 'error')) process.exitCode = 1;

@@ -151,7 +151,8 @@ async function factsOf({ Spec, Description, Status }: ApiNode): Promise<NodeFact
   return {
     name: Description.Hostname,
     state: Status.State,
-    version: Description.Engine.EngineVersion,
+    // The kinds of the node's conditions follow the release.
+    version: Description.Engine.EngineVersion.replace(/(\+shoal\.[\d.]+)-.*/, '$1'),
     closedPorts: ports.filter((_port, index) => answers[index] === false),
   };
 }

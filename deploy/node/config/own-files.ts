@@ -4,8 +4,8 @@ import { readMounts, unmountIfMounted } from '#agent/core/linux/files/mounts.ts'
 import type { DaemonOpts } from './flags.ts';
 
 const IN_DATA_ROOT = [
-  ...['containers', 'daemon.lock', 'engine', 'image', 'mount-points'],
-  ...['seccomp', 'swarm', 'tmp', 'volumes'],
+  ...['containers', 'daemon.lock', 'damaged.txt', 'engine', 'image', 'mount-points'],
+  ...['reserve', 'seccomp', 'swarm', 'tmp', 'volumes'],
 ];
 const IN_EXEC_ROOT = ['exec.lock', 'docker.sock', 'engine', 'net', 'netns'];
 /** Name of the folder of a daemon with `--userns-remap`. */

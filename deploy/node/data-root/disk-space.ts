@@ -1,0 +1,58 @@
+import type { StatsFs } from 'node:fs';
+import type { NodeCondition } from '#proto/types/conditions.ts';
+
+export type DiskStats = Pick<StatsFs, 'bsize' | 'blocks' | 'bavail' | 'files' | 'ffree'>;
+
+export interface SpaceCondition extends NodeCondition {
+  readonly kind: 'DiskFull' | 'DiskNearlyFull';
+}
+
+const MB = 1_000_000;
+
+/** A disk is full, or nearly, with less free than both the share and the amount: a tenth of a large disk is plenty. */
+const FULL = { kind: 'DiskFull', share: 0.02, bytes: 32 * MB, inodes: 256, endsAt: 2 } as const;
+const NEARLY_FULL = {
+  kind: 'DiskNearlyFull',
+  share: 0.1,
+  bytes: 5_000 * MB,
+  inodes: 100_000,
+  endsAt: 1.1,
+} as const;
+
+/** Returns the free bytes below which a disk is full. */
+export function fullBelowBytes({ blocks, bsize }: DiskStats): number {
+  return Math.min(FULL.bytes, FULL.share * blocks * bsize);
+}
+
+/** Returns the bytes and inodes that can be used while a full disk still counts as having room again. */
+export function spareRoom(stats: DiskStats): { readonly bytes: number; readonly inodes: number } {
+  const inodesMin = FULL.endsAt * Math.min(FULL.inodes, FULL.share * stats.files);
+  return {
+    bytes: stats.bavail * stats.bsize - FULL.endsAt * fullBelowBytes(stats),
+    // File systems without a limit of inodes, such as btrfs, report none.
+    inodes: stats.files === 0 ? Number.POSITIVE_INFINITY : stats.ffree - inodesMin,
+  };
+}
+
+/**
+ * Returns the condition of the disk with `folder`; undefined if it has room. The `current` one ends at `endsAt` times its
+ * limit, so that a disk at the limit does not cause a write on the managers with every check.
+ */
+export function spaceCondition(
+  folder: string,
+  { bsize, blocks, bavail, files, ffree }: DiskStats,
+  current: string | undefined,
+): SpaceCondition | undefined {
+  for (const { kind, share, bytes, inodes, endsAt } of [FULL, NEARLY_FULL]) {
+    const factor = kind === current ? endsAt : 1;
+    const bytesMin = Math.min(bytes, share * blocks * bsize);
+    const inodesMin = Math.min(inodes, share * files);
+    const lacks = (what: string): SpaceCondition => ({
+      kind,
+      message: `the disk of ${folder} ${kind === 'DiskFull' ? 'is' : 'is nearly'} full (${what}): free some, for example with "docker system prune" on this node`,
+    });
+    if (bavail * bsize < factor * bytesMin) return lacks(`space fell below ${Math.ceil(bytesMin / MB)} MB`);
+    if (ffree < factor * inodesMin) return lacks(`inodes fell below ${Math.ceil(inodesMin)}`);
+  }
+  return undefined;
+}

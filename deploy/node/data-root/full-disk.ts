@@ -1,0 +1,41 @@
+import { statfsSync } from 'node:fs';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { Route } from '#proto/http/types.ts';
+import { spaceCondition } from './disk-space.ts';
+import type { Reserve } from './reserve.ts';
+import { unwritableText } from './watch.ts';
+
+/* Lets the daemon start, and its users remove things, on a full disk. */
+
+/** Requests that free space, or lead there, and have to write first. */
+const FREES_SPACE = /\/(prune|stop|kill|leave|update)(\?|$)/;
+
+/** Returns the routes, of which those that remove something get room from the reserve. */
+export function withRoomForRemovals(routes: readonly Route[], reserve: Pick<Reserve, 'makeRoom'>): Route[] {
+  return routes.map((route) => ({
+    ...route,
+    handle: (request) => {
+      const { method, target } = request;
+      if (method === 'DELETE' || (method === 'POST' && FREES_SPACE.test(target))) reserve.makeRoom('removal');
+      return route.handle(request);
+    },
+  }));
+}
+
+/** Returns the error of a failed start, with the remedy if the disk is read-only or full. */
+export function explainedStartFailure(cause: unknown, dataRoot: string): unknown {
+  const { code, path = '' } = cause as NodeJS.ErrnoException;
+  if (code === 'EROFS' && path.startsWith(dataRoot))
+    return new ShoalError('FAILED_PRECONDITION', unwritableText(dataRoot, cause), { cause });
+  if (!isFull(dataRoot)) return cause;
+  const message = `${messageOf(cause)}. The disk of ${dataRoot} is full: delete some MB of files on it, for example logs in ${dataRoot}/containers/*/container.log*`;
+  return new ShoalError('RESOURCE_EXHAUSTED', message, { cause });
+}
+
+function isFull(folder: string): boolean {
+  try {
+    return spaceCondition(folder, statfsSync(folder), undefined)?.kind === 'DiskFull';
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,73 @@
+import { lstatSync, rmSync, type Stats, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { ShoalError } from '#proto/base/errors.ts';
+import { entryNames } from '../config/own-files.ts';
+
+/* Paths below the data root. Folders end in a slash and come before their content; `*` stands for any text in a name. */
+
+/** The daemon creates these again, or finds by itself what is lost with them. */
+const REBUILT = [
+  ...['damaged.txt', 'reserve/', 'tmp/', 'seccomp/', 'seccomp/*.bpf'],
+  ...['engine/lock', 'engine/engine.db-shm', 'engine/engine.serial'],
+  ...['', 'dev/', 'etc/', 'proc/', 'sys/', '.dockerenv', 'etc/*'].map((path) => `mount-points/${path}`),
+  ...['oci-layout', 'index.json', 'tmp/', 'trash/', 'build/', 'l/', 'l/*.json'].map(
+    (path) => `image/${path}`,
+  ),
+  ...['', '*/', '*/files/', '*/use.json'].map((path) => `image/build-cache/${path}`),
+  ...['image/blobs/sha256/*', 'swarm/managers.json', 'swarm/managers.copy.json'],
+];
+
+/** These hold state that exists nowhere else. */
+const KEPT = [
+  ...['containers/', 'volumes/', 'engine/', 'engine/engine.db', 'engine/engine.db-wal'],
+  ...[
+    'image/',
+    'image/blobs/',
+    'image/blobs/sha256/',
+    'swarm/',
+    'swarm/identity.json',
+    'swarm/settings.json',
+  ],
+];
+
+/**
+ * Checks that files are files and folders are folders, before anything opens them: a FIFO would block the daemon. Removes
+ * what can be rebuilt; throws FAILED_PRECONDITION for the rest.
+ */
+export function checkLayout(dataRoot: string): void {
+  for (const pattern of KEPT)
+    for (const path of misfits(dataRoot, pattern))
+      throw new ShoalError(
+        'FAILED_PRECONDITION',
+        `${path} is not a ${pattern.endsWith('/') ? 'folder' : 'regular file'}. Nothing was changed. Restore it from a backup, or move it away, and start the daemon again`,
+      );
+  for (const pattern of REBUILT)
+    for (const path of misfits(dataRoot, pattern)) rmSync(path, { recursive: true, force: true });
+}
+
+function misfits(dataRoot: string, pattern: string): string[] {
+  return pathsOf(dataRoot, pattern).filter((path) => {
+    // Symbolic links are followed: operators move folders to other disks.
+    const found = statOf(path, statSync) ?? statOf(path, lstatSync);
+    return found !== undefined && !(pattern.endsWith('/') ? found.isDirectory() : found.isFile());
+  });
+}
+
+function pathsOf(dataRoot: string, pattern: string): string[] {
+  if (!pattern.includes('*')) return [join(dataRoot, dirname(pattern), basename(pattern))];
+  const name = basename(pattern);
+  return pathsOf(dataRoot, dirname(pattern)).flatMap((folder) => {
+    const names = name.startsWith('*')
+      ? entryNames(folder).filter((one) => one.endsWith(name.slice(1)))
+      : [name];
+    return names.map((one) => join(folder, one));
+  });
+}
+
+function statOf(path: string, stat: (path: string) => Stats): Stats | undefined {
+  try {
+    return stat(path);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,40 @@
+import { existsSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import type { EngineParts } from '#agent/core/parts.ts';
+import { entryNames } from '../config/own-files.ts';
+
+/** Returns a note for each folder that the engine's state needs and that does not exist. */
+export function missingFolders(
+  dataRoot: string,
+  { state, volumes, containers, rootfs }: EngineParts,
+): string[] {
+  const swarm = join(dataRoot, 'swarm');
+  // A node that leaves a swarm deletes its tasks first.
+  const hasLostSwarm = !existsSync(swarm) && state.tasks.all().length > 0;
+  return [
+    ...containers
+      .all()
+      .filter(({ id }) => isMissing(rootfs.upper(id)))
+      .map(
+        ({ id, name }) =>
+          `${rootfs.upper(id)} is missing, with the files that container ${name} wrote: restore it, or remove the container`,
+      ),
+    ...volumes
+      .list()
+      .filter(({ name, options }) => options === null && isMissing(volumes.path(name)))
+      .map(
+        ({ name }) =>
+          `${volumes.path(name)} was missing, so volume ${name} is empty: restore its files, or mount the disk that has them`,
+      ),
+    ...(hasLostSwarm
+      ? [
+          `${swarm} was missing, so this node is in no swarm any more: restore it and restart the daemon, or join again`,
+        ]
+      : []),
+  ];
+}
+
+/** Asks the parent folder only: the path may be the mount of a server that does not answer. */
+function isMissing(path: string): boolean {
+  return !entryNames(dirname(path)).includes(basename(path));
+}

@@ -1,0 +1,80 @@
+import { closeSync, mkdirSync, openSync, rmSync, statfsSync } from 'node:fs';
+import { join } from 'node:path';
+import { allocate } from '#agent/core/linux/files/allocate.ts';
+import { entryNames } from '../config/own-files.ts';
+import { type DiskStats, fullBelowBytes, spareRoom } from './disk-space.ts';
+
+/** Many files, because a disk may lack inodes, and because other writers soon take what is given up. */
+const FILES = 64;
+
+/** The files that each purpose gives up at a time, and those that it leaves for more important ones. */
+const PURPOSES = {
+  start: { files: 16, left: 0 },
+  removal: { files: 4, left: 0 },
+  state: { files: 4, left: FILES / 2 },
+} as const;
+
+/** Files that occupy disk space, up to 32 MB, and are deleted when the daemon needs room on a full disk. */
+export class Reserve {
+  readonly #dataRoot: string;
+  readonly #folder: string;
+
+  constructor(dataRoot: string) {
+    this.#dataRoot = dataRoot;
+    this.#folder = join(dataRoot, 'reserve');
+  }
+
+  /** Creates missing files, as far as the disk has room for them without becoming full. */
+  refill(stats: DiskStats): void {
+    const { bytes, inodes } = spareRoom(stats);
+    const missing = FILES - entryNames(this.#folder).length;
+    this.#add(Math.floor(Math.min(missing, bytes / fileBytes(stats), inodes)), stats);
+  }
+
+  /** Deletes some files if the disk has no room for as many. Never throws: the write that follows names the failure. */
+  makeRoom(purpose: keyof typeof PURPOSES): void {
+    const { files, left } = PURPOSES[purpose];
+    try {
+      const stats = statfsSync(this.#dataRoot);
+      const { bytes, inodes } = spareRoom(stats);
+      if (bytes > 0 && inodes > 0) return;
+      // Only trying tells how much room there is: root may use blocks that statfs does not count as available.
+      this.#add(files, stats);
+      for (const name of entryNames(this.#folder).slice(left).slice(-files))
+        rmSync(join(this.#folder, name), { recursive: true, force: true });
+    } catch {
+      // The data root does not exist yet, or is read-only.
+    }
+  }
+
+  /** Stops at the first file that cannot be created. */
+  #add(files: number, stats: DiskStats): void {
+    if (files <= 0) return;
+    const taken = new Set(entryNames(this.#folder));
+    for (let number = 0, added = 0; added < files; number++) {
+      if (taken.has(String(number))) continue;
+      if (!this.#tryCreate(join(this.#folder, String(number)), fileBytes(stats))) return;
+      added++;
+    }
+  }
+
+  #tryCreate(path: string, bytes: number): boolean {
+    let fd: number | undefined;
+    try {
+      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+      fd = openSync(path, 'wx', 0o600);
+      allocate(fd, bytes);
+      return true;
+    } catch {
+      if (fd !== undefined) rmSync(path, { force: true });
+      return false;
+    } finally {
+      if (fd !== undefined) closeSync(fd);
+    }
+  }
+}
+
+/** All files together are no more than a full disk may have free: deleting them does not end the condition. */
+function fileBytes(stats: DiskStats): number {
+  return Math.max(1, Math.floor(fullBelowBytes(stats) / FILES));
+}
