@@ -1,6 +1,15 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import type { GetRootCaReply } from '#proto/gen/shoal.ts';
 import { verifiedRoots } from '#proto/rpc/certificates.ts';
 import { openDialer } from '#proto/rpc/client.ts';
+
+type Call = { readonly timeoutMs: number; readonly signal?: AbortSignal };
+
+/** Returns the answer of a manager that is not verified. */
+export async function unverifiedRoots(addr: string, call: Call): Promise<GetRootCaReply> {
+  await using dialer = openDialer({}, {});
+  return await dialer.client('Ca', addr, 'anyone').getRootCa({}, call);
+}
 
 /**
  * Fetches the cluster's root certificates (PEM) from an unverified manager, and returns those that can be verified
@@ -10,11 +19,9 @@ import { openDialer } from '#proto/rpc/client.ts';
 export async function currentRoots(
   addr: string,
   trustedBy: (current: string) => string,
-  call: { readonly timeoutMs: number; readonly signal?: AbortSignal },
+  call: Call,
 ): Promise<string> {
-  await using dialer = openDialer({}, {});
-  const reply = await dialer.client('Ca', addr, 'anyone').getRootCa({}, call);
-  const { certificate, rootCertificates, crossSigned } = reply;
+  const { certificate, rootCertificates, crossSigned } = await unverifiedRoots(addr, call);
   // Managers of older releases return only the current root.
   const roots = verifiedRoots(trustedBy(certificate), rootCertificates || certificate, crossSigned);
   if (roots.length > 0) return roots.join('');

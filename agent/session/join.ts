@@ -1,4 +1,5 @@
 import { join as pathOf } from 'node:path';
+import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { codeOf, FAILURES, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { openDialer } from '#proto/rpc/client.ts';
@@ -7,7 +8,8 @@ import { parseJoinToken, rootDigest } from '#proto/rpc/join-token.ts';
 import type { PeerIdentity, TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
-import { currentRoots } from './current-roots.ts';
+import { CLOCK_REMEDY, OFFSET_MS_MAX, offsetFrom, offsetText } from './clock-offset.ts';
+import { currentRoots, unverifiedRoots } from './current-roots.ts';
 import { readJson, removeFile, writeJson } from './files.ts';
 import type { NodeIdentity } from './identity.ts';
 import { joinFailure } from './join-failure.ts';
@@ -25,9 +27,15 @@ export interface JoinModules {
   /** Directory of the identity. The private key of an interrupted join is stored there too. */
   readonly dir: string;
   readonly log: Log;
+  /** Default: the machine's. */
+  readonly clock?: Pick<Clock, 'wallMs'>;
 }
 
 const TIMEOUT_MS = 10_000;
+/** Certificates of managers before 0.4.0 are not valid yet for a node that is further behind. */
+const BEHIND_MS_MAX = 3_600_000;
+/** OpenSSL's words. */
+const DATE_FAILURE = /certificate (has expired|is not yet valid)/;
 
 /**
  * Joins a cluster: fetches its root certificate, checks it against the token, and only then sends the token to a
@@ -44,11 +52,26 @@ export async function joinCluster(
   const key = await pendingKey(pending, digest);
   const identity = await firstOf(request.remoteAddrs, modules.log, async (addr) => {
     const roots = await currentRoots(addr, (root) => tokenRoot(root, digest), callOpts(signal));
-    return await certificateFrom(addr, request, { key, roots }, signal);
+    const aheadMs = offsetFrom(await unverifiedRoots(addr, callOpts(signal)), modules.clock ?? systemClock);
+    if (aheadMs !== undefined && aheadMs < -BEHIND_MS_MAX) throw clockError(addr, aheadMs);
+    return await certificateFrom(addr, request, { key, roots }, signal).catch((error: unknown) => {
+      throw DATE_FAILURE.test(messageOf(error)) ? clockError(addr, aheadMs, error) : error;
+    });
   });
   await modules.identity.adopt(identity);
   await removeFile(pending);
   return modules.identity.peer();
+}
+
+/** `aheadMs` is undefined if the manager does not name its time. */
+function clockError(addr: string, aheadMs: number | undefined, cause?: unknown): ShoalError {
+  const manager = `the manager at ${addr}`;
+  const reason =
+    aheadMs === undefined || Math.abs(aheadMs) <= OFFSET_MS_MAX
+      ? `the certificate of ${manager} is not valid at the time of this node's clock`
+      : offsetText(aheadMs, manager);
+  // Another manager may have the right time.
+  return new ShoalError('UNAVAILABLE', `cannot join: ${reason}; ${CLOCK_REMEDY}, then join again`, { cause });
 }
 
 /** Returns the private key for joining this cluster: that of an interrupted attempt, if there is one. */

@@ -1,11 +1,13 @@
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
+import { certificatesIn, issuedAtMs } from '#proto/rpc/certificates.ts';
 import type { TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeRole } from '#proto/types/states.ts';
-import type { NodeIdentity } from './identity.ts';
+import type { NodeIdentity, Validity } from './identity.ts';
 
 export interface RenewalModules {
   readonly identity: Pick<NodeIdentity, 'adopt' | 'peer' | 'tls' | 'validity'>;
@@ -33,6 +35,8 @@ const RETRY = { firstMs: 5_000, maxMs: 3_600_000 };
 const UNWANTED_RETRY = { firstMs: 100, maxMs: 4_000 };
 /** Longer waits are taken in pieces: timers have a limit, and the wall clock may be set in between. */
 const WAIT_MS_MAX = 3_600_000;
+/** To a node whose clock is far ahead, every new certificate looks old. */
+const REST_MS = 600_000;
 
 /** Keeps this node's certificate valid, with the role and root that the managers want. */
 export class Renewal implements AsyncDisposable {
@@ -46,6 +50,8 @@ export class Renewal implements AsyncDisposable {
   /** Certificates in a row that were issued differently, and when the next is requested (monotonic). */
   #unwanted = 0;
   #unwantedRetryAtMs = 0;
+  /** Monotonic time before which the age of the certificate is no reason to renew it. */
+  #restsUntilMs = 0;
 
   constructor(modules: RenewalModules) {
     this.#modules = modules;
@@ -93,7 +99,8 @@ export class Renewal implements AsyncDisposable {
   /** Waits until the certificate is old enough, has the wrong role or root, or `renewNow` was called. */
   async #due(signal: AbortSignal): Promise<void> {
     const { identity, clock, random } = this.#modules;
-    const { fromMs, untilMs } = identity.validity();
+    const validity = identity.validity();
+    const [fromMs, { untilMs }] = [issuedAtMs(validity), validity];
     const share = RENEW_FROM + (RENEW_UNTIL - RENEW_FROM) * random.next();
     const dueMs = fromMs + (untilMs - fromMs) * share;
     for (let leftMs = this.#leftMs(dueMs); leftMs > 0; leftMs = this.#leftMs(dueMs)) {
@@ -105,7 +112,7 @@ export class Renewal implements AsyncDisposable {
   #leftMs(dueMs: number): number {
     const { clock } = this.#modules;
     if (this.#requested) return 0;
-    const leftMs = dueMs - clock.wallMs();
+    const leftMs = Math.max(dueMs - clock.wallMs(), this.#restsUntilMs - clock.monotonicMs());
     return this.#isWanted() ? leftMs : Math.min(leftMs, this.#unwantedRetryAtMs - clock.monotonicMs());
   }
 
@@ -134,10 +141,23 @@ export class Renewal implements AsyncDisposable {
 
   async #renew(signal: AbortSignal): Promise<void> {
     const { identity, log, clock, random, issue } = this.#modules;
-    await identity.adopt(await issue(signal));
+    const issued = await issue(signal);
+    refuseExpired(issued, identity.validity(), clock.wallMs());
+    await identity.adopt(issued);
+    this.#restsUntilMs = clock.monotonicMs() + REST_MS;
     log.info('the certificate was renewed', { role: identity.peer().role });
     if (this.#isWanted()) return;
     this.#unwantedRetryAtMs = clock.monotonicMs() + backoffMs(UNWANTED_RETRY, this.#unwanted, random);
     this.#unwanted += 1;
   }
+}
+
+/** Throws if a valid certificate would be replaced by one that has ended. */
+function refuseExpired({ certificate }: TlsIdentity, present: Validity, nowMs: number): void {
+  const until = certificatesIn(certificate)[0]?.validToDate;
+  if (until === undefined || until.getTime() > nowMs || present.untilMs <= nowMs) return;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    `the new certificate has ended at ${until.toISOString()}: the clock of the leader is behind that of this node`,
+  );
 }

@@ -32,6 +32,8 @@ export interface ManagerParts {
    * others.
    */
   readonly diskFull?: () => boolean;
+  /** Returns the message of this node's condition ClockOff, if it has that. */
+  readonly clockOff?: () => string | undefined;
 }
 
 export const DISK_FULL =

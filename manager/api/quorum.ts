@@ -39,13 +39,15 @@ function hostnameOf(nodeId: NodeId, { nodes }: Pick<StoreView, 'nodes'>): string
 }
 
 /** Returns a message for users: which managers are missing, since when, and what to do. */
-export function quorumText(quorum: Quorum, sinceMs: number | undefined): string {
+export function quorumText(quorum: Quorum, sinceMs: number | undefined, clockOff?: string): string {
   const { voters, needed, reachable, missing } = quorum;
   const since = sinceMs === undefined ? '' : ` since ${timestamp(sinceMs)}`;
   const are = reachable === 1 ? 'is' : 'are';
+  const lost = `Quorum lost${since}: ${reachable} of ${voters} managers ${are} reachable and ${needed} are needed; `;
+  if (clockOff !== undefined)
+    return `${lost}${clockOff}. The managers then find each other again. Running tasks continue.`;
   return (
-    `Quorum lost${since}: ${reachable} of ${voters} managers ${are} reachable and ${needed} are needed; ` +
-    `not reachable: ${missing.join(', ')}. Start them again; only if they are lost for good, continue without them: ` +
+    `${lost}not reachable: ${missing.join(', ')}. Start them again; only if they are lost for good, continue without them: ` +
     '"shoal swarm recover" on the remaining manager. Running tasks continue.'
   );
 }
@@ -61,7 +63,7 @@ export function cutFromLeaderText(leader: Member, follower: Member, view: Pick<S
   );
 }
 
-type Knowing = Pick<ManagerParts, 'consensus' | 'store' | 'nodeId' | 'leaderless'>;
+type Knowing = Pick<ManagerParts, 'consensus' | 'store' | 'nodeId' | 'leaderless' | 'clockOff'>;
 
 /** Returns the message if another manager has a leader or the quorum is lost, else undefined. */
 async function noLeaderCause(parts: Knowing): Promise<string | undefined> {
@@ -77,7 +79,9 @@ async function noLeaderCause(parts: Knowing): Promise<string | undefined> {
     (nodeId) => nodeId === parts.nodeId || reached.has(nodeId),
     parts.store.view(),
   );
-  return hasQuorum(quorum) ? undefined : quorumText(quorum, parts.leaderless?.()?.sinceMs);
+  return hasQuorum(quorum)
+    ? undefined
+    : quorumText(quorum, parts.leaderless?.()?.sinceMs, parts.clockOff?.());
 }
 
 /** Adds the cause to Docker's "no leader" error if it is known; returns other errors unchanged. */

@@ -19,6 +19,8 @@ export interface RaftStatusSources {
 
 export interface RaftStatusParts extends RaftStatusSources {
   readonly dialer: Pick<RpcDialer, 'client'>;
+  /** See ManagerParts. */
+  readonly clockOff?: () => string | undefined;
 }
 
 /** A manager that does not answer within this time counts as unreachable. A first call takes four round trips. */
@@ -67,6 +69,7 @@ export interface RaftReport {
   /** The leader known to the answering manager; undefined if it knows none. */
   readonly leader?: NodeId;
   readonly leaderlessSinceMs?: number;
+  readonly clockOff?: string | undefined;
 }
 
 /** Collects the status of all members. Works without a quorum; members that do not answer are marked. */
@@ -94,6 +97,7 @@ export async function collectRaftReport(parts: RaftStatusParts, signal: AbortSig
       view,
     ),
     members: reports,
+    clockOff: parts.clockOff?.(),
     ...(leader !== undefined && { leader }),
     ...(leaderlessSinceMs !== undefined && { leaderlessSinceMs }),
   };

@@ -25,6 +25,7 @@ function refusals(
       'This cluster has a quorum and a leader: there is nothing to recover. "shoal node demote" removes a manager.',
     ];
   }
+  if (report.clockOff !== undefined) return [`The other managers are not lost: ${report.clockOff}.`];
   const answering = others.filter(({ standing }) => standing !== undefined);
   return answering.map((other) => {
     const ahead = (other.standing?.commitIndex ?? 0) - (own?.standing?.commitIndex ?? 0);

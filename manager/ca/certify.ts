@@ -26,14 +26,13 @@ export interface CertifyModules extends IssuerModules {
  */
 export async function certify(
   cluster: Pick<Cluster, 'id' | 'spec' | 'rootCa' | 'rootRotation'>,
-  node: Pick<Subject, 'nodeId' | 'role'>,
+  node: Pick<Subject, 'nodeId' | 'role' | 'isOldRelease'>,
   request: { readonly csr: string; readonly key: KeyObject },
   modules: CertifyModules,
 ): Promise<Issued> {
   const root = signingRoot(cluster);
   const subject = {
-    nodeId: node.nodeId,
-    role: node.role,
+    ...node,
     clusterId: cluster.id,
     lifetimeMs: cluster.spec.nodeCertExpiryNs / NS_PER_MS,
   };

@@ -1,12 +1,12 @@
 import { createHash, createPublicKey, type KeyObject, webcrypto } from 'node:crypto';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
-import { keyDigest } from '#proto/rpc/certificates.ts';
+import { BACKDATED_FOR_OLD_NODES_MS, BACKDATED_MS, keyDigest } from '#proto/rpc/certificates.ts';
 import { base36 } from '#proto/rpc/join-token.ts';
 import { roleName } from '#proto/rpc/tls.ts';
 import type { PeerIdentity } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { RootCa } from '#proto/types/objects.ts';
-import { BACKDATED_MS, HOUR_MS, type IssuerModules, serialNumber, verifyingKey } from './root.ts';
+import { HOUR_MS, type IssuerModules, serialNumber, verifyingKey } from './root.ts';
 import { loadX509, type Signer, signerOf } from './x509.ts';
 
 /** Shortest lifetime of a certificate, as in Swarm: shorter ones would be renewed all the time. */
@@ -25,6 +25,8 @@ export interface Issued {
 /** Content of a certificate. */
 export interface Subject extends PeerIdentity {
   readonly lifetimeMs: number;
+  /** The node runs a release before 0.4.0. */
+  readonly isOldRelease?: boolean | undefined;
 }
 
 /**
@@ -78,11 +80,12 @@ export async function issueCertificate(
   const nowMs = modules.clock.wallMs();
   const lifetimeMs = Math.max(subject.lifetimeMs, LIFETIME_MS_MIN);
   const expiresAtMs = Math.min(nowMs + lifetimeMs, issuer.expiresAtMs);
+  const backdatedMs = subject.isOldRelease ? BACKDATED_FOR_OLD_NODES_MS : BACKDATED_MS;
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: serialNumber(modules.random),
     subject: [{ O: [subject.clusterId] }, { OU: [roleName(subject.role)] }, { CN: [subject.nodeId] }],
     issuer: issuer.name,
-    notBefore: new Date(nowMs - BACKDATED_MS),
+    notBefore: new Date(Math.max(0, nowMs - backdatedMs)),
     notAfter: new Date(expiresAtMs),
     publicKey,
     ...issuer.signer,

@@ -1,16 +1,13 @@
 import { createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
+import { BACKDATED_MS } from '#proto/rpc/certificates.ts';
 import { rootDigest } from '#proto/rpc/join-token.ts';
 import type { RootCa } from '#proto/types/objects.ts';
 import { KEY_ALGORITHM, loadX509, signerOf } from './x509.ts';
 
 export const HOUR_MS = 3_600_000;
 const ROOT_LIFETIME_MS = 20 * 365 * 24 * HOUR_MS;
-/**
- * Certificates are valid from some time before their creation, so that nodes with a slow clock can use them at once.
- */
-export const BACKDATED_MS = HOUR_MS;
 
 export interface IssuerModules {
   readonly clock: Pick<Clock, 'wallMs'>;
@@ -28,7 +25,7 @@ export async function createRootCa(modules: IssuerModules): Promise<RootCa> {
     serialNumber: serialNumber(modules.random),
     subject: [{ CN: ['swarm-ca'] }],
     issuer: [{ CN: ['swarm-ca'] }],
-    notBefore: new Date(nowMs - BACKDATED_MS),
+    notBefore: new Date(Math.max(0, nowMs - BACKDATED_MS)),
     notAfter: new Date(nowMs + ROOT_LIFETIME_MS),
     publicKey,
     ...signerOf(pem),

@@ -7,7 +7,7 @@ import type { CallInfo, Implementation, RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, Node } from '#proto/types/objects.ts';
 import type { NodeAvailability, NodeRole } from '#proto/types/states.ts';
-import { engineVersionOf } from '#proto/types/version.ts';
+import { engineVersionOf, isOlderEngine } from '#proto/types/version.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { refuseOldManager } from '../store/releases.ts';
 import type { Store } from '../store/view.ts';
@@ -29,6 +29,8 @@ const AVAILABILITIES: readonly string[] = ['active', 'pause', 'drain'] satisfies
 
 /** The last release whose nodes do not name it when they join. */
 const UNNAMED_RELEASE = '0.2.0';
+/** The first release whose nodes know `BACKDATED_MS`. */
+const BACKDATED_SINCE = '0.4.0';
 
 /** The cluster's certificate authority, on every manager: followers pass requests on to the leader, which remembers. */
 export class CaService implements Implementation<'Ca'> {
@@ -104,11 +106,15 @@ export class CaService implements Implementation<'Ca'> {
     const nodeId = nodeIdOf(key);
     // The node repeats its request because it did not receive the first answer.
     if (this.#modules.store.view().nodes.get(nodeId)) return await this.#renew(request, nodeId);
-    if (role === 'manager') {
-      const engineVersion = engineVersionOf(request.release || UNNAMED_RELEASE);
-      refuseOldManager(engineVersion, 'this node', this.#modules.store.view());
-    }
-    const issued = await certify(cluster, { nodeId, role }, { csr: request.csr, key }, this.#modules);
+    const engineVersion = engineVersionOf(request.release || UNNAMED_RELEASE);
+    if (role === 'manager') refuseOldManager(engineVersion, 'this node', this.#modules.store.view());
+    const isOldRelease = isOlderEngine(engineVersion, BACKDATED_SINCE);
+    const issued = await certify(
+      cluster,
+      { nodeId, role, isOldRelease },
+      { csr: request.csr, key },
+      this.#modules,
+    );
     await this.#modules.store.update({
       expects: [{ table: 'node', id: nodeId, version: 0 }],
       changes: [
@@ -136,11 +142,19 @@ export class CaService implements Implementation<'Ca'> {
   ): Promise<IssueCertificateReply> {
     const cluster = this.#cluster();
     const key = await requestedKey(request.csr);
+    const isOldRelease = this.#runsOldRelease(nodeId);
     const issue = (role: NodeRole): Promise<Issued> =>
-      certify(cluster, { nodeId, role }, { csr: request.csr, key }, this.#modules);
+      certify(cluster, { nodeId, role, isOldRelease }, { csr: request.csr, key }, this.#modules);
     const issued = await renew(nodeId, issue, this.#modules);
     this.#modules.log.info('certificate renewed', { node: nodeId, role: issued.role });
     return reply(cluster, nodeId, issued.role, issued);
+  }
+
+  /** A node that has not described itself may run any release. */
+  #runsOldRelease(nodeId: NodeId): boolean {
+    if (nodeId === this.#modules.nodeId) return false;
+    const version = this.#modules.store.view().nodes.get(nodeId)?.description?.engine.version;
+    return version === undefined || isOlderEngine(version, BACKDATED_SINCE);
   }
 
   #cluster(): Cluster {

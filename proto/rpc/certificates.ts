@@ -1,5 +1,24 @@
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 
+/**
+ * Certificates are valid from 30 years before they are issued, so that only their end depends on clocks: neither a node whose
+ * clock is behind nor an issuer whose clock is ahead locks anybody out.
+ */
+export const BACKDATED_MS = 30 * 365 * 86_400_000;
+/** The same for nodes before 0.4.0, which renew their certificate after half of its whole period. */
+export const BACKDATED_FOR_OLD_NODES_MS = 3_600_000;
+
+/** Returns when a node's certificate was issued, by the clock of its issuer. */
+export function issuedAtMs({
+  fromMs,
+  untilMs,
+}: {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}): number {
+  return fromMs + (untilMs - fromMs > BACKDATED_MS ? BACKDATED_MS : BACKDATED_FOR_OLD_NODES_MS);
+}
+
 /** Returns all certificates in a PEM text. */
 export function certificatesIn(pem: string): X509Certificate[] {
   const found = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];

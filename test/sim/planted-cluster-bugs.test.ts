@@ -37,7 +37,7 @@ const PLANTED = [
   {
     what: 'restarts and updates wait longer after the clock was set back',
     plant: withoutShiftedTimes,
-    sign: /^future: /,
+    sign: /^future: |^convergence: /,
   },
 ] as const;
 

@@ -5,6 +5,7 @@ import { DataPlaneUpdater } from '#agent/session/applied-version.ts';
 import { ContainerAttachments } from '#agent/session/attachments.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
 import { type Membership, type MembershipModules, openMembership } from '#agent/session/open.ts';
+import { openClockWatch } from '#agent/session/open-clock-watch.ts';
 import { LoadMeter } from '#agent/worker/load-meter.ts';
 import { type TaskRecord, type TaskRecords, Worker } from '#agent/worker/worker.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -83,6 +84,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     ),
   );
   const { session } = membership;
+  stack.use(openClockWatch(membership, { ...modules, conditions }));
   const describeAgain = (): void => {
     try {
       session.describe(describe());

@@ -12,6 +12,7 @@ import type { Random } from '#proto/base/random.ts';
 import { callApi } from '#proto/http/call.ts';
 import type { Route } from '#proto/http/types.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
+import { ConditionKind } from '#proto/types/conditions.ts';
 import type { Machine } from '../machine.ts';
 import type { ManagerPart } from './manager.ts';
 import type { SwarmNode } from './swarm-node.ts';
@@ -47,15 +48,18 @@ export class ClusterApi {
     const others = { consensus, membership, identity, images: machine.images, clock: store.clock, log };
     const controlOf = (of: ControlModules['store'], by: Random): Control =>
       openControl({ pinImages: true }, { store: of, random: by, ...others });
+    const clockOff = (): string | undefined =>
+      machine.conditions.list().find(({ kind }) => kind === ConditionKind.ClockOff)?.message;
     this.#manager = {
       of: manager,
       parts: {
         ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs, loads: manager.loads },
         control: controlOf(store, random),
+        clockOff,
         leaderless: () => manager.leadWatch.leaderless(),
         diskFull: () => manager.health.diskFull,
       },
-      operator: { ...manager, dialer },
+      operator: { ...manager, dialer, clockOff },
     };
     const cluster = this.#cluster();
     server.add('Attachments', 'node', attachmentService(cluster));

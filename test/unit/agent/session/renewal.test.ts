@@ -9,6 +9,7 @@ import { issueCertificate, requestedKey } from '#manager/ca/issue.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
+import { issuedAtMs } from '#proto/rpc/certificates.ts';
 import type { RootCa } from '#proto/types/objects.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { type TestCa, testCa } from '../../../support/certificates.ts';
@@ -52,7 +53,7 @@ async function scene(chance: number): Promise<Scene> {
   const identity = await NodeIdentity.open(dir);
   const node = await ca.node('worker');
   await identity.adopt(node.identity.current());
-  const clock = new RecordingClock(identity.validity().fromMs);
+  const clock = new RecordingClock(issuedAtMs(identity.validity()));
   let working: Promise<unknown> = Promise.resolve();
   identity.onChange(() => undefined);
   const issue = async (csr: string) => {
@@ -115,7 +116,8 @@ for (const [chance, share] of [
 ] as const) {
   test(`renewal: after ${share * 100} % of the certificate's lifetime for the random number ${chance}`, async (t) => {
     await using at = await scene(chance);
-    const { fromMs, untilMs } = at.identity.validity();
+    const { untilMs } = at.identity.validity();
+    const fromMs = issuedAtMs(at.identity.validity());
     const key = at.identity.current().key;
     const renewed = changed(at.identity);
     const hours = Math.floor(((untilMs - fromMs) * share) / HOUR_MS);

@@ -50,7 +50,7 @@ test('root: openssl reads it as a CA of 20 years on P-256, named swarm-ca', asyn
   t.regex(text, /prime256v1/);
   t.regex(text, /ecdsa-with-SHA256/);
   const { validFromDate, validToDate } = new X509Certificate(root.certificate);
-  t.is(Math.round((validToDate.getTime() - validFromDate.getTime()) / HOUR_MS), 20 * 365 * 24 + 1);
+  t.is(Math.round((validToDate.getTime() - validFromDate.getTime()) / HOUR_MS), (30 + 20) * 365 * 24);
   t.is(
     openssl(['verify', '-x509_strict', '-CAfile', 'root', 'root'], { root: root.certificate }),
     'root: OK\n',
@@ -94,7 +94,12 @@ test('issue: valid from an hour ago for the requested lifetime, at least an hour
   const root = await createRootCa({ ...modules, clock });
   const key = createPublicKey(createPrivateKey(newPrivateKey()));
   const long = await issueCertificate(root, subject, key, { ...modules, clock });
-  t.is(new X509Certificate(long.certificate).validFromDate.getTime(), clock.wallMs() - HOUR_MS);
+  t.is(
+    new X509Certificate(long.certificate).validFromDate.getTime(),
+    clock.wallMs() - 30 * 365 * 24 * HOUR_MS,
+  );
+  const old = await issueCertificate(root, { ...subject, isOldRelease: true }, key, { ...modules, clock });
+  t.is(new X509Certificate(old.certificate).validFromDate.getTime(), clock.wallMs() - HOUR_MS);
   t.is(new X509Certificate(long.certificate).validToDate.getTime(), clock.wallMs() + subject.lifetimeMs);
   t.is(long.expiresAtMs, clock.wallMs() + subject.lifetimeMs);
   const short = await issueCertificate(root, { ...subject, lifetimeMs: 1 }, key, { ...modules, clock });

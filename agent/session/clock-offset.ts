@@ -1,0 +1,32 @@
+import type { Clock } from '#proto/base/clock.ts';
+
+const UNITS = [
+  ['day', 86_400_000],
+  ['hour', 3_600_000],
+  ['minute', 60_000],
+] as const;
+
+/** Clocks that differ by less count as equal. */
+export const OFFSET_MS_MAX = 60_000;
+
+export const CLOCK_REMEDY = 'set the clock that is wrong, for example with "timedatectl set-ntp true"';
+
+/**
+ * Returns by how much this node's clock is ahead of the manager's, from the time in an answer that has just arrived. Undefined
+ * for managers before 0.4.0, which name no time.
+ */
+export function offsetFrom(
+  reply: { readonly nowMs: number },
+  clock: Pick<Clock, 'wallMs'>,
+): number | undefined {
+  return reply.nowMs > 0 ? clock.wallMs() - reply.nowMs : undefined;
+}
+
+/** Describes an offset. It is rounded, because the message of a condition must not change with each measurement. */
+export function offsetText(aheadMs: number, other: string): string {
+  const ms = Math.abs(aheadMs);
+  const [unit, unitMs] = UNITS.find(([, size]) => ms >= 0.95 * size) ?? UNITS[2];
+  const count = Math.round(ms / unitMs);
+  const direction = aheadMs > 0 ? 'ahead of' : 'behind';
+  return `the clock of this node is about ${count} ${unit}${count === 1 ? '' : 's'} ${direction} that of ${other}`;
+}

@@ -1,0 +1,114 @@
+import type { Clock } from '#proto/base/clock.ts';
+import type { ConditionReporter } from '#proto/base/conditions.ts';
+import { issuedAtMs } from '#proto/rpc/certificates.ts';
+import { ConditionKind } from '#proto/types/conditions.ts';
+import { CLOCK_REMEDY, OFFSET_MS_MAX, offsetFrom, offsetText } from './clock-offset.ts';
+import type { NodeIdentity } from './identity.ts';
+
+export interface ClockWatchModules {
+  readonly identity: Pick<NodeIdentity, 'validity'>;
+  /** Returns the addresses of the managers on other nodes, the one to ask first at the front. */
+  readonly otherManagers: () => readonly string[];
+  /** Asks a manager for its time. */
+  readonly askTime: (addr: string, signal: AbortSignal) => Promise<{ readonly nowMs: number }>;
+  /** Whether the last attempt to begin a session failed because of a certificate. */
+  readonly isCertificateRefused: () => boolean;
+  readonly renewNow: () => void;
+  readonly conditions: ConditionReporter;
+  readonly clock: Clock;
+}
+
+/** Managers are asked at this interval while something is wrong, and otherwise at the longer one. */
+const TICK_MS = 3_000;
+const ASK_EVERY_MS = 60_000;
+/** A leader whose clock is wrong issues one wrongly dated certificate after the other. */
+const RENEW_EVERY_MS = 300_000;
+/** A certificate that is dated this little ahead does no harm. */
+const DATED_AHEAD_MS_MAX = 30 * 60_000;
+
+/**
+ * Compares this node's clock with those of the managers, and sets the condition ClockOff if none of them agrees. While the clock
+ * is right, replaces a certificate that was issued by a wrong one.
+ */
+export class ClockWatch implements AsyncDisposable {
+  readonly #modules: ClockWatchModules;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+  /** Monotonic. */
+  #askAtMs = 0;
+  #renewAtMs = 0;
+
+  constructor(modules: ClockWatchModules) {
+    this.#modules = modules;
+    this.#running = this.#run(this.#stopping.signal);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopping.abort(new Error('stopping'));
+    await this.#running;
+    this.#modules.conditions.clear(ConditionKind.ClockOff);
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const { clock, isCertificateRefused } = this.#modules;
+    const origin = (): number => clock.wallMs() - clock.monotonicMs();
+    for (let originMs = origin(); !signal.aborted; ) {
+      if (Math.abs(origin() - originMs) > OFFSET_MS_MAX) [this.#askAtMs, this.#renewAtMs] = [0, 0];
+      originMs = origin();
+      if (clock.monotonicMs() >= this.#askAtMs || isCertificateRefused()) await this.#check(signal);
+      await clock.sleep(TICK_MS, signal).catch(() => undefined);
+    }
+  }
+
+  async #check(signal: AbortSignal): Promise<void> {
+    const { clock, conditions, identity, otherManagers } = this.#modules;
+    const addrs = otherManagers();
+    const offsets = await this.#offsets(addrs, signal);
+    if (signal.aborted) return;
+    const isAlone = addrs.length === 0;
+    const problem = isAlone ? undefined : clockProblem(offsets, identity.validity().fromMs - clock.wallMs());
+    if (problem !== undefined) return conditions.set(ConditionKind.ClockOff, problem);
+    conditions.clear(ConditionKind.ClockOff);
+    this.#askAtMs = clock.monotonicMs() + (offsets.length > 0 || isAlone ? ASK_EVERY_MS : ASK_EVERY_MS / 4);
+    if (offsets.length > 0 || isAlone) this.#maybeRenew();
+  }
+
+  /** Returns the offsets to the managers that answer. Asks only one if that one agrees. */
+  async #offsets(addrs: readonly string[], signal: AbortSignal): Promise<number[]> {
+    const { askTime, clock } = this.#modules;
+    const ask = (addr: string): Promise<number | undefined> =>
+      askTime(addr, signal).then(
+        (reply) => offsetFrom(reply, clock),
+        () => undefined,
+      );
+    const offsets = await Promise.all(addrs.slice(0, 1).map(ask));
+    if (!offsets.some(agrees)) offsets.push(...(await Promise.all(addrs.slice(1).map(ask))));
+    return offsets.filter((ms) => ms !== undefined);
+  }
+
+  #maybeRenew(): void {
+    const { clock, identity, renewNow } = this.#modules;
+    const validity = identity.validity();
+    const nowMs = clock.wallMs();
+    const isMisdated = issuedAtMs(validity) > nowMs + DATED_AHEAD_MS_MAX || validity.untilMs < nowMs;
+    if (!isMisdated || clock.monotonicMs() < this.#renewAtMs) return;
+    this.#renewAtMs = clock.monotonicMs() + RENEW_EVERY_MS;
+    renewNow();
+  }
+}
+
+function agrees(aheadMs: number | undefined): boolean {
+  return aheadMs !== undefined && Math.abs(aheadMs) <= OFFSET_MS_MAX;
+}
+
+/**
+ * Returns the message of the condition; undefined if nothing speaks against this node's clock. `validInMs` is the time until its
+ * certificate becomes valid, the only sign if no manager names its time.
+ */
+export function clockProblem(offsets: readonly number[], validInMs: number): string | undefined {
+  if (offsets.some(agrees)) return undefined;
+  const [nearestMs] = offsets.toSorted((a, b) => Math.abs(a) - Math.abs(b));
+  if (nearestMs !== undefined) return `${offsetText(nearestMs, 'the managers')}; ${CLOCK_REMEDY}`;
+  if (validInMs <= 0) return undefined;
+  return `the certificate of this node is not valid yet: its clock is behind that of the manager that issued it; ${CLOCK_REMEDY}`;
+}
