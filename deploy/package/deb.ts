@@ -37,6 +37,7 @@ export function buildDeb(repo: string, folder: string, opts: DebOpts = {}): stri
     for (const name of ['shoal', 'shoald']) link(root, `usr/bin/${name}`, `${PROGRAM}/deploy/bin/${name}`);
     for (const unit of ['shoal.service', 'shoal-shutdown.service', 'shoal.socket'])
       copy(root, unit, 'usr/lib/systemd/system');
+    copy(root, '90-shoal.conf', 'usr/lib/sysctl.d');
     copy(root, 'daemon.json', 'etc/shoal');
     const { version } = JSON.parse(readFileSync(join(repo, 'package.json'), 'utf8')) as { version: string };
     writeDebianDocs(repo, root, version);

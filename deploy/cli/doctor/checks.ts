@@ -1,8 +1,10 @@
 import type { LimitKind } from '#agent/core/linux/cgroups/cgroup-limits.ts';
+import type { TableSupport } from '#agent/net/kernel/probe.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { ProgramFault } from '../../node/program-versions.ts';
 import type { LinuxProgram } from '../../node/programs.ts';
 import { checkMeshRange, type RouteFacts } from './mesh-range.ts';
+import { checkTables } from './tables.ts';
 
 /** What a machine is and can do. Undefined values could not be determined. */
 export interface MachineFacts {
@@ -15,6 +17,8 @@ export interface MachineFacts {
   readonly programFaults: readonly ProgramFault[];
   /** File systems and protocols of the kernel that could not be used, also not after loading a module. */
   readonly missingFeatures: readonly string[];
+  /** Only root can try the tables. */
+  readonly tables: TableSupport | undefined;
   /** How this machine can encrypt overlay networks. */
   readonly encryptionModes: readonly EncryptionMode[];
   /** The limits of containers that the kernel cannot set. */
@@ -72,6 +76,7 @@ export function diagnose(facts: MachineFacts): Finding[] {
   return [
     checkKernel(facts),
     ...checkPrograms(facts),
+    ...checkTables(facts.tables),
     checkLimits(facts),
     ...checkSeccomp(facts),
     ...checkMeshRange(facts.routes),

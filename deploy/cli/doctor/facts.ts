@@ -17,6 +17,7 @@ import { readMounts } from '#agent/core/linux/files/mounts.ts';
 import { readMachine } from '#agent/core/linux/machine.ts';
 import { readSetting } from '#agent/core/linux/settings.ts';
 import { encryptionModes } from '#agent/net/encryption/modes.ts';
+import { inScratchNamespace, probeTables } from '#agent/net/kernel/probe.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { findProgram } from '../../node/find-program.ts';
@@ -35,17 +36,22 @@ const SYNC_WRITES = 20;
 
 /** Determines the facts about this machine. Changes nothing except that missing kernel modules are loaded. */
 export async function readMachineFacts(dataRoot: string): Promise<MachineFacts> {
+  const isRoot = process.getuid?.() === 0;
   const folder = existingParent(dataRoot);
   const { bavail, bsize } = statfsSync(folder);
   const machine = readMachine(readCgroupLayout());
   return {
     kernel: release(),
-    isRoot: process.getuid?.() === 0,
+    isRoot,
     missingPrograms: LINUX_PROGRAMS.filter(
       ({ name }) => !(name in VERSIONS_MIN) && findProgram(name) === undefined,
     ),
     programFaults: await programFaults(),
     missingFeatures: MODULES.filter((name) => !isLoadable(name)),
+    tables:
+      isRoot && findProgram('nft')
+        ? await probeTables(inScratchNamespace({ clock: systemClock }))
+        : undefined,
     encryptionModes: await encryptionModes({ clock: systemClock }),
     missingLimits: machine.missingLimits ?? [],
     hasSeccomp: machine.seccomp,

@@ -46,7 +46,8 @@ export function writeArchive(repo: string, folder: string, architecture: Archite
   writeLinuxPrograms(join(program, 'linux'), join(PLACE, 'linux'), node, architecture);
   copyFileSync(join(import.meta.dirname, 'install.sh'), join(folder, 'install.sh'));
   copyFileSync(join(repo, 'LICENSE'), join(folder, 'LICENSE'));
-  for (const name of ['daemon.json', 'shoal.socket']) copyFileSync(join(UNITS, name), join(folder, name));
+  for (const name of ['daemon.json', 'shoal.socket', '90-shoal.conf'])
+    copyFileSync(join(UNITS, name), join(folder, name));
   for (const name of ['shoal.service', 'shoal-shutdown.service']) {
     const unit = readFileSync(join(UNITS, name), 'utf8');
     writeFileSync(join(folder, name), unit.replace('/usr/bin/shoald', '/usr/local/bin/shoald'));

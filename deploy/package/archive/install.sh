@@ -7,6 +7,7 @@ set -eu
 program=/opt/shoal
 data=/var/lib/shoal
 units=/etc/systemd/system
+sysctl_file=/etc/sysctl.d/90-shoal.conf
 from=$(cd "$(dirname "$0")" && pwd)
 
 say() { printf '%s\n' "$*"; }
@@ -83,6 +84,9 @@ start() {
     say 'Installed. This machine has no systemd; start the daemon with: shoald --group shoal'
     return 0
   fi
+  say "Writing $sysctl_file, so that udev keeps the settings of Shoal's network devices"
+  mkdir -p "${sysctl_file%/*}"
+  cp "$from/90-shoal.conf" "$sysctl_file"
   say "Adding shoal.service, shoal-shutdown.service and shoal.socket to $units, and starting them"
   cp "$from/shoal.service" "$from/shoal-shutdown.service" "$from/shoal.socket" "$units/"
   systemctl daemon-reload
@@ -96,7 +100,7 @@ stop() {
     say 'Stopping shoal.service'
     systemctl disable --quiet --now shoal.socket shoal.service || true
     systemctl stop shoal-shutdown.service 2>/dev/null || true
-    rm -f "$units/shoal.service" "$units/shoal-shutdown.service" "$units/shoal.socket"
+    rm -f "$units/shoal.service" "$units/shoal-shutdown.service" "$units/shoal.socket" "$sysctl_file"
     systemctl daemon-reload
   fi
 }

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { KERNEL_FEATURES } from '#agent/net/plan/state/kernel-features.ts';
 import { diagnose, type MachineFacts } from '#deploy/cli/doctor/checks.ts';
 import { parseRouteFacts } from '#deploy/cli/doctor/mesh-range.ts';
 
@@ -7,6 +8,7 @@ const GOOD: MachineFacts = {
   isRoot: true,
   missingPrograms: [],
   missingFeatures: [],
+  tables: { missing: [] },
   encryptionModes: ['esp', 'userspace'],
   programFaults: [],
   missingLimits: ['block I/O weight'],
@@ -45,6 +47,15 @@ test('doctor: each problem is named, with advice', (t) => {
       'warning: the program ps is missing: docker top fails',
     ],
     [{ encryptionModes: [] }, 'warning: this machine cannot take part in encrypted overlay networks'],
+    [
+      { tables: { missing: KERNEL_FEATURES.filter(({ name }) => name === 'timeouts') } },
+      'warning: the kernel lacks CONFIG_NF_CONNTRACK_TIMEOUT: closed connections to published ports are tracked for 2 minutes instead of 10 seconds',
+    ],
+    [
+      { tables: { missing: KERNEL_FEATURES.filter(({ name }) => name === 'nat'), error: 'refused' } },
+      "error: the kernel lacks CONFIG_NFT_NAT: Shoal's nftables tables need it",
+    ],
+    [{ tables: { missing: [], error: 'refused' } }, "error: Shoal's nftables tables do not load: refused"],
     [{ missingFeatures: ['vxlan'] }, 'error: the kernel has no vxlan'],
     [
       { missingLimits: ['memory', 'swap'] },
