@@ -28,8 +28,8 @@ export function volumeRoutes({ engine }: { engine: Engine }): Route[] {
     {
       method: 'DELETE',
       path: '/volumes/{name}',
-      handle: ({ params, query }) => {
-        volumes.remove(params['name'] as string, boolQuery(query, 'force'));
+      handle: async ({ params, query }) => {
+        await volumes.remove(params['name'] as string, boolQuery(query, 'force'));
         return emptyReply();
       },
     },

@@ -23,6 +23,7 @@ import { Execs } from './execs/execs.ts';
 import { watchHealth } from './execs/health.ts';
 import { cgroupOf } from './execs/usage.ts';
 import { ContainerFiles } from './files/container-files.ts';
+import { FileHelpers } from './files/helpers/file-helpers.ts';
 import { type ImageSource, RootFilesystems } from './files/rootfs.ts';
 import { LocalVolumes } from './files/volumes.ts';
 import { removeGroupIfEmpty } from './linux/cgroups/cgroup.ts';
@@ -36,6 +37,7 @@ import { CgroupMoves } from './linux/cgroups/cgroup-moves.ts';
 import { SupervisorGroup } from './linux/cgroups/cgroup-supervisors.ts';
 import { watchOomKills } from './linux/cgroups/oom-watch.ts';
 import { closeExecRoot, openExecRoot } from './linux/files/exec-root.ts';
+import { requireOpenat2 } from './linux/files/handle.ts';
 import { readMachine } from './linux/machine.ts';
 import { routedSubnets } from './linux/net/routes.ts';
 import { ExitWatch } from './linux/processes/exit-watch.ts';
@@ -86,6 +88,7 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   // Other parts of the node keep their files beside this folder.
   const opts = { ...given, execRoot: join(given.execRoot, 'engine') };
   checkDefaults(opts.defaults ?? {});
+  requireOpenat2();
   await using stack = new AsyncDisposableStack();
   mkdirSync(opts.dataRoot, { recursive: true, mode: 0o711 });
   const describes = ['containers', 'volumes'].map((name) => join(opts.dataRoot, name));
@@ -159,6 +162,7 @@ function makeParts(
   stack.defer(() => removeGroups(opts, cgroups));
   const { spawner, runtime } = openRuntime(opts, cgroups, { clock, log }, stack);
   stack.defer(() => closeRuntime(opts, runtime, containers));
+  const helpers = stack.use(new FileHelpers({ silenceMsMax: opts.fileSilenceMsMax }, { clock }));
   return {
     ...{
       opts,
@@ -178,9 +182,18 @@ function makeParts(
       runtime,
     },
     rootfs: new RootFilesystems({ dataRoot: opts.dataRoot }, { images }),
+    helpers,
     volumes: new LocalVolumes(
       { folder: join(opts.dataRoot, 'volumes') },
-      { table: state.volumes, events, clock, random, usedBy: (name) => volumeUsers(containers, name) },
+      {
+        table: state.volumes,
+        events,
+        clock,
+        random,
+        log,
+        helpers,
+        usedBy: (name) => volumeUsers(containers, name),
+      },
     ),
     networks: new LocalNetworks({
       table: state.networks,

@@ -6,6 +6,7 @@ import type { ContainerSet } from './containers/container-set.ts';
 import type { EngineDefaults } from './defaults.ts';
 import type { AttachableNetworks } from './engine.ts';
 import type { EventBus } from './events.ts';
+import type { FileHelpers } from './files/helpers/file-helpers.ts';
 import type { ImageSource, RootFilesystems } from './files/rootfs.ts';
 import type { LocalVolumes } from './files/volumes.ts';
 import type { CgroupLayout } from './linux/cgroups/cgroup-layout.ts';
@@ -36,6 +37,8 @@ export interface EngineOpts {
   readonly conmon?: string;
   /** Number of shells that start containers. */
   readonly spawnWorkers?: number;
+  /** An operation on a file system that does not answer fails after this time. */
+  readonly fileSilenceMsMax?: number;
 }
 
 /** The shared parts of the engine. Each class declares the few that it uses. */
@@ -52,6 +55,7 @@ export interface EngineParts {
   readonly events: EventBus;
   readonly images: ImageSource;
   readonly rootfs: RootFilesystems;
+  readonly helpers: FileHelpers;
   readonly volumes: LocalVolumes;
   readonly networks: LocalNetworks;
   /** The cluster's networks. */

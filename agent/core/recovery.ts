@@ -103,7 +103,7 @@ async function ensureNetworks(parts: EngineParts, running: readonly Container[])
 async function adopt(container: Container, parts: EngineParts, modules: Modules): Promise<void> {
   const { runtime, volumes, clock } = parts;
   const { init, conmon } = container.run;
-  for (const { name } of container.spec.mounts) if (name !== undefined) volumes.adopt(name, container.id);
+  volumes.adopt(container.spec.mounts, container.id);
   const exit = readExit(runtime.exitFolder, container.id);
   const lives = init !== undefined && isAlive(init);
   if (exit || !lives || (conmon && !isAlive(conmon))) {

@@ -31,8 +31,8 @@ export function containerFileRoutes({ engine }: { engine: Engine }): Route[] {
   ];
 }
 
-function changes({ files }: Engine, params: ApiRequest['params']): Reply {
-  const found = files.changes(params['id'] as string);
+async function changes({ files }: Engine, params: ApiRequest['params']): Promise<Reply> {
+  const found = await files.changes(params['id'] as string);
   return json(found.length > 0 ? found : null);
 }
 

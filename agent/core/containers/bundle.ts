@@ -1,13 +1,22 @@
-import { chownSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fchownSync,
+  mkdirSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
 import { engineGroup, resolverOf } from '../defaults.ts';
 import { accountsIn } from '../files/accounts.ts';
-import { readMounts } from '../linux/files/mounts.ts';
+import type { MountSource } from '../files/mount-sources.ts';
+import { openWithoutWaiting } from '../linux/files/handle.ts';
+import { mountOf } from '../linux/files/mounts.ts';
 import type { Machine } from '../linux/machine.ts';
 import { applicableProfile, hasAppArmor } from '../linux/security/apparmor.ts';
-import type { UserNamespace } from '../linux/security/user-namespace.ts';
 import { MS, mount } from '../linux/sys.ts';
 import { hostsFile, type NetworkFacts, resolvFile } from '../networks/etc-files.ts';
 import { linkedHosts, linkVariables, requireRunningLinks, runningLinks } from '../networks/links.ts';
@@ -19,12 +28,12 @@ import { appArmorProfile, seccompChoice } from '../oci/security.ts';
 import type { OciConfig, OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
 import type { EngineOpts, EngineParts } from '../parts.ts';
-import { containerToJoin, mountSourceOf, namespacesOf, userNamespaceOf } from './namespaces.ts';
+import { containerToJoin, namespacesOf, userNamespaceOf } from './namespaces.ts';
 import type { ContainerSpec, MountPoint } from './record.ts';
 
 type Parts = Pick<
   EngineParts,
-  'opts' | 'machine' | 'containers' | 'networks' | 'seccomp' | 'runtime' | 'userNamespace'
+  'opts' | 'log' | 'machine' | 'containers' | 'networks' | 'seccomp' | 'runtime' | 'userNamespace'
 >;
 
 const INIT_PROGRAMS = [
@@ -34,6 +43,15 @@ const INIT_PROGRAMS = [
   '/usr/bin/docker-init',
 ];
 const INIT_PLACE = '/sbin/docker-init';
+const REWRITE = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC;
+
+/** What the starter has prepared for a container. */
+interface Prepared {
+  readonly sandbox: Sandbox | undefined;
+  readonly sources: readonly MountSource[];
+  /** Added to the mounts of the spec. */
+  readonly mounts: readonly OciMount[];
+}
 
 /** Returns the control group path of a container, below the root of each hierarchy. */
 export function cgroupPath(
@@ -53,14 +71,8 @@ export class BundleWriter {
     this.#parts = parts;
   }
 
-  /** `mounts` are added to those of the spec. */
-  async write(
-    spec: ContainerSpec,
-    sandbox: Sandbox | undefined,
-    mounts: readonly OciMount[] = [],
-  ): Promise<void> {
-    const filter = await this.#seccomp(spec);
-    const config = this.#config(spec, { sandbox, filter, mounts });
+  async write(spec: ContainerSpec, prepared: Prepared): Promise<void> {
+    const config = this.#config(spec, prepared, await this.#seccomp(spec));
     writeFileSync(join(this.#parts.runtime.bundle(spec.id), 'config.json'), JSON.stringify(config));
   }
 
@@ -75,11 +87,8 @@ export class BundleWriter {
 
   #config(
     spec: ContainerSpec,
-    {
-      sandbox,
-      filter,
-      mounts,
-    }: { sandbox: Sandbox | undefined; filter: string | undefined; mounts: readonly OciMount[] },
+    { sandbox, sources, mounts }: Prepared,
+    filter: string | undefined,
   ): OciConfig {
     const { opts, machine, containers } = this.#parts;
     const { config, hostConfig } = spec;
@@ -105,7 +114,10 @@ export class BundleWriter {
         ...this.#sharedMemory(spec),
         ...this.#etcFiles(spec, sandbox),
         ...(withInit ? [bindMount(initProgram(), INIT_PLACE, ['bind', 'ro'])] : []),
-        ...spec.mounts.filter(({ type }) => type !== 'image').map((point) => ociMount(point, users, machine)),
+        ...spec.mounts
+          .filter(({ type }) => type === 'tmpfs')
+          .map(({ destination, options = [] }) => tmpfsMount(destination, options)),
+        ...sources.map((source) => ociMount(source, machine)),
         ...mounts,
       ],
       cgroupsPath: cgroupPath(opts, spec),
@@ -174,8 +186,18 @@ export class BundleWriter {
     const resolv = resolvFile({ hostConfig }, network, machine);
     const owner = userNamespaceOf(spec, this.#parts)?.root;
     const write = (name: string, text: string): void => {
-      writeFileSync(join(folder, name), text);
-      if (owner) chownSync(join(folder, name), owner.uid, owner.gid);
+      const fd = openWithoutWaiting(join(folder, name), REWRITE);
+      if (fd === undefined)
+        return this.#parts.log.warn('cannot update a file of a container that holds a lease on it', {
+          container: spec.id,
+          file: `/etc/${name}`,
+        });
+      try {
+        writeFileSync(fd, text);
+        if (owner) fchownSync(fd, owner.uid, owner.gid);
+      } finally {
+        closeSync(fd);
+      }
     };
     write('hosts', hostsFile(spec, network, machineFile('/etc/hosts')));
     write('hostname', `${this.hostnameOf(spec)}\n`);
@@ -196,21 +218,15 @@ function machineFile(path: string): string {
   }
 }
 
-function ociMount(point: MountPoint, users: UserNamespace | undefined, machine: Machine): OciMount {
-  if (point.type === 'tmpfs') return tmpfsMount(point.destination, point.options ?? []);
-  if (!existsSync(point.source))
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `invalid mount config for type "bind": bind source path does not exist: ${point.source}`,
-    );
+function ociMount({ point, source, isFile, restrictions }: MountSource, machine: Machine): OciMount {
+  if (point.type === 'image') return bindMount(source, point.destination, ['rbind', 'ro', 'rprivate']);
   const bind = point.nonRecursive ? 'bind' : 'rbind';
   const propagation = point.propagation || 'rprivate';
-  const source = mountSourceOf(users, point);
   // Nothing is mounted below a file, and crun refuses recursive options for it.
-  const isFile = !statSync(source).isDirectory();
   return bindMount(source, point.destination, [
     bind,
     accessOption(isFile ? { rw: point.rw, nonRecursive: true } : point, machine),
+    ...restrictions,
     // crun binds recursively if any option is recursive.
     point.nonRecursive ? propagation.replace(/^r/, '') : propagation,
   ]);
@@ -230,13 +246,6 @@ function rootPropagation(mounts: readonly MountPoint[]): string | undefined {
   }
   if (shared.length > 0) return 'shared';
   return wanted.includes('slave') ? 'rslave' : undefined;
-}
-
-function mountOf(path: string): ReturnType<typeof readMounts>[number] | undefined {
-  return readMounts()
-    .filter(({ target }) => target === '/' || path === target || path.startsWith(`${target}/`))
-    .sort((a, b) => a.target.length - b.target.length)
-    .at(-1);
 }
 
 function initProgram(): string {

@@ -1,4 +1,4 @@
-import { mkdirSync } from 'node:fs';
+import { lstatSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
@@ -7,10 +7,13 @@ import type { TaskExtras } from '../engine.ts';
 import { ContainerIo } from '../execs/io.ts';
 import type { PlannedMount } from '../files/mount-config.ts';
 import { planMounts } from '../files/mount-points.ts';
+import { missingSource, subjectOf } from '../files/mount-sources.ts';
 import type { ImageForContainers } from '../files/rootfs.ts';
 import type { Platform } from '../image/oci.ts';
 import { canRunOn, formatPlatform, parsePlatform, platformWarnings } from '../image/platform.ts';
-import { copyFolder, isEmptyFolder } from '../linux/files/copy.ts';
+import { isEmptyFolder } from '../linux/files/folder.ts';
+import { unlessMissing } from '../linux/files/handle.ts';
+import { isLocalPath } from '../linux/files/local-paths.ts';
 import { pathInRoot } from '../linux/files/root-path.ts';
 import { hasAppArmor } from '../linux/security/apparmor.ts';
 import { checkedContainerName, randomId } from '../names.ts';
@@ -29,6 +32,7 @@ import {
   type ContainerSpec,
   type EndpointRecord,
   imagesOf,
+  type MountPoint,
   NEW_RUN,
   timestamp,
 } from './record.ts';
@@ -48,7 +52,7 @@ type Parts = Pick<
   | 'rootfs'
   | 'volumes'
   | 'networks'
-  | 'spawner'
+  | 'helpers'
   | 'userNamespace'
 >;
 
@@ -177,6 +181,7 @@ export class Creator {
   async #make(planned: ContainerSpec): Promise<Container> {
     const { rootfs, state } = this.#parts;
     const mounts = await this.#mounts(planned);
+    await this.#findBindSources(mounts);
     const spec = { ...planned, mounts: mounts.map(({ mount }) => mount) };
     try {
       await rootfs.create(spec.id, imagesOf(spec));
@@ -206,34 +211,42 @@ export class Creator {
     });
   }
 
-  /** Fills new volumes with the image's files at their mount points. */
-  async #copyUp(spec: ContainerSpec, planned: readonly PlannedMount[]): Promise<void> {
-    const names = planned.flatMap(({ mount, copyUp }) =>
-      copyUp && mount.name !== undefined ? [mount.name] : [],
-    );
-    const { volumes } = this.#parts;
-    // A volume with options, such as a bind mount or NFS, shows its content only while it is mounted.
-    const used: string[] = [];
-    try {
-      for (const name of names) {
-        volumes.use(name, spec.id);
-        used.push(name);
-      }
-      await this.#fill(spec, planned);
-    } finally {
-      for (const name of used) volumes.release(name, spec.id);
+  /** Creates the missing sources of bind mounts, or refuses them. */
+  async #findBindSources(planned: readonly PlannedMount[]): Promise<void> {
+    for (const { mount, ifMissing } of planned) {
+      if (ifMissing === undefined) continue;
+      const args = { path: mount.source, create: ifMissing === 'create' };
+      if ((await this.#parts.helpers.probe(subjectOf(mount), args)) === 'missing') throw missingSource(mount);
     }
   }
 
-  async #fill(spec: ContainerSpec, planned: readonly PlannedMount[]): Promise<void> {
-    const { rootfs, spawner, opts } = this.#parts;
-    const empty = planned.filter(({ mount, copyUp }) => copyUp && isEmptyFolder(mount.source));
-    if (empty.length === 0) return;
+  /** Fills new volumes with the image's files at their mount points. */
+  async #copyUp(spec: ContainerSpec, planned: readonly PlannedMount[]): Promise<void> {
+    const mounts = planned.filter(({ copyUp }) => copyUp).map(({ mount }) => mount);
+    const { volumes } = this.#parts;
+    try {
+      // A volume with options, such as a bind mount or NFS, shows its content only while it is mounted.
+      await volumes.use(mounts, spec.id);
+      await this.#fill(
+        spec,
+        mounts.filter(({ source }) => !isLocalPath(source) || isEmptyFolder(source)),
+      );
+    } finally {
+      await volumes.release(mounts, spec.id);
+    }
+  }
+
+  async #fill(spec: ContainerSpec, mounts: readonly MountPoint[]): Promise<void> {
+    const { rootfs, helpers, opts } = this.#parts;
+    if (mounts.length === 0) return;
     const views = join(opts.execRoot, 'v');
     mkdirSync(views, { recursive: true, mode: 0o700 });
     await rootfs.withImage(spec.imageId, join(views, spec.id), async (root) => {
-      for (const { mount } of empty)
-        await copyFolder(pathInRoot(root, mount.destination), mount.source, spawner);
+      for (const mount of mounts) {
+        const from = pathInRoot(root, mount.destination);
+        if (unlessMissing(() => lstatSync(from))?.isDirectory())
+          await helpers.run(subjectOf(mount), 'fill', { from, volume: mount.source });
+      }
     });
   }
 }

@@ -1,13 +1,12 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Sandbox } from '../../net/node-network.ts';
-import { mountedPart } from '../files/subpath.ts';
 import { namespaceFile } from '../linux/processes/process.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
 import type { Namespaces } from '../oci/config.ts';
 import type { EngineParts } from '../parts.ts';
 import type { Container } from './container.ts';
 import type { ContainerSet } from './container-set.ts';
-import type { ContainerSpec, MountPoint } from './record.ts';
+import type { ContainerSpec } from './record.ts';
 
 /** Returns the container named by a mode such as `container:NAME`; undefined for other modes. */
 export function containerToJoin(mode: string | undefined, containers: ContainerSet): Container | undefined {
@@ -21,16 +20,6 @@ export function userNamespaceOf(
   { userNamespace }: Pick<EngineParts, 'userNamespace'>,
 ): UserNamespace | undefined {
   return hostConfig.UsernsMode === 'host' ? undefined : userNamespace;
-}
-
-/**
- * Returns the source path of a mount. For a container in a user namespace, volumes are mounted with mapped owners;
- * host folders keep theirs.
- */
-export function mountSourceOf(users: UserNamespace | undefined, point: MountPoint): string {
-  const { name, source } = point;
-  const root = name === undefined || users === undefined ? source : users.mappedUnlessMounted(source);
-  return mountedPart(root, point);
 }
 
 /** Returns true if the container needs a new network namespace with interfaces. */

@@ -45,7 +45,9 @@ export class Remover implements AsyncDisposable {
     this.#modules.execs.forget(container);
     await this.#modules.starter.leftCluster(container);
     containers.remove(container);
-    if (volumes) for (const { name, anonymous } of mounts) if (name && anonymous) this.#removeVolume(name);
+    if (volumes)
+      for (const { name, anonymous } of mounts)
+        if (name && anonymous) this.#inBackground(this.#removeVolume(name));
     // After this line the container is removed. If the daemon crashes, the next one deletes the remaining files.
     state.deleteContainer(id);
     await state.committed();
@@ -68,10 +70,10 @@ export class Remover implements AsyncDisposable {
   }
 
   /** Keeps the volume if another container uses it too (`--volumes-from`). */
-  #removeVolume(name: string): void {
+  async #removeVolume(name: string): Promise<void> {
     const { volumes, log } = this.#parts;
     try {
-      if (volumes.users(name).length === 0) volumes.remove(name, true);
+      if (volumes.users(name).length === 0) await volumes.remove(name, true);
     } catch (error) {
       log.warn('cannot remove an anonymous volume', { volume: name, err: error });
     }

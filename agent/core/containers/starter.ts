@@ -6,7 +6,7 @@ import type { Sandbox, SandboxRequest } from '../../net/node-network.ts';
 import { resolverOf, storedCgroupParent } from '../defaults.ts';
 import type { ClusterAttachment } from '../engine.ts';
 import { STARTING } from '../execs/health-state.ts';
-import { mountImages } from '../files/image-mounts.ts';
+import { prepareSources } from '../files/mount-sources.ts';
 import { Cgroup } from '../linux/cgroups/cgroup.ts';
 import { pathsIn, unmountIfMountedAsync } from '../linux/files/mounts.ts';
 import { isAlive, setOomScore, signalPid } from '../linux/processes/process.ts';
@@ -50,6 +50,7 @@ export type StarterParts = Pick<
   | 'cgroups'
   | 'cgroupMoves'
   | 'events'
+  | 'helpers'
   | 'attachable'
   | 'net'
   | 'networks'
@@ -95,7 +96,7 @@ export class Starter implements AsyncDisposable {
   }
 
   async #startOrThrow(container: Container, files: readonly MemoryFile[]): Promise<void> {
-    const { runtime, rootfs, cgroupMoves, networks } = this.#parts;
+    const { runtime, rootfs, cgroupMoves, networks, helpers, volumes } = this.#parts;
     cgroupMoves.prepareMove();
     const attachments = await this.#resolveSettings(container);
     const { spec } = container;
@@ -104,14 +105,19 @@ export class Starter implements AsyncDisposable {
     mkdirSync(join(bundle, 'rootfs'), { recursive: true, mode: 0o700 });
     const users = userNamespaceOf(spec, this.#parts);
     if (users) allowTraversal(bundle, users.root.gid);
-    for (const { name } of spec.mounts) if (name !== undefined) this.#parts.volumes.use(name, spec.id);
+    await volumes.use(spec.mounts, spec.id);
+    const sources = await prepareSources(spec.mounts, runtime.mountsFolder(spec.id), {
+      rootfs,
+      users,
+      helpers,
+      volumes,
+    });
     if (usesHostGateway(spec.hostConfig)) await networks.ensure(networks.find('bridge'));
     const [sandbox] = await settleBoth(
       needsSandbox(spec) ? this.#openSandbox(spec, attachments) : Promise.resolve(undefined),
       rootfs.mount(spec.id, spec.imageId, join(bundle, 'rootfs'), users),
     );
-    const images = mountImages(spec.mounts, runtime.imagesFolder(spec.id), { rootfs, users });
-    await this.#bundles.write(spec, sandbox, [...images, ...writeMemoryFiles(bundle, files, users)]);
+    await this.#bundles.write(spec, { sandbox, sources, mounts: writeMemoryFiles(bundle, files, users) });
     const supervised = await runtime.create(this.#supervision(spec));
     const { OomScoreAdj = 0 } = spec.hostConfig;
     if (users && OomScoreAdj < 0) setOomScore(supervised.init.pid, OomScoreAdj);
@@ -125,8 +131,8 @@ export class Starter implements AsyncDisposable {
     emitContainer(events, container, 'start');
     // The container's mount namespace keeps its file systems. Unmounting them on the host keeps the mount table short;
     // every entry slows later starts.
-    const images = pathsIn(runtime.imagesFolder(container.id));
-    for (const path of [join(runtime.bundle(container.id), 'rootfs'), ...images])
+    const sources = pathsIn(runtime.mountsFolder(container.id));
+    for (const path of [join(runtime.bundle(container.id), 'rootfs'), ...sources])
       await unmountIfMountedAsync(path);
   }
 
@@ -217,6 +223,10 @@ export class Starter implements AsyncDisposable {
     const init = this.#parts.runtime.initOf(container.id);
     if (init) signalPid(init.pid, SIGKILL);
     container.io.finish();
+    // The kernel writes the whole file system of the writable layer to its disk. The next step reports a failure.
+    await unmountIfMountedAsync(join(this.#parts.runtime.bundle(container.id), 'rootfs')).catch(
+      () => undefined,
+    );
     await this.releaseResources(container);
   }
 
@@ -237,12 +247,7 @@ export class Starter implements AsyncDisposable {
       ['control group', () => this.cgroup(spec).remove()],
       ['bundle', () => runtime.forget(spec.id)],
       ['network', () => (needsSandbox(spec) ? this.#closeSandbox(container, sandbox) : undefined)],
-      [
-        'volumes',
-        () => {
-          for (const { name } of spec.mounts) if (name !== undefined) volumes.release(name, spec.id);
-        },
-      ],
+      ['volumes', () => volumes.release(spec.mounts, spec.id)],
     ];
     for (const [what, act] of steps) {
       try {

@@ -4,7 +4,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
 import { userNamespaceOf } from '../containers/namespaces.ts';
-import { accountsIn } from '../files/accounts.ts';
+import { localAccountsOf } from '../files/accounts.ts';
 import { type ExecProcess, startExec } from '../linux/processes/exec-process.ts';
 import { rootOf, signalProcess } from '../linux/processes/process.ts';
 import { RuntimeFailure } from '../linux/processes/runtime-failure.ts';
@@ -16,7 +16,7 @@ import { requestedCapabilities } from '../oci/capabilities.ts';
 import { capabilitySets, hasNoNewPrivileges, mergeEnv, ociUser, processEnv } from '../oci/config.ts';
 import { rlimitsOf } from '../oci/resources.ts';
 import type { OciProcess } from '../oci/types.ts';
-import { resolveUser } from '../oci/user.ts';
+import { type Accounts, resolveUser } from '../oci/user.ts';
 import type { EngineParts } from '../parts.ts';
 
 /** The settings of a command to run in a container (POST /containers/{id}/exec). */
@@ -56,6 +56,7 @@ type Parts = Pick<
   | 'cgroupMoves'
   | 'containers'
   | 'events'
+  | 'helpers'
   | 'runtime'
   | 'spawner'
   | 'clock'
@@ -161,12 +162,12 @@ export class Execs {
     }
   }
 
-  #run(exec: Exec): Promise<ExecProcess> {
+  async #run(exec: Exec): Promise<ExecProcess> {
     const { runtime, spawner, clock, opts } = this.#parts;
     const { attachStdin, attachStdout, attachStderr } = exec.config;
-    const process = this.#process(exec);
+    const process = this.#process(exec, await this.#accountsOf(exec.container));
     const owner = this.#ownerOf(process, exec.container);
-    return startExec(
+    return await startExec(
       {
         folder: join(opts.execRoot, 'x', exec.id.slice(0, 16)),
         containerId: exec.container.id,
@@ -180,6 +181,12 @@ export class Execs {
     );
   }
 
+  async #accountsOf({ name, run }: Container): Promise<Accounts> {
+    const pid = run.init?.pid ?? 0;
+    const subject = `/etc/passwd or /etc/group in container ${name}`;
+    return localAccountsOf(pid) ?? (await this.#parts.helpers.run(subject, 'accounts', rootOf(pid)));
+  }
+
   /** Returns the host uid and gid of a process in a user namespace; undefined without one. */
   #ownerOf({ user }: OciProcess, { spec }: Container): { uid: number; gid: number } | undefined {
     const maps = userNamespaceOf(spec, this.#parts)?.maps;
@@ -188,14 +195,10 @@ export class Execs {
     return uid === undefined || gid === undefined ? undefined : { uid, gid };
   }
 
-  #process({ container, config: execConfig }: Exec): OciProcess {
+  #process({ container, config: execConfig }: Exec, accounts: Accounts): OciProcess {
     const { config, hostConfig } = container.spec;
     const { machine } = this.#parts;
-    const user = resolveUser(
-      execConfig.user || config.User || '',
-      hostConfig.GroupAdd ?? [],
-      accountsIn(rootOf(container.run.init?.pid ?? 0)),
-    );
+    const user = resolveUser(execConfig.user || config.User || '', hostConfig.GroupAdd ?? [], accounts);
     const fromLinks = linkVariables(container.name, runningLinks(container.spec, this.#parts.containers));
     const env = new Map(
       processEnv(

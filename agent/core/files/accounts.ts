@@ -1,4 +1,8 @@
+import { readFileSync } from 'node:fs';
+import { ShoalError } from '#proto/base/errors.ts';
 import { Handle, readTextInRoot, unlessMissing } from '../linux/files/handle.ts';
+import { parseMountInfo } from '../linux/files/mounts.ts';
+import { rootOf } from '../linux/processes/process.ts';
 import type { Accounts } from '../oci/user.ts';
 
 /** Enough for 50,000 users, and parsed on the main thread. */
@@ -7,6 +11,22 @@ const BYTES_MAX = 4 * 1024 * 1024;
 /** Reads the users and groups of a root file system. Throws as `readTextInRoot` does. */
 export function accountsIn(root: string, opts: { sameMount?: boolean } = {}): Accounts {
   return { passwd: accountFileIn(root, '/etc/passwd', opts), group: accountFileIn(root, '/etc/group', opts) };
+}
+
+/**
+ * Like `accountsIn` for a running container, without the risk of waiting for a server: returns undefined unless both files
+ * are on the container's own overlay mount.
+ */
+export function localAccountsOf(pid: number): Accounts | undefined {
+  try {
+    // A process may have changed its root to a volume.
+    const mounts = parseMountInfo(readFileSync(`/proc/${pid}/mountinfo`, 'latin1'));
+    if (mounts.findLast(({ target }) => target === '/')?.type !== 'overlay') return undefined;
+    return accountsIn(rootOf(pid), { sameMount: true });
+  } catch (error) {
+    if (error instanceof ShoalError) throw error;
+    return undefined;
+  }
 }
 
 /** Returns the text of /etc/passwd or /etc/group; '' if the file is missing. */

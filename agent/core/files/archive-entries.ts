@@ -1,10 +1,11 @@
-import { lstatSync, type Stats, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import type { Stats } from 'node:fs';
+import { basename, dirname, normalize } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
-import { nameOf, pathOf, type TarEntry, type TarSink } from '../image/tar/entry.ts';
+import { nameOf, type TarEntry, type TarSink } from '../image/tar/entry.ts';
 import { headerOf, paddingOf, TAR_END } from '../image/tar/writer.ts';
 import { contentOf, entryOf, itemsOf, typeOf } from '../image/tree/tree-reader.ts';
-import { pathInRoot } from '../linux/files/root-path.ts';
+import { Handle, unlessMissing } from '../linux/files/handle.ts';
+import { linkTarget, resolveLinks } from '../linux/files/root-path.ts';
 import { type IdMaps, type IdRange, toContainerId, toHostId } from '../linux/security/id-map.ts';
 
 const PIECE_BYTES = 64 * 1024;
@@ -20,41 +21,56 @@ export interface PathStat {
   readonly linkTarget: string;
 }
 
-/** The host folder of a container's root file system, and the name by which the client called the container. */
+/** The root folder of a container, and the name by which the client called the container. */
 export interface ContainerRoot {
-  readonly folder: string;
+  readonly folder: Handle;
   readonly container: string;
   /** Id maps of the container's user namespace: archives hold the owner ids that the container sees. */
   readonly idMaps?: IdMaps | undefined;
 }
 
+/** An open file of a container. */
+interface FoundFile extends Disposable {
+  readonly name: string;
+  readonly file: Handle;
+  /** Path through the descriptor of its folder, for calls that follow no symbolic link. */
+  readonly path: string;
+}
+
 /**
- * Finds a container path on the host. A symbolic link in the last part is followed only if the path ends with a
- * slash or a dot, and must then lead to a folder.
+ * Opens a path of a container. A symbolic link in the last part is followed only if the path ends with a slash or a
+ * dot, and must then lead to a folder.
  */
-export function findOnHost(root: ContainerRoot, path: string): { host: string; name: string; stats: Stats } {
-  const name = basename(path) || '/';
-  const inside = path.endsWith('/') || name === '.';
-  const host = inside
-    ? pathInRoot(root.folder, path)
-    : join(pathInRoot(root.folder, dirname(path)), basename(path));
-  const stats = statsOf(root, host);
-  if (stats === undefined || (inside && !stats.isDirectory())) throw notFound(root, path);
-  return { host, name, stats };
+function findFile(root: ContainerRoot, path: string): FoundFile {
+  const last = basename(path);
+  const inside = path.endsWith('/') || last === '.' || last === '..';
+  using stack = new DisposableStack();
+  const folder = stack.use(unlessMissing(() => root.folder.inRoot(inside ? path : dirname(path))));
+  if (folder === undefined) throw notFound(root, path);
+  const below = `${folder.path}/${inside ? '.' : last}`;
+  const file = stack.use(unlessMissing(() => Handle.openUnfollowed(below)));
+  if (file === undefined) throw notFound(root, path);
+  const open = stack.move();
+  const name = (last === '..' ? basename(normalize(path)) : last) || '/';
+  return { name, file, path: below, [Symbol.dispose]: () => open.dispose() };
 }
 
-/** Returns the host path of a folder in a container. The root itself may be a symbolic link, like /proc/PID/root. */
-export function folderAt(root: ContainerRoot, path: string): string {
-  const folder = pathInRoot(root.folder, path);
-  const stats = statsOf(root, folder);
-  if (stats === undefined) throw notFound(root, path);
-  if (!stats.isDirectory()) throw new ShoalError('INVALID_ARGUMENT', 'extraction point is not a directory');
-  return folder;
+/** Opens a folder of a container. */
+export function folderAt(root: ContainerRoot, path: string): Handle {
+  const folder = unlessMissing(() => root.folder.inRoot(path));
+  if (folder === undefined) throw notFound(root, path);
+  if (folder.stat().isDirectory()) return folder;
+  folder[Symbol.dispose]();
+  throw new ShoalError('INVALID_ARGUMENT', 'extraction point is not a directory');
 }
 
-function statsOf(root: ContainerRoot, host: string): Stats | undefined {
-  const look = host === root.folder ? statSync : lstatSync;
-  return look(host, { throwIfNoEntry: false });
+/** Returns a path of a container without symbolic links. Missing parts are kept unchanged. */
+export function resolvedPath(root: ContainerRoot, path: string): string {
+  const targetOf = (part: string): string | undefined => {
+    using folder = root.folder.folderBelow(dirname(part));
+    return folder && linkTarget(`${folder.path}/${basename(part)}`);
+  };
+  return `/${resolveLinks(path, targetOf)}`;
 }
 
 function notFound({ container }: ContainerRoot, path: string): ShoalError {
@@ -74,28 +90,23 @@ const GO_BITS: readonly (readonly [test: (stats: Stats) => boolean, bit: number]
 ];
 
 export function pathStat(root: ContainerRoot, path: string): PathStat {
-  const { stats, name } = findOnHost(root, path);
+  using found = findFile(root, path);
+  const stats = found.file.stat();
   const flags = GO_BITS.filter(([test]) => test(stats)).reduce((sum, [, bit]) => sum + 2 ** bit, 0);
   return {
-    name,
+    name: found.name,
     size: stats.size,
     mode: flags + (stats.mode & 0o777),
     mtime: stats.mtime.toISOString(),
-    linkTarget: stats.isSymbolicLink() ? linkTarget(root, path) : '',
+    linkTarget: stats.isSymbolicLink() ? resolvedPath(root, path) : '',
   };
-}
-
-/** Returns the target of a symbolic link as a path of the container. */
-function linkTarget(root: ContainerRoot, path: string): string {
-  const target = pathInRoot(root.folder, path);
-  return target.slice(root.folder.length) || '/';
 }
 
 /** Returns the tar archive of a file or folder. The entry names begin with the name of that file or folder. */
 export function* archiveAt(root: ContainerRoot, path: string): Generator<Buffer> {
-  const { host, name, stats } = findOnHost(root, path);
-  const closed = host === root.folder ? KERNEL_FOLDERS : new Set<string>();
-  yield* pieces(withContainerOwners(entriesOf(host, name, stats, closed), root.idMaps));
+  using found = findFile(root, path);
+  const closed = resolvedPath(root, path) === '/' ? KERNEL_FOLDERS : new Set<string>();
+  yield* pieces(withContainerOwners(entriesOf(found, closed), root.idMaps));
 }
 
 function* withContainerOwners(entries: Iterable<Located>, maps: IdMaps | undefined): Generator<Located> {
@@ -111,16 +122,11 @@ export function* archiveOfRoot(root: string): Generator<Buffer> {
   yield* pieces(below(root, ''));
 }
 
-function* entriesOf(
-  host: string,
-  name: string,
-  stats: Stats,
-  closed: ReadonlySet<string>,
-): Generator<Located> {
-  const path = nameOf(host);
+function* entriesOf({ name, file, path }: FoundFile, closed: ReadonlySet<string>): Generator<Located> {
+  const stats = file.stat();
   const type = stats.isDirectory() ? 'directory' : typeOf(stats);
-  yield { entry: entryOf(nameOf(name), path, stats, type), path };
-  if (stats.isDirectory()) yield* below(host, name === '/' ? name : `${name}/`, closed);
+  yield { entry: entryOf(nameOf(name), nameOf(path), stats, type), path: nameOf(path) };
+  if (stats.isDirectory()) yield* below(file.path, name === '/' ? name : `${name}/`, closed);
 }
 
 interface Located {
@@ -161,26 +167,21 @@ function* archiveParts(entries: Iterable<Located>): Generator<Buffer> {
   yield TAR_END;
 }
 
-export interface Owner {
-  readonly uid: number;
-  readonly gid: number;
-}
-
-/** Changes the owner of every archive entry to one user and group. */
-export function withOwner(sink: TarSink, { uid, gid }: Owner): TarSink {
+/**
+ * Changes the owners of archive entries to ids of the machine. `owner` replaces those in the archive; both are the ids that
+ * the container sees.
+ */
+export function withOwners(
+  sink: TarSink,
+  owner: { readonly uid: number; readonly gid: number } | undefined,
+  maps: IdMaps | undefined,
+): TarSink {
   return {
-    entry: (entry) => sink.entry({ ...entry, uid, gid }),
-    data: (bytes) => sink.data(bytes),
-    hole: (bytes) => sink.hole(bytes),
-    endEntry: () => sink.endEntry(),
-  };
-}
-
-/** Translates the owners of archive entries from ids of a user namespace to host ids. */
-export function withHostOwners(sink: TarSink, { users, groups }: IdMaps): TarSink {
-  return {
-    entry: (entry) =>
-      sink.entry({ ...entry, uid: requireHostId(users, entry.uid), gid: requireHostId(groups, entry.gid) }),
+    entry: (entry) => {
+      const { uid, gid } = owner ?? entry;
+      if (maps === undefined) return sink.entry({ ...entry, uid, gid });
+      sink.entry({ ...entry, uid: requireHostId(maps.users, uid), gid: requireHostId(maps.groups, gid) });
+    },
     data: (bytes) => sink.data(bytes),
     hole: (bytes) => sink.hole(bytes),
     endEntry: () => sink.endEntry(),
@@ -191,28 +192,4 @@ function requireHostId(map: readonly IdRange[], id: number): number {
   const outside = toHostId(map, id);
   if (outside !== undefined) return outside;
   throw new ShoalError('INVALID_ARGUMENT', `Container ID ${id} cannot be mapped to a host ID`);
-}
-
-/**
- * Refuses an entry that would replace a folder by a file or a file by a folder, before anything is written at that
- * path.
- */
-export function refusingTypeChanges(root: string, sink: TarSink): TarSink {
-  return {
-    entry: (entry) => {
-      const existing = lstatSync(pathOf(`${nameOf(root)}/${entry.name}`), { throwIfNoEntry: false });
-      const folder = existing?.isDirectory() ?? false;
-      if (existing && folder !== (entry.type === 'directory') && !existing.isSymbolicLink())
-        throw new ShoalError(
-          'INVALID_ARGUMENT',
-          folder
-            ? `cannot overwrite directory "${entry.name}" with non-directory`
-            : `cannot overwrite non-directory "${entry.name}" with directory`,
-        );
-      sink.entry(entry);
-    },
-    data: (bytes) => sink.data(bytes),
-    hole: (bytes) => sink.hole(bytes),
-    endEntry: () => sink.endEntry(),
-  };
 }

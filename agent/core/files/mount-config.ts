@@ -1,4 +1,3 @@
-import { existsSync, mkdirSync } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
 import {
   checkReadOnlyOptions,
@@ -28,6 +27,8 @@ export interface MountModules {
 export interface PlannedMount {
   readonly mount: MountPoint;
   readonly copyUp: boolean;
+  /** For a new bind mount: what to do if its source is missing. */
+  readonly ifMissing?: 'create' | 'refuse';
 }
 
 export const PROPAGATIONS = ['private', 'rprivate', 'slave', 'rslave', 'shared', 'rshared'];
@@ -56,7 +57,11 @@ export function plannedMountOf(mount: MountConfig, modules: MountModules): Plann
   const rw = !(mount.ReadOnly ?? false);
   switch (mount.Type) {
     case 'bind':
-      return { mount: bindOf(mount, destination, rw), copyUp: false };
+      return {
+        mount: bindOf(mount, destination, rw),
+        copyUp: false,
+        ifMissing: mount.BindOptions?.CreateMountpoint ? 'create' : 'refuse',
+      };
     case 'volume':
       return volumeOf(mount, destination, rw, modules);
     case 'tmpfs':
@@ -97,8 +102,7 @@ function imageOf(mount: MountConfig, destination: string, modules: MountModules)
 
 function bindOf(mount: MountConfig, destination: string, rw: boolean): MountPoint {
   const source = mount.Source ?? '';
-  const { CreateMountpoint, NonRecursive, Propagation, ReadOnlyNonRecursive, ReadOnlyForceRecursive } =
-    mount.BindOptions ?? {};
+  const { NonRecursive, Propagation, ReadOnlyNonRecursive, ReadOnlyForceRecursive } = mount.BindOptions ?? {};
   checkReadOnlyOptions({
     readOnly: !rw,
     nonRecursive: ReadOnlyNonRecursive ?? false,
@@ -108,10 +112,6 @@ function bindOf(mount: MountConfig, destination: string, rw: boolean): MountPoin
     throw invalidMount('bind', `invalid propagation mode: ${Propagation}`);
   if (!source.startsWith('/'))
     throw invalidMount('bind', `invalid mount path: '${source}' mount path must be absolute`);
-  if (!existsSync(source)) {
-    if (!CreateMountpoint) throw invalidMount('bind', `bind source path does not exist: ${source}`);
-    mkdirSync(source, { recursive: true });
-  }
   return {
     type: 'bind',
     source: normalizedPath(source),

@@ -1,4 +1,3 @@
-import { existsSync, mkdirSync } from 'node:fs';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { ContainerConfig, HostConfig } from '../containers/container-types.ts';
 import type { MountPoint } from '../containers/record.ts';
@@ -78,7 +77,6 @@ function fromBind(bind: string, driver: string | undefined, modules: Modules): P
     const volume = modules.volume(source, driver ? { driver } : {});
     return { mount: volumeMount({ ...volume, destination, mode: mode || 'z', rw }), copyUp: !noCopy };
   }
-  if (!existsSync(source)) mkdirSync(source, { recursive: true });
   return {
     mount: {
       type: 'bind',
@@ -89,6 +87,7 @@ function fromBind(bind: string, driver: string | undefined, modules: Modules): P
       propagation: propagation ?? 'rprivate',
     },
     copyUp: false,
+    ifMissing: 'create',
   };
 }
 

@@ -1,15 +1,18 @@
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import { timestamp } from '../containers/record.ts';
+import { type MountPoint, timestamp } from '../containers/record.ts';
 import type { EventBus } from '../events.ts';
 import { folderBytes } from '../linux/files/folder.ts';
-import { unmountIfMounted } from '../linux/files/mounts.ts';
-import { mountVolume } from '../linux/files/volume-mount.ts';
+import { isLocalPath } from '../linux/files/local-paths.ts';
+import { isWithin, mountOf, readMounts } from '../linux/files/mounts.ts';
 import { randomId } from '../names.ts';
 import type { JsonTable } from '../state.ts';
+import type { FileHelpers } from './helpers/file-helpers.ts';
 
 /** A volume of the `local` driver. */
 export interface VolumeRecord {
@@ -30,6 +33,7 @@ export interface VolumeRequest {
 
 /** Options that the driver `local` accepts. */
 const OPTIONS = ['type', 'device', 'o', 'size'];
+const RESTRICTIONS = ['ro', 'nosuid', 'nodev', 'noexec'];
 const ANONYMOUS = 'com.docker.volume.anonymous';
 /** Prefix of a volume's folder during removal; no volume name can begin with a dot. */
 const REMOVED = '.removed-';
@@ -39,8 +43,17 @@ interface Modules {
   readonly events: EventBus;
   readonly clock: Clock;
   readonly random: Random;
+  readonly log: Log;
+  readonly helpers: Pick<FileHelpers, 'probe' | 'run'>;
   /** Returns the ids of the containers that use the volume. */
   readonly usedBy: (name: string) => readonly string[];
+}
+
+/** The current use of a volume. */
+interface Use {
+  /** Running containers and file operations; the last one to leave unmounts the volume. */
+  readonly holders: Set<string>;
+  mounted?: Promise<void> | undefined;
 }
 
 /** Manages the volumes of the `local` driver. */
@@ -48,8 +61,7 @@ export class LocalVolumes {
   readonly #folder: string;
   readonly #modules: Modules;
   readonly #byName = new Map<string, VolumeRecord>();
-  /** Ids of the running containers per volume that needs a mount; the last one to leave unmounts it. */
-  readonly #mountedFor = new Map<string, Set<string>>();
+  readonly #uses = new Map<string, Use>();
 
   constructor(opts: { folder: string }, modules: Modules) {
     this.#folder = opts.folder;
@@ -132,18 +144,48 @@ export class LocalVolumes {
   }
 
   /** Throws CONFLICT if a container uses the volume. */
-  remove(name: string, force = false): void {
+  async remove(name: string, force = false): Promise<void> {
     if (force && !this.#byName.has(name)) return;
-    this.find(name);
-    const users = this.users(name);
-    if (users.length > 0)
-      throw new ShoalError('CONFLICT', `remove ${name}: volume is in use - [${users.join(', ')}]`);
+    this.#requireUnused(name);
+    if (this.#isMounted(name)) {
+      await this.#unmount(name);
+      this.#requireUnused(name);
+    }
+    const mounted = this.#mountIn(name);
+    if (mounted)
+      throw new ShoalError(
+        'CONFLICT',
+        `remove ${name}: a file system is mounted at ${mounted}, and its files would be deleted: unmount it first`,
+      );
     const [folder, aside] = [join(this.#folder, name), join(this.#folder, `${REMOVED}${name}`)];
     if (existsSync(folder)) renameSync(folder, aside);
     this.#modules.table.delete(name);
     this.#byName.delete(name);
-    rmSync(aside, { recursive: true, force: true });
     this.#emit('destroy', name);
+    // A new volume of this name may be removed before the files of this one are gone.
+    const trash = join(this.#folder, `${REMOVED}.${randomId(this.#modules.random)}`);
+    if (existsSync(aside)) renameSync(aside, trash);
+    await rm(trash, { recursive: true, force: true });
+  }
+
+  #requireUnused(name: string): void {
+    this.find(name);
+    const users = this.users(name);
+    if (users.length === 0 && !this.#uses.has(name)) return;
+    const by = users.length > 0 ? `[${users.join(', ')}]` : 'a container with it is being created or removed';
+    throw new ShoalError('CONFLICT', `remove ${name}: volume is in use - ${by}`);
+  }
+
+  /** Returns true if the volume has options and is mounted by them. */
+  #isMounted(name: string): boolean {
+    return Boolean(this.#byName.get(name)?.options) && this.#mountIn(name) !== undefined;
+  }
+
+  /** Returns a mount point in the volume's folder; undefined if there is none. */
+  #mountIn(name: string): string | undefined {
+    if (!existsSync(join(this.#folder, name))) return undefined;
+    const folder = realpathSync(join(this.#folder, name));
+    return readMounts().find(({ target }) => isWithin(target, folder))?.target;
   }
 
   /**
@@ -165,50 +207,107 @@ export class LocalVolumes {
     const names: string[] = [];
     let bytes = 0;
     for (const record of this.list()) {
-      if (this.users(record.name).length > 0 || !chosen(record)) continue;
-      bytes += await this.bytes(record.name);
-      this.remove(record.name);
+      if (!this.#isPrunable(record) || !chosen(record)) continue;
+      const size = await this.bytes(record.name);
+      if (!this.#isPrunable(record)) continue;
+      await this.remove(record.name);
+      bytes += Math.max(size, 0);
       names.push(record.name);
     }
     this.#modules.events.emit('volume', 'prune', '', { reclaimed: String(bytes) });
     return { names, bytes };
   }
 
-  bytes(name: string): Promise<number> {
-    return folderBytes(this.path(name));
+  #isPrunable({ name, options }: VolumeRecord): boolean {
+    const isUnused = this.#byName.has(name) && this.users(name).length === 0 && !this.#uses.has(name);
+    return isUnused && (options !== null || this.#mountIn(name) === undefined);
   }
 
-  /** Mounts the volume if necessary before a container uses it. The caller must call `release` later. */
-  use(name: string, containerId: string): void {
-    const record = this.find(name);
+  /** Returns the size of a volume's files; -1, as in Docker, if they may be on a server. */
+  async bytes(name: string): Promise<number> {
     const path = this.path(name);
-    if (!existsSync(path)) mkdirSync(path, { recursive: true });
-    if (record.options === null) return;
-    const users = this.#mountedFor.get(name) ?? new Set();
-    if (users.size === 0) mountVolume(name, record.options, path);
-    this.#mountedFor.set(name, users.add(containerId));
+    return this.#byName.get(name)?.options || !isLocalPath(path) ? -1 : await folderBytes(path);
   }
 
-  release(name: string, containerId: string): void {
-    const users = this.#mountedFor.get(name);
-    if (!users?.delete(containerId) || users.size > 0) return;
-    this.#mountedFor.delete(name);
-    unmountIfMounted(this.path(name));
+  /** Mounts the volumes among these mounts if necessary. The caller must call `release` later, also after a failure. */
+  async use(mounts: readonly MountPoint[], holder: string): Promise<void> {
+    for (const name of namesOf(mounts)) {
+      const { options } = this.find(name);
+      const use = this.#hold(name, holder);
+      if (options === null)
+        await this.#modules.helpers.probe(`volume ${name}`, { path: this.path(name), create: true });
+      else await this.#mountOnce(use, name, options);
+    }
   }
 
-  /**
-   * Records the use of a volume by a container that kept running during a restart of the engine; its volume is
-   * still mounted.
-   */
-  adopt(name: string, containerId: string): void {
-    const record = this.#byName.get(name);
-    if (record?.options)
-      this.#mountedFor.set(name, (this.#mountedFor.get(name) ?? new Set()).add(containerId));
+  /** Returns what the options of a volume in use forbid, such as `noexec`. */
+  restrictions(name: string): string[] {
+    if (!this.find(name).options) return [];
+    return (mountOf(this.#mountPoint(name))?.options ?? []).filter((word) => RESTRICTIONS.includes(word));
+  }
+
+  /** Never fails: a mount that remains is replaced at the next use of its volume. */
+  async release(mounts: readonly MountPoint[], holder: string): Promise<void> {
+    for (const name of namesOf(mounts)) {
+      const use = this.#uses.get(name);
+      if (!use?.holders.delete(holder) || use.holders.size > 0) continue;
+      this.#uses.delete(name);
+      if (!this.#isMounted(name)) continue;
+      await this.#unmount(name).catch((err: unknown) =>
+        this.#modules.log.warn('cannot unmount a volume', { volume: name, err }),
+      );
+    }
+  }
+
+  /** Records the use of volumes by a container that kept running during a restart of the engine. */
+  adopt(mounts: readonly MountPoint[], containerId: string): void {
+    for (const name of namesOf(mounts)) {
+      const use = this.#hold(name, containerId);
+      // After a boot nothing is mounted, and another container may start before this one is found to have ended.
+      if (this.#isMounted(name)) use.mounted = Promise.resolve();
+    }
+  }
+
+  #hold(name: string, holder: string): Use {
+    const use = this.#uses.get(name) ?? { holders: new Set() };
+    use.holders.add(holder);
+    this.#uses.set(name, use);
+    return use;
+  }
+
+  async #mountOnce(use: Use, name: string, options: Readonly<Record<string, string>>): Promise<void> {
+    const { helpers } = this.#modules;
+    use.mounted ??= helpers.run(`mount of volume ${name}`, 'mountVolume', {
+      name,
+      options,
+      target: this.#mountPoint(name),
+    });
+    try {
+      await use.mounted;
+    } catch (error) {
+      use.mounted = undefined;
+      throw error;
+    }
+  }
+
+  /** Has the same subject as the mount, so that the two run in order. */
+  #unmount(name: string): Promise<void> {
+    return this.#modules.helpers.run(`mount of volume ${name}`, 'unmountVolume', this.#mountPoint(name));
+  }
+
+  /** Returns `path` as the kernel lists it. */
+  #mountPoint(name: string): string {
+    mkdirSync(join(this.#folder, name), { recursive: true });
+    return join(realpathSync(join(this.#folder, name)), '_data');
   }
 
   #emit(action: string, name: string): void {
     this.#modules.events.emit('volume', action, name, { driver: 'local' });
   }
+}
+
+function namesOf(mounts: readonly MountPoint[]): string[] {
+  return mounts.flatMap(({ name }) => name ?? []);
 }
 
 function checkedName(name: string): string {

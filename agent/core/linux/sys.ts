@@ -191,6 +191,13 @@ export function tryLock(fd: number): boolean {
   throw new SyscallError('flock', errno, `descriptor ${fd}`);
 }
 
+const CLONE_NEWNS = 0x20000;
+
+/** Moves this thread into a copy of its mount namespace, for good. */
+export function enterNewMountNamespace(): void {
+  checked('unshare', native.unshare(CLONE_NEWNS), 'mount namespace');
+}
+
 const CLONE_NEWNET = 0x40000000;
 
 /** Runs `work` synchronously in the network namespace at a path such as /proc/PID/ns/net. */

@@ -16,6 +16,7 @@ import { HOST_PLATFORM } from '#agent/core/image/platform.ts';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readMounts, unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { type Engine, openEngine } from '#agent/core/open-engine.ts';
+import type { EngineOpts } from '#agent/core/parts.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -27,6 +28,8 @@ import { BareNetwork } from './bare-network.ts';
 /** Names under which the only image is found. */
 const NAMES = ['busybox', 'busybox:latest', 'alpine:3.10'];
 
+type LabOpts = Pick<EngineOpts, 'fileSilenceMsMax'>;
+
 /** One engine with its own folders, a busybox image, and a data plane without network devices. */
 export class EngineLab implements AsyncDisposable {
   readonly folder: string;
@@ -35,8 +38,10 @@ export class EngineLab implements AsyncDisposable {
   readonly held = new Map<string, Set<string>>();
   readonly instance: string;
   engine!: Engine;
+  readonly #opts: LabOpts;
 
-  private constructor(folder: string) {
+  private constructor(folder: string, opts: LabOpts) {
+    this.#opts = opts;
     this.folder = folder;
     this.instance = this.folder.slice(this.folder.lastIndexOf('/') + 1);
     this.network = new BareNetwork(join(this.folder, 'ns'));
@@ -44,13 +49,13 @@ export class EngineLab implements AsyncDisposable {
     this.images = this.#imageSource();
   }
 
-  static open(name: string): Promise<EngineLab> {
-    return EngineLab.at(mkdtempSync(join(tmpdir(), `shoal-test-${name}-`)));
+  static open(name: string, opts: LabOpts = {}): Promise<EngineLab> {
+    return EngineLab.at(mkdtempSync(join(tmpdir(), `shoal-test-${name}-`)), opts);
   }
 
   /** Opens an engine in a folder that another EngineLab, perhaps in another process, has used before. */
-  static async at(folder: string): Promise<EngineLab> {
-    const lab = new EngineLab(folder);
+  static async at(folder: string, opts: LabOpts = {}): Promise<EngineLab> {
+    const lab = new EngineLab(folder, opts);
     await lab.openEngine();
     return lab;
   }
@@ -62,6 +67,7 @@ export class EngineLab implements AsyncDisposable {
         execRoot: join(this.folder, 'run'),
         instance: this.instance,
         spawnWorkers: 2,
+        ...this.#opts,
       },
       { clock: systemClock, random: systemRandom, log: nullLog, images: this.images, net: this.network },
     );

@@ -46,6 +46,10 @@ export interface TreeWriterOpts {
   readonly owner?: { readonly uid: number; readonly gid: number };
   /** Owner of folders that the archive does not contain. */
   readonly folderOwner?: { readonly uid: number; readonly gid: number };
+  /** Also uses the disk space that is kept free for the node (`DiskReserve`). */
+  readonly usesReserve?: boolean;
+  /** Called for each step, with the number of bytes that it writes. */
+  readonly onProgress?: (bytes: number) => void;
 }
 
 const WHITEOUT = '.wh.';
@@ -86,8 +90,9 @@ export class TreeWriter implements TarSink {
   }
 
   entry(entry: TarEntry): void {
+    this.#opts.onProgress?.(0);
     try {
-      this.#reserve.take(entry.storedSize ?? entry.size);
+      if (!this.#opts.usesReserve) this.#reserve.take(entry.storedSize ?? entry.size);
       this.#begin(entry);
     } catch (error) {
       throw entryFailure(error, entry.name);
@@ -122,6 +127,7 @@ export class TreeWriter implements TarSink {
   }
 
   #moved(open: OpenFile, bytes: number, isHole: boolean): void {
+    this.#opts.onProgress?.(isHole ? 0 : bytes);
     open.at += bytes;
     open.endsInHole = isHole;
     this.contentBytes += bytes;
@@ -149,6 +155,7 @@ export class TreeWriter implements TarSink {
   /** Sets the modification times of folders last, as writing files into them changes these times. */
   finish(): void {
     for (const [name, time] of this.#folderTimes) {
+      this.#opts.onProgress?.(0);
       this.#folders.trim();
       const folder = this.#folders.find(name);
       if (folder) setTime(`${folder.path}/.`, time);

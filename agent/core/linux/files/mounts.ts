@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmdirSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { MS, mount, SyscallError, unmountDetach, unmountDetachAsync } from '../sys.ts';
 
@@ -94,6 +94,21 @@ export function unmountIfMounted(target: string): void {
 /** Returns the paths in a folder, each of which may be a mount point; none if the folder does not exist. */
 export function pathsIn(folder: string): string[] {
   return existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : [];
+}
+
+/**
+ * Removes a folder of mount points with their mounts. Never deletes recursively: that would delete the data of a volume that
+ * is still mounted.
+ */
+export function removeMountFolder(folder: string): void {
+  if (!existsSync(folder)) return;
+  for (const entry of readdirSync(folder, { withFileTypes: true })) {
+    const path = join(folder, entry.name);
+    unmountIfMounted(path);
+    if (entry.isDirectory()) rmdirSync(path);
+    else unlinkSync(path);
+  }
+  rmdirSync(folder);
 }
 
 /** Like `unmountIfMounted`, on another thread. */

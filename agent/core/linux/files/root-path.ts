@@ -41,7 +41,8 @@ export function resolveLinks(path: string, targetOf: (path: string) => string | 
   return resolved.join('/');
 }
 
-function linkTarget(path: string): string | undefined {
+/** Returns the target of a symbolic link; undefined for anything else. */
+export function linkTarget(path: string): string | undefined {
   try {
     return lstatSync(path).isSymbolicLink() ? readlinkSync(path) : undefined;
   } catch {

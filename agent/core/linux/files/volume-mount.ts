@@ -1,31 +1,70 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { lookup } from 'node:dns/promises';
+import { mkdirSync } from 'node:fs';
+import { isIP } from 'node:net';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { MS, mount, SyscallError } from '../sys.ts';
-import { makeSlave } from './mounts.ts';
+import { OF_ONE_MOUNT, parseMountOptions, RESTRICTIONS, serverOf } from './mount-options.ts';
+import { makeSlave, mountOf, readMounts, unmountIfMounted } from './mounts.ts';
 
-const FLAGS: Readonly<Record<string, number>> = {
-  ro: MS.RDONLY,
-  nosuid: MS.NOSUID,
-  nodev: MS.NODEV,
-  noexec: MS.NOEXEC,
-  bind: MS.BIND,
-  rbind: MS.BIND | MS.REC,
-};
+export interface VolumeMount {
+  readonly name: string;
+  /** The settings `type`, `device` and `o` (see mount(8)). */
+  readonly options: Readonly<Record<string, string>>;
+  /** Mount point, without symbolic links. */
+  readonly target: string;
+}
 
-/** Mounts a volume by its options `type`, `device` and `o` (see mount(8)). */
-export function mountVolume(name: string, options: Readonly<Record<string, string>>, target: string): void {
-  const words = (options['o'] ?? '').split(',').filter((word) => word !== '');
-  const flags = words.reduce((sum, word) => sum | (FLAGS[word] ?? 0), 0);
-  const data = words.filter((word) => !(word in FLAGS) && word !== 'rw').join(',');
-  const { device = '', type = '' } = options;
+/** Mounts a volume, in place of any mount that a killed daemon has left. Blocks while its server does not answer. */
+export async function mountVolume({ name, options, target }: VolumeMount): Promise<void> {
+  const { device = '', type = '', o = '' } = options;
+  // Empty words stay: two commas stand for one in a password of CIFS.
+  const { flags, propagation, data } = parseMountOptions(o.split(','));
+  unmountVolume(target);
+  mkdirSync(target, { recursive: true });
   try {
-    mount(device, target, type, flags, data);
-    if (words.includes('rbind')) makeSlave(target);
+    mount(device, target, type, flags, (await withAddress(type, device, data)).join(','));
+    if (flags & MS.REC) makeSlave(target);
+    if (flags & MS.BIND && flags & OF_ONE_MOUNT) restrictBind(target, flags);
+    if (propagation) mount('', target, '', propagation);
   } catch (error) {
-    if (!(error instanceof SyscallError)) throw error;
+    unmountVolume(target);
     throw new ShoalError(
       'INTERNAL',
-      `error while mounting volume '${target}': failed to mount local volume ${name}: mount ${device}:${target}: ${error.code}`,
+      `error while mounting volume '${target}': failed to mount local volume ${name}: mount ${device}:${target}: ${reasonOf(error, type)}`,
       { cause: error },
     );
   }
+}
+
+/** Removes all mounts on a path without symbolic links. Blocks while their server does not answer. */
+export function unmountVolume(target: string): void {
+  for (const entry of readMounts()) if (entry.target === target) unmountIfMounted(target);
+}
+
+/** Returns the words with the server's IP address, because the kernel resolves no names. IPv4 comes first, as in Docker. */
+export async function withAddress(
+  type: string,
+  device: string,
+  data: readonly string[],
+): Promise<readonly string[]> {
+  const server = serverOf(type, device, data);
+  if (server === undefined) return data;
+  const { address } = isIP(server.host)
+    ? { address: server.host }
+    : await lookup(server.host, { order: 'ipv4first' });
+  return [`addr=${address}`, ...server.others];
+}
+
+/** Applies flags to a bind mount. It keeps the restrictions of its source, which a remount would clear. */
+function restrictBind(target: string, flags: number): void {
+  const inherited = parseMountOptions(mountOf(target)?.options ?? []).flags & RESTRICTIONS;
+  mount('', target, '', MS.BIND | MS.REMOUNT | inherited | (flags & OF_ONE_MOUNT));
+}
+
+function reasonOf(error: unknown, type: string): string {
+  const { syscall, hostname, code } = error as NodeJS.ErrnoException & { hostname?: string };
+  if (syscall === 'getaddrinfo')
+    return `cannot resolve the server's name ${hostname} (${code}): correct it, or give an IP address as addr`;
+  if (!(error instanceof SyscallError)) return messageOf(error);
+  return code === 'ENODEV' ? `ENODEV: this kernel has no file system of the type "${type}"` : error.code;
 }

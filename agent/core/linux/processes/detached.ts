@@ -67,7 +67,7 @@ export async function removeDetachedGroup(
 }
 
 /** Modules that this process loaded first, such as those that replace the compiler of a checkout. */
-function preloads(): string[] {
+export function preloads(): string[] {
   const { execArgv } = process;
   return execArgv.flatMap((word, i) => (word === '--import' ? [word, execArgv[i + 1] ?? ''] : []));
 }

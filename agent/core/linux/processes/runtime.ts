@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { fixHybridCgroups, isHybridRefusal } from '../cgroups/cgroup-layout.ts';
-import { pathsIn, unmountIfMounted } from '../files/mounts.ts';
+import { removeMountFolder, unmountIfMounted } from '../files/mounts.ts';
 import { bindReadOnly } from '../files/overlay.ts';
 import { SyscallError } from '../sys.ts';
 import { writeFifo } from './fifo.ts';
@@ -250,8 +250,8 @@ export class Runtime {
     }
   }
 
-  /** Returns the folder in which images are mounted until the container has them. */
-  imagesFolder(id: string): string {
+  /** Returns the folder in which images and parts of volumes are mounted until the container has them. */
+  mountsFolder(id: string): string {
     return join(this.bundle(id), 'images');
   }
 
@@ -262,8 +262,8 @@ export class Runtime {
   /** Deletes the files of an ended container: crun's state, the bundle with its mounts, and the exit file. */
   forget(id: string): void {
     const bundle = this.bundle(id);
-    for (const path of [join(bundle, 'rootfs'), join(bundle, 'shm'), ...pathsIn(this.imagesFolder(id))])
-      unmountIfMounted(path);
+    for (const path of [join(bundle, 'rootfs'), join(bundle, 'shm')]) unmountIfMounted(path);
+    removeMountFolder(this.mountsFolder(id));
     rmSync(join(this.stateRoot, id), { recursive: true, force: true });
     rmSync(join(this.exitFolder, id), { force: true });
     removeBundle(bundle);

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
+import { isLocalPath } from '../files/local-paths.ts';
 import { unmountIfMounted } from '../files/mounts.ts';
 import { OWN_TABLES, setSettings } from '../net/netns.ts';
 import { signalPid } from '../processes/process.ts';
@@ -127,7 +128,7 @@ export class UserNamespace implements Disposable {
    */
   mappedUnlessMounted(path: string): string {
     const view = this.mapped(path);
-    return isSameFile(path, view) ? view : path;
+    return isLocalPath(path) && isSameFile(path, view) ? view : path;
   }
 
   /**

@@ -144,7 +144,7 @@ test('changes: lists added, modified and deleted files, but none that the runtim
     Cmd: ['sh', '-c', 'echo x > /new; echo x >> /etc/passwd; rm /data/from-image'],
   });
   await lab.engine.containers.wait(id, 'not-running');
-  t.deepEqual(lab.engine.files.changes(id), [
+  t.deepEqual(await lab.engine.files.changes(id), [
     { Path: '/data', Kind: 0 },
     { Path: '/data/from-image', Kind: 2 },
     { Path: '/etc', Kind: 0 },

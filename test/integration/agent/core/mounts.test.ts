@@ -1,7 +1,10 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, renameSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { readMounts } from '#agent/core/linux/files/mounts.ts';
+import { prepareSources } from '#agent/core/files/mount-sources.ts';
+import { closeExecRoot, openExecRoot } from '#agent/core/linux/files/exec-root.ts';
+import { readMounts, removeMountFolder } from '#agent/core/linux/files/mounts.ts';
 import { MS, mount } from '#agent/core/linux/sys.ts';
 import { EngineLab } from '#test/support/engine/engine-lab.ts';
 
@@ -110,4 +113,110 @@ test.serial('tmpfs: the option exec allows programs', async (t) => {
   };
   t.is(await run([['exec']]), 0);
   t.is(await run([['noexec']]), 126);
+});
+
+test.serial('bind mount: a missing source is refused, or created if the mount asks for it', async (t) => {
+  const Source = join(lab.folder, 'no/such');
+  await t.throwsAsync(lab.create({}, { Mounts: [{ Type: 'bind', Source, Target: '/m' }] }), {
+    message: `invalid mount config for type "bind": bind source path does not exist: ${Source}`,
+  });
+  await lab.create({}, { Binds: [`${Source}:/m`] });
+  t.true(statSync(Source).isDirectory());
+});
+
+test.serial(
+  'volume: the runtime gets the part that was checked, even if a link replaces it afterwards',
+  async (t) => {
+    const { parts, containers } = lab.engine;
+    await lab.shell('mkdir /v/part; echo inside > /v/part/file', {}, { Binds: ['swapped:/v'] });
+    const mountOf = (Subpath: string) => ({
+      Type: 'volume',
+      Source: 'swapped',
+      Target: '/m',
+      VolumeOptions: { Subpath },
+    });
+    t.is((await lab.shell('cat /m', {}, { Mounts: [mountOf('part/file')] })).out, 'inside\n');
+    const { mounts } = containers.find(await lab.create({}, { Mounts: [mountOf('part')] })).spec;
+    const folder = join(lab.folder, 'sources');
+    const [prepared] = await prepareSources(mounts, folder, { ...parts, users: undefined });
+    const part = join(parts.volumes.path('swapped'), 'part');
+    renameSync(part, `${part}-moved`);
+    symlinkSync(lab.folder, part);
+    t.true(existsSync(join(prepared?.source ?? '', 'file')));
+    removeMountFolder(folder);
+    t.true(existsSync(join(`${part}-moved`, 'file')));
+  },
+);
+
+test.serial(
+  "volume: is filled with the image's files, with their owners, modes, times, links and holes",
+  async (t) => {
+    const from = join(lab.folder, 'busybox/opt');
+    const make =
+      'mkdir d; echo x > d/f; ln d/f hard; ln -s d/f soft; truncate -s 64M sparse; chown -R 7:8 .; chmod 2750 . d';
+    execFileSync('sh', ['-c', `${make}; touch -d @1000 . d d/f sparse`], { cwd: from });
+    await lab.create({}, { Binds: ['filled:/opt'] });
+    const list = (cwd: string): string =>
+      execFileSync('sh', ['-c', "stat -c '%N %A %u:%g %Y %h' . * d/f; stat -c '%s %b' sparse"], {
+        cwd,
+      }).toString();
+    t.is(list(lab.engine.parts.volumes.path('filled')), list(from));
+  },
+);
+
+test.serial('volume options: the words of mount(8) take effect, also for a bind', async (t) => {
+  const { volumes } = lab.engine.parts;
+  const optionsOf = async (name: string, options: Record<string, string>): Promise<string> => {
+    volumes.create({ name, options });
+    return (await lab.shell("grep ' /v ' /proc/mounts | cut -d' ' -f4", {}, { Binds: [`${name}:/v`] })).out;
+  };
+  const o = 'defaults,nodev,noexec,exec,noatime,nodiratime,async,rprivate,size=1m';
+  t.regex(
+    await optionsOf('words', { type: 'tmpfs', device: 'tmpfs', o }),
+    /^rw,nodev,noatime,nodiratime,size=1024k/,
+  );
+  const device = join(lab.folder, 'guarded');
+  mkdirSync(device);
+  mount('tmpfs', device, 'tmpfs', MS.NOSUID);
+  t.regex(await optionsOf('fixed', { type: 'none', device, o: 'bind,ro' }), /^ro,nosuid,/);
+  await t.throwsAsync(optionsOf('odd', { type: 'nosuchfs', device }), {
+    message: /failed to mount local volume odd: .*this kernel has no file system of the type "nosuchfs"$/,
+  });
+});
+
+test.serial('volume: removal deletes no file of a file system that is mounted in its folder', async (t) => {
+  const { volumes } = lab.engine.parts;
+  const device = join(lab.folder, 'export');
+  mkdirSync(device);
+  writeFileSync(join(device, 'data'), 'kept');
+  volumes.create({ name: 'left', options: { type: 'none', device, o: 'bind' } });
+  volumes.create({ name: 'by-hand' });
+  for (const name of ['left', 'by-hand']) mount(device, volumes.path(name), '', MS.BIND);
+  await volumes.remove('left');
+  await t.throwsAsync(volumes.remove('by-hand'), {
+    message: /a file system is mounted at .*: unmount it first$/,
+  });
+  t.true(existsSync(join(device, 'data')));
+});
+
+test.serial('secrets and configs: can be run if their mode has an execute bit', async (t) => {
+  const script = { data: Buffer.from('#!/bin/sh\necho ran\n'), uid: 0, gid: 0 };
+  const id = await lab.create({ Cmd: ['/entry.sh'] });
+  await lab.engine.containers.start(id, [{ ...script, destination: '/entry.sh', mode: 0o555 }]);
+  await lab.engine.containers.wait(id, 'not-running');
+  t.is((await lab.said(id)).out, 'ran\n');
+});
+
+test.serial('exec root: allows programs below a /run that does not, and keeps its files', (t) => {
+  const run = join(lab.folder, 'noexec');
+  const folder = join(run, 'engine');
+  mkdirSync(run);
+  mount('tmpfs', run, 'tmpfs', MS.NOEXEC);
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'script'), '#!/bin/sh\necho ran\n', { mode: 0o555 });
+  openExecRoot(folder);
+  openExecRoot(folder);
+  t.is(execFileSync(join(folder, 'script')).toString(), 'ran\n');
+  closeExecRoot(folder, false);
+  t.false(readMounts().some(({ target }) => target === folder));
 });

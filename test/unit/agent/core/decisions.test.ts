@@ -131,7 +131,6 @@ test('mounts: a path alone is an anonymous volume; options of another mount type
 
 test("mounts: invalid ones are refused with Docker's messages", (t) => {
   const bind = (source: string) => ({ Mounts: [{ Type: 'bind', Source: source, Target: '/m' }] });
-  t.throws(() => points(bind('/no/such')), { message: /bind source path does not exist: \/no\/such/ });
   t.throws(() => points(bind('relative')), { message: /mount path must be absolute/ });
   const [mount] = bind('/etc').Mounts;
   t.throws(() => points({ Mounts: [{ ...mount, BindOptions: { Propagation: 'fast' } }] as never }), {

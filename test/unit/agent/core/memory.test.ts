@@ -9,10 +9,12 @@ import { type ContainerRun, type ContainerSpec, NEW_RUN } from '#agent/core/cont
 import type { EngineDefaults } from '#agent/core/defaults.ts';
 import { EventBus } from '#agent/core/events.ts';
 import { ContainerIo } from '#agent/core/execs/io.ts';
+import { FileHelpers } from '#agent/core/files/helpers/file-helpers.ts';
 import { LocalVolumes } from '#agent/core/files/volumes.ts';
 import { LocalNetworks } from '#agent/core/networks/networks.ts';
 import { EngineState } from '#agent/core/state.ts';
 import { LIMITS } from '#proto/base/limits.ts';
+import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
@@ -298,6 +300,8 @@ test.serial('volumes: created once, kept while in use, removed with their data',
       events: new EventBus({ clock: new VirtualClock() }),
       clock: new VirtualClock(),
       random: seededRandom(1),
+      log: nullLog,
+      helpers: new FileHelpers({}, { clock: new VirtualClock() }),
       usedBy: () => users,
     },
   );
@@ -308,13 +312,13 @@ test.serial('volumes: created once, kept while in use, removed with their data',
   t.regex(anonymous.name, /^[0-9a-f]{64}$/);
   t.true(volumes.isAnonymous(anonymous));
   users.push('c1');
-  t.throws(() => volumes.remove('v1'), { message: 'remove v1: volume is in use - [c1]' });
+  await t.throwsAsync(volumes.remove('v1'), { message: 'remove v1: volume is in use - [c1]' });
   users.length = 0;
   t.deepEqual((await volumes.prune((record) => volumes.isAnonymous(record))).names, [anonymous.name]);
-  volumes.remove('v1');
+  await volumes.remove('v1');
   t.false(existsSync(volumes.path('v1')));
-  t.throws(() => volumes.remove('v1'), { message: 'get v1: no such volume' });
-  t.notThrows(() => volumes.remove('v1', true));
+  await t.throwsAsync(volumes.remove('v1'), { message: 'get v1: no such volume' });
+  await t.notThrowsAsync(volumes.remove('v1', true));
   t.throws(() => volumes.create({ name: 'v', driver: 'nosuch' }), { message: /plugin "nosuch" not found/ });
   t.throws(() => volumes.create({ name: 'v', options: { odd: '1' } }), {
     message: 'create v: invalid option: "odd"',

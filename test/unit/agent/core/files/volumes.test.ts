@@ -11,8 +11,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { EventBus } from '#agent/core/events.ts';
+import { FileHelpers } from '#agent/core/files/helpers/file-helpers.ts';
 import { LocalVolumes } from '#agent/core/files/volumes.ts';
 import type { JsonTable } from '#agent/core/state.ts';
+import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
@@ -38,7 +40,15 @@ function open(folder: string, table: JsonTable<unknown>): LocalVolumes {
   const [clock, random] = [new VirtualClock(), seededRandom(1)];
   return new LocalVolumes(
     { folder },
-    { table, events: new EventBus({ clock }), clock, random, usedBy: () => [] },
+    {
+      table,
+      events: new EventBus({ clock }),
+      clock,
+      random,
+      log: nullLog,
+      helpers: new FileHelpers({}, { clock }),
+      usedBy: () => [],
+    },
   );
 }
 
@@ -55,7 +65,7 @@ test('volumes: if the folder cannot be created, no record is left', (t) => {
   t.deepEqual([...table.rows], []);
 });
 
-test('volumes: a removal that crashed before its record was deleted is undone', (t) => {
+test('volumes: a removal that crashed before its record was deleted is undone', async (t) => {
   const [folder, table] = [scratch(t), notes()];
   const volumes = open(folder, table);
   volumes.create({ name: 'data' });
@@ -63,7 +73,7 @@ test('volumes: a removal that crashed before its record was deleted is undone', 
   const crash = (): never => {
     throw new Error('killed');
   };
-  t.throws(() => open(folder, { ...table, delete: crash }).remove('data'), { message: 'killed' });
+  await t.throwsAsync(open(folder, { ...table, delete: crash }).remove('data'), { message: 'killed' });
   const next = open(folder, table);
   t.is(readFileSync(join(next.path('data'), 'kept'), 'utf8'), 'all of it');
 });

@@ -1,0 +1,77 @@
+import { nameOf } from '../../image/tar/entry.ts';
+import { FolderMap } from '../../image/tree/folder-map.ts';
+import { Handle, unlessMissing } from '../../linux/files/handle.ts';
+import { makeSlave } from '../../linux/files/mounts.ts';
+import { isAlive, namespaceFile, type ProcessRef, rootOf } from '../../linux/processes/process.ts';
+import type { IdMaps } from '../../linux/security/id-map.ts';
+import { enterNewMountNamespace, MS, mount } from '../../linux/sys.ts';
+import type { ContainerRoot } from '../archive-entries.ts';
+import { openPart } from './path-jobs.ts';
+
+export interface JobContext {
+  /** Reports that the job advances, with the number of bytes that it has written to a container or volume since. */
+  readonly progress: (bytes: number) => void;
+  /** Ends the helper after this job. */
+  readonly retire: () => void;
+}
+
+export interface Bind {
+  readonly source: string;
+  readonly subpath?: string | undefined;
+  readonly destination: string;
+}
+
+/** Tells a helper where the files of a container are: at its first process, or in a mounted root file system. */
+export interface ContainerView {
+  /** The name by which the client called the container. */
+  readonly container: string;
+  readonly idMaps?: IdMaps | undefined;
+  readonly files:
+    | { readonly init: ProcessRef }
+    | { readonly rootfs: string; readonly binds: readonly Bind[] };
+}
+
+/** The result of a job whose container has ended before it began. */
+export const ENDED = 'ended';
+
+/** Gives `work` the container's file system as its processes see it. */
+export async function inView<T>(
+  { files, ...view }: ContainerView,
+  context: JobContext,
+  work: (root: ContainerRoot) => T | Promise<T>,
+): Promise<T | typeof ENDED> {
+  if ('rootfs' in files) {
+    if (files.binds.length > 0) bindAll(files.rootfs, files.binds, context);
+    using folder = Handle.open(files.rootfs);
+    return await work({ ...view, folder });
+  }
+  // This keeps the volumes mounted if the container ends during the job.
+  using namespace = ofProcess(namespaceFile(files.init.pid, 'mnt'));
+  using folder = ofProcess(rootOf(files.init.pid));
+  return namespace && folder && isAlive(files.init) ? await work({ ...view, folder }) : ENDED;
+}
+
+/** Opens a file below /proc/PID; undefined if the process is ending, which the kernel reports with several errors. */
+function ofProcess(path: string): Handle | undefined {
+  try {
+    return unlessMissing(() => Handle.open(path));
+  } catch (error) {
+    if (['ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    throw error;
+  }
+}
+
+/** Mounts folders in a root file system. Only this helper sees the mounts, and they end with it, even if it is killed. */
+function bindAll(rootfs: string, binds: readonly Bind[], context: JobContext): void {
+  context.retire();
+  enterNewMountNamespace();
+  makeSlave('/');
+  for (const { source, subpath, destination } of binds.toSorted(
+    (a, b) => a.destination.length - b.destination.length,
+  )) {
+    using part = subpath === undefined ? unlessMissing(() => Handle.open(source)) : openPart(source, subpath);
+    if (!part?.stat().isDirectory()) continue;
+    using folders = new FolderMap(nameOf(rootfs), []);
+    mount(part.path, folders.ensure(nameOf(destination).split('/').slice(1)).path, '', MS.BIND | MS.REC);
+  }
+}

@@ -1,0 +1,97 @@
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { MountPoint } from '../containers/record.ts';
+import type { UserNamespace } from '../linux/security/user-namespace.ts';
+import type { FileHelpers } from './helpers/file-helpers.ts';
+import type { RootFilesystems } from './rootfs.ts';
+import type { LocalVolumes } from './volumes.ts';
+
+/** A bind, volume or image of a container, and the path on the machine that the runtime mounts for it. */
+export interface MountSource {
+  readonly point: MountPoint;
+  readonly source: string;
+  readonly isFile: boolean;
+  /** Options of a volume's own mount. The runtime must be given them, because it clears all others. */
+  readonly restrictions: readonly string[];
+}
+
+interface Modules {
+  readonly rootfs: Pick<RootFilesystems, 'mountImage'>;
+  readonly users: UserNamespace | undefined;
+}
+
+interface StartModules extends Modules {
+  readonly helpers: Pick<FileHelpers, 'probe' | 'mountPart'>;
+  readonly volumes: Pick<LocalVolumes, 'restrictions'>;
+}
+
+/**
+ * Returns the sources of a container's mounts, except those of tmpfs. Images and parts of volumes are mounted in `folder`.
+ * Throws INVALID_ARGUMENT for a missing source, and DEADLINE_EXCEEDED for a silent one, on which the runtime would hang.
+ */
+export async function prepareSources(
+  mounts: readonly MountPoint[],
+  folder: string,
+  modules: StartModules,
+): Promise<MountSource[]> {
+  const sources: MountSource[] = [];
+  for (const [index, { point, path }] of wholeSources(mounts, folder, modules).entries()) {
+    const { name, subpath } = point;
+    const target = join(folder, `part-${index}`);
+    if (subpath !== undefined) mkdirSync(folder, { recursive: true, mode: PASSABLE });
+    const kind =
+      subpath === undefined
+        ? await modules.helpers.probe(subjectOf(point), { path })
+        : await modules.helpers.mountPart(subjectOf(point), { path, subpath, target });
+    if (kind === 'missing') throw missingSource(point);
+    const restrictions = name === undefined ? [] : modules.volumes.restrictions(name);
+    sources.push({
+      point,
+      source: subpath === undefined ? path : target,
+      isFile: kind === 'file',
+      restrictions,
+    });
+  }
+  return sources;
+}
+
+/** Processes in a user namespace must be able to pass through a folder with mounts. */
+const PASSABLE = 0o711;
+
+/**
+ * Returns the path of each bind, whole volume and whole image. Images are mounted read-only in `folder`. For a container in a
+ * user namespace, volumes and images have mapped owners; folders of the machine keep theirs.
+ */
+export function wholeSources(
+  mounts: readonly MountPoint[],
+  folder: string,
+  { rootfs, users }: Modules,
+): { point: MountPoint; path: string }[] {
+  return mounts
+    .filter(({ type }) => type !== 'tmpfs')
+    .map((point, index) => {
+      const { name, source, imageId } = point;
+      if (imageId === undefined)
+        return { point, path: name !== undefined && users ? users.mappedUnlessMounted(source) : source };
+      const path = join(folder, String(index));
+      mkdirSync(path, { recursive: true, mode: PASSABLE });
+      rootfs.mountImage(imageId, path, users);
+      return { point, path };
+    });
+}
+
+/** Returns the name of a mount's source for errors. */
+export function subjectOf({ type, name, source }: MountPoint): string {
+  if (name !== undefined) return `volume ${name}`;
+  return type === 'image' ? `image ${source}` : `bind source ${source}`;
+}
+
+export function missingSource(point: MountPoint): ShoalError {
+  return new ShoalError(
+    'INVALID_ARGUMENT',
+    point.subpath === undefined
+      ? `invalid mount config for type "bind": bind source path does not exist: ${point.source}`
+      : `cannot access path ${point.subpath} of ${subjectOf(point)}: no such file or directory`,
+  );
+}

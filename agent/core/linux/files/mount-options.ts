@@ -1,0 +1,90 @@
+import { MS } from '../sys.ts';
+
+const SYNCHRONOUS = 16;
+const MANDLOCK = 64;
+const DIRSYNC = 128;
+const NOATIME = 1024;
+const NODIRATIME = 2048;
+const RELATIME = 1 << 21;
+const STRICTATIME = 1 << 24;
+
+/** Each flag of mount(2), the word of mount(8) that sets it, and the one that clears it. */
+const FLAGS: readonly (readonly [flag: number, set: string, clear?: string])[] = [
+  [0, 'defaults'],
+  [MS.RDONLY, 'ro', 'rw'],
+  [MS.NOSUID, 'nosuid', 'suid'],
+  [MS.NODEV, 'nodev', 'dev'],
+  [MS.NOEXEC, 'noexec', 'exec'],
+  [SYNCHRONOUS, 'sync', 'async'],
+  [DIRSYNC, 'dirsync'],
+  [MS.REMOUNT, 'remount'],
+  [MANDLOCK, 'mand', 'nomand'],
+  [NOATIME, 'noatime', 'atime'],
+  [NODIRATIME, 'nodiratime', 'diratime'],
+  [RELATIME, 'relatime', 'norelatime'],
+  [STRICTATIME, 'strictatime', 'nostrictatime'],
+  [MS.BIND, 'bind'],
+  [MS.BIND | MS.REC, 'rbind'],
+];
+
+const PROPAGATIONS: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    private: MS.PRIVATE,
+    slave: MS.SLAVE,
+    shared: MS.SHARED,
+    unbindable: MS.UNBINDABLE,
+  }).flatMap(([word, flag]): [string, number][] => [
+    [word, flag],
+    [`r${word}`, flag | MS.REC],
+  ]),
+);
+
+/** Flags that restrict what processes may do with the files of a mount. */
+export const RESTRICTIONS = MS.RDONLY | MS.NOSUID | MS.NODEV | MS.NOEXEC;
+/** Flags of one mount, not of its file system. The call that makes a bind mount ignores them. */
+export const OF_ONE_MOUNT = RESTRICTIONS | NOATIME | NODIRATIME | RELATIME | STRICTATIME;
+
+export interface MountOptions {
+  readonly flags: number;
+  /** Flags for a second call, because mount(2) changes nothing else together with them; 0 for none. */
+  readonly propagation: number;
+  /** The words for the file system. */
+  readonly data: readonly string[];
+}
+
+/** Sorts the words of mount(8) into the arguments of mount(2), as Docker does. Of two opposite words the last one counts. */
+export function parseMountOptions(words: readonly string[]): MountOptions {
+  let [flags, propagation] = [0, 0];
+  const data: string[] = [];
+  for (const word of words) {
+    const [flag, set] = FLAGS.find(([, ...names]) => names.includes(word)) ?? [];
+    if (flag !== undefined) flags = word === set ? flags | flag : flags & ~flag;
+    else if (PROPAGATIONS.has(word)) propagation = PROPAGATIONS.get(word) as number;
+    else data.push(word);
+  }
+  return { flags, propagation, data };
+}
+
+/** The option with the server's address, and the pattern of its name in a device, for each network file system. */
+const NFS = { option: /^addr=/, host: /^\[?([^/\]]+?)\]?:\// };
+const CIFS = { option: /^(addr|ip)=/, host: /^[/\\]{2}([^/\\]+)/ };
+const NETWORK_TYPES: ReadonlyMap<string, typeof NFS> = new Map(
+  Object.entries({ nfs: NFS, nfs4: NFS, cifs: CIFS, smb3: CIFS }),
+);
+
+/**
+ * Returns the name or address of the server of a network file system, from `addr=` or else from the device, and the other
+ * words. Undefined for other file systems, or if no server is named.
+ */
+export function serverOf(
+  type: string,
+  device: string,
+  data: readonly string[],
+): { host: string; others: string[] } | undefined {
+  const patterns = NETWORK_TYPES.get(type);
+  if (patterns === undefined) return undefined;
+  const { option } = patterns;
+  const host =
+    data.findLast((word) => option.test(word))?.replace(option, '') || patterns.host.exec(device)?.[1];
+  return host ? { host, others: data.filter((word) => !option.test(word)) } : undefined;
+}
