@@ -3,13 +3,13 @@ import { pipeline } from 'node:stream';
 import { createGunzip, createZstdDecompress } from 'node:zlib';
 import { ShoalError } from '#proto/base/errors.ts';
 import { type DecompressProgram, decompressWith } from '../../linux/files/decompress.ts';
+import { isZstd, splitAtFrames } from './zstd-frames.ts';
 
 export type Compression = 'none' | 'gzip' | 'zstd' | DecompressProgram;
 
-/** The first bytes of a file of each compression format. */
+/** The first bytes of a file of each compression format but zstd, which has several. */
 const MAGIC: readonly (readonly [Compression, Buffer])[] = [
   ['gzip', Buffer.from([0x1f, 0x8b])],
-  ['zstd', Buffer.from([0x28, 0xb5, 0x2f, 0xfd])],
   ['bzip2', Buffer.from('BZh')],
   ['xz', Buffer.from([0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00])],
 ];
@@ -30,10 +30,14 @@ export function compressionOf(path: string): Compression {
 
 /** Detects the compression format of content from its first bytes. */
 export function compressionIn(head: Buffer): Compression {
+  if (isZstd(head)) return 'zstd';
   return MAGIC.find(([, magic]) => head.subarray(0, magic.length).equals(magic))?.[0] ?? 'none';
 }
 
-/** Reads a file and decompresses it if necessary. `onRead` receives the number of compressed bytes of each read. */
+/**
+ * Reads a file and decompresses it if necessary, with all its frames, members or streams. INVALID_ARGUMENT if it is
+ * damaged or truncated. `onRead` receives the number of compressed bytes of each read.
+ */
 export async function* decompressed(
   path: string,
   onRead?: (bytes: number) => void,
@@ -43,11 +47,11 @@ export async function* decompressed(
   const file = createReadStream(path, { highWaterMark: CHUNK_BYTES });
   if (onRead) file.on('data', (chunk) => onRead(chunk.length));
   if (compression === 'none') return yield* file as AsyncIterable<Buffer>;
-  const inflate =
+  const opts = { chunkSize: CHUNK_BYTES };
+  const stream =
     compression === 'gzip'
-      ? createGunzip({ chunkSize: CHUNK_BYTES })
-      : createZstdDecompress({ chunkSize: CHUNK_BYTES });
-  const stream = pipeline(file, inflate, () => undefined);
+      ? pipeline(file, createGunzip(opts), () => undefined)
+      : pipeline(splitAtFrames(file), createZstdDecompress(opts), () => undefined);
   try {
     yield* stream as AsyncIterable<Buffer>;
   } catch (error) {

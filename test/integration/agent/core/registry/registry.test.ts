@@ -120,18 +120,22 @@ test("registry: an image pushed by one node can be pulled by another, with Docke
 });
 
 test('registry: images of other tools are pulled: schema 2 and OCI, with any compression', async (t) => {
-  const { host } = await startRegistry(t);
-  const [one, two] = [await openNode(t), await openNode(t)];
+  const one = await openNode(t);
   await makeImage(one.store, { files: FILES, name: 'app:1', run: { Cmd: ['/x'] } });
   const layout = `oci:${one.store.root}:1`;
   for (const [tag, args] of Object.entries({
     v2s2: ['--format', 'v2s2'],
     oci: ['--format', 'oci'],
     zstd: ['--dest-compress-format', 'zstd', '--dest-compress'],
+    chunked: ['--dest-compress-format', 'zstd:chunked', '--dest-compress'],
   })) {
-    skopeo('copy', '--dest-tls-verify=false', ...args, layout, `docker://${host}/lib/app:${tag}`);
-    await two.images.ensure(`${host}/lib/app:${tag}`);
-    const id = two.store.resolve(`${host}/lib/app:${tag}`);
+    // skopeo would reuse a layer that the registry has, and a node one that it has unpacked.
+    const [{ host }, two] = [await startRegistry(t), await openNode(t)];
+    const name = `${host}/lib/app:${tag}`;
+    skopeo('copy', '--dest-tls-verify=false', ...args, layout, `docker://${name}`);
+    await two.images.ensure(name);
+    const id = two.store.resolve(name);
+    t.is(two.store.find(name).content.layers[0]?.mediaType.endsWith('zstd'), args.length > 2, tag);
     t.is(readFileSync(join(two.store.layers(id)[0] as string, 'bin/tool'), 'utf8'), 'tool', tag);
     t.deepEqual(two.store.config(id).config?.Cmd, ['/x'], tag);
   }
