@@ -161,6 +161,25 @@ export interface ResolvedImage {
   }[];
   /** True if the answer is this node's record of a registry tag, which may name another image by now. */
   readonly mayHaveMoved?: boolean;
+  /** When a node set the tag, by its clock; absent if the answer is not the tag of a node. */
+  readonly taggedAtMs?: number;
+  /** For the user: a node's tag stands in for the registry. */
+  readonly warning?: string;
+  /** Why the registry gave no answer, if there is a warning. */
+  readonly registryError?: string;
+}
+
+/** An image in the store of a node. */
+export interface LocalTag extends ResolvedImage {
+  /** Describes the node whose tag was copied, like `holder`. */
+  readonly copiedFrom?: string;
+}
+
+/** An image in the store of another node. */
+export interface PeerTag extends LocalTag {
+  /** Role, host name and id of the node: `worker w1 (ID)`. */
+  readonly holder: string;
+  readonly holderId: string;
 }
 
 /** A lease to fetch a blob from a registry. The other nodes wait and then copy the blob from this one. */
@@ -186,8 +205,10 @@ export interface PeerReadOpts {
 
 /** Other nodes as a source of image content. The cluster part of this node implements it. */
 export interface ContentPeers {
-  /** Asks every reachable node and returns the first answer that knows the reference. */
-  resolve(reference: string, signal?: AbortSignal): Promise<ResolvedImage | undefined>;
+  /** Returns what the reference means on each reachable node of this role that knows it. */
+  findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTag[]>;
+  /** Whether the cluster's settings let the tag of a worker stand in for a registry. */
+  allowsWorkerImages(): boolean;
   /**
    * Returns a blob from `offset` on if a node has it; otherwise waits for the lease to fetch it from the registry. The
    * caller checks the digest.
@@ -197,14 +218,20 @@ export interface ContentPeers {
 
 export interface Images {
   /**
-   * Returns the digest and platforms of an image: from an image built on this node or on a peer, or else from the
-   * registry. Throws NOT_FOUND or UNAVAILABLE with Docker's messages.
+   * Returns the digest and platforms of an image: from a tag that this node or a manager has built, else from the
+   * registry, else with a warning from any node. Throws NOT_FOUND or UNAVAILABLE with Docker's messages.
    */
   resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage>;
-  /** Pulls and unpacks the image unless it is ready to run on this node. */
-  ensure(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<void>;
+  /** Pulls and unpacks the image unless it is ready to run on this node. `explain` learns why that takes long. */
+  ensure(
+    reference: string,
+    auth?: RegistryAuth,
+    signal?: AbortSignal,
+    progress?: undefined,
+    explain?: (reason: string | undefined) => void,
+  ): Promise<void>;
   /** The content that this node serves to its peers (proto/content.proto). */
   has(digest: string): boolean;
   open(digest: string, offset: number, signal?: AbortSignal): AsyncIterable<Uint8Array>;
-  resolveLocal(reference: string): ResolvedImage | undefined;
+  resolveLocal(reference: string): LocalTag | undefined;
 }

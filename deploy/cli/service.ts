@@ -127,7 +127,8 @@ function addChanges(service: Command): void {
     .option('--force', 'restart every task even if nothing changed', false)
     .option('-d, --detach', 'do not wait until it has converged', false);
   addBalancing(update).action(async (name: string, opts: UpdateOpts, command: Command) => {
-    await change(clientFor(command), name, (spec) => updated(spec, opts), opts.detach);
+    const query = opts.image === undefined ? {} : { resolveImage: '1' };
+    await change(clientFor(command), name, (spec) => updated(spec, opts), opts.detach, query);
   });
   service
     .command('rollback <service> [revision]')
@@ -210,7 +211,12 @@ async function change(
 ): Promise<void> {
   const service = await client.call<ApiService>('GET', pathOf('services', name));
   const query = { version: String(service.Version.Index), ...extra };
-  await client.call('POST', `/services/${service.ID}/update`, { query, body: build(service.Spec) });
+  const { Warnings } = await client.call<{ Warnings: string[] | null }>(
+    'POST',
+    `/services/${service.ID}/update`,
+    { query, body: build(service.Spec) },
+  );
+  for (const warning of Warnings ?? []) console.error(warning);
   console.log(name);
   if (!detach) await followProgress(client, service.ID);
 }

@@ -14,8 +14,8 @@ import type { ManagerParts } from './manager.ts';
  * Only the leader changes the cluster. Other managers forward the complete HTTP request to it and return its reply.
  */
 
-/** Marks a request that another manager has forwarded, so that it is not forwarded again. */
-const FORWARDED_HEADER = 'shoal-forwarded';
+/** Has the node id of the manager that has forwarded a request. Such a request is not forwarded again. */
+export const FORWARDED_HEADER = 'shoal-forwarded';
 /** Request headers that are forwarded; the handlers use no others. */
 const FORWARDED_REQUEST_HEADERS = ['content-type', 'x-registry-auth', 'x-registry-config'];
 /** How long a request waits for a leader. Longer than an election takes. */
@@ -171,11 +171,11 @@ export interface ControlServiceModules extends Pick<ManagerParts, 'store' | 'con
 /** The RPC service that the leader offers to the other managers. */
 export function controlService({ store, consensus, run }: ControlServiceModules): Implementation<'Control'> {
   return {
-    async call({ method, target, headers, body }, { signal }) {
+    async call({ method, target, headers, body }, { signal, peer }) {
       const { leading, leader } = consensus.leadership();
       if (!leading) throw new NotLeaderError(leader?.controlAddr);
       const result = await run(
-        { method, target, headers: { ...headers, [FORWARDED_HEADER]: '1' }, body },
+        { method, target, headers: { ...headers, [FORWARDED_HEADER]: peer?.nodeId ?? '' }, body },
         signal,
       );
       const now = consensus.leadership();

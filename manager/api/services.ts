@@ -6,14 +6,16 @@ import { type ApiRequest, boolQuery, emptyReply, json, type Reply, type Route } 
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import { isImageWarning } from '../control/image-pin.ts';
+import type { PinRequest } from '../control/image-pin.ts';
 import { findService } from '../control/lookup.ts';
 import type { AuthSource } from '../control/registry-auth.ts';
+import type { ServiceRequestOpts } from '../control/services.ts';
 import type { StoreView } from '../store/view.ts';
 import { decodeBody } from './convert/fields.ts';
 import { withoutLaterFields } from './convert/gates.ts';
 import { serviceSpec } from './convert/service-spec.ts';
 import { type ServiceViewOpts, serviceView } from './convert/service-view.ts';
+import { FORWARDED_HEADER } from './forward.ts';
 import { type Handlers, pathParam, versionQuery } from './handlers.ts';
 import type { ManagerParts } from './manager.ts';
 import { taskCounts } from './task-counts.ts';
@@ -82,7 +84,7 @@ function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): Retur
 
 async function create({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
   const { id, warnings } = await control.services.create(await specOf(request), askedBy(request));
-  return json({ ID: id, Warnings: shownWarnings(warnings, request) }, 201);
+  return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
 }
 
 async function update({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
@@ -95,7 +97,7 @@ async function update({ control }: ManagerParts, request: ApiRequest): Promise<R
   }
   const by = { ...askedBy(request), authFrom };
   const warnings = await control.services.update(id, version, await specOf(request), by);
-  return json({ Warnings: shownWarnings(warnings, request) });
+  return json({ Warnings: shownWarnings(warnings) });
 }
 
 async function remove({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
@@ -113,21 +115,28 @@ async function specOf(request: ApiRequest): Promise<ServiceSpec> {
   return decodeBody(serviceSpec, body);
 }
 
-function askedBy({
-  headers,
-  signal,
-}: ApiRequest): Parameters<ManagerParts['control']['services']['create']>[1] {
-  const auth = registryAuth(headers);
-  return { signal, ...(auth && { auth }) };
+function askedBy(request: ApiRequest): ServiceRequestOpts {
+  const auth = registryAuth(request.headers);
+  return { signal: request.signal, pin: pinRequestOf(request), ...(auth && { auth }) };
 }
 
-/** Since this API version clients resolve images themselves and print the same warning. */
+/** Since this API version clients resolve images themselves, and print Docker's warning if they cannot. */
 const CLIENTS_RESOLVE_SINCE_MINOR = 30;
 
-function shownWarnings(warnings: readonly string[], { version }: ApiRequest): readonly string[] | null {
-  const isOld = version.minor < CLIENTS_RESOLVE_SINCE_MINOR;
-  const shown = warnings.filter((warning) => isOld || !isImageWarning(warning));
-  return shown.length === 0 ? null : shown;
+/**
+ * `resolveImage` is Shoal's own parameter. `docker service update` of version 29 resolves no tags, not even for
+ * `--image`, and is the only client that sends `rollback=none`.
+ */
+function pinRequestOf({ query, headers, version }: ApiRequest): PinRequest {
+  const via = headers[FORWARDED_HEADER];
+  const request = typeof via === 'string' ? { via } : {};
+  if (boolQuery(query, 'resolveImage')) return { ...request, image: 'named' };
+  if (query.get('rollback') === 'none') return { ...request, image: 'untold' };
+  return { ...request, clientWarns: version.minor >= CLIENTS_RESOLVE_SINCE_MINOR };
+}
+
+function shownWarnings(warnings: readonly string[]): readonly string[] | null {
+  return warnings.length === 0 ? null : warnings;
 }
 
 function isRollback(option: string): boolean {

@@ -1,19 +1,35 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
-import type { PinnedImage, Platform, RegistryAuth, TaskSpec } from '#proto/types/specs.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { PinnedImage, Platform, RegistryAuth, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { sameValue } from '../store/same.ts';
-import { parseImageName, pinnedName } from './image-name.ts';
+import { type ImageName, parseImageName, pinnedName } from './image-name.ts';
+import { withAuth } from './registry-auth.ts';
 
 /** The digest and platforms that an image name currently refers to. */
 export interface ResolvedImage {
   readonly digest: string;
   readonly platforms: readonly { readonly architecture: string; readonly os: string }[];
+  /** For the user: a node's tag stands in for the registry. */
+  readonly warning?: string;
+  /** Why the registry gave no answer. */
+  readonly registryError?: string;
+  /** The answer is one that the registry gave earlier, at `taggedAtMs`. */
+  readonly mayHaveMoved?: boolean;
+  readonly taggedAtMs?: number;
 }
 
 /** Resolves an image name through this node, other nodes and the registry. */
 export interface ImageResolver {
-  resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage>;
+  resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal, via?: string): Promise<ResolvedImage>;
+  /** Returns the warning of `resolve` if a worker decides that the tag has this digest. */
+  workerWarning?(
+    reference: string,
+    digest: string,
+    auth?: RegistryAuth,
+    signal?: AbortSignal,
+  ): Promise<string | undefined>;
 }
 
 export interface PinModules {
@@ -22,13 +38,33 @@ export interface PinModules {
   readonly log: Log;
 }
 
+export interface PinRequest {
+  /** Id of the manager that got the request, if it was forwarded. */
+  readonly via?: string;
+  /**
+   * What the client of an update says about a tag without a digest. `named`: the user gave the image. `untold`: the
+   * client resolves no tags, and sends the same request whether the user gave the image or not.
+   */
+  readonly image?: 'named' | 'untold';
+  /** The client prints Docker's warning itself if it cannot resolve an image. */
+  readonly clientWarns?: boolean;
+}
+
 /** About half of the time that Docker clients wait for an answer. */
 const RESOLVE_MS_MAX = 15_000;
+/** For a lookup that only decides about a warning; above the time that a registry has for a known tag. */
+const CHECK_MS_MAX = 8_000;
 
 export interface PinnedTask {
   readonly task: TaskSpec;
   readonly warnings: readonly string[];
 }
+
+interface Context extends PinModules, PinRequest {
+  readonly signal: AbortSignal | undefined;
+}
+
+type Outcome = { readonly found: ResolvedImage; readonly pinned: PinnedImage } | { readonly error: unknown };
 
 /**
  * Adds the image's current digest and platforms to the task spec; the image name that the client sent stays. If the
@@ -38,42 +74,148 @@ export async function pinImage(
   task: TaskSpec,
   modules: PinModules,
   signal?: AbortSignal,
+  request: PinRequest = {},
 ): Promise<PinnedTask> {
-  const { image, registryAuth } = task.container;
-  const name = parseImageName(image);
-  if (name === undefined || name.digest !== undefined) return { task, warnings: [] };
-  try {
-    const { digest, platforms } = await resolveInTime(image, registryAuth, modules, signal);
-    return { task: { ...task, pinned: pinnedImage(pinnedName(name, digest), platforms) }, warnings: [] };
-  } catch (error) {
-    signal?.throwIfAborted();
-    modules.log.warn('cannot pin an image to its digest', { image, err: messageOf(error) });
-    return { task, warnings: [warningFor(image)] };
-  }
+  const context = { ...modules, ...request, signal };
+  const name = parseImageName(task.container.image);
+  if (name === undefined) return { task, warnings: [] };
+  if (name.digest !== undefined) return { task, warnings: await workerWarnings(task, name, context) };
+  return withOutcome(task, await resolve(task, name, RESOLVE_MS_MAX, context), context);
 }
 
 /**
- * Pins the image of an updated service. If the update replaces no tasks, the current digest stays. Otherwise the name
- * is resolved again, because Docker also pulls it again for new containers.
+ * Pins the image of an updated service. The name is resolved again if the user gave it, or if the tasks are replaced
+ * anyway, because Docker also pulls it again for new containers. Otherwise the current digest stays.
  */
 export async function repinImage(
-  before: TaskSpec,
-  after: TaskSpec,
+  before: Pick<Service, 'spec' | 'updatedAtMs'>,
+  after: ServiceSpec,
   modules: PinModules,
   signal?: AbortSignal,
+  request: PinRequest = {},
 ): Promise<PinnedTask> {
-  const { pinned } = before;
-  const kept = pinned === undefined ? after : { ...after, pinned };
-  if (sameValue(runPart(before), runPart(after))) return { task: kept, warnings: [] };
-  const found = await pinImage(after, modules, signal);
-  const canKeep = pinned !== undefined && before.container.image === after.container.image;
-  return found.warnings.length > 0 && canKeep ? { task: kept, warnings: [] } : found;
+  const [was, { task }, context] = [before.spec.task, after, { ...modules, ...request, signal }];
+  const name = parseImageName(task.container.image);
+  if (name === undefined || (name.digest !== undefined && was.container.image === task.container.image))
+    return { task, warnings: [] };
+  if (name.digest !== undefined) return await pinImage(task, modules, signal, request);
+  const current = currentPin(was, name);
+  if (!isResolvedAgain(before.spec, after, request)) {
+    if (current === undefined) return { task, warnings: [] };
+    const warnings = request.image === 'untold' ? await movedWarnings(task, name, current, context) : [];
+    return { task: { ...task, pinned: current }, warnings };
+  }
+  const outcome = await resolve(task, name, RESOLVE_MS_MAX, context);
+  const result =
+    current !== undefined && isOlderThan(before.updatedAtMs, outcome)
+      ? { task: { ...task, pinned: current }, warnings: [keptWarning(current, outcome)] }
+      : withOutcome(task, outcome, context);
+  const showsDigest = request.image === 'untold' && was.container.image.includes('@');
+  return showsDigest ? { ...result, task: withVisibleDigest(result.task) } : result;
+}
+
+function isResolvedAgain(before: ServiceSpec, after: ServiceSpec, { image }: PinRequest): boolean {
+  if (image === 'named' || !sameValue(runPart(before.task), runPart(after.task))) return true;
+  // An update that changes nothing can only have named the image.
+  const { pinned: _, ...task } = before.task;
+  return (
+    image === 'untold' && sameValue(withAuth({ ...before, task }, undefined), withAuth(after, undefined))
+  );
 }
 
 /** Returns the part of a task spec whose change replaces the tasks. */
 function runPart({ pinned: _, placement: __, ...task }: TaskSpec): TaskSpec {
   const { registryAuth: ___, ...container } = task.container;
   return { ...task, container };
+}
+
+/** Returns the image that the tasks run if it has this tag, whether the managers or the client resolved it. */
+function currentPin({ pinned, container }: TaskSpec, tag: ImageName): PinnedImage | undefined {
+  const current = pinned ?? { image: container.image };
+  const name = parseImageName(current.image);
+  if (name?.digest === undefined) return undefined;
+  return pinnedName(name, name.digest) === pinnedName(tag, name.digest) ? current : undefined;
+}
+
+/** Whether a lookup knows nothing that is newer than a spec that was written at this time. */
+function isOlderThan(writtenAtMs: number, outcome: Outcome): boolean {
+  if ('error' in outcome) return true;
+  const { mayHaveMoved = false, taggedAtMs = 0 } = outcome.found;
+  return mayHaveMoved && taggedAtMs < writtenAtMs;
+}
+
+/**
+ * Writes the digest into the image name, as clients do that resolve tags. The next update with the tag alone is then a
+ * change of the spec.
+ */
+function withVisibleDigest({ pinned, ...task }: TaskSpec): TaskSpec {
+  if (pinned === undefined) return task;
+  const { image, platforms } = pinned;
+  const container = { ...task.container, image };
+  return { ...task, container, ...(platforms && { placement: { ...task.placement, platforms } }) };
+}
+
+function withOutcome(task: TaskSpec, outcome: Outcome, { clientWarns }: PinRequest): PinnedTask {
+  if ('found' in outcome) {
+    const { warning } = outcome.found;
+    return { task: { ...task, pinned: outcome.pinned }, warnings: warning === undefined ? [] : [warning] };
+  }
+  // Docker's warning does not tell that a worker has the image, and why it is not used.
+  const reasons = codeOf(outcome.error) === 'FAILED_PRECONDITION' ? [messageOf(outcome.error)] : [];
+  return { task, warnings: [...(clientWarns ? [] : [warningFor(task.container.image)]), ...reasons] };
+}
+
+function keptWarning({ image }: PinnedImage, outcome: Outcome): string {
+  const reason = 'error' in outcome ? messageOf(outcome.error) : outcome.found.registryError;
+  return `the service keeps image ${image}, which may be outdated. Its tag could not be resolved: ${reason}`;
+}
+
+/** Warns if the tag may name another image than the current one, for a user who may have asked for that image. */
+async function movedWarnings(
+  task: TaskSpec,
+  name: ImageName,
+  current: PinnedImage,
+  context: Context,
+): Promise<string[]> {
+  const outcome = await resolve(task, name, CHECK_MS_MAX, context);
+  if ('error' in outcome || outcome.found.mayHaveMoved) return [keptWarning(current, outcome)];
+  if (outcome.pinned.image === current.image) return [];
+  return [
+    `the service keeps image ${current.image}, although its tag now has digest ${outcome.found.digest}: to run that image, update the service with --force`,
+  ];
+}
+
+/** A client gets the digest from GET /distribution, whose answer has no place for a warning. */
+async function workerWarnings(
+  { container }: TaskSpec,
+  { name, tag, digest }: ImageName,
+  context: Context,
+): Promise<string[]> {
+  const { images } = context;
+  if (tag === undefined || digest === undefined) return [];
+  const ask = async (stop: AbortSignal): Promise<string | undefined> =>
+    await images.workerWarning?.(`${name}:${tag}`, digest, container.registryAuth, stop);
+  // If the lookup fails, the tag of a worker may not be used, so the digest is the user's own choice.
+  const warning = await inTime(ask, RESOLVE_MS_MAX, context).catch(() => context.signal?.throwIfAborted());
+  return warning ? [warning] : [];
+}
+
+async function resolve(
+  { container }: TaskSpec,
+  name: ImageName,
+  msMax: number,
+  context: Context,
+): Promise<Outcome> {
+  const { image, registryAuth } = container;
+  const { images, via, signal, log } = context;
+  try {
+    const found = await inTime((stop) => images.resolve(image, registryAuth, stop, via), msMax, context);
+    return { found, pinned: pinnedImage(pinnedName(name, found.digest), found.platforms) };
+  } catch (error) {
+    signal?.throwIfAborted();
+    log.warn('cannot pin an image to its digest', { image, err: messageOf(error) });
+    return { error };
+  }
 }
 
 function pinnedImage(image: string, found: ResolvedImage['platforms']): PinnedImage {
@@ -85,39 +227,29 @@ function platformOf({ architecture, os }: Platform): Platform {
   return { ...(architecture && { architecture }), ...(os && { os }) };
 }
 
-async function resolveInTime(
-  image: string,
-  auth: RegistryAuth | undefined,
-  { images, clock }: PinModules,
-  signal?: AbortSignal,
-): Promise<ResolvedImage> {
+async function inTime<T>(
+  work: (signal: AbortSignal) => Promise<T>,
+  msMax: number,
+  { clock, signal }: Context,
+): Promise<T> {
   const late = new AbortController();
-  const cancel = clock.timer(RESOLVE_MS_MAX, () =>
-    late.abort(new Error(`no answer in ${RESOLVE_MS_MAX} ms`)),
-  );
+  const cancel = clock.timer(msMax, () => late.abort(new Error(`no answer in ${msMax / 1000} s`)));
   const stop = signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]);
   const stopped = Promise.withResolvers<never>();
   const onAbort = (): void => stopped.reject(stop.reason);
   stop.addEventListener('abort', onAbort, { once: true });
   try {
     stop.throwIfAborted();
-    return await Promise.race([images.resolve(image, auth, stop), stopped.promise]);
+    return await Promise.race([work(stop), stopped.promise]);
   } finally {
     cancel();
     stop.removeEventListener('abort', onAbort);
   }
 }
 
-const NOT_ACCESSED = 'could not be accessed on a registry';
-
-/** Whether a warning about a service says that its image was not found. */
-export function isImageWarning(warning: string): boolean {
-  return warning.includes(NOT_ACCESSED);
-}
-
 function warningFor(image: string): string {
   return (
-    `image ${image} ${NOT_ACCESSED} to record\nits digest. Each node will access ${image} ` +
+    `image ${image} could not be accessed on a registry to record\nits digest. Each node will access ${image} ` +
     'independently,\npossibly leading to different nodes running different\nversions of the image.\n'
   );
 }

@@ -6,13 +6,7 @@ import type { Random } from '#proto/base/random.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import { newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import {
-  filesOf,
-  networkIdsOf,
-  type RegistryAuth,
-  type ServiceSpec,
-  type TaskSpec,
-} from '#proto/types/specs.ts';
+import { filesOf, networkIdsOf, type RegistryAuth, type ServiceSpec } from '#proto/types/specs.ts';
 import { rebalancingRefusal } from '#scheduler/placement-labels.ts';
 import { checkPublishedPorts } from '../allocator/ports.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
@@ -25,7 +19,7 @@ import type { Change, Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { fileExpectations } from './files.ts';
-import { type ImageResolver, type PinnedTask, pinImage, repinImage } from './image-pin.ts';
+import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinImage } from './image-pin.ts';
 import { findService } from './lookup.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
 import type { RestoredSpec } from './revisions.ts';
@@ -54,6 +48,7 @@ export interface ServiceRequestOpts {
   readonly auth?: RegistryAuth;
   /** For an update without `auth`: which stored credentials to keep. Default: `spec`. */
   readonly authFrom?: AuthSource;
+  readonly pin?: PinRequest;
   readonly signal?: AbortSignal;
 }
 
@@ -88,7 +83,7 @@ export class Services {
     checkServiceSpec(named);
     checkClusterState(view, named);
     refuseTakenName(view, named.name);
-    const { task, warnings } = await this.#pinned(undefined, named.task, by.signal);
+    const { task, warnings } = await this.#pinned(undefined, named, by);
     const { spec, warnings: ofScale } = withAllowedScale({ ...named, task });
     const id = newId<'service'>(random);
     await this.#write(spec, undefined, (expects) =>
@@ -116,7 +111,7 @@ export class Services {
     checkChange(service.spec, named);
     expectVersion(service, version);
     checkClusterState(view, named, service.id);
-    const { task, warnings } = await this.#pinned(service.spec.task, named.task, by.signal);
+    const { task, warnings } = await this.#pinned(service, named, by);
     let ofScale: Warnings = [];
     await this.#write({ ...named, task }, service, async (expects) => {
       // The leader may have scaled the service since.
@@ -218,10 +213,15 @@ export class Services {
     await store.update({ changes: [{ kind: 'delete', table: 'service', id }] });
   }
 
-  async #pinned(before: TaskSpec | undefined, task: TaskSpec, signal?: AbortSignal): Promise<PinnedTask> {
+  async #pinned(
+    before: Service | undefined,
+    spec: ServiceSpec,
+    { signal, pin }: ServiceRequestOpts,
+  ): Promise<PinnedTask> {
+    const { task } = spec;
     if (!this.#opts.pinImages) return { task, warnings: [] };
-    if (before === undefined) return await pinImage(task, this.#modules, signal);
-    return await repinImage(before, task, this.#modules, signal);
+    if (before === undefined) return await pinImage(task, this.#modules, signal, pin);
+    return await repinImage(before, spec, this.#modules, signal, pin);
   }
 
   /**

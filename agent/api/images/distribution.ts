@@ -6,7 +6,7 @@ import type { Images } from '../../core/image/images.ts';
 import type { Registries } from '../../core/registry/registries.ts';
 
 export interface DistributionRouteModules {
-  readonly images: Pick<Images, 'resolve'>;
+  readonly images: Pick<Images, 'inspect'>;
   readonly registries: Pick<Registries, 'login'>;
 }
 
@@ -22,7 +22,7 @@ async function inspect(
   { params, headers, signal }: ApiRequest,
   { images }: DistributionRouteModules,
 ): Promise<Reply> {
-  const { digest, mediaType, size, platforms } = await images.resolve(
+  const { digest, mediaType, size, platforms } = await images.inspect(
     params['name'] ?? '',
     registryAuth(headers),
     signal,

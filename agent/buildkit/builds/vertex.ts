@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Clock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { BuildInput } from '#proto/rpc/h2/buildkit-codec.ts';
-import type { Progress } from '../../core/image/progress.ts';
+import { type Progress, WARNING } from '../../core/image/progress.ts';
 import type { StatusLog } from './status-log.ts';
 
 export type Timestamp = BuildInput<'Timestamp'>;
@@ -79,6 +79,7 @@ export class Vertex {
 
   /** Shows the progress of an image pull or a download. */
   readonly transfer = ({ id, status, current = 0, total }: Progress): void => {
+    if (status.startsWith(WARNING)) this.print(2, `${status}\n`);
     const isDone = FINAL_STATUS.test(status);
     if (id !== undefined)
       this.progress(id, isDone && total !== undefined ? total : current, { total, isDone });

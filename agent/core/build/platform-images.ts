@@ -38,7 +38,7 @@ export async function imageForPlatform(images: Images, name: string, opts: Opts)
   const reference = withDefaultTag(parseReference(name));
   // The same version as the image for this node, even if the tag has moved.
   const version = named && !pull ? { ...reference, digest: named.target.digest } : reference;
-  const { root, source } = await registries.resolve(version, auth, signal);
+  const { root, source } = await registries.resolve(version, auth, signal, { stored: store.blobs });
   const image = await images.fetchForBuild(root.descriptor, { ...opts, source });
   if (isWanted(image)) return image;
   throw noImage(name, platform, image);

@@ -73,6 +73,8 @@ export interface ImageAndTarget {
   readonly image: StoredImage;
   /** The manifest or index that the name refers to. Default: the image's own manifest. */
   readonly target?: Descriptor;
+  /** Describes the node whose tag is copied. */
+  readonly copiedFrom?: string | undefined;
 }
 
 /**
@@ -295,7 +297,10 @@ export class ImageStore implements AsyncDisposable {
    * Gives an image a name and makes it visible; an image that had the name loses it. Returns true if the name is new or
    * referred to something else before.
    */
-  async setName(reference: Reference, { image, target = image.manifest }: ImageAndTarget): Promise<boolean> {
+  async setName(
+    reference: Reference,
+    { image, target = image.manifest, copiedFrom }: ImageAndTarget,
+  ): Promise<boolean> {
     const name = fullName(withDefaultTag(reference));
     const platforms = await platformsOf(this.blobs, target, image);
     const others = await otherContent(this.blobs, target, image.manifest.digest);
@@ -308,6 +313,7 @@ export class ImageStore implements AsyncDisposable {
       platforms,
       others,
       taggedAtMs: this.modules.clock.wallMs(),
+      ...(copiedFrom && { copiedFrom }),
     };
     const [before, known] = [this.table.name(name), this.table.get(image.id)];
     if (!known?.hidden && isSameName(before, entry)) {
@@ -330,8 +336,11 @@ export class ImageStore implements AsyncDisposable {
     const before = findName(this.table, nameOrId);
     const taggedAtMs = this.modules.clock.wallMs();
     const name = fullName(withDefaultTag(reference));
-    if (before) await this.table.change((edit) => edit.putName({ ...before, name, taggedAtMs }));
-    else await this.setName(reference, { image });
+    if (before) {
+      // The user of this node has chosen the image, so the new name is no copy.
+      const { copiedFrom: _, ...entry } = before;
+      await this.table.change((edit) => edit.putName({ ...entry, name, taggedAtMs }));
+    } else await this.setName(reference, { image });
     this.event('tag', image.id, { name: familiarName(withDefaultTag(reference)) });
   }
 

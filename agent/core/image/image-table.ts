@@ -62,6 +62,8 @@ export interface ImageName {
   /** Blobs on this node that belong to the target's images for other platforms. */
   readonly others: readonly Digest[];
   readonly taggedAtMs: number;
+  /** Describes the node whose tag this one is a copy of. */
+  readonly copiedFrom?: string;
 }
 
 export interface ImageTableModules {
@@ -81,6 +83,7 @@ const ANNOTATION = {
   parent: 'shoal.parent',
   cacheKey: 'shoal.cache-key',
   taggedAt: 'shoal.tagged-at-ms',
+  copiedFrom: 'shoal.copied-from',
   hidden: 'shoal.hidden',
   usedAt: 'shoal.used-at-ms',
   useCount: 'shoal.use-count',
@@ -145,7 +148,9 @@ export class ImageTable {
       const { id, content } = image;
       const platforms = await platformsOf(this.#modules.blobs, target, image);
       const others = await otherContent(this.#modules.blobs, target, manifest);
-      this.#names.set(name, { name, target, image: id, manifest, content, platforms, others, taggedAtMs });
+      const copiedFrom = annotations[ANNOTATION.copiedFrom];
+      const entry = { name, target, image: id, manifest, content, platforms, others, taggedAtMs };
+      this.#names.set(name, { ...entry, ...(copiedFrom && { copiedFrom }) });
     } catch (err) {
       this.#modules.log.warn('image dropped: content is missing or damaged', { digest: target.digest, err });
     }
@@ -276,7 +281,7 @@ export class ImageTable {
       const annotations = annotationsOf(image);
       const names = this.namesOf(image.id);
       if (names.length === 0) return [{ target: image.manifest, annotations }];
-      return names.map(({ name, target, manifest, taggedAtMs }) => ({
+      return names.map(({ name, target, manifest, taggedAtMs, copiedFrom }) => ({
         target,
         annotations: {
           ...annotations,
@@ -284,6 +289,7 @@ export class ImageTable {
           [ANNOTATION.refName]: name.slice(Math.max(name.lastIndexOf(':'), name.indexOf('@')) + 1),
           [ANNOTATION.manifest]: manifest,
           [ANNOTATION.taggedAt]: String(taggedAtMs),
+          ...(copiedFrom && { [ANNOTATION.copiedFrom]: copiedFrom }),
         },
       }));
     });

@@ -1,27 +1,37 @@
 import { codeOf } from '#proto/base/errors.ts';
 import type { PortableStep } from '../build/cache/cache-document.ts';
-import type { ContentPeers, Images as ImagesOfEngine, RegistryAuth, ResolvedImage } from '../engine.ts';
+import type {
+  ContentPeers,
+  Images as ImagesOfEngine,
+  LocalTag,
+  RegistryAuth,
+  ResolvedImage,
+} from '../engine.ts';
 import type { HttpClient } from '../registry/http.ts';
-import type { Registries } from '../registry/registries.ts';
+import type { Registries, ResolvedReference } from '../registry/registries.ts';
+import { workerBehind } from './cluster/tag-choice.ts';
 import type { ContentLease } from './content-leases.ts';
 import type { Digest } from './digest.ts';
 import type { ImageStore } from './image-store.ts';
 import type { StoredImage } from './image-table.ts';
-import { findImage } from './lookup.ts';
+import { findImage, localTag } from './lookup.ts';
 import { type Descriptor, MEDIA_TYPES, type Platform } from './oci.ts';
-import { noProgress, type ProgressSink } from './progress.ts';
+import { type ProgressSink, WARNING } from './progress.ts';
 import {
   familiarName,
   familiarRepository,
+  fullName,
   parseReference,
   type Reference,
+  tryParseReference,
   withDefaultTag,
   withoutTagIfDigest,
 } from './reference.ts';
-import { Resolver } from './resolver.ts';
+import { type LookupOpts, Resolver } from './resolver.ts';
 import { DOWNLOADS_MAX, Fetcher, type FetchOpts } from './transfer/fetcher.ts';
-import { SingleFlight } from './transfer/single-flight.ts';
+import { once, SingleFlight } from './transfer/single-flight.ts';
 import { type ContentSource, clusterFirstSource } from './transfer/source.ts';
+import { type Explain, StallWatch } from './transfer/stall-watch.ts';
 import { putLeased } from './write.ts';
 
 export interface ImagesModules {
@@ -47,6 +57,8 @@ interface Origin {
   readonly target: Descriptor;
   /** The image is also available at its registry under the requested name. */
   readonly isRegistered: boolean;
+  /** Describes the node whose tag the name is a copy of. */
+  readonly copiedFrom?: string | undefined;
   readonly source: ContentSource;
 }
 
@@ -56,6 +68,8 @@ export class Images implements ImagesOfEngine {
   readonly #fetcher: Fetcher;
   readonly #resolver: Resolver;
   readonly #ensuring = new SingleFlight<true>();
+  /** The watches of all callers that wait for an image, with its reference. */
+  readonly #watches = new Map<StallWatch, string>();
 
   constructor(modules: ImagesModules) {
     this.#modules = modules;
@@ -80,24 +94,68 @@ export class Images implements ImagesOfEngine {
     return this.#modules.store;
   }
 
-  async resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage> {
-    return await this.#resolver.resolve(reference, auth, signal);
+  /** `via` is the id of the manager that got the user's request, if that is another node. */
+  resolve(
+    reference: string,
+    auth?: RegistryAuth,
+    signal?: AbortSignal,
+    via?: string,
+  ): Promise<ResolvedImage> {
+    return this.#resolver.resolve(reference, { purpose: 'pin', auth, signal, via });
   }
 
+  /** As `resolve`, but throws the registry's error instead of repeating an earlier answer of it. */
+  inspect(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage> {
+    return this.#resolver.resolve(reference, { purpose: 'inspect', auth, signal });
+  }
+
+  /** Returns the warning of `resolve` if a worker decides that the tag has this digest. */
+  workerWarning(
+    reference: string,
+    digest: string,
+    auth?: RegistryAuth,
+    signal?: AbortSignal,
+  ): Promise<string | undefined> {
+    return this.#resolver.workerWarning(reference, digest, { purpose: 'pin', auth, signal });
+  }
+
+  /** Without `progress` no user can be warned, so the tag of a worker is not used. */
   async ensure(
     reference: string,
     auth?: RegistryAuth,
     signal?: AbortSignal,
-    progress: ProgressSink = noProgress,
+    progress?: ProgressSink,
+    explain?: Explain,
   ): Promise<void> {
+    using _watch = explain && this.#watch(reference, explain);
+    const report: ProgressSink = (message) => {
+      progress?.(message);
+      for (const [watch, watched] of this.#watches) if (watched === reference) watch.note(message);
+    };
     const findLocal = (): true | undefined => this.#isHere(reference) || undefined;
     await this.#ensuring.run(reference, signal, findLocal, async () => {
       const parsed = withDefaultTag(parseReference(reference));
-      const opts = { auth, signal, progress };
+      const opts = { auth, signal, progress: report };
       using lease = this.store.lease();
-      await this.#fetchAndName(parsed, await this.#originToEnsure(parsed, lease, opts), opts);
+      const origin = await this.#originToEnsure(parsed, lease, progress ? 'build' : 'task', opts);
+      await this.#fetchAndName(parsed, origin, opts);
       return true;
     });
+  }
+
+  #watch(reference: string, explain: Explain): Disposable {
+    const cause = (): string => {
+      const domain = tryParseReference(reference)?.domain ?? '';
+      return this.registries.busyAnswer(domain)?.message ?? `waiting for registry ${domain} or other nodes`;
+    };
+    const watch = new StallWatch(reference, { clock: this.store.modules.clock, explain, cause });
+    this.#watches.set(watch, reference);
+    return {
+      [Symbol.dispose]: () => {
+        this.#watches.delete(watch);
+        watch[Symbol.dispose]();
+      },
+    };
   }
 
   /** Fetches the result of a build step from a build cache. Only builds see the image. */
@@ -123,10 +181,14 @@ export class Images implements ImagesOfEngine {
     return await this.#fetcher.fetch(target, { ...opts, forBuild: { hidden: true } });
   }
 
-  async #originToEnsure(wanted: Reference, lease: ContentLease, opts: PullOpts): Promise<Origin> {
+  async #originToEnsure(
+    wanted: Reference,
+    lease: ContentLease,
+    purpose: LookupOpts['purpose'],
+    opts: PullOpts,
+  ): Promise<Origin> {
     const { digest } = wanted;
-    if (digest === undefined)
-      return (await this.#findOnPeers(wanted, opts)) ?? (await this.#findInRegistry(wanted, opts));
+    if (digest === undefined) return await this.#originOf(wanted, purpose, opts);
     // A digest needs no lookup at the registry. Fetching through the peers lets many nodes start together with one
     // request to the registry.
     lease.add(digest);
@@ -145,28 +207,17 @@ export class Images implements ImagesOfEngine {
   }
 
   /**
-   * `docker pull`: asks the registry what the name refers to now. If the registry fails, another node that has the
-   * image answers. In both cases layers come from other nodes where possible.
+   * `docker pull`: asks the registry what the name refers to now. If the registry fails, the tag of another node may
+   * stand in, with a warning. In both cases layers come from other nodes where possible.
    */
   async pull(reference: Reference, opts: PullOpts): Promise<void> {
     const wanted = withDefaultTag(reference);
-    const origin = await this.#originForPull(wanted, opts);
+    const origin = await this.#originOf(wanted, 'pull', opts);
     opts.progress({ id: wanted.digest ?? wanted.tag ?? '', status: `Pulling from ${wanted.path}` });
     const isNew = await this.#fetchAndName(wanted, origin, opts);
     const status = isNew ? 'Downloaded newer image for' : 'Image is up to date for';
     opts.progress({ status: `Digest: ${origin.target.digest}` });
     opts.progress({ status: `Status: ${status} ${familiarName(wanted)}` });
-  }
-
-  async #originForPull(wanted: Reference, opts: PullOpts): Promise<Origin> {
-    try {
-      return await this.#findInRegistry(wanted, opts);
-    } catch (error) {
-      opts.signal?.throwIfAborted();
-      const fromPeer = await this.#findOnPeers(wanted, opts);
-      if (fromPeer) return fromPeer;
-      throw error;
-    }
   }
 
   /** Pulls all tags of a repository. */
@@ -177,13 +228,21 @@ export class Images implements ImagesOfEngine {
     }
   }
 
-  async #findOnPeers(wanted: Reference, opts: PullOpts): Promise<Origin | undefined> {
-    const { peers } = this.#modules;
-    const found = await peers?.resolve(familiarName(withoutTagIfDigest(wanted)), opts.signal);
-    if (!peers || !found) return undefined;
-    const { digest, mediaType, size } = found;
-    const source = this.#peersThen(this.#lazyRegistry(wanted, opts));
-    return { target: { digest, mediaType, size }, isRegistered: found.mayHaveMoved ?? false, source };
+  async #originOf(wanted: Reference, purpose: LookupOpts['purpose'], opts: PullOpts): Promise<Origin> {
+    // An earlier pull shows that the registry has the name, and no older image of another node may replace it.
+    const own = wanted.digest === undefined ? this.resolveLocal(fullName(wanted)) : undefined;
+    const pulled = own?.mayHaveMoved ? own : undefined;
+    const found = await this.#resolver.lookUp(wanted, { ...opts, purpose }, pulled);
+    if ('registry' in found) return this.#inRegistry(found.registry);
+    const { tag } = found;
+    if (tag.warning !== undefined) opts.progress({ status: WARNING + tag.warning });
+    const { digest, mediaType, size, mayHaveMoved = false } = tag;
+    return {
+      target: { digest, mediaType, size },
+      isRegistered: mayHaveMoved,
+      copiedFrom: workerBehind(tag) ?? tag.copiedFrom ?? (mayHaveMoved ? undefined : tag.holder),
+      source: this.#peersThen(this.#lazyRegistry(wanted, opts)),
+    };
   }
 
   /**
@@ -208,8 +267,7 @@ export class Images implements ImagesOfEngine {
     };
   }
 
-  async #findInRegistry(wanted: Reference, { auth, signal }: PullOpts): Promise<Origin> {
-    const { root, source } = await this.#modules.registries.resolve(withoutTagIfDigest(wanted), auth, signal);
+  #inRegistry({ root, source }: ResolvedReference): Origin {
     // The registry has just sent this manifest: do not ask other nodes for it.
     const target = { ...root.descriptor };
     const isRoot = (digest: Digest): boolean => digest === target.digest;
@@ -241,11 +299,15 @@ export class Images implements ImagesOfEngine {
   }
 
   /** Sets the requested name. An image from a registry also gets the name `repository@digest`. */
-  async #name(wanted: Reference, image: StoredImage, { target, isRegistered }: Origin): Promise<boolean> {
+  async #name(
+    wanted: Reference,
+    image: StoredImage,
+    { target, isRegistered, copiedFrom }: Origin,
+  ): Promise<boolean> {
     const { domain, path, digest } = wanted;
     if (isRegistered && digest === undefined)
       await this.store.setName({ domain, path, digest: target.digest }, { image, target });
-    return await this.store.setName(wanted, { image, target });
+    return await this.store.setName(wanted, { image, target, copiedFrom });
   }
 
   has(digest: Digest): boolean {
@@ -261,22 +323,7 @@ export class Images implements ImagesOfEngine {
     return this.store.blobs.follow(digest, offset, signal);
   }
 
-  resolveLocal(reference: string): ResolvedImage | undefined {
-    return this.#resolver.local(reference);
+  resolveLocal(reference: string): LocalTag | undefined {
+    return localTag(this.store.table, reference);
   }
-}
-
-/**
- * Returns a function that calls `open` once and returns the same result afterwards. After a failure, the next call
- * tries again.
- */
-function once<T>(open: () => Promise<T>): () => Promise<T> {
-  let opened: Promise<T> | undefined;
-  return () => {
-    opened ??= open().catch((error: unknown) => {
-      opened = undefined;
-      throw error;
-    });
-    return opened;
-  };
 }

@@ -1,6 +1,8 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import type { LocalTag } from '../engine.ts';
 import type { Digest } from './digest.ts';
 import type { ImageName, ImageTable, StoredImage } from './image-table.ts';
+import { configPlatform } from './platform.ts';
 import {
   familiarName,
   fullName,
@@ -50,6 +52,28 @@ export function findName(table: ImageTable, name: string): ImageName | undefined
 export function cameFromRegistry(table: ImageTable, { name, target }: ImageName): boolean {
   const { domain, path, digest } = parseReference(name);
   return digest === undefined && table.name(fullName({ domain, path, digest: target.digest })) !== undefined;
+}
+
+/** Returns what a name or id means in this store; undefined if it is unknown. INVALID_ARGUMENT as in `findImage`. */
+export function localTag(table: ImageTable, nameOrId: string): LocalTag | undefined {
+  const image = maybeFindImage(table, nameOrId);
+  if (!image) return undefined;
+  const named = findName(table, nameOrId);
+  const { digest, mediaType, size } = named?.target ?? image.manifest;
+  const found = { digest, mediaType, size, platforms: named?.platforms ?? [configPlatform(image.config)] };
+  if (named === undefined || named.name.includes('@')) return found;
+  const { taggedAtMs, copiedFrom } = named;
+  const mayHaveMoved = cameFromRegistry(table, named);
+  return { ...found, taggedAtMs, ...(mayHaveMoved && { mayHaveMoved }), ...(copiedFrom && { copiedFrom }) };
+}
+
+function maybeFindImage(table: ImageTable, nameOrId: string): StoredImage | undefined {
+  try {
+    return findImage(table, nameOrId);
+  } catch (error) {
+    if (codeOf(error) === 'NOT_FOUND') return undefined;
+    throw error;
+  }
 }
 
 /**

@@ -9,9 +9,14 @@ export interface Progress {
   /** Bytes transferred so far, for a progress bar. */
   readonly current?: number;
   readonly total?: number;
+  /** The error of an attempt that is repeated. */
+  readonly failure?: string;
   /** Data for programs, which Docker's client does not print. */
   readonly aux?: unknown;
 }
+
+/** Begins the status of a message that clients must show even if they show no others. */
+export const WARNING = 'WARNING: ';
 
 export type ProgressSink = (progress: Progress) => void;
 

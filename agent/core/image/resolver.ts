@@ -1,24 +1,58 @@
-import { codeOf, messageOf } from '#proto/base/errors.ts';
-import type { ContentPeers, RegistryAuth, ResolvedImage } from '../engine.ts';
-import type { Registries } from '../registry/registries.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { ContentPeers, LocalTag, RegistryAuth, ResolvedImage } from '../engine.ts';
+import { failureOf } from '../registry/errors.ts';
+import type { Registries, ResolvedReference } from '../registry/registries.ts';
+import {
+  bestTag,
+  fallbackWarning,
+  isAuthoritative,
+  type KnownTag,
+  workerBehind,
+  workerTagRefusal,
+} from './cluster/tag-choice.ts';
 import type { ImageStore } from './image-store.ts';
-import type { StoredImage } from './image-table.ts';
-import { cameFromRegistry, findByReference, findImage, findName } from './lookup.ts';
-import { type Descriptor, isIndexType, parseImageConfig, parseManifest } from './oci.ts';
+import { localTag } from './lookup.ts';
+import { isIndexType, parseImageConfig, parseManifest } from './oci.ts';
 import { configPlatform, indexPlatforms } from './platform.ts';
-import { familiarName, parseReference, type Reference, withDefaultTag } from './reference.ts';
-import type { ContentSource } from './transfer/source.ts';
+import {
+  familiarName,
+  parseReference,
+  type Reference,
+  withDefaultTag,
+  withoutTagIfDigest,
+} from './reference.ts';
+import { once } from './transfer/single-flight.ts';
 
 export interface ResolverModules {
   readonly store: ImageStore;
-  readonly registries: Pick<Registries, 'resolve'>;
+  readonly registries: Pick<Registries, 'resolve' | 'busyAnswer'>;
   /** The other nodes of the cluster; undefined if this node is not in a cluster. */
-  readonly peers?: Pick<ContentPeers, 'resolve'>;
+  readonly peers?: Pick<ContentPeers, 'findTags' | 'allowsWorkerImages'>;
 }
 
 /**
- * Time limit for the registry to say whether a tag has moved. After it, the digest known in the cluster is used.
- * Callers that pin an image wait about three times as long.
+ * What an answer is needed for.
+ * - `pin`: a service. A tag that this node or a manager has built wins. Any known tag stands in for a failed registry.
+ * - `inspect`: as `pin`, but the answer has no place for a warning, so an old answer of a registry is never repeated.
+ * - `pull`: the registry comes first. An old answer of it stands in only if it cannot be reached.
+ * - `build`: as `pull`, but a tag that a manager has built wins.
+ * - `task`: as `build`, but no user could be warned, so tags of workers are not used.
+ */
+type Purpose = 'pin' | 'inspect' | 'pull' | 'build' | 'task';
+
+export interface LookupOpts {
+  readonly purpose: Purpose;
+  readonly auth?: RegistryAuth | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Id of the manager that got the user's request, if that is another node. Its tag precedes this node's. */
+  readonly via?: string | undefined;
+}
+
+/** The answer of the registry, or a tag in the cluster. */
+export type Lookup = { readonly registry: ResolvedReference } | { readonly tag: KnownTag };
+
+/**
+ * Time limit for the registry if a node knows the tag. Callers that pin an image wait about three times as long.
  */
 const REFRESH_MS_MAX = 5_000;
 /**
@@ -27,10 +61,7 @@ const REFRESH_MS_MAX = 5_000;
  */
 const SILENCE_MS = 30_000;
 
-/**
- * Resolves image references to digests. The node that built an image is authoritative for it, and the registry for
- * images that came from there.
- */
+/** Resolves image references to digests, through this node, the managers, the registry and the workers. */
 export class Resolver {
   readonly #modules: ResolverModules;
   /** The registry that did not answer in time last. */
@@ -40,101 +71,135 @@ export class Resolver {
     this.#modules = modules;
   }
 
+  /** Resolves a reference for a service or a client. Throws the errors of `lookUp`. */
+  async resolve(reference: string, opts: LookupOpts): Promise<ResolvedImage> {
+    const own = localTag(this.#modules.store.table, reference);
+    const isTag = own?.taggedAtMs !== undefined;
+    if (own && (!isTag || (isAuthoritative(own) && opts.via === undefined))) return own;
+    const found = await this.lookUp(withDefaultTag(parseReference(reference)), opts, own);
+    if ('tag' in found) return found.tag;
+    return { ...found.registry.root.descriptor, platforms: await platformsAt(found.registry, opts.signal) };
+  }
+
+  /** Returns the warning that resolving a tag gives if a worker decides that it has this digest. */
+  async workerWarning(reference: string, digest: string, opts: LookupOpts): Promise<string | undefined> {
+    const own = localTag(this.#modules.store.table, reference);
+    if (own?.digest === digest && workerBehind(own) === undefined) return undefined;
+    const wanted = withDefaultTag(parseReference(reference));
+    const tags = [...(own ? [own] : []), ...(await this.#tagsOf('manager', wanted, opts))];
+    if (tags.some(isAuthoritative)) return undefined;
+    tags.push(...(await this.#tagsOf('worker', wanted, opts)));
+    const best = bestTag(tags);
+    if (best?.digest !== digest || workerBehind(best) === undefined) return undefined;
+    return (await this.resolve(reference, opts)).warning;
+  }
+
   /**
-   * Resolves a reference. A tag from a registry may have moved since the pull, so the registry is asked again; if it
-   * does not answer, this node's or a peer's digest is used. NOT_FOUND or UNAVAILABLE with Docker's messages.
+   * Returns what a name refers to. `own` is this node's tag, if it may be the answer. Throws the registry's error with
+   * Docker's message, or FAILED_PRECONDITION if only a worker has the tag and may not decide.
    */
-  async resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage> {
-    const localImage = this.local(reference);
-    if (localImage && !localImage.mayHaveMoved) return localImage;
-    const parsed = withDefaultTag(parseReference(reference));
-    const known = localImage ?? (await this.#modules.peers?.resolve(familiarName(parsed), signal));
-    if (!known) return await this.#resolveInRegistry(parsed, auth, signal);
-    return known.mayHaveMoved ? await this.#refreshFromRegistry(parsed, known, auth, signal) : known;
-  }
-
-  /** Resolves a reference from this node's store alone. */
-  local(reference: string): ResolvedImage | undefined {
-    const { table } = this.#modules.store;
-    const image = this.#localImage(reference);
-    if (!image) return undefined;
-    const named = findName(table, reference);
-    const { digest, mediaType, size } = named?.target ?? image.manifest;
-    const platforms = named?.platforms ?? [configPlatform(image.config)];
-    const mayHaveMoved = named !== undefined && cameFromRegistry(table, named);
-    return { digest, mediaType, size, platforms, ...(mayHaveMoved && { mayHaveMoved }) };
-  }
-
-  #localImage(reference: string): StoredImage | undefined {
-    const { table } = this.#modules.store;
-    try {
-      return findImage(table, reference);
-    } catch (error) {
-      if (codeOf(error) === 'INVALID_ARGUMENT') throw error;
-      return findByReference(table, parseReference(reference));
+  async lookUp(wanted: Reference, opts: LookupOpts, own?: LocalTag): Promise<Lookup> {
+    const trusted = once(async (): Promise<KnownTag[]> => {
+      return [...(own ? [own] : []), ...(await this.#tagsOf('manager', wanted, opts))];
+    });
+    if (opts.purpose !== 'pull') {
+      const built = (await trusted()).filter(isAuthoritative);
+      const tag = built.find(({ holderId }) => holderId === opts.via) ?? bestTag(built);
+      if (tag) return { tag };
     }
-  }
-
-  /**
-   * Asks the registry for the current digest of a tag. If the registry fails or exceeds `REFRESH_MS_MAX`, returns the
-   * known digest.
-   */
-  async #refreshFromRegistry(
-    reference: Reference,
-    known: ResolvedImage,
-    auth: RegistryAuth | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<ResolvedImage> {
-    const { clock, log } = this.#modules.store.modules;
-    if (this.#isSilent(reference.domain)) return known;
-    const late = new AbortController();
-    const cancel = clock.timer(REFRESH_MS_MAX, () =>
-      late.abort(new Error(`no answer in ${REFRESH_MS_MAX} ms`)),
+    const known = once(async () =>
+      bestTag([...(await trusted()), ...(await this.#tagsOf('worker', wanted, opts))]),
     );
     try {
-      return await this.#resolveInRegistry(
-        reference,
-        auth,
-        signal ? AbortSignal.any([signal, late.signal]) : late.signal,
-      );
+      return { registry: await this.#askRegistry(wanted, known, opts) };
     } catch (error) {
-      signal?.throwIfAborted();
-      if (late.signal.aborted) this.#silent = { domain: reference.domain, sinceMs: clock.monotonicMs() };
-      const image = familiarName(reference);
-      log.info('registry does not answer, using the digest known in the cluster', {
-        image,
-        err: messageOf(error),
-      });
-      return known;
-    } finally {
-      cancel();
+      opts.signal?.throwIfAborted();
+      return this.#standIn(wanted, await known(), error, opts);
     }
+  }
+
+  async #tagsOf(role: 'manager' | 'worker', wanted: Reference, { signal }: LookupOpts): Promise<KnownTag[]> {
+    const name = familiarName(withoutTagIfDigest(wanted));
+    const tags = (await this.#modules.peers?.findTags(name, role, signal)) ?? [];
+    return tags.filter(({ digest }) => wanted.digest === undefined || digest === wanted.digest);
+  }
+
+  /** Returns the tag with a warning if it may stand in for the registry, which failed with `error`; else throws. */
+  #standIn(wanted: Reference, tag: KnownTag | undefined, error: unknown, opts: LookupOpts): Lookup {
+    if (tag === undefined) throw error;
+    // Content that was asked for by its digest is verified, whichever node sends it.
+    if (wanted.digest !== undefined) return { tag };
+    const failure = failureOf(error, wanted, opts.auth);
+    if (!mayStandIn(tag, failure === 'unreachable', opts.purpose)) throw error;
+    const [image, worker] = [familiarName(wanted), workerBehind(tag)];
+    const isAllowed = this.#modules.peers?.allowsWorkerImages() ?? true;
+    const refusal = worker && workerTagRefusal({ failure, isAllowed, canWarn: opts.purpose !== 'task' });
+    if (refusal) {
+      const message = `image ${image} of ${worker} is not used, because ${refusal}. Its registry gave none: ${messageOf(error)}`;
+      throw new ShoalError('FAILED_PRECONDITION', message, { cause: error });
+    }
+    const warning = fallbackWarning(image, tag, messageOf(error));
+    this.#modules.store.modules.log.warn('an image is taken from a node instead of its registry', {
+      warning,
+    });
+    return { tag: { ...tag, warning, registryError: messageOf(error) } };
+  }
+
+  /** Asks the registry. If a node knows the tag, the registry has `REFRESH_MS_MAX` for its answer. */
+  async #askRegistry(
+    wanted: Reference,
+    known: () => Promise<KnownTag | undefined>,
+    { auth, signal, purpose }: LookupOpts,
+  ): Promise<ResolvedReference> {
+    const { registries, store } = this.#modules;
+    const { domain } = wanted;
+    const isLimited = async (): Promise<boolean> => {
+      const tag = await known();
+      // A pull would fail without the registry, so it goes on waiting.
+      return tag !== undefined && (purpose === 'inspect' || mayStandIn(tag, true, purpose));
+    };
+    if (this.#isSilent(domain) && (await isLimited())) throw noAnswer(domain);
+    const ended = new AbortController();
+    const stop = signal ? AbortSignal.any([signal, ended.signal]) : ended.signal;
+    const answer = registries.resolve(withoutTagIfDigest(wanted), auth, stop, { stored: store.blobs });
+    const late = store.modules.clock.sleep(REFRESH_MS_MAX, stop).then(async () => {
+      return (await isLimited()) ? 'late' : await answer;
+    });
+    // Not only the signal: nothing interrupts the lookup of a host name.
+    const first = await Promise.race([answer, late]).catch((error: unknown) => {
+      ended.abort();
+      throw error;
+    });
+    const busy = registries.busyAnswer(domain);
+    ended.abort();
+    if (first !== 'late') return first;
+    if (busy) throw busy;
+    this.#silent = { domain, sinceMs: store.modules.clock.monotonicMs() };
+    throw noAnswer(domain);
   }
 
   #isSilent(domain: string): boolean {
     const { clock } = this.#modules.store.modules;
     return this.#silent?.domain === domain && clock.monotonicMs() - this.#silent.sinceMs < SILENCE_MS;
   }
+}
 
-  async #resolveInRegistry(
-    reference: Reference,
-    auth: RegistryAuth | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<ResolvedImage> {
-    const { root, source } = await this.#modules.registries.resolve(reference, auth, signal);
-    const { descriptor, bytes } = root;
-    return { ...descriptor, platforms: await platformsAt(source, descriptor, bytes, signal) };
-  }
+function noAnswer(domain: string): ShoalError {
+  return new ShoalError('UNAVAILABLE', `registry ${domain} did not answer in ${REFRESH_MS_MAX / 1000} s`);
+}
+
+/** Whether a tag may be the answer instead of the registry's, as far as its age is concerned. */
+function mayStandIn({ mayHaveMoved, holder }: KnownTag, isUnreachable: boolean, purpose: Purpose): boolean {
+  if (!mayHaveMoved || purpose === 'pin') return true;
+  return purpose !== 'inspect' && isUnreachable && holder !== undefined;
 }
 
 /** Returns the platforms in an index, or the platform in the config of a single image. */
 async function platformsAt(
-  source: ContentSource,
-  { mediaType }: Descriptor,
-  bytes: Buffer,
+  { root: { descriptor, bytes }, source }: ResolvedReference,
   signal: AbortSignal | undefined,
 ): Promise<ResolvedImage['platforms']> {
-  if (isIndexType(mediaType)) return indexPlatforms(bytes);
+  if (isIndexType(descriptor.mediaType)) return indexPlatforms(bytes);
   const { config } = parseManifest(bytes);
   return [configPlatform(parseImageConfig(await source.document(config.digest, false, signal)))];
 }

@@ -4,7 +4,7 @@ import { type Digest, isDigest, sha256Of } from '../image/digest.ts';
 import { type Descriptor, MEDIA_TYPES, manifestTypeOf } from '../image/oci.ts';
 import { isTag } from '../image/reference.ts';
 import type { Scope } from './auth.ts';
-import { parseJsonAnswer } from './errors.ts';
+import { parseJsonAnswer, RegistryError } from './errors.ts';
 import type { HttpRequest, HttpResponse } from './http.ts';
 import { RegistryRequests, type RequestModules } from './requests.ts';
 
@@ -61,6 +61,43 @@ export class RegistryClient {
   async checkAccess(signal?: AbortSignal): Promise<void> {
     const response = await this.#request({ method: 'GET', path: '/v2/', signal }, []);
     response.drop();
+  }
+
+  /**
+   * Returns the manifest of a tag or digest, and downloads it only if `find` does not know its digest: the default registry counts
+   * each GET of a manifest as a pull, and no HEAD.
+   */
+  async currentManifest(
+    tagOrDigest: string,
+    find: (digest: Digest) => Promise<Buffer | undefined>,
+    signal?: AbortSignal,
+  ): Promise<FetchedManifest> {
+    if (isDigest(tagOrDigest) && !(await find(tagOrDigest))) return await this.manifest(tagOrDigest, signal);
+    const headers = await this.#manifestHeaders(tagOrDigest, signal);
+    const digest = String(headers?.['docker-content-digest']);
+    const bytes = isDigest(digest) ? await find(digest) : undefined;
+    if (bytes === undefined) return await this.manifest(tagOrDigest, signal);
+    const mediaType = manifestTypeOf(bytes, headers?.['content-type']);
+    return { descriptor: { mediaType, digest, size: bytes.length }, bytes };
+  }
+
+  /** Returns undefined if the registry refuses: only the answer to a GET has the reason, and some know no HEAD. */
+  async #manifestHeaders(
+    tagOrDigest: string,
+    signal?: AbortSignal,
+  ): Promise<HttpResponse['headers'] | undefined> {
+    const path = this.#path(`manifests/${tagOrDigest}`);
+    try {
+      const response = await this.#request(
+        { method: 'HEAD', path, headers: { accept: ACCEPT }, signal },
+        this.#pull(),
+      );
+      response.drop();
+      return response.headers;
+    } catch (error) {
+      if (error instanceof RegistryError) return undefined;
+      throw error;
+    }
   }
 
   /** Fetches a manifest by tag or digest. The digest of a tag is computed from the received bytes. */

@@ -1,5 +1,7 @@
-import { ShoalError } from '#proto/base/errors.ts';
-import { familiarName, familiarRepository, type Reference } from '../image/reference.ts';
+import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import type { RegistryAuth } from '../engine.ts';
+import type { RegistryFailure } from '../image/cluster/tag-choice.ts';
+import { DEFAULT_DOMAIN, familiarName, familiarRepository, type Reference } from '../image/reference.ts';
 import type { HttpRequest, HttpResponse } from './http.ts';
 
 interface RegistryErrorDetails {
@@ -124,6 +126,23 @@ export function pullError(error: unknown, reference: Reference): unknown {
     default:
       return error;
   }
+}
+
+/**
+ * Classifies the error of resolving a reference. Registries deny access to repositories that do not exist: many to
+ * callers without credentials, the default registry to all.
+ */
+export function failureOf(
+  error: unknown,
+  { domain }: Reference,
+  auth: RegistryAuth | undefined,
+): RegistryFailure {
+  const answer = [error, (error as Error | undefined)?.cause].find((each) => each instanceof RegistryError);
+  if (answer === undefined) return codeOf(error) === 'UNAVAILABLE' ? 'unreachable' : 'refused';
+  const isDenied = (answer.status === 401 || answer.status === 403) && codeOf(error) === 'NOT_FOUND';
+  const hasCredentials = Boolean(auth?.username || auth?.identitytoken || auth?.registrytoken);
+  const isAbsent = answer.status === 404 || (isDenied && (domain === DEFAULT_DOMAIN || !hasCredentials));
+  return isAbsent ? 'absent' : 'refused';
 }
 
 function deniedWords(error: RegistryError): string {

@@ -9,6 +9,7 @@ import { type FetchedManifest, RegistryClient } from './client.ts';
 import { type Endpoint, endpointsOf, type HostLookup, type RegistryOpts } from './endpoints.ts';
 import { pullError, RegistryError } from './errors.ts';
 import { HttpClient, type HttpOpts } from './http.ts';
+import { KnownManifests, type StoredBlobs } from './known-manifests.ts';
 import { withMirrors } from './mirrors.ts';
 import type { ProxyOpts } from './proxies.ts';
 import type { RequestModules } from './requests.ts';
@@ -37,6 +38,13 @@ export interface ResolvedReference {
   readonly source: ContentSource;
 }
 
+export interface ResolveOpts {
+  /** Accept any certificate and plain HTTP. */
+  readonly isInsecure?: boolean;
+  /** A manifest among these blobs is not downloaded again. */
+  readonly stored?: StoredBlobs;
+}
+
 /**
  * Connects to the registry of an image reference. It tries configured mirrors first and uses plain HTTP where that is
  * allowed.
@@ -46,6 +54,9 @@ export class Registries implements Disposable {
   readonly #modules: RegistriesModules;
   readonly #trust: TrustStore;
   readonly #clients = new Map<string, HttpClient>();
+  readonly #manifests = new KnownManifests();
+  /** The answers that requests are pausing for, with the domains of their registries. */
+  readonly #busy = new Map<RegistryError, string>();
   /** HTTP client for addresses that are not registries: remote build contexts, ADD and `docker import`. */
   readonly web: HttpClient;
 
@@ -61,22 +72,27 @@ export class Registries implements Disposable {
     return { trust: this.#trust, ...(proxies && { proxies }) };
   }
 
-  /**
-   * Fetches the manifest or index that a reference refers to. Errors have Docker's messages. `isInsecure` accepts any
-   * certificate and plain HTTP.
-   */
+  /** Returns the answer with which a registry has asked for a pause, while a request waits for its end. */
+  busyAnswer(domain: string): RegistryError | undefined {
+    return [...this.#busy].find(([, of]) => of === domain)?.[0];
+  }
+
+  /** Fetches the manifest or index that a reference refers to. Errors have Docker's messages. */
   async resolve(
     reference: Reference,
     auth?: RegistryAuth,
     signal?: AbortSignal,
-    isInsecure = false,
+    { isInsecure = false, stored }: ResolveOpts = {},
   ): Promise<ResolvedReference> {
     const tagOrDigest = reference.digest ?? reference.tag ?? 'latest';
+    const find = async (digest: Digest): Promise<Buffer | undefined> =>
+      digest === (reference.digest ?? digest) ? await this.#manifests.find(digest, stored) : undefined;
     const fetch = async (
       client: RegistryClient,
       behind: readonly RegistryClient[],
     ): Promise<ResolvedReference> => {
-      const root = await client.manifest(tagOrDigest, signal);
+      const root = await client.currentManifest(tagOrDigest, find, signal);
+      this.#manifests.remember(root.descriptor.digest, root.bytes);
       return { root, source: withMirrors([client, ...behind].map((place) => fromRegistry(place, root))) };
     };
     try {
@@ -143,36 +159,47 @@ export class Registries implements Disposable {
     insecure: readonly string[] = [],
   ): Promise<T> {
     let failure: unknown;
+    let isAnswered = false;
     const { lookup = systemLookup } = this.#modules;
     const opts = { ...this.#opts, insecure: [...(this.#opts.insecure ?? []), ...insecure] };
     const endpoints = await endpointsOf(domain, opts, use, lookup);
     for (const [at, endpoint] of endpoints.entries()) {
       let isThere = false;
       try {
-        const client = this.#clientOf(endpoint, path, credentials);
+        const client = this.#clientOf(endpoint, { domain, path }, credentials);
         await client.probe(signal);
         isThere = true;
         const behind = endpoint.mirror ? endpoints.slice(at + 1) : [];
         return await work(
           client,
-          behind.map((next) => this.#clientOf(next, path, credentials)),
+          behind.map((next) => this.#clientOf(next, { domain, path }, credentials)),
         );
       } catch (error) {
         signal?.throwIfAborted();
-        failure = error;
+        // The answer of a registry says more than the failed attempt with plain HTTP that follows it.
+        if (!isAnswered) failure = error;
+        isAnswered ||= error instanceof RegistryError && !endpoint.mirror;
         if (isThere && !endpoint.mirror) break;
       }
     }
     throw failure;
   }
 
-  #clientOf(endpoint: Endpoint, repository: string, credentials: RegistryAuth | undefined): RegistryClient {
+  #clientOf(
+    endpoint: Endpoint,
+    { domain, path: repository }: Reference,
+    credentials: RegistryAuth | undefined,
+  ): RegistryClient {
     const http = this.#httpOf(endpoint);
     // Credentials for the registry must not be sent to a mirror.
     const shown = endpoint.mirror ? undefined : credentials;
+    const onBusy = (answer: RegistryError): Disposable => {
+      this.#busy.set(answer, domain);
+      return { [Symbol.dispose]: () => void this.#busy.delete(answer) };
+    };
     return new RegistryClient(
       { endpoint: endpoint.url, repository, credentials: shown },
-      { send: http.send, clock: this.#modules.clock },
+      { send: http.send, clock: this.#modules.clock, onBusy },
     );
   }
 

@@ -1,12 +1,14 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { RegistryAuth } from '../engine.ts';
 import { Authorizer, type Scope } from './auth.ts';
-import { registryError } from './errors.ts';
+import { type RegistryError, registryError } from './errors.ts';
 import { type HttpRequest, type HttpResponse, type HttpSend, mayShareCredentials } from './http.ts';
 
 export interface RequestModules {
   readonly send: HttpSend;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs' | 'sleep'>;
+  /** Called with an answer that asks for a pause; the result is disposed of when the pause ends. */
+  readonly onBusy?: (answer: RegistryError) => Disposable;
 }
 
 /**
@@ -67,7 +69,8 @@ export class RegistryRequests {
       const isBusy = response.status === 429 || response.status === 503;
       const waitMs = isBusy ? retryAfterMs(response.headers['retry-after'], clock.wallMs()) : undefined;
       if (waitMs === undefined || waitMs > WAIT_MS_MAX || waits === WAITS_MAX) return response;
-      response.drop();
+      const answer = await registryError(request, response);
+      using _pause = this.#modules.onBusy?.(answer);
       await clock.sleep(waitMs, request.signal);
     }
   }

@@ -1,4 +1,4 @@
-import type { ContentPeers, PeerContent, PeerReadOpts, ResolvedImage } from '#agent/core/engine.ts';
+import type { ContentPeers, PeerContent, PeerReadOpts, PeerTag } from '#agent/core/engine.ts';
 import { NOOP_LEASE } from '#agent/core/image/cluster/fetch-leases.ts';
 
 /** Source of images on other nodes: empty while this node is in no swarm. */
@@ -9,8 +9,12 @@ export class PeersSwitch implements ContentPeers {
     this.#peers = peers;
   }
 
-  async resolve(reference: string, signal?: AbortSignal): Promise<ResolvedImage | undefined> {
-    return this.#peers?.resolve(reference, signal);
+  async findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTag[]> {
+    return (await this.#peers?.findTags(reference, role, signal)) ?? [];
+  }
+
+  allowsWorkerImages(): boolean {
+    return this.#peers?.allowsWorkerImages() ?? true;
   }
 
   async read(digest: string, offset: number, opts?: PeerReadOpts): Promise<PeerContent> {

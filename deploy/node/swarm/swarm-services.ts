@@ -74,7 +74,11 @@ export async function startSwarmServices(
     isPeer(nodeId, () => agent?.assigned(), clock);
   const peers = stack.use(await listenRpc(listen, { identity, clock, log: log.child('peers'), accepts }));
   const leases = new FetchLeases({ clock });
-  peers.add('Content', 'node', contentService({}, { images: machine.images, leases }));
+  peers.add(
+    'Content',
+    'node',
+    contentService({ hostname: daemon.hostname }, { images: machine.images, leases }),
+  );
   peers.add('NodeLogs', 'manager', taskLogs(machine.engine.containers));
   const dialer = stack.use(openDialer({}, modules));
   const onEvent = ({ type, action, id, attributes }: ClusterEvent): void =>
@@ -128,7 +132,8 @@ function offerPeers(
 ): Disposable {
   const others = (): Peer[] => {
     const up = [...assigned().peers.values()].filter((peer) => peer.up);
-    return up.map(({ nodeId, peerAddr }) => ({ nodeId, address: peerAddr }));
+    const managers = new Set(membership.managers.all().map(({ nodeId }) => nodeId));
+    return up.map(({ nodeId, peerAddr }) => ({ nodeId, address: peerAddr, isWorker: !managers.has(nodeId) }));
   };
   const nodeId = (): string => assigned().self.nodeId;
   const { dialer } = membership;

@@ -1,13 +1,15 @@
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { ResolveReply } from '#proto/gen/shoal.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type {
   ContentPeers as ContentPeersOfEngine,
   PeerContent,
   PeerReadOpts,
-  ResolvedImage,
+  PeerTag,
 } from '../../engine.ts';
+import { isDigest } from '../digest.ts';
 import { FetchCoordinators, type Peer } from './fetch-coordinators.ts';
 import { type FetchLeases, NOOP_LEASE } from './fetch-leases.ts';
 import { readInParallel } from './parallel-read.ts';
@@ -32,6 +34,8 @@ export interface ContentPeersModules {
   readonly leases: FetchLeases;
   /** Returns the other nodes that are up. */
   readonly peers: () => readonly Peer[];
+  /** Returns the cluster's setting. Default: true. */
+  readonly allowsWorkerImages?: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -48,6 +52,7 @@ const BACKOFF = { firstMs: 100, maxMs: 2_000 } as const;
 /** Blobs of at least this size are read from several nodes in parallel if at least two of them are idle. */
 const PARALLEL_BYTES_MIN = 16 * 1024 * 1024;
 const PARALLEL_NODES_MAX = 3;
+const NODE_TEXT_CHARS_MAX = 120;
 
 /**
  * Reads image content from other nodes: from the nearest node that has a blob, and among equally near nodes from the
@@ -63,23 +68,24 @@ export class ContentPeers implements ContentPeersOfEngine {
     this.#coordinators = new FetchCoordinators(modules);
   }
 
-  async resolve(reference: string, signal?: AbortSignal): Promise<ResolvedImage | undefined> {
-    for (const group of this.#groups(this.#modules.peers())) {
-      const found = await firstFound(group, async ({ client }) => {
-        const reply = await client.resolve({ reference }, this.#callOpts(signal));
-        return reply.found ? reply : undefined;
-      });
+  async findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTag[]> {
+    const peers = this.#modules.peers().filter(({ isWorker = false }) => isWorker === (role === 'worker'));
+    const ask = async ({ nodeId, address }: Peer): Promise<PeerTag[]> => {
+      // A worker can claim the address of a manager, but has no certificate with that role.
+      const client = this.#modules.dialer.client('Content', address, role === 'manager' ? role : 'node');
+      const reply = await client.resolve({ reference }, this.#callOpts(signal)).catch(() => undefined);
+      return reply?.found && isDigest(reply.digest) ? [tagOf(reply, role, nodeId)] : [];
+    };
+    const tags: PeerTag[] = [];
+    for (let at = 0; at < peers.length; at += PEERS_PER_GROUP) {
+      tags.push(...(await Promise.all(peers.slice(at, at + PEERS_PER_GROUP).map(ask))).flat());
       signal?.throwIfAborted();
-      if (!found) continue;
-      const { digest, mediaType, size, mayHaveMoved } = found;
-      const platforms = found.platforms.map(({ architecture, os, variant }) => ({
-        architecture,
-        os,
-        ...(variant !== '' && { variant }),
-      }));
-      return { digest, mediaType, size, platforms, mayHaveMoved };
     }
-    return undefined;
+    return tags;
+  }
+
+  allowsWorkerImages(): boolean {
+    return this.#modules.allowsWorkerImages?.() ?? true;
   }
 
   async read(digest: string, offset: number, opts: PeerReadOpts = {}): Promise<PeerContent> {
@@ -193,19 +199,21 @@ function parallelStream(
   return { chunks, from: nodes.map(({ nodeId }) => nodeId) };
 }
 
-/** Returns the first result that is not undefined; undefined if every node fails or has none. */
-async function firstFound<T>(
-  all: readonly ContentNode[],
-  ask: (decision: ContentNode) => Promise<T | undefined>,
-): Promise<T | undefined> {
-  const answers = all.map(async (client) => {
-    const answer = await ask(client);
-    if (answer === undefined) throw new Error('not found');
-    return answer;
-  });
-  try {
-    return await Promise.any(answers);
-  } catch {
-    return undefined;
-  }
+function tagOf(reply: ResolveReply, role: 'manager' | 'worker', holderId: string): PeerTag {
+  const { digest, mediaType, size, mayHaveMoved, taggedAtMs, copiedFrom, hostname } = reply;
+  const platforms = reply.platforms.map(({ architecture, os, variant }) => ({
+    architecture,
+    os,
+    ...(variant !== '' && { variant }),
+  }));
+  return {
+    ...{ digest, mediaType, size, platforms, mayHaveMoved, taggedAtMs, holderId },
+    holder: hostname ? `${role} ${printable(hostname)} (${holderId})` : `${role} ${holderId}`,
+    ...(copiedFrom && { copiedFrom: printable(copiedFrom) }),
+  };
+}
+
+/** Another node's text reaches the terminals of users. */
+function printable(text: string): string {
+  return text.slice(0, NODE_TEXT_CHARS_MAX).replaceAll(/[^\w .()-]/g, '?');
 }

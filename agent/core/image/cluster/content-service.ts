@@ -1,6 +1,6 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
-import type { Images } from '../../engine.ts';
+import type { Images, LocalTag } from '../../engine.ts';
 import { isDigest } from '../digest.ts';
 import type { FetchLeases } from './fetch-leases.ts';
 
@@ -25,6 +25,8 @@ const CHUNK_BYTES = 256 * 1024;
 
 export interface ContentServiceOpts {
   readonly readsMax?: number;
+  /** Name of this node, for the warnings of nodes that use its tags. */
+  readonly hostname?: string;
 }
 
 export interface ContentServiceModules {
@@ -47,10 +49,11 @@ export function contentService(
   const readsMax = opts.readsMax ?? READS_MAX;
   let reads = 0;
   return {
-    resolve({ reference }) {
+    resolve({ reference }, call) {
       const found = resolveLocal(images, reference);
-      if (!found) return Promise.resolve({ found: false });
-      return Promise.resolve({ found: true, ...found });
+      if (!found || (call.peer?.role === 'worker' && !isShownToWorkers(reference, found)))
+        return Promise.resolve({ found: false });
+      return Promise.resolve({ found: true, hostname: opts.hostname ?? '', ...found });
     },
 
     have({ digests }) {
@@ -84,6 +87,14 @@ export function contentService(
       }
     },
   };
+}
+
+/**
+ * Whether a worker may learn the digest of an image, with which it can read the image. A tag from a registry may have
+ * needed credentials, and short ids would let a worker list all images.
+ */
+function isShownToWorkers(reference: string, { mayHaveMoved, taggedAtMs }: LocalTag): boolean {
+  return taggedAtMs === undefined ? /[0-9a-f]{64}$/.test(reference) : !mayHaveMoved;
 }
 
 /** Splits a blob into messages of at most `CHUNK_BYTES`. Stops after `length` bytes; 0 means no limit. */

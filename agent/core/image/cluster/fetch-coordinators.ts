@@ -10,6 +10,7 @@ export interface Peer {
   readonly nodeId: string;
   /** `host:port`. */
   readonly address: string;
+  readonly isWorker?: boolean;
 }
 
 export interface FetchCoordinatorsModules {

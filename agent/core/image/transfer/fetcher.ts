@@ -1,4 +1,4 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { ContentLease } from '../content-leases.ts';
 import { chainIds, type Digest, isDigest, sha256Of, shortId } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
@@ -117,7 +117,7 @@ export class Fetcher {
             singleChunk(await from.document(digest, isManifest, opts.signal));
           await blobs.ingest(digest, get, {
             ...(size !== undefined && { size }),
-            ...(opts.retries !== false && { retry: this.#retry(opts) }),
+            ...(opts.retries !== false && { retry: this.#retry(digest, opts) }),
             signal: opts.signal,
           });
         };
@@ -174,7 +174,7 @@ export class Fetcher {
         blobs.ingest(digest, (offset) => from.blob(digest, offset, opts.signal, size), {
           size,
           signal: opts.signal,
-          retry: this.#retry(opts),
+          retry: this.#retry(digest, opts),
           onProgress: (current) => opts.progress({ id, status: 'Downloading', current, total: size }),
         });
       await withFallback(opts.source, ingest, opts.signal);
@@ -210,8 +210,16 @@ export class Fetcher {
     opts.progress({ id, status: 'Pull complete' });
   }
 
-  #retry({ signal }: FetchOpts): (error: unknown, attempt: number) => Promise<boolean> {
-    return (error, attempt) => pauseToRetry(error, attempt, this.#store.modules.clock, signal);
+  #retry(
+    digest: Digest,
+    { signal, progress }: FetchOpts,
+  ): (error: unknown, attempt: number) => Promise<boolean> {
+    return async (error, attempt) => {
+      const isRepeated = await pauseToRetry(error, attempt, this.#store.modules.clock, signal);
+      const failure = messageOf(error);
+      if (isRepeated) progress({ id: shortId(digest), status: `Retrying: ${failure}`, failure });
+      return isRepeated;
+    };
   }
 }
 

@@ -37,3 +37,18 @@ async function settledOrAborted(work: Promise<unknown>, signal: AbortSignal | un
   await promise;
   signal?.removeEventListener('abort', done);
 }
+
+/**
+ * Returns a function that calls `open` once and returns the same result afterwards. After a failure, the next call
+ * tries again.
+ */
+export function once<T>(open: () => Promise<T>): () => Promise<T> {
+  let opened: Promise<T> | undefined;
+  return () => {
+    opened ??= open().catch((error: unknown) => {
+      opened = undefined;
+      throw error;
+    });
+    return opened;
+  };
+}

@@ -17,6 +17,8 @@ export interface ContentNode {
   readonly images: Images;
   /** This node's content service, as an unnamed peer sees it. */
   readonly content: Client<'Content'>;
+  /** Returns the content service of another node, as this one sees it. */
+  contentOf(address: string): Client<'Content'>;
   /** Digests of the blobs that this node was asked to send. */
   readonly given: string[];
 }
@@ -24,6 +26,10 @@ export interface ContentNode {
 export interface ContentNodeOpts {
   readonly readsMax?: number;
   readonly clock?: Clock;
+  /** Default: a manager. */
+  readonly isWorker?: boolean;
+  /** The clock of the node's store, which also limits the wait for a registry. */
+  readonly storeClock?: Clock;
 }
 
 /**
@@ -34,10 +40,13 @@ export class ContentCluster {
   readonly nodes = new Map<string, ContentNode>();
   /** Called for each chunk sent. May throw to simulate a broken connection. */
   onPiece: (address: string) => void = () => undefined;
+  allowsWorkerImages = true;
+  readonly #workers = new Set<string>();
   readonly #services = new Map<string, Implementation<'Content'>>();
 
   async add(t: ExecutionContext, address: string, opts: ContentNodeOpts = {}): Promise<ContentNode> {
-    const store = await openStore(t);
+    if (opts.isWorker) this.#workers.add(address);
+    const store = await openStore(t, undefined, { clock: opts.storeClock ?? systemClock });
     const registries = new Registries({}, { clock: systemClock });
     t.teardown(() => registries[Symbol.dispose]());
     const leases = new FetchLeases({ clock: systemClock });
@@ -48,14 +57,19 @@ export class ContentCluster {
       peers: () =>
         [...this.nodes.keys(), 'gone:1']
           .filter((other) => other !== address)
-          .map((other) => ({ nodeId: other, address: other })),
+          .map((other) => ({ nodeId: other, address: other, isWorker: this.#workers.has(other) })),
+      allowsWorkerImages: () => this.allowsWorkerImages,
       clock: opts.clock ?? systemClock,
       random: seededRandom(address.length + address.charCodeAt(0)),
     });
     const images = new Images({ store, registries, peers });
-    this.#services.set(address, contentService(opts, { images, leases }));
+    this.#services.set(
+      address,
+      contentService({ ...opts, hostname: `host-${address.split(':')[0]}` }, { images, leases }),
+    );
     const given: string[] = [];
-    const node = { store, images, given, content: this.#client(address, 'test:1', given) };
+    const contentOf = (to: string): Client<'Content'> => this.#seen(address, to);
+    const node = { store, images, given, contentOf, content: this.#client(address, 'test:1', given) };
     this.nodes.set(address, node);
     return node;
   }
@@ -64,13 +78,15 @@ export class ContentCluster {
   #seen(from: string, to: string): Client<'Content'> {
     const node = this.nodes.get(to);
     if (!node) return unreachable;
-    return { ...node.content, turn: this.#client(to, from, node.given).turn };
+    const { turn, resolve } = this.#client(to, from, node.given);
+    return { ...node.content, turn, resolve };
   }
 
   #client(address: string, from: string, given: string[]): Client<'Content'> {
     const service = this.#services.get(address) as Implementation<'Content'>;
     const { signal } = new AbortController();
-    const call = { peerAddr: from, signal, peer: { nodeId: from } } as unknown as CallInfo;
+    const role = this.#workers.has(from) ? 'worker' : 'manager';
+    const call = { peerAddr: from, signal, peer: { nodeId: from, role } } as unknown as CallInfo;
     const { onPiece } = { onPiece: (): void => this.onPiece(address) };
     return {
       resolve: async (request) => full(await service.resolve({ reference: request.reference ?? '' }, call)),

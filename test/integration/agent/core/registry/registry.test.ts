@@ -297,7 +297,9 @@ test('resolve: a tag from a registry is resolved there again; if that fails, the
   );
 
   await registry.stop();
-  t.is((await node.images.resolve(name)).digest, first.manifest.digest);
+  const known = await node.images.resolve(name);
+  t.is(known.digest, first.manifest.digest);
+  t.regex(known.warning ?? '', /may be outdated/);
 });
 
 test('resolve: an image built locally is used, even if a registry has another one with the same name', async (t) => {

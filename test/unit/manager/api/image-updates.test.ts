@@ -1,0 +1,114 @@
+import test from 'ava';
+import { withPinnedImage } from '#proto/types/specs.ts';
+import { ApiLab, DIGEST } from './lab.ts';
+
+const [SECOND, THIRD] = [`sha256:${'b'.repeat(64)}`, `sha256:${'c'.repeat(64)}`];
+/** The query of `docker service update` in version 29, which resolves no tags. */
+const CLIENT_29 = 'registryAuthFrom=spec&rollback=none';
+
+interface Shown {
+  readonly Version: { readonly Index: number };
+  readonly Spec: { readonly TaskTemplate: { readonly ContainerSpec: { readonly Image: string } } };
+}
+
+async function labWith(image: string): Promise<ApiLab> {
+  const lab = await ApiLab.open();
+  await lab.create({ Name: 'web', TaskTemplate: { ContainerSpec: { Image: image } } });
+  return lab;
+}
+
+/** Sends the spec back, as clients do, and returns the warnings. */
+async function update(
+  lab: ApiLab,
+  query: string,
+  change: { Image?: string; ForceUpdate?: number; Labels?: object },
+) {
+  const { Version, Spec } = (await lab.get('/services/web')).body as Shown;
+  const { Image = Spec.TaskTemplate.ContainerSpec.Image, Labels, ...task } = change;
+  const ContainerSpec = { ...Spec.TaskTemplate.ContainerSpec, Image };
+  const spec = {
+    ...Spec,
+    ...(Labels && { Labels }),
+    TaskTemplate: { ...Spec.TaskTemplate, ...task, ContainerSpec },
+  };
+  const { body } = await lab.call('POST', `/services/web/update?version=${Version.Index}&${query}`, spec);
+  return ((body as { Warnings: string[] | null }).Warnings ?? []).join('\n');
+}
+
+function running(lab: ApiLab): string | undefined {
+  const task = lab.view.services.byName('web')?.spec.task;
+  return task && withPinnedImage(task).container.image.split('@')[1];
+}
+
+test('client 29: --image gets each new image of a tag, other options keep it, a rollback restores it', async (t) => {
+  await using lab = await labWith(`nginx:1@${DIGEST}`);
+  for (const digest of [SECOND, THIRD]) {
+    lab.images.known.set('nginx:1', digest);
+    t.is(await update(lab, CLIENT_29, { Labels: { before: digest } }), '');
+    t.not(running(lab), digest);
+    t.is(await update(lab, CLIENT_29, { Image: 'nginx:1', Labels: { at: digest } }), '');
+    t.is(running(lab), digest);
+  }
+  await update(lab, 'rollback=previous', {});
+  t.is(running(lab), SECOND);
+});
+
+test('client 29, a spec without a digest: an update without changes resolves the tag, others warn', async (t) => {
+  await using lab = await labWith('nginx:1');
+  t.is(await update(lab, CLIENT_29, { Labels: { a: '1' } }), '');
+  lab.images.known.set('nginx:1', SECOND);
+  t.regex(await update(lab, CLIENT_29, { Labels: { a: '2' } }), /keeps image .* --force/);
+  t.is(running(lab), DIGEST);
+  t.is(await update(lab, CLIENT_29, { Image: 'nginx:1' }), '');
+  t.is(running(lab), SECOND);
+});
+
+test('resolveImage: the tag is resolved whatever else changes', async (t) => {
+  await using lab = await labWith('nginx:1');
+  lab.images.known.set('nginx:1', SECOND);
+  await update(lab, 'resolveImage=1', { Labels: { a: '1' } });
+  t.is(running(lab), SECOND);
+});
+
+test('a tag that cannot be resolved keeps its digest, with a warning', async (t) => {
+  for (const [image, query, change] of [
+    ['nginx:1', '', { ForceUpdate: 1 }],
+    ['nginx:1', CLIENT_29, { Image: 'nginx:1' }],
+    [`nginx:1@${DIGEST}`, '', { Image: 'nginx:1' }],
+    [`nginx:1@${DIGEST}`, CLIENT_29, { Image: 'nginx:1' }],
+  ] as const) {
+    await using lab = await labWith(image);
+    lab.images.known.clear();
+    t.regex(
+      await update(lab, query, change),
+      /keeps image .*may be outdated.*manifest for nginx:1 not found/,
+    );
+    t.is(running(lab), DIGEST);
+  }
+});
+
+test("client 29: another tag that cannot be resolved gets Docker's warning", async (t) => {
+  await using lab = await labWith('nginx:1');
+  t.regex(await update(lab, CLIENT_29, { Image: 'gone:1' }), /could not be accessed/);
+  t.is(running(lab), undefined);
+});
+
+test('an earlier pull replaces the image of a service only if it is newer than the service', async (t) => {
+  await using lab = await labWith('nginx:1');
+  const { updatedAtMs = 0 } = lab.view.services.byName('web') ?? {};
+  const pulled = { digest: SECOND, platforms: [], mayHaveMoved: true, warning: 'old', registryError: '429' };
+  lab.images.resolve = async () => ({ ...pulled, taggedAtMs: updatedAtMs - 1 });
+  t.regex(await update(lab, '', { ForceUpdate: 1 }), /keeps image .*429/);
+  t.is(running(lab), DIGEST);
+  lab.images.resolve = async () => ({ ...pulled, taggedAtMs: Number.MAX_SAFE_INTEGER });
+  t.is(await update(lab, '', { ForceUpdate: 2 }), 'old');
+  t.is(running(lab), SECOND);
+});
+
+test('a digest that the client got from the tag of a worker gives the warning about that worker', async (t) => {
+  await using lab = await labWith('nginx:1');
+  Object.assign(lab.images, {
+    workerWarning: async (tag: string, digest: string) => `${tag} ${digest} of w1`,
+  });
+  t.is(await update(lab, '', { Image: `nginx:1@${SECOND}` }), `nginx:1 ${SECOND} of w1`);
+});
