@@ -34,8 +34,8 @@ export interface TaskExit {
  * old one. After a TemporaryError the call is repeated; any other error ends the task.
  */
 export interface TaskController {
-  /** Pulls the image and creates the container. */
-  prepare(signal: AbortSignal): Promise<void>;
+  /** Pulls the image and creates the container. `explain` gets the reason of a delay, and undefined at its end. */
+  prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void>;
   /**
    * Starts the container. Resolves when it is healthy and listens on its service's ports, or has exited with code 0;
    * throws if it fails before. While it does not listen, `explain` is called with the reason. If it still does not

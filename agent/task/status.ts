@@ -46,9 +46,9 @@ export function failedStatus(
   return { ...status, ...info, state, atMs, error };
 }
 
-/** Returns the status of a task that is still starting, with the reason. */
-export function waitingStatus(status: TaskStatus, reason: string): TaskStatus {
-  return { ...status, error: reason };
+/** Returns the status of a task that is still preparing or starting, with the reason, if there is one. */
+export function waitingStatus({ error: _, ...status }: TaskStatus, reason: string | undefined): TaskStatus {
+  return reason === undefined ? status : { ...status, error: reason };
 }
 
 /** Returns the error for an ended process, with Docker Swarm's text: `task: non-zero exit (1)`. */

@@ -142,15 +142,16 @@ export class TaskManager implements AsyncDisposable {
   async #call(action: TaskAction, to: TaskState, signal: AbortSignal): Promise<TaskStatus> {
     const { controller, clock } = this.#modules;
     if (action === 'wait') return this.#ended(await controller.wait(signal));
-    if (action === 'prepare') await controller.prepare(signal);
+    if (action === 'prepare') await controller.prepare(signal, this.#explain);
     if (action === 'start') return this.#started(to, await controller.start(signal, this.#explain));
     if (action === 'leave') await controller.drain(signal, () => this.#task.drainMs);
     if (action === 'leave' || action === 'shutdown') await controller.shutdown(signal);
     return statusInState(this.#status, to, clock.wallMs(), controller.info());
   }
 
-  /** Stores the reason why the task is still starting. `docker service ps` shows it. */
-  readonly #explain = (reason: string): void => {
+  /** Stores the reason why the task is still preparing or starting. `docker service ps` shows it. */
+  readonly #explain = (reason: string | undefined): void => {
+    if (reason === this.#status.error) return;
     this.#status = waitingStatus(this.#status, reason);
     this.#modules.saved(this.#status);
   };
@@ -175,6 +176,7 @@ export class TaskManager implements AsyncDisposable {
     const isTemporary = error instanceof TemporaryError && ++this.#failedTries < TEMPORARY_TRIES_MAX;
     if (stopping || isTemporary) {
       this.#modules.log.warn('task step failed, retrying', { action, task: this.#task.id, err: error });
+      if (!stopping) this.#explain(`trying again: ${messageOf(error)}`);
       await this.#modules.clock.sleep(TEMPORARY_RETRY_MS, this.#closing.signal).catch(() => undefined);
       return;
     }

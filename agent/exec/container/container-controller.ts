@@ -47,15 +47,15 @@ export class ContainerController implements TaskController {
     this.#modules = modules;
   }
 
-  async prepare(signal: AbortSignal): Promise<void> {
+  async prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void> {
     if (this.#container() !== undefined) return;
     const { images, containers, files, claims } = this.#modules;
     files.of(this.#context);
     const { container } = this.#context.revision.task;
     const { image, registryAuth } = container;
-    await imageThere(image, images.ensure(image, registryAuth, signal));
+    await imageThere(image, images.ensure(image, registryAuth, signal, undefined, explain));
     for (const source of mountedImages(containerOf(this.#context).request))
-      await imageThere(source, images.ensure(source, authFor(source, container), signal));
+      await imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
     await claims.claim(this.#context, async (resources) => {
       const { name, request, extras } = containerOf(this.#context, {
         resources,

@@ -16,8 +16,9 @@ const ASSIGNED = {
   desired: TaskState.Running,
 } as unknown as AssignedTask;
 
-/** Runs a task whose preparation fails `failures` times. Returns its status after the attempts, and their number. */
-async function prepared(failures: number): Promise<{ readonly status: TaskStatus; readonly tries: number }> {
+/** Runs a task whose preparation fails `failures` times. Returns its last status, the attempts and earlier errors. */
+async function prepared(failures: number): Promise<{ status: TaskStatus; tries: number; shown: string[] }> {
+  const shown: string[] = [];
   let tries = 0;
   const prepare = async (): Promise<void> => {
     if (++tries <= failures) throw new TemporaryError('connection refused');
@@ -31,18 +32,21 @@ async function prepared(failures: number): Promise<{ readonly status: TaskStatus
   const settled = Promise.withResolvers<TaskStatus>();
   const saved = (status: TaskStatus): void => {
     if (status.state > TaskState.Preparing) settled.resolve(status);
+    else if (status.error !== undefined) shown.push(status.error);
   };
   const clock = Object.assign(new VirtualClock(), { sleep: () => Promise.resolve() });
   const status = { state: TaskState.Assigned, atMs: 0 } as TaskStatus;
   const manager = new TaskManager(ASSIGNED, status, { clock, log: nullLog, controller, saved });
   manager.start();
-  return { status: await settled.promise, tries };
+  return { status: await settled.promise, tries, shown };
 }
 
-test('task manager: a temporary failure is retried', async (t) => {
-  const { status, tries } = await prepared(3);
+test('task manager: a temporary failure is retried, and shown meanwhile', async (t) => {
+  const { status, tries, shown } = await prepared(3);
   t.true(status.state < TaskState.Complete);
   t.is(tries, 4);
+  t.deepEqual(shown, ['trying again: connection refused']);
+  t.is(status.error, undefined);
 });
 
 test('task manager: after too many temporary failures, the task fails with the last reason', async (t) => {

@@ -216,8 +216,8 @@ for (const [what, [content, message, answer]] of Object.entries(CASES)) {
 
 test('redirect with an endless body: followed, and its connection is closed', async (t) => {
   const closed = Promise.withResolvers<void>();
-  const host = await serve(t, imageOf(), ({ url = '' }, response) => {
-    if (!url.includes('/manifests/') || url.endsWith('?moved')) return false;
+  const host = await serve(t, imageOf(), ({ method, url = '' }, response) => {
+    if (method !== 'GET' || !url.includes('/manifests/') || url.endsWith('?moved')) return false;
     response.writeHead(302, { location: `${url}?moved` });
     const more = (): void => {
       while (!response.destroyed && response.write(Buffer.alloc(64 * 1024)));
