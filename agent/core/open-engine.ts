@@ -88,7 +88,6 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   // Other parts of the node keep their files beside this folder.
   const opts = { ...given, execRoot: join(given.execRoot, 'engine') };
   checkDefaults(opts.defaults ?? {});
-  requireOpenat2();
   await using stack = new AsyncDisposableStack();
   mkdirSync(opts.dataRoot, { recursive: true, mode: 0o711 });
   const describes = ['containers', 'volumes'].map((name) => join(opts.dataRoot, name));
@@ -152,6 +151,7 @@ function makeParts(
   state: EngineState,
   stack: AsyncDisposableStack,
 ): EngineParts {
+  requireOpenat2();
   fixHybridCgroups();
   const cgroups = readCgroupLayout();
   const machine = readMachine(cgroups);
@@ -183,18 +183,7 @@ function makeParts(
     },
     rootfs: new RootFilesystems({ dataRoot: opts.dataRoot }, { images }),
     helpers,
-    volumes: new LocalVolumes(
-      { folder: join(opts.dataRoot, 'volumes') },
-      {
-        table: state.volumes,
-        events,
-        clock,
-        random,
-        log,
-        helpers,
-        usedBy: (name) => volumeUsers(containers, name),
-      },
-    ),
+    volumes: openVolumes(opts, { state, containers, events, clock, random, log, helpers }),
     networks: new LocalNetworks({
       table: state.networks,
       network: net,
@@ -240,6 +229,21 @@ async function maybeOpenUserNamespace(
   // The name is short because the paths of all layers of an image must fit in one page of mount options.
   const folder = join(execRoot, 'u');
   return stack.use(await UserNamespace.open({ folder, dataRoot, maps: idMaps }));
+}
+
+function openVolumes(
+  { dataRoot }: EngineOpts,
+  {
+    state,
+    containers,
+    ...modules
+  }: Pick<EngineParts, 'state' | 'containers' | 'events' | 'clock' | 'random' | 'log' | 'helpers'>,
+): LocalVolumes {
+  const usedBy = (name: string): string[] => volumeUsers(containers, name);
+  return new LocalVolumes(
+    { folder: join(dataRoot, 'volumes') },
+    { ...modules, table: state.volumes, usedBy },
+  );
 }
 
 function volumeUsers(containers: ContainerSet, volume: string): string[] {
