@@ -1,4 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
+import { ConditionKind, type NodeCondition } from '#proto/types/conditions.ts';
 
 const UNITS = [
   ['day', 86_400_000],
@@ -29,4 +30,9 @@ export function offsetText(aheadMs: number, other: string): string {
   const count = Math.round(ms / unitMs);
   const direction = aheadMs > 0 ? 'ahead of' : 'behind';
   return `the clock of this node is about ${count} ${unit}${count === 1 ? '' : 's'} ${direction} that of ${other}`;
+}
+
+/** Returns the message of the condition ClockOff; undefined if it is not among these. */
+export function clockOffIn(conditions: readonly NodeCondition[]): string | undefined {
+  return conditions.find(({ kind }) => kind === ConditionKind.ClockOff)?.message;
 }

@@ -1,9 +1,6 @@
-import { open, readFile, rename, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { readFile } from 'node:fs/promises';
 import { messageOf } from '#proto/base/errors.ts';
-
-/** Readable by the owner only: the files hold keys and the addresses of the cluster. */
-const OWNER_ONLY = 0o600;
+import { replaceFile } from '../core/linux/files/durable.ts';
 
 /** Format that this version writes, and the newest it reads. */
 const FORMAT = 1;
@@ -57,23 +54,5 @@ function contentOf(file: unknown): unknown {
 
 /** Replaces a file atomically: after a crash it has either the old or the new content. */
 export async function writeJson(path: string, content: unknown): Promise<void> {
-  const next = `${path}.new`;
-  await rm(next, { force: true });
-  await using file = await open(next, 'wx', OWNER_ONLY);
-  await file.writeFile(JSON.stringify({ format: FORMAT, content }));
-  await file.sync();
-  await rename(next, path);
-  await syncDirectory(dirname(path));
-}
-
-/** Deletes a file durably; succeeds if it does not exist. */
-export async function removeFile(path: string): Promise<void> {
-  await rm(path, { force: true });
-  await rm(`${path}.new`, { force: true });
-  await syncDirectory(dirname(path));
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  await using directory = await open(path, 'r');
-  await directory.sync();
+  await replaceFile(path, JSON.stringify({ format: FORMAT, content }));
 }

@@ -1,5 +1,4 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { lockBox, openBox } from '#proto/base/locked-box.ts';
@@ -10,7 +9,8 @@ import { rootDigest } from '#proto/rpc/join-token.ts';
 import { identityOf } from '#proto/rpc/tls.ts';
 import type { IdentitySource, PeerIdentity, TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeTls } from '#proto/types/objects.ts';
-import { readMembershipFile, removeFile, writeJson } from './files.ts';
+import { makeFolder, removeFile } from '../core/linux/files/durable.ts';
+import { readMembershipFile, writeJson } from './files.ts';
 
 const NOBODY: TlsIdentity = { certificate: '', key: '', roots: '' };
 const BOX = 'node identity';
@@ -68,7 +68,7 @@ export class NodeIdentity implements IdentitySource {
 
   /** Reads the identity of an earlier run from `dir`, which is created if missing. */
   static async open(dir: string, random: Pick<Random, 'bytes'> = systemRandom): Promise<NodeIdentity> {
-    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await makeFolder(dir);
     const path = join(dir, 'identity.json');
     const found = await readMembershipFile<StoredIdentity>(path, (stored) =>
       stored.locked === undefined ? checked(stored) : identityOf(stored.certificate),

@@ -1,3 +1,4 @@
+import { clockOffIn } from '#agent/session/clock-offset.ts';
 import { attachmentService } from '#manager/api/attachments.ts';
 import { controlService } from '#manager/api/forward.ts';
 import { swarmInfo } from '#manager/api/info.ts';
@@ -12,7 +13,6 @@ import type { Random } from '#proto/base/random.ts';
 import { callApi } from '#proto/http/call.ts';
 import type { Route } from '#proto/http/types.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
-import { ConditionKind } from '#proto/types/conditions.ts';
 import type { Machine } from '../machine.ts';
 import type { ManagerPart } from './manager.ts';
 import type { SwarmNode } from './swarm-node.ts';
@@ -48,8 +48,7 @@ export class ClusterApi {
     const others = { consensus, membership, identity, images: machine.images, clock: store.clock, log };
     const controlOf = (of: ControlModules['store'], by: Random): Control =>
       openControl({ pinImages: true }, { store: of, random: by, ...others });
-    const clockOff = (): string | undefined =>
-      machine.conditions.list().find(({ kind }) => kind === ConditionKind.ClockOff)?.message;
+    const clockOff = (): string | undefined => clockOffIn(machine.conditions.list());
     this.#manager = {
       of: manager,
       parts: {

@@ -1,4 +1,5 @@
 import type { KnownNetworks } from '#agent/api/known-networks.ts';
+import { clockOffIn } from '#agent/session/clock-offset.ts';
 import { NodeIdentity } from '#agent/session/identity.ts';
 import type {
   Addresses,
@@ -68,7 +69,12 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
 
   info(): LocalSwarmInfo {
     const { state, certified, modules } = this.#membership;
-    return localSwarmInfo(state, certified?.nodeId, modules.folder.path);
+    return localSwarmInfo(
+      state,
+      certified?.nodeId,
+      modules.folder.path,
+      clockOffIn(modules.machine.conditions.list()),
+    );
   }
 
   init(request: InitRequest): Promise<NodeId> {

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
-import { mkdir, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { makeFolder, renameFile, syncToDisk } from '#agent/core/linux/files/durable.ts';
 import { readMembershipFile, writeJson } from '#agent/session/files.ts';
 import { MANAGERS_FILES } from '#agent/session/managers.ts';
 import type { Addresses } from '#manager/api/convert/swarm-requests.ts';
@@ -135,7 +136,7 @@ export class SwarmFolder {
   }
 
   async write(settings: SwarmSettings): Promise<void> {
-    await mkdir(this.path, { recursive: true, mode: 0o700 });
+    await makeFolder(this.path);
     await writeJson(join(this.path, 'settings.json'), settings);
   }
 
@@ -155,7 +156,7 @@ export class SwarmFolder {
   async forgetRaft(): Promise<void> {
     const going = `${this.raft}.going`;
     await rm(going, { recursive: true, force: true });
-    if (existsSync(this.raft)) await rename(this.raft, going);
+    if (existsSync(this.raft)) await renameFile(this.raft, going);
     await rm(going, { recursive: true, force: true });
   }
 
@@ -166,12 +167,14 @@ export class SwarmFolder {
   async setAsideRaft(): Promise<string> {
     const aside = `${this.raft}.removed`;
     await rm(aside, { recursive: true, force: true });
-    await rename(this.raft, aside);
+    await renameFile(this.raft, aside);
     return aside;
   }
 
   async forget(): Promise<void> {
     await rm(this.path, { recursive: true, force: true });
+    // A node that has left must not be a member again after a power loss.
+    await syncToDisk(dirname(this.path));
   }
 }
 

@@ -7,11 +7,12 @@ export function localSwarmInfo(
   state: SwarmState,
   nodeId: NodeId | undefined,
   folder: string,
+  clockOff?: string,
 ): LocalSwarmInfo {
   const settings = settingsOf(state);
   const managers = state.kind === 'active' ? state.services.agent.membership.managers.all() : [];
   return {
-    ...reportedState(state, folder),
+    ...reportedState(state, folder, clockOff),
     ...(nodeId === undefined ? {} : { nodeId }),
     ...(settings === undefined ? {} : { nodeAddr: settings.advertiseHost }),
     managers: managers.flatMap(({ nodeId: id, addr }) => (id === undefined ? [] : [{ nodeId: id, addr }])),
@@ -19,11 +20,20 @@ export function localSwarmInfo(
 }
 
 /** A node that the managers refuse, for example after its removal, is shown as `error` while its services run. */
-function reportedState(state: SwarmState, folder: string): Pick<LocalSwarmInfo, 'state' | 'error'> {
+function reportedState(
+  state: SwarmState,
+  folder: string,
+  clockOff: string | undefined,
+): Pick<LocalSwarmInfo, 'state' | 'error'> {
   if (state.kind === 'error') return { state: 'error', error: state.error };
   if (state.kind !== 'active') return { state: state.kind };
   const { agent, manager } = state.services;
-  const { refusal } = agent.membership.session.status();
+  const { refusal, manager: connected } = agent.membership.session.status();
+  if (clockOff !== undefined && connected === undefined)
+    return {
+      state: 'error',
+      error: `no connection to a manager: ${clockOff}. The node then returns by itself`,
+    };
   if (refusal !== undefined) return { state: 'error', error: refusedText(refusal) };
   if (
     agent.membership.managers.all().length === 0 &&

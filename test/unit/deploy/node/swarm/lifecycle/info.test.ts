@@ -70,3 +70,15 @@ test('swarm info: a node that the managers refuse is shown as failed, with the w
   t.is(state, 'error');
   t.regex(error, /refuse this node: node n1 is not part of the swarm.*docker swarm leave --force/);
 });
+
+test('swarm info: a node that is refused while its clock is off names the clock, and is not told to leave', (t) => {
+  const services = servicesWith({ refusal: 'certificate has expired' });
+  const { error = '' } = localSwarmInfo(
+    { kind: 'active', settings, services },
+    nodeId,
+    FOLDER,
+    'the clock is behind',
+  );
+  t.regex(error, /the clock is behind/);
+  t.notRegex(error, /leave/);
+});
