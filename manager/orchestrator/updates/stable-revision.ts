@@ -125,12 +125,19 @@ export function requestedRollback(
   update: UpdateStatus,
 ): { readonly update: UpdateStatus; readonly specVersion?: number } {
   const { update: before } = state.service;
-  if (before === undefined || (before.state === 'completed' && before.stableVersion === undefined))
-    return { update };
+  if (before === undefined) return { update };
+  const isUsual = before.state === 'completed' && before.stableVersion === undefined;
+  if (isUsual && !hasFailedOutcome(state, previousVersion(state))) return { update };
   const target = openCanaryOf(state.service) && rollbackTarget(state, before);
   if (target && !('refusal' in target)) return { update, ...target };
   const stable = stableVersionOf(state, before);
   return { update: stable === previousVersion(state) ? update : withStable(state, update, stable) };
+}
+
+/** Whether the update to a replaced revision did not complete, or only with failures. */
+function hasFailedOutcome({ view, service }: ServiceState, version: number): boolean {
+  const outcome = view.revision(service.id, version)?.outcome;
+  return outcome !== undefined && !/^(update|rollback) completed(:|$)/.test(outcome);
 }
 
 function previousVersion({ service }: ServiceState): number {

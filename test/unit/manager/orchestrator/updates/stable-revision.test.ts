@@ -45,6 +45,19 @@ class Web {
     this.sim.advance(1_000);
   }
 
+  rollBack(): void {
+    const { sim, id } = this;
+    const status = {
+      state: 'rollback_started',
+      startedAtMs: sim.nowMs,
+      message: '',
+      targetVersion: 0,
+    } as const;
+    const rollback = requestedRollback(new ServiceState(sim.view, sim.get(id)), status);
+    sim.commit([{ kind: 'rollBackService', serviceId: id, ...rollback }]);
+    sim.advance(MINUTE_MS);
+  }
+
   get message(): string {
     return this.sim.get(this.id).update?.message ?? '';
   }
@@ -132,18 +145,18 @@ test('stable revision: a user rolls back to a bad spec, that is no target', (t) 
   const web = new Web();
   web.update('hang:1');
   web.update('hang:2');
-  const { sim, id } = web;
-  const status = {
-    state: 'rollback_started',
-    startedAtMs: sim.nowMs,
-    message: '',
-    targetVersion: 0,
-  } as const;
-  const rollback = requestedRollback(new ServiceState(sim.view, sim.get(id)), status);
-  sim.commit([{ kind: 'rollBackService', serviceId: id, ...rollback }]);
-  sim.advance(MINUTE_MS);
+  web.rollBack();
   t.is(web.result, 'rollback_started hang:1 [good:1]');
   web.update('crash:1');
+  t.is(web.result, BACK);
+});
+
+test('stable revision: a user rolls a good update back to the bad one before it, that is no target', (t) => {
+  const web = new Web('good:0');
+  web.update('crash:1', 'pause');
+  web.update('good:1');
+  web.rollBack();
+  web.update('crash:2');
   t.is(web.result, BACK);
 });
 
