@@ -39,6 +39,16 @@ test('backup: a new node restores the cluster with its services, join tokens and
     const place = ['--advertise-addr', lab.node('m1').address, '--passphrase-file', passphrase];
     const restored = await lab.shoal('m1', 'swarm', 'restore', file, ...place);
     t.is(restored.code, 0, restored.err);
+    const states = await lab.docker(
+      'm1',
+      'node',
+      'ls',
+      '--filter',
+      'name=m1',
+      '--format',
+      '{{.Status}} {{.Self}}',
+    );
+    t.notRegex(states.out, /Ready false/, 'the lost manager is not taken for ready');
     const after = await lab.client('m1').call<Swarm>('GET', '/swarm');
     t.is(after.ID, before.ID);
     t.deepEqual(after.JoinTokens, before.JoinTokens);

@@ -10,6 +10,7 @@ test('jobs: the client waits until all completions, and each update runs the job
     await completesReplicatedJob(t, cluster);
     await repeatsFailedTask(t, cluster);
     await runsOnEveryNode(t, cluster);
+    await logsWholeLines(t, cluster);
     await waitsForItsSchedule(t, cluster);
     await waitsBehindAnotherRun(t, cluster);
     await hasFollowedItsLoad(t, cluster);
@@ -42,6 +43,14 @@ function createJob(
 ): Promise<string> {
   const opts = ['--name', name, ...mode, '--restart-delay', '0s'];
   return cluster.docker('m1', 'service', 'create', ...opts, 'web:1', 'sh', '-c', script);
+}
+
+/** Nodes record a line of more than 8 KiB in pieces. */
+async function logsWholeLines(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
+  await createJob(cluster, 'talker', ['--mode', 'global-job'], 'printf "%020000d\\nlast" 0');
+  const lines = await cluster.lines('m1', 'service', 'logs', 'talker');
+  const texts = lines.map((line) => line.replace(/^talker\S+ +\| /, '').replace(/^0{20000}$/, 'long'));
+  t.deepEqual(texts.sort(), ['last', 'last', 'long', 'long']);
 }
 
 function statesOf(cluster: E2eCluster, name: string): Promise<string[]> {
