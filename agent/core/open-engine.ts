@@ -296,7 +296,7 @@ function watchOom(container: Container, parts: EngineParts): void {
   if (!container.spec.hostConfig.Memory) return;
   const onOom = (): void => {
     try {
-      container.updateRun({ oomKilled: true });
+      container.noteRun({ oomKilled: true });
     } catch (err) {
       // If the disk is full, the kernel's count is recorded again when the container ends.
       parts.log.warn('cannot record an out-of-memory kill', { container: container.id, err });

@@ -4,7 +4,7 @@ import type { Log } from '#proto/base/log.ts';
 import { type AssignedTask, type NodeAssignments, revisionKey } from '#proto/types/assignments.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { Revision, TaskStatus } from '#proto/types/objects.ts';
-import { isTerminal } from '#proto/types/states.ts';
+import { isTerminal, TaskState } from '#proto/types/states.ts';
 import type { Executor, TaskContext, TaskController } from '../exec/executor.ts';
 import { failedStatus } from '../task/status.ts';
 import { TaskManager } from './task-manager.ts';
@@ -30,6 +30,8 @@ export interface WorkerModules {
   readonly records: TaskRecords;
   /** Reports a status to the managers (agent/session). */
   readonly report: (taskId: TaskId, status: TaskStatus) => void;
+  /** Returns why this node can start no task now. Managers learn of that only a moment later. */
+  readonly refusal?: () => string | undefined;
   readonly hostname: string;
 }
 
@@ -104,13 +106,16 @@ export class Worker implements AsyncDisposable {
     this.#start(this.#accept({ task, context, status }));
   }
 
-  /** Stores the record of a new task. If that fails, returns it as rejected, so that the task goes to another node. */
+  /** Stores the record of a new task. If the node can't take it, returns it as rejected, so that it goes to another node. */
   #accept(record: TaskRecord): TaskRecord {
+    const { status } = record;
     try {
+      const refusal = status.state === TaskState.Assigned ? this.#modules.refusal?.() : undefined;
+      if (refusal !== undefined) return { ...record, status: failedStatus(status, refusal, status.atMs) };
       this.#modules.records.put(record);
       return record;
     } catch (error) {
-      return { ...record, status: failedStatus(record.status, messageOf(error), record.status.atMs) };
+      return { ...record, status: failedStatus(status, messageOf(error), status.atMs) };
     }
   }
 

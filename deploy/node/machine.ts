@@ -34,6 +34,7 @@ export interface Machine extends AsyncDisposable {
   readonly network: NodeNetwork;
   readonly conditions: Conditions;
   readonly reserve: Reserve;
+  readonly dataRoot: Pick<DataRootWatch, 'checkDisk'>;
   /** Start options that `docker info` shows. */
   readonly info: InfoOpts;
 }
@@ -113,10 +114,10 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
   parts = engine.parts;
   await imageStore.collect();
   for (const note of missingFolders(opts.dataRoot, parts)) damage.add(note);
-  stack.use(new DataRootWatch(opts.dataRoot, { clock, conditions, reserve, damage }));
+  const dataRoot = stack.use(new DataRootWatch(opts.dataRoot, { clock, conditions, reserve, damage }));
   const running = stack.move();
   return {
-    ...{ engine, images, registries, network, conditions, reserve },
+    ...{ engine, images, registries, network, conditions, reserve, dataRoot },
     get info() {
       const warnings = hostWarnings(opts);
       return { ...opts, debug: opts.logLevel === 'debug', warnings, conditions: conditions.list() };

@@ -1,5 +1,24 @@
-import type { ConditionKind, NodeCondition } from '../types/conditions.ts';
 import type { Log } from './log.ts';
+
+/** The kinds of conditions that this release reports. Newer nodes may report others. */
+export const ConditionKind = {
+  DiskNearlyFull: 'DiskNearlyFull',
+  DiskFull: 'DiskFull',
+  DiskReadOnly: 'DiskReadOnly',
+  DataPlaneNotApplied: 'DataPlaneNotApplied',
+  ClockOff: 'ClockOff',
+  FileDamaged: 'FileDamaged',
+  ShuttingDown: 'ShuttingDown',
+} as const;
+export type ConditionKind = (typeof ConditionKind)[keyof typeof ConditionKind];
+
+/** A problem that a node has found on itself, and that lasts until its cause is gone. */
+export interface NodeCondition {
+  /** A `ConditionKind`, or a kind of a newer release. */
+  readonly kind: string;
+  /** The cause and the remedy. */
+  readonly message: string;
+}
 
 /** Managers store the conditions of every node in their log, so a node's list is short. */
 const PER_KIND_MAX = 4;

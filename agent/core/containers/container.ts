@@ -87,6 +87,18 @@ export class Container {
     this.saveRunSync({ ...this.#run, ...change });
   }
 
+  /**
+   * Like `updateRun`, for what has happened to the container whether or not the disk takes it. If the disk is full or
+   * read-only, the next write stores the change.
+   */
+  noteRun(change: Partial<ContainerRun>): void {
+    try {
+      this.updateRun(change);
+    } catch {
+      this.setRun({ ...this.#run, ...change });
+    }
+  }
+
   saveRunSync(run: ContainerRun): void {
     this.#storage.write(undefined, run);
     this.#storage.commitSync();

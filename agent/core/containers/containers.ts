@@ -96,7 +96,7 @@ export class ContainerEngine implements Containers {
       if (container.spec.hostConfig.AutoRemove) await this.#modules.remover.removeLocked(container, true);
       throw error;
     }
-    if (container.run.restartCount > 0) container.updateRun({ restartCount: 0 });
+    if (container.run.restartCount > 0) container.noteRun({ restartCount: 0 });
     this.#modules.onStarted(container);
   }
 
@@ -256,7 +256,7 @@ export class ContainerEngine implements Containers {
         );
       container.requireRunning();
       if (!(await this.#modules.starter.cgroup(container.spec).freeze())) throw notRunning(container.id);
-      container.updateRun({ status: 'paused' });
+      container.noteRun({ status: 'paused' });
       emitContainer(this.#parts.events, container, 'pause');
     });
   }
@@ -267,7 +267,7 @@ export class ContainerEngine implements Containers {
       if (container.run.status !== 'paused')
         throw new ShoalError('INTERNAL', `Container ${container.id} is not paused`);
       if (container.suspensions === 0) this.#modules.starter.cgroup(container.spec).thaw();
-      container.updateRun({ status: 'running' });
+      container.noteRun({ status: 'running' });
       emitContainer(this.#parts.events, container, 'unpause');
     });
   }

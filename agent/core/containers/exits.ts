@@ -129,21 +129,20 @@ export class ExitHandler implements Disposable {
    * Stores the state after an exit; it is on disk when the promise resolves. Not necessary for a container that is
    * removed now.
    */
-  #storeExit(container: Container, run: ContainerRun): Promise<void> {
-    if (!container.spec.hostConfig.AutoRemove)
-      return container.saveRun(run).catch((error: unknown) => {
-        this.#parts.log.error('cannot store the exit of a container', {
-          container: container.id,
-          err: error,
-        });
-      });
-    container.setRun(run);
-    return Promise.resolve();
+  async #storeExit(container: Container, run: ContainerRun): Promise<void> {
+    if (container.spec.hostConfig.AutoRemove) return container.setRun(run);
+    try {
+      await container.saveRun(run);
+    } catch (err) {
+      // The container has ended, also if its disk is full or read-only.
+      container.setRun(run);
+      this.#parts.log.error('cannot store the exit of a container', { container: container.id, err });
+    }
   }
 
   /** Starts a container after a delay, and again until it succeeds. The caller holds the lock. */
   startLater(container: Container): void {
-    container.updateRun({ status: 'restarting' });
+    container.noteRun({ status: 'restarting' });
     this.#scheduleRestart(container, 0);
   }
 

@@ -90,7 +90,7 @@ export class Starter implements AsyncDisposable {
       // Keep the exit code of the last run: it is more useful than the generic code of the failed start.
       const exitCode = reason === OTHER ? container.run.exitCode || OTHER : reason;
       const status = container.run.startedAt === ZERO_TIME ? 'created' : 'exited';
-      container.updateRun({ status, exitCode, error: messageOf(error) });
+      container.noteRun({ status, exitCode, error: messageOf(error) });
       throw error instanceof ShoalError ? error : new ShoalError(code, messageOf(error), { cause: error });
     }
   }

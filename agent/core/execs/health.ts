@@ -37,7 +37,7 @@ export function watchHealth(container: Container, modules: Modules): (() => void
   };
   const check = healthCheckOf(config.Healthcheck, config.Shell);
   if (check === undefined) return undefined;
-  if (container.run.health === undefined) container.updateRun({ health: STARTING });
+  if (container.run.health === undefined) container.noteRun({ health: STARTING });
   const ending = new AbortController();
   const watch = new HealthMonitor(container, check, startedAtMs, modules, ending.signal);
   watch.scheduleCheck();
@@ -117,7 +117,7 @@ class HealthMonitor {
   #storeResult(result: HealthResult): void {
     const before = this.#container.run.health ?? STARTING;
     const health = nextHealth(before, result, this.#check, this.#sinceStartMs);
-    this.#container.updateRun({ health });
+    this.#container.noteRun({ health });
     if (health.Status !== before.Status)
       emitContainer(this.#modules.events, this.#container, `health_status: ${health.Status}`);
   }

@@ -28,16 +28,25 @@ export class DataRootWatch implements Disposable {
   constructor(dataRoot: string, modules: DataRootWatchModules) {
     this.#dataRoot = dataRoot;
     this.#modules = modules;
-    this.#check();
+    this.#repeat();
   }
 
   [Symbol.dispose](): void {
     this.#cancel();
   }
 
-  #check(): void {
+  #repeat(): void {
     const { clock, conditions, damage } = this.#modules;
-    this.#cancel = clock.timer(CHECK_EVERY_MS, () => this.#check());
+    this.#cancel = clock.timer(CHECK_EVERY_MS, () => this.#repeat());
+    this.checkDisk();
+    const damaged = damage.summary();
+    if (damaged === undefined) conditions.clear('FileDamaged');
+    else conditions.set('FileDamaged', damaged);
+  }
+
+  /** Updates the conditions of the disk now. */
+  checkDisk(): void {
+    const { conditions } = this.#modules;
     try {
       this.#tryWriting();
       this.#checkSpace();
@@ -45,9 +54,6 @@ export class DataRootWatch implements Disposable {
     } catch (error) {
       if (isUnwritable(error)) conditions.set('DiskReadOnly', unwritableText(this.#dataRoot, error));
     }
-    const damaged = damage.summary();
-    if (damaged === undefined) conditions.clear('FileDamaged');
-    else conditions.set('FileDamaged', damaged);
   }
 
   /** Opening for writing fails like a write, and wakes no disk. The mount table misses file systems that were shut down. */

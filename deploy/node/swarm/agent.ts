@@ -13,8 +13,9 @@ import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
-import { withConditions } from '#proto/types/conditions.ts';
+import { conditionText, withConditions } from '#proto/types/conditions.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
+import { isBarring } from '#scheduler/conditions.ts';
 import type { Machine } from '../machine.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 
@@ -66,6 +67,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
       executor,
       hostname: opts.hostname,
       records: recordsIn(modules.machine),
+      refusal: () => refusalOf(modules.machine),
       report: (taskId, status) => membership?.session.report(taskId, status),
     }),
   );
@@ -93,13 +95,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     }
   };
   stack.defer(repeat(clock, DESCRIBE_EVERY_MS, describeAgain));
-  const meter = new LoadMeter();
-  const measure = async (): Promise<void> =>
-    session.reportLoads(meter.loads(await executor.measure(), clock.monotonicMs()));
-  const measureAgain = (): void => {
-    measure().catch((err: unknown) => log.warn('cannot measure the load of tasks, retrying', { err }));
-  };
-  stack.defer(repeat(clock, MEASURE_EVERY_MS, measureAgain));
+  stack.defer(reportLoads(executor, session, modules));
   stack.defer(identity.onChange(describeAgain));
   stack.defer(conditions.onChange(describeAgain));
   // Conditions may have changed while the membership was opened.
@@ -112,6 +108,21 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     assigned: () => session.assigned(),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+/** Measures what tasks use at regular intervals; the returned function stops it. */
+function reportLoads(
+  executor: Executor,
+  session: Membership['session'],
+  { clock, log }: AgentModules,
+): () => void {
+  const meter = new LoadMeter();
+  const measure = async (): Promise<void> =>
+    session.reportLoads(meter.loads(await executor.measure(), clock.monotonicMs()));
+  const measureAgain = (): void => {
+    measure().catch((err: unknown) => log.warn('cannot measure the load of tasks, retrying', { err }));
+  };
+  return repeat(clock, MEASURE_EVERY_MS, measureAgain);
 }
 
 /** Lets containers outside services join the cluster's networks until the stack is disposed of. */
@@ -179,6 +190,12 @@ export async function disconnectContainers({
       err: error,
     });
   });
+}
+
+function refusalOf({ dataRoot, conditions }: Machine): string | undefined {
+  dataRoot.checkDisk();
+  const condition = conditions.list().find(isBarring);
+  return condition && conditionText(condition);
 }
 
 function recordsIn({ engine }: Pick<Machine, 'engine'>): TaskRecords {

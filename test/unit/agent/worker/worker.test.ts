@@ -9,7 +9,7 @@ import { assignedTask, DESCRIPTION, nodeAssignments } from '#test/support/agent-
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 /** Returns a worker on a virtual clock, with its reports and stored records. */
-function open(records = new Map<TaskId, TaskRecord>(), clock = new VirtualClock()) {
+function open(records = new Map<TaskId, TaskRecord>(), clock = new VirtualClock(), refusal?: string) {
   const executor = new MockExecutor(DESCRIPTION, { clock });
   const reported: [string, number][] = [];
   const worker = new Worker({
@@ -17,6 +17,7 @@ function open(records = new Map<TaskId, TaskRecord>(), clock = new VirtualClock(
     log: nullLog,
     executor,
     hostname: 'alpha',
+    refusal: () => refusal,
     records: {
       all: () => [...records.values()],
       put: (record) => void records.set(record.task.id, record),
@@ -156,6 +157,14 @@ test('worker: a task that the managers know as ended is not started again', asyn
   worker.assign(nodeAssignments([assignedTask('a', { state: Failed })]));
   await clock.advance(1);
   t.is(records.size, 0);
+  await worker[Symbol.asyncDispose]();
+});
+
+test('worker: a node that can start no task rejects a new one with the reason', async (t) => {
+  const { worker, clock } = open(new Map(), new VirtualClock(), 'DiskFull: free some');
+  worker.assign(nodeAssignments([assignedTask('a')]));
+  await clock.advance(1);
+  t.like(worker.statuses()[0]?.[1], { state: Rejected, error: 'DiskFull: free some' });
   await worker[Symbol.asyncDispose]();
 });
 
