@@ -43,17 +43,22 @@ export class NodeFactsReader {
     );
     const lacks = (await machine.tableSupport()).missing.map(({ name }) => name);
     const translates = this.translates(publishes, lacks);
+    const isBehindNat =
+      dataPathAddr !== undefined &&
+      !dataPathAddr.startsWith('127.') &&
+      ![...machine.addresses().values()].flat().includes(dataPathAddr);
     return {
       names: this.#opts.names,
       netnsDir: this.#opts.netnsDir,
       ownNetns: machine.ownNetns,
       resolverPort,
       ...(dataPathAddr === undefined ? {} : { dataPathAddr }),
+      ...(isBehindNat && { isBehindNat }),
       translates,
       lacks,
       apart: machine.openForwarding(ipv6 || translates),
       addresses: addresses.sort(),
-      lanMtu: dataPathAddr === undefined ? LAN_MTU_DEFAULT : await this.#mtuOf(dataPathAddr),
+      lanMtu: dataPathAddr === undefined ? LAN_MTU_DEFAULT : await this.#mtuOf(dataPathAddr, isBehindNat),
     };
   }
 
@@ -62,14 +67,30 @@ export class NodeFactsReader {
     return publishes && !lacks.includes('ipv6') && this.#modules.machine.translatesIpv6();
   }
 
-  async #mtuOf(address: string): Promise<number> {
-    if (this.#mtu.of === address) return this.#mtu.value;
-    const text = await this.#modules.machine.commands.query(undefined, ['ip', '-j', '-4', 'addr', 'show']);
-    const rows = JSON.parse(text) as { mtu?: number; addr_info?: { local: string }[] }[];
-    const row = rows.find((one) => one.addr_info?.some((info) => info.local === address));
-    // No device has the address yet: use the default, and look again with the next change.
+  async #mtuOf(address: string, isBehindNat: boolean): Promise<number> {
+    const of = `${address} ${isBehindNat}`;
+    if (this.#mtu.of === of) return this.#mtu.value;
+    const links = await this.#list<LinkRow>('addr', 'show');
+    const [route] = isBehindNat ? await this.#list<{ dev?: string }>('route', 'show', 'default') : [];
+    const row = links.find(({ ifname, addr_info: infos }) =>
+      route ? ifname === route.dev : infos?.some(({ local }) => local === address),
+    );
+    // No device has the address or the route yet: use the default, and look again with the next change.
     if (row?.mtu === undefined) return LAN_MTU_DEFAULT;
-    this.#mtu = { of: address, value: row.mtu };
-    return row.mtu;
+    // Jumbo frames of a cloud's own network do not pass its NAT.
+    this.#mtu = { of, value: isBehindNat ? Math.min(row.mtu, LAN_MTU_DEFAULT) : row.mtu };
+    return this.#mtu.value;
   }
+
+  async #list<Row>(...what: string[]): Promise<Row[]> {
+    return JSON.parse(
+      await this.#modules.machine.commands.query(undefined, ['ip', '-j', '-4', ...what]),
+    ) as Row[];
+  }
+}
+
+interface LinkRow {
+  readonly ifname: string;
+  readonly mtu?: number;
+  readonly addr_info?: readonly { readonly local: string }[];
 }

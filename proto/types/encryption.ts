@@ -14,7 +14,7 @@ export type EncryptionMode = 'esp' | 'userspace';
 
 /** What a node needs for each mode, for error messages. */
 export const ENCRYPTION_NEEDS: Readonly<Record<EncryptionMode, string>> = {
-  esp: 'ESP with AES-GCM in the kernel',
+  esp: 'ESP with AES-GCM in the kernel, an address without NAT,',
   userspace: 'the device /dev/net/tun',
 };
 

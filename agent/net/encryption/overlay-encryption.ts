@@ -8,6 +8,9 @@ import type { KernelEncryption } from './kernel-encryption.ts';
 import { tunnelConfigOf } from './tunnel-config.ts';
 import type { TunnelProcess } from './tunnel-process.ts';
 
+const ESP_BEHIND_NAT =
+  'the network is encrypted with ESP, which does not pass NAT, and no interface has the data path address of this node: create the network again, or join with --data-path-addr';
+
 /** Encrypts the packets of overlay networks that ask for it. Without it, such a network carries none. */
 export class OverlayEncryption implements AsyncDisposable {
   readonly #tunnel: TunnelProcess;
@@ -40,6 +43,7 @@ export class OverlayEncryption implements AsyncDisposable {
     if (cluster === undefined || keys === undefined) return [];
     const context = planContextOf(facts, cluster, sandboxes.values());
     if (context.mesh === undefined) return [];
+    if (facts.isBehindNat) return networks.map(({ id }) => failure(id, ESP_BEHIND_NAT));
     const { local: address, index: meshIndex, port } = context.mesh;
     const others = [...cluster.peers.values()].filter(({ nodeId }) => context.peers[nodeId] !== undefined);
     const peers = others.map(({ dataPathAddr, meshIndex: index, espSession: session }) => ({

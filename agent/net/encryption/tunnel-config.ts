@@ -24,6 +24,7 @@ export function tunnelConfigOf(
   const others = [...(cluster?.peers.values() ?? [])].filter(({ nodeId }) => peers[nodeId] !== undefined);
   return {
     local: mesh.local,
+    ...(mesh.source !== mesh.local && { source: mesh.source }),
     port: encryptedPorts(mesh.port)[MODE],
     peers: others.map(({ dataPathAddr }) => dataPathAddr).sort(),
     networks: networks.sort((a, b) => a.vni - b.vni),

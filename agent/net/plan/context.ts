@@ -13,6 +13,8 @@ const VXLAN_BYTES = 50;
 const ENCRYPTED_BYTES: Readonly<Record<EncryptionMode, number>> = { esp: 84, userspace: 68 };
 /** The default port of Docker Swarm. */
 const DATA_PATH_PORT = 4_789;
+/** Lets the kernel take the source address from the route of each packet. */
+export const ANY_SOURCE = '0.0.0.0';
 const MTU_OPTION = 'com.docker.network.driver.mtu';
 
 /**
@@ -42,6 +44,8 @@ export interface NodeFacts {
   readonly resolverPort: number;
   /** Source address of this node's VXLAN packets; absent while the node is not in a swarm. */
   readonly dataPathAddr?: string;
+  /** No interface has `dataPathAddr`: a router translates between it and an address of the node (1:1 NAT). */
+  readonly isBehindNat?: boolean;
   /** All IPv4 addresses of the node except those of its bridges. */
   readonly addresses: readonly string[];
   /** MTU of the device that has `dataPathAddr`. */
@@ -64,7 +68,10 @@ export interface MeshContext {
   readonly address: string;
   /** MAC of its VXLAN devices. */
   readonly mac: string;
+  /** The address at which other nodes reach this one. */
   readonly local: string;
+  /** The source of its packets: `local`, or ANY_SOURCE behind NAT. */
+  readonly source: string;
   readonly mtu: number;
 }
 
@@ -139,6 +146,7 @@ function meshOf(facts: NodeFacts, cluster: NetworkState | undefined): MeshContex
     address: meshNodeAddress(meshPool, meshIndex),
     mac: vtepMac(facts.dataPathAddr),
     local: facts.dataPathAddr,
+    source: facts.isBehindNat ? ANY_SOURCE : facts.dataPathAddr,
     mtu: facts.lanMtu - VXLAN_BYTES,
   };
 }

@@ -1,3 +1,4 @@
+import { ANY_SOURCE } from './context.ts';
 import { address, forwarding, type Item, LOOPBACK, link, neighbour, policyRule, route } from './items.ts';
 import { type InstanceNames, MARK_INDEX_BITS } from './names.ts';
 
@@ -64,7 +65,7 @@ function linkItem(row: LinkRow): Item {
   const kind = row.linkinfo?.info_kind ?? '';
   const item = link({
     name: row.ifname,
-    fixed: kind === 'vxlan' ? `vxlan ${info?.id} ${info?.local} ${info?.port}` : kind,
+    fixed: kind === 'vxlan' ? `vxlan ${info?.id} ${info?.local ?? ANY_SOURCE} ${info?.port}` : kind,
     mtu: row.mtu,
     group: row.group === 'default' ? 0 : Number(row.group),
     ...(row.master === undefined ? {} : { master: row.master }),

@@ -53,13 +53,13 @@ function meshItems({ names }: PlanContext, mesh: MeshContext): Item[] {
   return [
     link({
       name: device,
-      fixed: `vxlan ${MESH_VNI} ${mesh.local} ${mesh.port}`,
+      fixed: `vxlan ${MESH_VNI} ${mesh.source} ${mesh.port}`,
       create: addLink({
         name: device,
         mac: mesh.mac,
         mtu: mesh.mtu,
         group: names.meshGroup,
-        driver: { kind: 'vxlan', id: MESH_VNI, port: mesh.port, local: mesh.local },
+        driver: { kind: 'vxlan', id: MESH_VNI, port: mesh.port, local: mesh.source },
       }),
       mtu: mesh.mtu,
       group: names.meshGroup,

@@ -51,7 +51,7 @@ export function routerFragment(context: PlanContext, router: RouterContext): Fra
 /** Returns the device to other nodes: VXLAN, or a TAP device from which the tunnel process reads and encrypts packets. */
 function deviceOf(
   { vni, encryption }: RouterContext,
-  { local, port }: MeshContext,
+  { source: local, port }: MeshContext,
 ): { readonly driver: LinkDriver; readonly fixed: string } {
   if (encryption === 'userspace') return { driver: { kind: 'tun' }, fixed: 'tun' };
   const ownPort = encryption === 'esp' ? encryptedPorts(port).esp : port;

@@ -5,6 +5,8 @@ export interface TunnelConfig {
   /** Address and port from which packets are sent and at which they arrive. */
   readonly local: string;
   readonly port: number;
+  /** The address of the socket if it is not `local`, which then belongs to a router with NAT. */
+  readonly source?: string;
   /** IPv4 addresses of the other nodes. Packets from elsewhere are dropped. */
   readonly peers: readonly string[];
   readonly networks: readonly TunnelNetwork[];

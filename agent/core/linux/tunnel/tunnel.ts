@@ -123,13 +123,13 @@ export class Tunnel implements Disposable {
     this.#socket = undefined;
   }
 
-  #bind({ local, port }: TunnelConfig): void {
-    const wanted = `${local}:${port}`;
+  #bind({ local, source = local, port }: TunnelConfig): void {
+    const wanted = `${source}:${port}`;
     if (this.#bound === wanted) return;
     this.#socket?.[Symbol.dispose]();
     this.#socket = undefined;
     this.#bound = '';
-    this.#socket = new BatchSocket(socketAddress(local, port), this.#sealer.out, this.#opener.in);
+    this.#socket = new BatchSocket(socketAddress(source, port), this.#sealer.out, this.#opener.in);
     this.#bound = wanted;
   }
 
