@@ -38,14 +38,24 @@ export class DebianServer {
   static async boot(lan: ServerLan, number: number, root: string): Promise<DebianServer> {
     await using stack = new AsyncDisposableStack();
     const server = stack.use(new DebianServer(lan, number, await lan.connect(number)));
+    mkdirSync(server.#folder);
+    await runCommand(['cp', '-a', join(root, 'var'), server.#folder]);
     await server.#boot(root);
     stack.move();
     return server;
   }
 
+  /** Lets systemd shut the server down, and boots it again with its files. `root` is that of the first boot. */
+  async reboot(root: string): Promise<void> {
+    const ended = once(this.#process as ChildProcess, 'exit');
+    // The signal of `systemctl poweroff` (systemd(1)), which needs no process in the server.
+    await runCommand(['kill', '-s', 'RTMIN+4', String(this.#init)]);
+    await ended;
+    await this[Symbol.asyncDispose]();
+    await this.#boot(root);
+  }
+
   async #boot(root: string): Promise<void> {
-    mkdirSync(this.#folder);
-    await runCommand(['cp', '-a', join(root, 'var'), this.#folder]);
     const child = spawn('sh', [START, this.#folder, root, this.#namespace], {
       stdio: ['ignore', 'ignore', 'inherit'],
     });
