@@ -57,6 +57,8 @@ export interface ConversationModules {
   /** Called when the manager has accepted the node; assignment versions of this session belong to `epoch`. */
   readonly welcomed: (welcome: Pick<ManagerMessageWelcome, 'epoch' | 'resumed'>) => void;
   readonly onCluster: (update: ClusterUpdate) => void;
+  /** Called with the reason why the manager cannot serve this node; empty once it can again. Further messages wait for it. */
+  readonly onCannotServe: (reason: string) => Promise<void>;
   readonly assigned: () => NodeAssignments;
   /** The epoch that the version belongs to. */
   readonly epoch: () => number;
@@ -94,13 +96,22 @@ export class ManagerStream {
     try {
       signal.throwIfAborted();
       const ended = this.#ended.signal;
-      for await (const message of client.session(this.#speak(ended), { signal: ended })) this.#hear(message);
+      for await (const message of client.session(this.#speak(ended), { signal: ended })) {
+        if (message.serving) await this.#modules.onCannotServe(message.serving.cannotServe);
+        ended.throwIfAborted();
+        this.#hear(message);
+      }
     } finally {
       this.#cancelTimer();
       signal.removeEventListener('abort', abort);
       this.#ended.abort(new Error('the session has ended'));
       this.#out.reports.reset();
     }
+  }
+
+  /** Ends the session from this side: `run` throws the reason. */
+  end(reason: Error): void {
+    this.#ended.abort(reason);
   }
 
   async *#speak(signal: AbortSignal): AsyncGenerator<EncodableMessage<AgentMessage>> {
@@ -112,7 +123,11 @@ export class ManagerStream {
         const first = description === undefined;
         description = out.description;
         yield {
-          hello: { description: nodeDescription.toWire(description), known: first ? this.#known() : null },
+          hello: {
+            description: nodeDescription.toWire(description),
+            known: first ? this.#known() : null,
+            movesItself: true,
+          },
         };
       }
       if (this.#beatDue || out.areLoadsOverdue) {

@@ -18,6 +18,7 @@ import {
   ManagerStream,
   type OutgoingMessages,
 } from './conversation.ts';
+import { ManagerSearch } from './manager-search.ts';
 import type { Managers } from './managers.ts';
 import { isCertificateFailure } from './reenroll.ts';
 import { Reports } from './reports.ts';
@@ -90,6 +91,10 @@ export class Session implements AsyncDisposable {
   readonly #begun = Promise.withResolvers<void>();
   /** The last manager, avoided at the next attempt. */
   #left: string | undefined;
+  /** Runs while the current manager cannot serve this node. */
+  #search: ManagerSearch | undefined;
+  /** The manager that the search has found, for the next attempt. */
+  #found: string | undefined;
   /** Monotonic time since which managers have had older assignments than this node. */
   #behindSinceMs: number | undefined;
 
@@ -163,6 +168,7 @@ export class Session implements AsyncDisposable {
   /** Closes the session without a goodbye, because the node will return. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopping.abort(new Error('stopping'));
+    this.#endSearch();
     await this.#running;
     // A node that leaves the swarm deletes the folder next.
     await this.#modules.managers.settled();
@@ -211,6 +217,7 @@ export class Session implements AsyncDisposable {
         if (isCertificateFailure(error)) this.#modules.onCertificateFailure();
       }
     }
+    this.#endSearch();
     this.#standby.stop();
     this.#left = addr;
     return welcomed;
@@ -224,13 +231,16 @@ export class Session implements AsyncDisposable {
   }
 
   #choose(standby: string | undefined): string | undefined {
+    const found = this.#found;
+    this.#found = undefined;
+    if (found !== undefined) return found;
     const local = this.#modules.localAddr();
     if (local !== undefined && local !== this.#left) return local;
     return standby ?? this.#modules.managers.pick(this.#left);
   }
 
   #conversation(addr: string, welcomed: ConversationModules['welcomed']): ManagerStream {
-    return new ManagerStream(this.#out, {
+    const stream: ManagerStream = new ManagerStream(this.#out, {
       clock: this.#modules.clock,
       random: this.#modules.random,
       welcomed,
@@ -238,7 +248,28 @@ export class Session implements AsyncDisposable {
       assigned: () => this.#assigned,
       epoch: () => this.#epoch,
       onAssigned: (assigned, complete) => this.#take(assigned, complete),
+      onCannotServe: (reason) => this.#cannotServe(addr, reason, stream),
     });
+    return stream;
+  }
+
+  /** Looks for another manager while there is a reason, and ends the session once one is found. */
+  async #cannotServe(addr: string, reason: string, stream: ManagerStream): Promise<void> {
+    if (reason === '') return this.#endSearch();
+    if (this.#search !== undefined) return;
+    this.#modules.log.warn('this manager cannot serve this node, looking for another', { addr, reason });
+    const found = (other: string): void => {
+      this.#found = other;
+      stream.end(new ShoalError('UNAVAILABLE', `${reason}: moving to ${other}`));
+    };
+    const opts = { current: addr, spreadMs: this.#spreads.standbySpreadMs, standby: this.#standby.addr };
+    this.#search = new ManagerSearch(opts, { ...this.#modules, found });
+    await this.#search.firstRound;
+  }
+
+  #endSearch(): void {
+    this.#search?.[Symbol.dispose]();
+    this.#search = undefined;
   }
 
   #welcomed(addr: string, resumed: boolean): void {

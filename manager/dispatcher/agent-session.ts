@@ -24,6 +24,10 @@ export interface AgentSessionOpts {
   /** Heartbeat period that the agent must keep. */
   readonly periodMs: number;
   readonly epoch: number;
+  /** The agent looks for another manager when it is told that this one cannot serve it. */
+  readonly movesItself: boolean;
+  /** On the liveness clock. */
+  readonly beganMs: number;
 }
 
 export interface AgentSessionModules {
@@ -54,6 +58,9 @@ export class AgentSession {
   #storedDue: number | undefined;
   #storing = false;
   #closing = false;
+  /** Why the manager cannot serve the agent, and what the agent was last told of it; empty if it can. */
+  #cannotServe = '';
+  #toldCannotServe = '';
   description: NodeDescription;
   /** Time of the agent's last message, on the liveness clock. */
   heardMs: number;
@@ -91,6 +98,12 @@ export class AgentSession {
   /** Marks a row that may have changed for this node. It is sent after the next `wake`. */
   touch(topic: RowKind, id: string, version: number): void {
     this.#dirty.add(topic, id, version);
+  }
+
+  /** Tells the agent why it should move to another manager; with undefined, that it may stay. */
+  setCannotServe(reason = ''): void {
+    this.#cannotServe = reason;
+    if (reason !== this.#toldCannotServe) this.#wake.up();
   }
 
   clusterInfoChanged(): void {
@@ -146,6 +159,11 @@ export class AgentSession {
   }
 
   *#dueMessages(): Generator<EncodableMessage<ManagerMessage>> {
+    // First, so that the agent can move before it takes outdated assignments.
+    if (this.#cannotServe !== this.#toldCannotServe) {
+      this.#toldCannotServe = this.#cannotServe;
+      yield { serving: { cannotServe: this.#cannotServe } };
+    }
     if (this.#clusterInfoDue) {
       this.#clusterInfoDue = false;
       yield { cluster: this.#modules.clusterInfo(this.opts.nodeId) };

@@ -48,7 +48,7 @@ export interface DispatcherModules {
   /** Reports to the leader what agents send. */
   readonly reporter: Pick<
     Reporter,
-    'changed' | 'departed' | 'deliver' | 'measured' | 'appliedVersionChanged'
+    'changed' | 'departed' | 'deliver' | 'measured' | 'appliedVersionChanged' | 'contact'
   >;
   /** Returns the heartbeat period of agents. */
   readonly periodMs: () => number;
@@ -57,6 +57,8 @@ export interface DispatcherModules {
 const SWEEP_MS = 1_000;
 /** How long a new session waits for a read barrier. After that it starts from the local store, which may be stale. */
 const BARRIER_MS_MAX = 2_000;
+/** An agent of 0.3.0 moves only if its session ends. If no manager can serve it, it does so this rarely. */
+const UNSERVED_MS_MAX = 30_000;
 const HELLO_MS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
 /** Bytes of a node's task loads: twice what agents send. */
@@ -71,6 +73,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   readonly #wakeQueue: WakeQueue;
   readonly #resumptions: Resumptions;
   #stopped = false;
+  #canServe = true;
 
   constructor(modules: DispatcherModules) {
     this.#modules = modules;
@@ -104,9 +107,9 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     }
   }
 
-  /** The call itself keeps the agent's connection open. */
+  /** Tells an agent whether it may move here. The call itself keeps the agent's connection open. */
   async standby(): Promise<EncodableMessage<StandbyReply>> {
-    return {};
+    return { cannotServe: this.#modules.reporter.contact.reasonToAvoid() ?? '' };
   }
 
   /** Ends every session, so that the agents connect to other managers. */
@@ -123,8 +126,8 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   async #open(messages: AsyncIterator<AgentMessage>, call: CallInfo): Promise<AgentSession> {
     const nodeId = call.peer?.nodeId;
     if (nodeId === undefined) throw new ShoalError('UNAUTHENTICATED', 'a session needs a certificate');
-    const { description, known } = await this.#hello(messages);
-    await this.#barrier.pass(BARRIER_MS_MAX);
+    const { description, known, movesItself } = await this.#hello(messages);
+    const isCurrent = await this.#barrier.pass(BARRIER_MS_MAX);
     call.signal.throwIfAborted();
     if (this.#stopped) throw new ShoalError('UNAVAILABLE', 'this manager is stopping');
     this.#checkMember(nodeId);
@@ -134,8 +137,10 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       addr: nodeAddr(call.peerAddr, description),
       periodMs: this.#modules.periodMs(),
       epoch: this.#modules.store.view().cluster?.epoch ?? 0,
+      movesItself,
+      beganMs: this.#modules.livenessClock.nowMs(),
     };
-    const session: AgentSession = new AgentSession(opts, description, this.#modules.livenessClock.nowMs(), {
+    const session: AgentSession = new AgentSession(opts, description, opts.beganMs, {
       view: () => this.#modules.store.view(),
       clusterInfo: (id) => clusterInfoFor(this.#modules.store.view(), id, opts.periodMs),
       networksChanged: (was, is) => this.#modules.sessions.move(session, was, is),
@@ -146,7 +151,10 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       ?.end(new ShoalError('CANCELLED', 'the node has started another session'));
     const resumption = known && this.#resumptions.of(nodeId, known);
     if (resumption) session.resume(resumption);
-    this.#modules.reporter.changed(nodeId);
+    const { reporter } = this.#modules;
+    if (movesItself)
+      session.setCannotServe(isCurrent ? reporter.contact.reasonToLeave() : reporter.contact.reasonToAvoid());
+    reporter.changed(nodeId);
     const resumed = resumption !== undefined;
     this.#modules.log.info('agent session started', { node: nodeId, addr: opts.addr, resumed });
     return session;
@@ -154,7 +162,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
 
   async #hello(
     messages: AsyncIterator<AgentMessage>,
-  ): Promise<{ description: NodeDescription; known?: AgentState }> {
+  ): Promise<{ description: NodeDescription; known?: AgentState; movesItself: boolean }> {
     const late = Promise.withResolvers<never>();
     const cancel = this.#modules.clock.timer(HELLO_MS_MAX, () => {
       late.reject(new ShoalError('DEADLINE_EXCEEDED', 'the agent sent no hello in time'));
@@ -168,7 +176,8 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
           'the first message of a session must be a hello with a description',
         );
       const description = nodeDescription.fromWire(hello.description);
-      return hello.known ? { description, known: knownFromWire(hello.known) } : { description };
+      const { known, movesItself } = hello;
+      return { description, movesItself, ...(known && { known: knownFromWire(known) }) };
     } finally {
       cancel();
     }
@@ -276,8 +285,25 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   #scheduleSweep(): void {
     this.#cancelSweep = this.#modules.clock.timer(SWEEP_MS, () => {
       this.#sweep();
+      this.#releaseAgents();
       this.#scheduleSweep();
     });
+  }
+
+  /** Lets the agents go while this manager cannot serve them. */
+  #releaseAgents(): void {
+    const { reporter, sessions, livenessClock, log } = this.#modules;
+    const reason = reporter.contact.reasonToLeave();
+    const hasChanged = this.#canServe !== (reason === undefined);
+    this.#canServe = reason === undefined;
+    if (hasChanged && reason !== undefined) log.warn('this manager cannot serve its agents', { reason });
+    else if (hasChanged) log.info('this manager serves agents again');
+    for (const session of sessions.all()) {
+      const { movesItself, beganMs } = session.opts;
+      if (movesItself) session.setCannotServe(reason);
+      else if (reason !== undefined && (hasChanged || livenessClock.nowMs() - beganMs >= UNSERVED_MS_MAX))
+        session.end(new ShoalError('UNAVAILABLE', reason));
+    }
   }
 
   /** Ends the sessions of agents whose heartbeats stopped. */

@@ -13,6 +13,7 @@ import type { Consensus } from '../consensus/consensus.ts';
 import type { StoreClock } from '../store/store-clock.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { gatheringMs } from './gathering.ts';
+import { LeaderContact } from './leader-contact.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import { type ManagerReport, reportToWire } from './manager-report.ts';
 import { type Departure, PendingReport } from './pending-report.ts';
@@ -55,6 +56,7 @@ const RETRY = { firstMs: 50, maxMs: 2_000 };
  * the next one. The leader may be this manager itself.
  */
 export class Reporter implements AsyncDisposable {
+  readonly contact: LeaderContact;
   readonly #modules: ReporterModules;
   readonly #pending: PendingReport;
   readonly #wake = new WakeSignal();
@@ -67,6 +69,7 @@ export class Reporter implements AsyncDisposable {
 
   constructor(modules: ReporterModules) {
     this.#modules = modules;
+    this.contact = new LeaderContact({ ...modules, reportMs: () => this.#pauseMs() });
     this.#pending = new PendingReport({
       managerId: modules.nodeId,
       process: 1 + randomInt(modules.random, PROCESS_MAX),
@@ -155,7 +158,8 @@ export class Reporter implements AsyncDisposable {
       const batch = this.#pending.take();
       const sentAtMs = clock.monotonicMs();
       try {
-        const { resend } = await this.#send(batch.report, sameLeader);
+        const { resend, version } = await this.#send(batch.report, sameLeader);
+        this.contact.replied(version);
         for (const [, { stored }] of batch.deliveries) for (const done of stored) done();
         if (resend) this.#pending.resendAll();
         attempt = 0;
@@ -170,11 +174,15 @@ export class Reporter implements AsyncDisposable {
   }
 
   async #untilNextReport(sentAtMs: number, signal: AbortSignal): Promise<void> {
-    const { clock, periodMs, store } = this.#modules;
-    const pauseMs = Math.min(periodMs() / REPORTS_PER_PERIOD, REPORT_MS_MAX);
+    const { clock, store } = this.#modules;
+    const pauseMs = this.#pauseMs();
     if (!this.#pending.any) await this.#wake.within(pauseMs, clock, signal);
     const leftMs = sentAtMs + Math.min(gatheringMs(store.view().nodes.size), pauseMs) - clock.monotonicMs();
     if (leftMs > 0) await clock.sleep(leftMs, signal);
+  }
+
+  #pauseMs(): number {
+    return Math.min(this.#modules.periodMs() / REPORTS_PER_PERIOD, REPORT_MS_MAX);
   }
 
   async #send(report: ManagerReport, signal: AbortSignal): Promise<LeaderReply> {

@@ -7,7 +7,7 @@ import { Session } from '#agent/session/session.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { assignments } from '#proto/convert/assignments.ts';
-import type { AgentMessage, ManagerMessage } from '#proto/gen/shoal.ts';
+import type { AgentMessage, ManagerMessage, StandbyReply } from '#proto/gen/shoal.ts';
 import { decode, type EncodableMessage, encode } from '#proto/rpc/codec.ts';
 import type { CallOpts, Client, RpcDialer } from '#proto/rpc/types.ts';
 import { type AssignmentDiff, NO_CHANGES, type NodeAssignments } from '#proto/types/assignments.ts';
@@ -23,6 +23,7 @@ export class Line {
   readonly addr: string;
   readonly received: AgentMessage[] = [];
   ended = false;
+  cannotServe = '';
   #say: (next: EncodableMessage<ManagerMessage> | Error | undefined) => void = () => undefined;
   readonly #queued: (EncodableMessage<ManagerMessage> | Error | undefined)[] = [];
 
@@ -81,8 +82,9 @@ export class Line {
   }
 
   /** A standby call instead of a session. */
-  async standby(): Promise<void> {
+  async standby(): Promise<StandbyReply> {
     this.ended = true;
+    return { cannotServe: this.cannotServe };
   }
 
   /** Returns the kinds of all received messages. */
@@ -107,6 +109,8 @@ interface Scene extends AsyncDisposable {
 interface SceneOpts {
   readonly managers?: readonly string[];
   readonly local?: () => string | undefined;
+  /** Why the manager at an address cannot serve agents; empty if it can. */
+  readonly cannotServe?: (addr: string) => string;
   readonly statuses?: () => [TaskId, TaskStatus][];
 }
 
@@ -121,6 +125,7 @@ export async function scene(opts: SceneOpts = {}): Promise<Scene> {
   const dialer: RpcDialer = {
     client: (_service, addr) => {
       const line = new Line(addr);
+      line.cannotServe = opts.cannotServe?.(addr) ?? '';
       lines.push(line);
       return line as unknown as Client<never>;
     },

@@ -74,7 +74,7 @@ test('silent leader: a connection that times out does not end its grace', async 
   await group.clock.advance(8_000);
   group.network.gone(group.peer(group.manager('m1')));
   await group.clock.advance(3_000);
-  t.is(group.consensus('m2').leadership().leader?.nodeId, 'node-m1');
+  t.is(group.consensus('m2').leadership().leader?.nodeId, group.identity('m1').nodeId);
   await group.until(
     () => group.leader()?.name !== 'm1' && group.leader() !== undefined,
     'another manager leads',

@@ -1,0 +1,79 @@
+import type { Clock } from '#proto/base/clock.ts';
+import type { Random } from '#proto/base/random.ts';
+import type { RpcDialer } from '#proto/rpc/types.ts';
+import type { Managers } from './managers.ts';
+
+/** Time for a new connection to another continent, and the call. */
+const ANSWER_MS_MAX = 3_000;
+/** Average pause between two rounds. Short, because a new leader waits only a few heartbeat periods for this node. */
+const PAUSE_MS = 2_000;
+
+export interface ManagerSearchOpts {
+  /** The manager that cannot serve this node. */
+  readonly current: string;
+  /** In a large cluster: the time over which all nodes spread new connections; else 0. */
+  readonly spreadMs: number;
+  /** The manager to which a connection is open already. */
+  readonly standby: string | undefined;
+}
+
+export interface ManagerSearchModules {
+  readonly dialer: RpcDialer;
+  readonly managers: Pick<Managers, 'all'>;
+  readonly clock: Pick<Clock, 'sleep'>;
+  readonly random: Pick<Random, 'next'>;
+  /** Called with the first manager that can serve this node. The search is over then. */
+  readonly found: (addr: string) => void;
+}
+
+/**
+ * Asks the other managers until one can serve this node, or until disposed. The session stays open meanwhile, so nothing
+ * changes for the node while no manager has a leader.
+ */
+export class ManagerSearch implements Disposable {
+  readonly #opts: ManagerSearchOpts;
+  readonly #modules: ManagerSearchModules;
+  readonly #over = new AbortController();
+  /** Resolves when the managers were asked once. */
+  readonly firstRound: Promise<void>;
+
+  constructor(opts: ManagerSearchOpts, modules: ManagerSearchModules) {
+    this.#opts = opts;
+    this.#modules = modules;
+    const { spreadMs, standby } = opts;
+    const connected = standby === undefined ? [] : [standby];
+    this.firstRound = this.#ask(spreadMs > 0 ? connected : this.#others());
+    // Rejects only when the search is over.
+    this.firstRound.then(() => this.#repeat()).catch(() => undefined);
+  }
+
+  [Symbol.dispose](): void {
+    this.#over.abort(new Error('the search is over'));
+  }
+
+  async #repeat(): Promise<never> {
+    const { clock, random } = this.#modules;
+    for (;;) {
+      const pauseMs = (0.5 + random.next()) * PAUSE_MS + random.next() * this.#opts.spreadMs;
+      await clock.sleep(pauseMs, this.#over.signal);
+      await this.#ask(this.#others());
+    }
+  }
+
+  #others(): string[] {
+    return this.#modules.managers.all().flatMap(({ addr }) => (addr === this.#opts.current ? [] : [addr]));
+  }
+
+  async #ask(addrs: readonly string[]): Promise<void> {
+    await Promise.allSettled(addrs.map((addr) => this.#askOne(addr)));
+  }
+
+  async #askOne(addr: string): Promise<void> {
+    const { signal } = this.#over;
+    const client = this.#modules.dialer.client('Dispatcher', addr, 'manager');
+    const { cannotServe } = await client.standby({}, { signal, timeoutMs: ANSWER_MS_MAX });
+    if (cannotServe !== '' || signal.aborted) return;
+    this[Symbol.dispose]();
+    this.#modules.found(addr);
+  }
+}
