@@ -17,7 +17,7 @@ import { simulate } from '../support/sim/simulate.ts';
 const PLANTED = [
   {
     what: 'a vote is lost in a restart: the manager votes twice in a term',
-    from: 24,
+    from: 65,
     opts: { bug: FORGETS_ITS_VOTE, troubles: ['ends'], members: 5 },
     sign: /^(one vote|election safety|log matching|leader completeness|state-machine safety|same state)/,
   },

@@ -1,6 +1,7 @@
 import { type Random, randomInt } from '#proto/base/random.ts';
 import type { SimCluster } from './cluster.ts';
 import type { SimNode } from './node.ts';
+import { disturbLinks } from './partial-cuts.ts';
 import { pick } from './random-specs.ts';
 
 const PAUSE_MS_MAX = 4_000;
@@ -49,7 +50,8 @@ export class ClusterFaults {
     const dice = this.#random.next();
     if (dice < 0.3 || down.length >= this.#downMax) for (const { name } of down) cluster.restart(name);
     else if (dice < 0.55) cluster.crash(node.name, this.#random.next() < 0.4);
-    else if (dice < 0.7) cluster.cutOff(node.name);
+    else if (dice < 0.63) cluster.cutOff(node.name);
+    else if (dice < 0.72) disturbLinks(cluster, node);
     else if (dice < 0.8) cluster.heal();
     else this.#disturb(node);
   }

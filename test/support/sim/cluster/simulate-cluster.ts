@@ -3,6 +3,7 @@ import { SimCluster } from './cluster.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import type { SimNode } from './node.ts';
 import { Operators } from './operators.ts';
+import { strandManager } from './partial-cuts.ts';
 
 export interface ClusterHistoryOpts {
   readonly seed: number;
@@ -21,6 +22,8 @@ const STORM_MS_MAX = 15_000;
 const stormMs = (random: Random): number => STORM_MS_MAX * random.next() ** 4;
 /** Three heartbeats, and more if many nodes are silent together. */
 const DOWN_AFTER_MS = 40_000;
+/** Share of the histories in which a manager is cut from others for a long time. */
+const STRANDED_SHARE = 0.1;
 /** Steps of less than ten seconds are not compensated, and several may add up. */
 const AHEAD_MS_MAX = 60_000;
 
@@ -43,6 +46,7 @@ export async function simulateCluster({ seed, tell }: ClusterHistoryOpts): Promi
     async () => checkTimes(cluster),
     async () => operators.checkAwaited(),
     () => loseNode(cluster, operators),
+    async () => (random.next() < STRANDED_SHARE ? strandManager(cluster) : undefined),
     () => cluster.during(operators.removeAll()),
     () => cluster.converge(),
     async () => checkEmpty(cluster),
