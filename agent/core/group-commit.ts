@@ -1,7 +1,8 @@
-import { closeSync, fdatasync, fdatasyncSync, fsyncSync, openSync } from 'node:fs';
+import { closeSync, fdatasync, fdatasyncSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { Coalescer } from '#proto/base/coalescer.ts';
+import { syncToDiskNow } from './linux/files/durable.ts';
 
 export interface GroupCommitModules {
   /** Flushes a descriptor's data to disk. */
@@ -29,12 +30,7 @@ export class GroupCommit implements Disposable {
     this.#onSync = opts.onSync;
     this.#modules = modules;
     this.#fd = openSync(opts.file, 'r');
-    const folder = openSync(dirname(opts.file), 'r');
-    try {
-      fsyncSync(folder);
-    } finally {
-      closeSync(folder);
-    }
+    syncToDiskNow(dirname(opts.file));
   }
 
   /** Records that the file has unflushed data, written through any descriptor. */

@@ -13,6 +13,15 @@ export function cacheName(source) {
   return `${hash('sha256', `${process.version}\n${source}`)}.mjs`;
 }
 
+/** The last line of every cached module. A file that a power loss has emptied or cut short lacks it. */
+export const END = '\n// end of the cached module\n';
+
+/** Returns a cached module; undefined if it does not exist or is incomplete. */
+export function readCached(path) {
+  const text = readIfThere(path);
+  return text?.endsWith(END) && !text.includes('\0') ? text : undefined;
+}
+
 /** Returns the text of a file; undefined if it does not exist. */
 export function readIfThere(path) {
   try {

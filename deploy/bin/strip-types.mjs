@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
-import { CACHES, cacheName, REPO } from './module-cache.mjs';
+import { CACHES, cacheName, END, REPO, readCached } from './module-cache.mjs';
 
 const FOLDERS = ['agent', 'deploy', 'manager', 'proto', 'scheduler'];
 /** Files that belong to no module of this checkout are deleted after this time. */
@@ -43,7 +43,7 @@ function fill(folder) {
     const source = readFileSync(file, 'utf8');
     const name = cacheName(source);
     wanted.add(name);
-    if (!there.has(name)) maybeStrip(source, join(folder, name));
+    if (readCached(join(folder, name)) === undefined) maybeStrip(source, join(folder, name));
   }
   for (const name of there) if (!wanted.has(name)) maybeForget(join(folder, name));
 }
@@ -52,7 +52,7 @@ function fill(folder) {
 function maybeStrip(source, path) {
   const whole = `${path}.${process.pid}`;
   try {
-    writeFileSync(whole, stripTypeScriptTypes(source));
+    writeFileSync(whole, stripTypeScriptTypes(source) + END);
     renameSync(whole, path);
   } catch {
     rmSync(whole, { force: true });

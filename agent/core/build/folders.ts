@@ -100,7 +100,6 @@ export class BuildFolders implements Disposable {
 
   [Symbol.dispose](): void {
     for (const target of this.#mounts) unmountIfMounted(target);
-    if (this.#uppers.size > 0) this.#store.syncSoon();
     // An upper folder that has become a layer no longer exists at its first path.
     const left = [...this.#uppers, this.#root].filter((path) => existsSync(path));
     for (const path of left) moveToTrash(path, join(this.#store.root, 'trash'));

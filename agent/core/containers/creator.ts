@@ -227,26 +227,28 @@ export class Creator {
     try {
       // A volume with options, such as a bind mount or NFS, shows its content only while it is mounted.
       await volumes.use(mounts, spec.id);
-      await this.#fill(
-        spec,
-        mounts.filter(({ source }) => !isLocalPath(source) || isEmptyFolder(source)),
-      );
+      for (const { mount, copyUp } of planned)
+        if (mount.name !== undefined)
+          await volumes.inTurn(mount.name, async () =>
+            copyUp ? await this.#maybeFill(spec, mount) : undefined,
+          );
     } finally {
       await volumes.release(mounts, spec.id);
     }
   }
 
-  async #fill(spec: ContainerSpec, mounts: readonly MountPoint[]): Promise<void> {
-    const { rootfs, helpers, opts } = this.#parts;
-    if (mounts.length === 0) return;
+  async #maybeFill(spec: ContainerSpec, mount: MountPoint): Promise<void> {
+    const { rootfs, helpers, volumes, opts } = this.#parts;
+    const { name = '', source, destination } = mount;
+    if (isLocalPath(source) && !isEmptyFolder(source)) return;
     const views = join(opts.execRoot, 'v');
     mkdirSync(views, { recursive: true, mode: 0o700 });
     await rootfs.withImage(spec.imageId, join(views, spec.id), async (root) => {
-      for (const mount of mounts) {
-        const from = pathInRoot(root, mount.destination);
-        if (unlessMissing(() => lstatSync(from))?.isDirectory())
-          await helpers.run(subjectOf(mount), 'fill', { from, volume: mount.source });
-      }
+      const from = pathInRoot(root, destination);
+      if (!unlessMissing(() => lstatSync(from))?.isDirectory()) return;
+      const copy = (): Promise<void> => helpers.run(subjectOf(mount), 'fill', { from, volume: source });
+      // An empty folder only gives its owner and mode.
+      await (isEmptyFolder(from) ? copy() : volumes.fill(name, copy));
     });
   }
 }

@@ -100,6 +100,8 @@ export class RootFilesystems {
     target: string,
     users?: Pick<UserNamespace, 'mapped'>,
   ): Promise<void> {
+    // After a power loss, layers may have to be unpacked again.
+    await this.#images.unpacked(imageId);
     const writable = { upper: this.upper(containerId), work: this.work(containerId) };
     const layers = { lowers: [...this.#images.layers(imageId), this.mountPoints], writable };
     await mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target);
@@ -130,6 +132,7 @@ export class RootFilesystems {
     target: string,
     work: (root: string) => Promise<T>,
   ): Promise<T> {
+    await this.#images.unpacked(imageId);
     mkdirSync(target, { recursive: true });
     mountOverlay({ lowers: [this.upper(containerId), ...this.#images.layers(imageId)] }, target);
     try {

@@ -7,9 +7,11 @@ import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { type MountPoint, timestamp } from '../containers/record.ts';
 import type { EventBus } from '../events.ts';
+import { removeFile, replaceFile, syncToDiskNow } from '../linux/files/durable.ts';
 import { folderBytes } from '../linux/files/folder.ts';
 import { isLocalPath } from '../linux/files/local-paths.ts';
 import { isWithin, mountOf, readMounts } from '../linux/files/mounts.ts';
+import { syncFileSystem } from '../linux/sys.ts';
 import { randomId } from '../names.ts';
 import type { JsonTable } from '../state.ts';
 import type { FileHelpers } from './helpers/file-helpers.ts';
@@ -37,6 +39,8 @@ const RESTRICTIONS = ['ro', 'nosuid', 'nodev', 'noexec'];
 const ANONYMOUS = 'com.docker.volume.anonymous';
 /** Prefix of a volume's folder during removal; no volume name can begin with a dot. */
 const REMOVED = '.removed-';
+/** A file beside a volume's data while an image's files are copied into it. */
+const FILLING = '.filling';
 
 interface Modules {
   readonly table: JsonTable<unknown>;
@@ -60,6 +64,7 @@ interface Use {
 export class LocalVolumes {
   readonly #folder: string;
   readonly #modules: Modules;
+  readonly #turns = new Map<string, Promise<void>>();
   readonly #byName = new Map<string, VolumeRecord>();
   readonly #uses = new Map<string, Use>();
 
@@ -68,6 +73,7 @@ export class LocalVolumes {
     this.#modules = modules;
     for (const record of modules.table.all() as VolumeRecord[]) this.#byName.set(record.name, record);
     this.#finishRemovals();
+    this.#undoFills();
   }
 
   list(): VolumeRecord[] {
@@ -238,6 +244,60 @@ export class LocalVolumes {
         await this.#modules.helpers.probe(`volume ${name}`, { path: this.path(name), create: true });
       else await this.#mountOnce(use, name, options);
     }
+  }
+
+  /** Runs `work` when no other creation of a container fills this volume. */
+  async inTurn(name: string, work: () => Promise<void>): Promise<void> {
+    const turn = (this.#turns.get(name) ?? Promise.resolve()).then(() => this.#undoFill(name)).then(work);
+    const ended = turn.catch(() => undefined);
+    this.#turns.set(name, ended);
+    await ended;
+    if (this.#turns.get(name) === ended) this.#turns.delete(name);
+    await turn;
+  }
+
+  /**
+   * Fills an empty volume with `copy` and writes it to the disk. After a failure or a crash the volume is empty again, because
+   * half a copy would never be completed; but not if a container or another machine may have written to it meanwhile.
+   */
+  async fill(name: string, copy: () => Promise<void>): Promise<void> {
+    const [path, mark] = [this.path(name), join(this.#folder, name, FILLING)];
+    const isExclusive =
+      this.find(name).options === null && isLocalPath(path) && this.users(name).length === 0;
+    if (isExclusive) await replaceFile(mark, '');
+    try {
+      await copy();
+      // Network file systems write a file to their server when it is closed.
+      if (isLocalPath(path)) await syncFileSystem(path);
+    } catch (error) {
+      if (isExclusive) this.#undoFill(name);
+      throw error;
+    }
+    if (isExclusive) await removeFile(mark);
+  }
+
+  #undoFills(): void {
+    const mounts = readMounts();
+    for (const name of this.#byName.keys())
+      try {
+        this.#undoFill(name, mounts);
+      } catch (err) {
+        this.#modules.log.warn('cannot empty a half-filled volume, its next use tries again', {
+          volume: name,
+          err,
+        });
+      }
+  }
+
+  /** No container may use a volume that has the mark: its data would be deleted here later. */
+  #undoFill(name: string, mounts = readMounts()): void {
+    const mark = join(this.#folder, name, FILLING);
+    if (!isLocalPath(mark, mounts) || !existsSync(mark)) return;
+    const path = this.path(name);
+    for (const entry of existsSync(path) ? readdirSync(path) : [])
+      rmSync(join(path, entry), { recursive: true });
+    rmSync(mark);
+    syncToDiskNow(join(this.#folder, name));
   }
 
   /** Returns what the options of a volume in use forbid, such as `noexec`. */

@@ -1,11 +1,12 @@
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream, type Dirent, mkdirSync, type PathLike, readdirSync, statSync } from 'node:fs';
-import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises';
+import { type FileHandle, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { renameFile } from '../linux/files/durable.ts';
 import { countStreamed, freeingBuffers } from '../linux/memory.ts';
 import { algorithmOf, type Digest, hexOf, isDigest, sha256Of } from './digest.ts';
-import { DiskReserve, moveToTrash, syncToDisk, uniquePath, writeFailure } from './disk.ts';
+import { DiskReserve, moveToTrash, throwWriteFailure, uniquePath, writeFailure } from './disk.ts';
 import { DOCUMENT_BYTES_MAX } from './oci.ts';
 import { type BlobChunks, PartialBlob } from './partial-blob.ts';
 
@@ -127,8 +128,7 @@ export class BlobStore {
   /** Moves a file into the store. The caller has verified its digest and synced it. */
   async adopt(file: string, digest: Digest, size: number): Promise<void> {
     mkdirSync(join(this.#root, algorithmOf(digest)), { recursive: true });
-    await rename(file, this.path(digest));
-    await syncToDisk(join(this.#root, algorithmOf(digest)));
+    await renameFile(file, this.path(digest)).catch(throwWriteFailure);
     this.#sizes.set(digest, size);
   }
 

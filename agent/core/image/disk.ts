@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { renameSync, statfsSync } from 'node:fs';
-import { open, readFile, rename, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 
 /** Upper limit of the disk space that images leave free for logs, container state and the Raft log. */
@@ -49,25 +49,9 @@ export class DiskReserve {
   }
 }
 
-/** Syncs a file, or a folder, so that files renamed or created in it survive a crash. */
-export async function syncToDisk(path: string): Promise<void> {
-  await using handle = await open(path, 'r');
-  await handle.sync().catch((error: unknown) => Promise.reject(writeFailure(error)));
-}
-
-/** Replaces a file atomically: after a crash the file has either the old or the new content. */
-export async function replaceFile(path: string, content: string): Promise<void> {
-  const temporary = `${path}.new`;
-  try {
-    await using handle = await open(temporary, 'w', 0o600);
-    await handle.writeFile(content);
-    await handle.sync();
-  } catch (error) {
-    await rm(temporary, { force: true });
-    throw writeFailure(error);
-  }
-  await rename(temporary, path);
-  await syncToDisk(dirname(path));
+/** Throws the error of a write as `writeFailure` converts it. */
+export function throwWriteFailure(error: unknown): never {
+  throw writeFailure(error);
 }
 
 /** Returns the content of a file; undefined if the file does not exist. */

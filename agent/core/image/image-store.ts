@@ -7,7 +7,6 @@ import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { unmountUnder } from '../linux/files/mounts.ts';
 import { spreadFolders } from '../linux/files/spread.ts';
-import { syncFileSystem } from '../linux/sys.ts';
 import { BlobStore } from './blobs.ts';
 import { type ContentLease, ContentLeases, ImageUsers } from './content-leases.ts';
 import type { Digest } from './digest.ts';
@@ -100,6 +99,7 @@ export class ImageStore implements AsyncDisposable {
   #unpacking: Promise<void> = Promise.resolve();
   #cancelUnpack: (() => void) | undefined;
   #cancelSync: (() => void) | undefined;
+  #syncing: Promise<void> = Promise.resolve();
 
   private constructor(
     root: string,
@@ -128,18 +128,25 @@ export class ImageStore implements AsyncDisposable {
     mkdirSync(join(root, 'l'), { recursive: true });
     for (const folder of [join(root, 'l'), ingest]) spreadFolders(folder);
     const blobs = new BlobStore(join(root, 'blobs'), ingest, trash);
-    const layers = new LayerStore(join(root, 'l'), trash, { pool });
+    const layers = new LayerStore(join(root, 'l'), trash, {
+      pool,
+      log: modules.log,
+      onUnsynced: () => store.#syncSoon(),
+    });
     const table = await ImageTable.open(root, { ...modules, blobs });
-    const store = new ImageStore(root, modules, { blobs, layers, table, pool });
+    const store: ImageStore = new ImageStore(root, modules, { blobs, layers, table, pool });
     store.emptyTrash();
-    for (const image of table.images()) store.#addPackedLayers(image);
+    for (const image of table.images()) {
+      await store.#removeShortBlobs(image);
+      store.#addPackedLayers(image);
+    }
     return store;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#unpackNow();
     await this.#unpacking;
-    this.#cancelSync?.();
+    await this.#syncNow();
     await this.#emptying;
     await this.table.saved().catch(() => undefined);
     await this.pool[Symbol.asyncDispose]();
@@ -209,12 +216,30 @@ export class ImageStore implements AsyncDisposable {
   }
 
   /** Resolves when the files of all layers are in their folders. Call it before anything reads these. */
-  async unpacked({ chain, config, content }: StoredImage): Promise<void> {
+  async unpacked({ id, chain, config, content }: StoredImage): Promise<void> {
     if (chain.every((chainId) => this.layerStore.isUnpacked(chainId))) return;
     using _lease = this.lease(...chain, ...content.layers.map(({ digest }) => digest));
     for (const [index, { digest }] of content.layers.entries())
-      await this.layerStore.unpack(config.rootfs.diff_ids.slice(0, index + 1), this.blobs.path(digest));
-    this.syncSoon();
+      await this.layerStore
+        .unpack(config.rootfs.diff_ids.slice(0, index + 1), this.blobs.path(digest))
+        .catch((error: unknown) => this.#unpackFailed(id, digest, error));
+  }
+
+  /** Removes the blob if it is damaged, so that the image is incomplete and the next pull or task fetches it. */
+  async #unpackFailed(imageId: Digest, blob: Digest, error: unknown): Promise<never> {
+    if (codeOf(error) === 'RESOURCE_EXHAUSTED') throw error;
+    if (this.blobs.has(blob) && (await this.blobs.isUndamaged(blob))) throw error;
+    throw new ShoalError(
+      'NOT_FOUND',
+      `No such image: ${imageId}: its layer ${blob} is damaged; pull, load or build the image again`,
+      { cause: error },
+    );
+  }
+
+  async #removeShortBlobs({ content }: StoredImage): Promise<void> {
+    for (const { digest, size } of content.layers)
+      if ((this.blobs.size(digest) ?? size) < size && !(await this.blobs.isUndamaged(digest)))
+        this.modules.log.warn('a damaged blob was removed, the next pull fetches it again', { digest });
   }
 
   /** Unpacks the layers of an image a moment later, unless something needs them before. */
@@ -244,12 +269,12 @@ export class ImageStore implements AsyncDisposable {
     }
   }
 
-  /** Continues with layers that have a blob but no folder, because the daemon ended before they were unpacked. */
+  /** Continues with layers that have a blob but no folder, because the daemon ended before they were on the disk. */
   #addPackedLayers(image: StoredImage): void {
     const { diff_ids: diffIds } = image.config.rootfs;
     const missing = [...image.chain.keys()].filter((at) => !this.layerStore.get(image.chain[at] as Digest));
     const isPacked = (at: number): boolean => this.blobs.has(image.content.layers[at]?.digest ?? '');
-    if (missing.length === 0 || !missing.every(isPacked)) return;
+    if (!missing.every(isPacked)) return;
     for (const at of missing) this.layerStore.addPacked(diffIds.slice(0, at + 1), 0);
     this.unpackSoon(image);
   }
@@ -389,17 +414,20 @@ export class ImageStore implements AsyncDisposable {
     return used;
   }
 
-  /**
-   * Writes new layers to the disk a moment later. Until then the kernel has them, so only a failure of the machine loses
-   * them.
-   */
-  syncSoon(): void {
-    this.#cancelSync ??= this.modules.clock.timer(SYNC_AFTER_MS, () => {
-      this.#cancelSync = undefined;
-      syncFileSystem(this.root).catch((err: unknown) => {
-        this.modules.log.warn('image layers could not be written to the disk', { err });
-      });
-    });
+  /** Writes new layers to the disk a moment later. After a crash before that, they are unpacked again. */
+  #syncSoon(): void {
+    this.#cancelSync ??= this.modules.clock.timer(SYNC_AFTER_MS, () => void this.#syncNow());
+  }
+
+  #syncNow(): Promise<void> {
+    this.#cancelSync?.();
+    this.#cancelSync = undefined;
+    this.#syncing = this.#syncing
+      .then(() => this.layerStore.sync())
+      .catch((err: unknown) =>
+        this.modules.log.warn('image layers could not be written to the disk', { err }),
+      );
+    return this.#syncing;
   }
 
   emptyTrash(): void {

@@ -2,9 +2,10 @@ import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import { replaceFile } from '../linux/files/durable.ts';
 import type { BlobStore } from './blobs.ts';
 import { chainIds, type Digest } from './digest.ts';
-import { readIfExists, replaceFile } from './disk.ts';
+import { readIfExists, throwWriteFailure } from './disk.ts';
 import {
   type Descriptor,
   type ImageConfig,
@@ -122,7 +123,9 @@ export class ImageTable {
 
   /** Reads the table. Entries with missing content are dropped with a warning in the log. */
   static async open(root: string, modules: ImageTableModules): Promise<ImageTable> {
-    await replaceFile(join(root, 'oci-layout'), JSON.stringify({ imageLayoutVersion: '1.0.0' }));
+    await replaceFile(join(root, 'oci-layout'), JSON.stringify({ imageLayoutVersion: '1.0.0' })).catch(
+      throwWriteFailure,
+    );
     const table = new ImageTable(root, modules);
     const text = await readIfExists(table.#file);
     if (text === undefined) return table;
@@ -272,7 +275,7 @@ export class ImageTable {
     await replaceFile(
       this.#file,
       JSON.stringify({ schemaVersion: 2, mediaType: MEDIA_TYPES.ociIndex, manifests }, undefined, 1),
-    );
+    ).catch(throwWriteFailure);
     this.#written = changes;
   }
 

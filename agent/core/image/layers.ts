@@ -1,11 +1,14 @@
-import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert } from '#proto/base/assert.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Log } from '#proto/base/log.ts';
+import { readMounts } from '../linux/files/mounts.ts';
+import { syncFileSystem } from '../linux/sys.ts';
 import { chainIds, type Digest } from './digest.ts';
-import { moveToTrash, replaceFile, uniquePath } from './disk.ts';
+import { moveToTrash, uniquePath } from './disk.ts';
 import type { WorkPool } from './jobs/pool.ts';
 import { SingleFlight } from './transfer/single-flight.ts';
 
@@ -21,6 +24,9 @@ export interface Layer {
 
 export interface LayerModules {
   readonly pool: Pick<WorkPool, 'run'>;
+  readonly log: Log;
+  /** Called when a layer waits for `sync`. */
+  readonly onUnsynced: () => void;
 }
 
 export interface UnpackOpts {
@@ -31,10 +37,16 @@ export interface UnpackOpts {
 
 const NAME_LENGTH_MIN = 8;
 const DESCRIPTION = '.json';
+/** Marks a tree that was replaced while containers may still have it mounted. */
+const REPLACED = '.replaced-';
+
+/** Releases before 0.4.0 wrote the description, without `synced`, before the files were on the disk. */
+type Description = Layer & { readonly synced?: true };
 
 /**
  * Unpacked layers. Images with the same layer on the same layers below share one copy: `l/NAME` is the tree,
- * `l/NAME.json` its description. A tree without a description is the rest of an interrupted operation and is removed.
+ * `l/NAME.json` its description. `sync` writes the description after the tree has reached the disk, so a tree without one may be
+ * incomplete: it is removed, and unpacked again from its blob.
  */
 export class LayerStore {
   readonly #root: string;
@@ -43,6 +55,10 @@ export class LayerStore {
   readonly #layers = new Map<Digest, Layer>();
   /** Chain ids of layers whose folders do not exist yet: their files are only in a blob. */
   readonly #packed = new Set<Digest>();
+  /** Chain ids of layers of an older release, whose files a power loss may have cut short. */
+  readonly #unverified = new Set<Digest>();
+  /** Layers that wait for `sync`. */
+  readonly #unsynced = new Set<Layer>();
   readonly #singleFlight = new SingleFlight<Layer>();
   /** Folder names of layers that are being stored. */
   readonly #reservedNames = new Set<string>();
@@ -56,16 +72,41 @@ export class LayerStore {
     const files = readdirSync(root);
     for (const file of files) if (file.endsWith(DESCRIPTION)) this.#load(file);
     const known = new Set([...this.#layers.values()].flatMap(({ name }) => [name, name + DESCRIPTION]));
-    for (const file of files) if (!known.has(file)) moveToTrash(join(root, file), trash);
+    for (const file of files) if (!known.has(file)) this.#discard(file);
   }
 
   #load(file: string): void {
     try {
-      const layer = JSON.parse(readFileSync(join(this.#root, file), 'utf8')) as Layer;
-      if (existsSync(join(this.#root, layer.name))) this.#layers.set(layer.chainId, layer);
+      const { synced, ...layer } = JSON.parse(readFileSync(join(this.#root, file), 'utf8')) as Description;
+      if (!existsSync(join(this.#root, layer.name))) return;
+      this.#layers.set(layer.chainId, layer);
+      if (!synced) this.#unverified.add(layer.chainId);
     } catch (error) {
       // A damaged description counts as missing: the layer is removed here and unpacked again when an image needs it.
       if (!(error instanceof SyntaxError)) throw error;
+    }
+  }
+
+  /** Frees a name in the folder. A tree that a running container has mounted is kept until a later start. */
+  #discard(file: string): void {
+    const path = join(this.#root, file);
+    const [name = '', replaced] = file.split(REPLACED);
+    if (!isMounted(name)) moveToTrash(path, this.#trash);
+    else if (replaced === undefined) renameSync(path, `${path}${REPLACED}${randomUUID()}`);
+  }
+
+  /** Writes new layers to the disk, and records them as complete. */
+  async sync(): Promise<void> {
+    const layers = [...this.#unsynced];
+    if (layers.length === 0) return;
+    await syncFileSystem(this.#root);
+    for (const layer of layers) {
+      // A description that is lost only has its layer unpacked again, so it needs no sync itself.
+      if (this.#unsynced.has(layer))
+        writeFileSync(this.path(layer) + DESCRIPTION, JSON.stringify({ ...layer, synced: true }), {
+          mode: 0o600,
+        });
+      this.#unsynced.delete(layer);
     }
   }
 
@@ -77,9 +118,9 @@ export class LayerStore {
     return [...this.#layers.values()];
   }
 
-  /** True if the files of a layer are in its folder, not only in a blob. */
+  /** True if the files of a layer are known to be in its folder, not only in a blob. */
   isUnpacked(chainId: Digest): boolean {
-    return this.#layers.has(chainId) && !this.#packed.has(chainId);
+    return this.#layers.has(chainId) && !this.#packed.has(chainId) && !this.#unverified.has(chainId);
   }
 
   /**
@@ -137,8 +178,32 @@ export class LayerStore {
     const chainId = chainIds(diffIds).at(-1);
     assert(chainId !== undefined, 'a layer is named');
     const findLayer = (): Layer | undefined =>
-      this.#packed.has(chainId) ? undefined : this.#layers.get(chainId);
-    return await this.#singleFlight.run(chainId, signal, findLayer, () => make(chainId));
+      this.isUnpacked(chainId) ? this.#layers.get(chainId) : undefined;
+    return await this.#singleFlight.run(chainId, signal, findLayer, async () => {
+      if (this.#unverified.has(chainId)) await this.#verify(this.#layers.get(chainId) as Layer);
+      return findLayer() ?? (await make(chainId));
+    });
+  }
+
+  /** Accepts the tree of an older release if no bytes are missing; otherwise the layer counts as packed. */
+  async #verify(layer: Layer): Promise<void> {
+    const { pool, log } = this.#modules;
+    const bytes = await pool.run('measure', { path: this.path(layer), filesOnly: true });
+    if (!this.#unverified.delete(layer.chainId)) return;
+    if (bytes >= layer.size) return this.#awaitSync(layer);
+    log.warn('files of a layer are incomplete, unpacking it again', {
+      layer: layer.diffId,
+      expected: layer.size,
+      bytes,
+    });
+    this.#packed.add(layer.chainId);
+    rmSync(this.path(layer) + DESCRIPTION, { force: true });
+    this.#discard(layer.name);
+  }
+
+  #awaitSync(layer: Layer): void {
+    this.#unsynced.add(layer);
+    this.#modules.onUnsynced();
   }
 
   async #unpack(chainId: Digest, diffIds: readonly Digest[], blob: string, opts: UnpackOpts): Promise<Layer> {
@@ -172,10 +237,9 @@ export class LayerStore {
     this.#reservedNames.add(layer.name);
     try {
       await rename(tree, this.path(layer));
-      // This syncs the folder. If a crash leaves only one of the two files, the next start removes it.
-      await replaceFile(this.path(layer) + DESCRIPTION, JSON.stringify(layer));
       this.#layers.set(chainId, layer);
       this.#packed.delete(chainId);
+      this.#awaitSync(layer);
       return layer;
     } finally {
       this.#reservedNames.delete(layer.name);
@@ -200,11 +264,20 @@ export class LayerStore {
     const layer = this.#layers.get(chainId);
     if (!layer) return 0;
     this.#layers.delete(chainId);
+    this.#unverified.delete(chainId);
+    this.#unsynced.delete(layer);
     if (this.#packed.delete(chainId)) return 0;
-    moveToTrash(this.path(layer) + DESCRIPTION, this.#trash);
+    rmSync(this.path(layer) + DESCRIPTION, { force: true });
     moveToTrash(this.path(layer), this.#trash);
     return layer.size;
   }
+}
+
+/** Whether an overlay has a lower folder of this name. With a user namespace, the path before the name is another one. */
+function isMounted(name: string): boolean {
+  const isLower = (option: string): boolean =>
+    option.startsWith('lowerdir') && option.split(':').some((path) => path.endsWith(`/${name}`));
+  return readMounts().some(({ type, superOptions }) => type === 'overlay' && superOptions.some(isLower));
 }
 
 function base32(bytes: Uint8Array): string {

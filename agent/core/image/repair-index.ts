@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { replaceFile } from '../linux/files/durable.ts';
 import { hexOf, sha256Of } from './digest.ts';
-import { readIfExists, replaceFile } from './disk.ts';
+import { readIfExists, throwWriteFailure } from './disk.ts';
 import type { ImageStore } from './image-store.ts';
 import { type Descriptor, MEDIA_TYPES, parseManifest } from './oci.ts';
 
@@ -17,7 +18,10 @@ export async function maybeRepairIndex(root: string): Promise<string | undefined
   const text = await readIfExists(path);
   if (!existsSync(root) || isIndex(text)) return undefined;
   const manifests = manifestsIn(join(root, 'blobs', 'sha256'));
-  await replaceFile(path, JSON.stringify({ schemaVersion: 2, mediaType: MEDIA_TYPES.ociIndex, manifests }));
+  await replaceFile(
+    path,
+    JSON.stringify({ schemaVersion: 2, mediaType: MEDIA_TYPES.ociIndex, manifests }),
+  ).catch(throwWriteFailure);
   if (manifests.length === 0) return undefined;
   return `${path} was ${text === undefined ? 'missing' : 'damaged'}: the images were found again, but not their names. Pull them again, or name them with "docker tag"`;
 }

@@ -1,8 +1,9 @@
 import { rm } from 'node:fs/promises';
+import { syncToDisk } from '../linux/files/durable.ts';
 import { settleBoth } from '../settle-both.ts';
 import type { ContentLease } from './content-leases.ts';
 import { chainIds, type Digest, EMPTY_DIFF_ID, sha256Of } from './digest.ts';
-import { DiskReserve, syncToDisk } from './disk.ts';
+import { DiskReserve, throwWriteFailure } from './disk.ts';
 import type { ImageStore } from './image-store.ts';
 import type { StoredImage } from './image-table.ts';
 import type { PackedTree, PackResult } from './jobs/jobs.ts';
@@ -132,7 +133,7 @@ export async function storeBlob(
   { digest, size }: PackResult,
 ): Promise<void> {
   if (blobs.has(digest)) return;
-  await syncToDisk(file);
+  await syncToDisk(file).catch(throwWriteFailure);
   await blobs.adopt(file, digest, size);
 }
 

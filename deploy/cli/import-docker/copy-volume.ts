@@ -1,10 +1,11 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
+import { replaceFile } from '#agent/core/linux/files/durable.ts';
 import { messageOf } from '#proto/base/errors.ts';
 
 /** File beside a volume's data that says how far the copy is: `started` or `done`. */
@@ -19,9 +20,10 @@ export async function copyOnce(to: string, copy: () => Promise<unknown>): Promis
   const progress = await readFile(file, 'utf8').catch(() => undefined);
   const hasOtherFiles = progress === undefined && (await readdir(to)).length > 0;
   if (progress === 'done' || hasOtherFiles) return false;
-  await writeFile(file, 'started');
+  await replaceFile(file, 'started');
   await copy();
-  await writeFile(file, 'done');
+  await promisify(execFile)('sync', ['--file-system', '--', to]);
+  await replaceFile(file, 'done');
   return true;
 }
 

@@ -12,6 +12,7 @@ import {
   rmSync,
   writeSync,
 } from 'node:fs';
+import { dirname } from 'node:path';
 import { DirectFile } from './direct-file.ts';
 
 /*
@@ -55,7 +56,10 @@ const OWNER_ONLY = 0o600;
 
 /** The file system of this machine. */
 export const machineDisk: Disk = {
-  makeDirectory: (path) => void mkdirSync(path, { recursive: true, mode: 0o700 }),
+  makeDirectory(path) {
+    if (mkdirSync(path, { recursive: true, mode: 0o700 }) !== undefined)
+      machineDisk.syncDirectory(dirname(path));
+  },
   list: (path) => readdirSync(path).sort(),
   open: (path, how) => new MachineFile(openSync(path, FLAGS[how], OWNER_ONLY)),
   rename: renameSync,

@@ -6,12 +6,16 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { Mutex } from '#proto/base/mutex.ts';
+import { replaceFile } from '../../linux/files/durable.ts';
+import { syncFileSystem } from '../../linux/sys.ts';
 import type { KeptFolder, KeptFolders } from './build-cache.ts';
 
 /** A folder for `RUN --mount=type=cache`, in use until it is released. */
@@ -41,6 +45,8 @@ interface UseRecord {
 const ID_LENGTH = 25;
 const CONTENT = 'files';
 const USE_RECORD = 'use.json';
+/** Exists while the content may not be on the disk: compilers trust their caches, also files that a power loss has emptied. */
+const UNSYNCED = 'unsynced';
 
 /**
  * The folders of `RUN --mount=type=cache`, which outlive builds. With `private`, a step gets another folder while the
@@ -51,6 +57,9 @@ export class CacheFolders implements KeptFolders {
   readonly #root: string;
   readonly #clock: Clock;
   readonly #users = new Map<string, number>();
+  /** The last use of each folder that this daemon has marked. */
+  readonly #marked = new Map<string, symbol>();
+  readonly #marking = new Mutex();
   readonly #locks = new Map<string, Mutex>();
 
   constructor(root: string, { clock }: { readonly clock: Clock }) {
@@ -63,13 +72,6 @@ export class CacheFolders implements KeptFolders {
     const path = join(this.#root, opts.sharing === 'private' ? this.#unused(name) : name);
     const unlock = opts.sharing === 'locked' ? await this.#lock(path, signal) : () => undefined;
     const content = join(path, CONTENT);
-    const isNew = !existsSync(content);
-    try {
-      if (isNew) makeFolder(content, opts);
-    } catch (error) {
-      unlock();
-      throw error;
-    }
     this.#users.set(path, (this.#users.get(path) ?? 0) + 1);
     const release = (): void => {
       const others = (this.#users.get(path) ?? 1) - 1;
@@ -77,8 +79,38 @@ export class CacheFolders implements KeptFolders {
       else this.#users.set(path, others);
       unlock();
       this.#recordUse(path, id);
+      if (others === 0) void this.#unmarkWhenSynced(path);
     };
-    return { path: content, isNew, release };
+    try {
+      return { path: content, isNew: await this.#marking.run(() => this.#prepare(path, opts)), release };
+    } catch (error) {
+      release();
+      throw error;
+    }
+  }
+
+  /** Marks a folder as being written. Empties it if an earlier daemon left it so. Returns whether it is new. */
+  async #prepare(path: string, opts: CacheOpts): Promise<boolean> {
+    const [content, mark] = [join(path, CONTENT), join(path, UNSYNCED)];
+    const isMarked = existsSync(mark);
+    if (isMarked && !this.#marked.has(path)) await rm(content, { recursive: true, force: true });
+    const isNew = !existsSync(content);
+    if (isNew) makeFolder(content, opts);
+    this.#marked.set(path, Symbol());
+    if (!isMarked) await replaceFile(mark, '');
+    return isNew;
+  }
+
+  async #unmarkWhenSynced(path: string): Promise<void> {
+    const use = this.#marked.get(path);
+    try {
+      await syncFileSystem(path);
+      if (use === undefined || use !== this.#marked.get(path) || this.#users.has(path)) return;
+      rmSync(join(path, UNSYNCED), { force: true });
+      this.#marked.delete(path);
+    } catch {
+      // The mark stays, and the next daemon begins with an empty folder.
+    }
   }
 
   list(): KeptFolder[] {
@@ -93,9 +125,14 @@ export class CacheFolders implements KeptFolders {
   }
 
   #recordUse(path: string, mount: string): void {
-    const { createdAtMs, useCount } = recordIn(path);
-    const record: UseRecord = { mount, createdAtMs, usedAtMs: this.#clock.wallMs(), useCount: useCount + 1 };
     try {
+      const { createdAtMs, useCount } = recordIn(path);
+      const record: UseRecord = {
+        mount,
+        createdAtMs,
+        usedAtMs: this.#clock.wallMs(),
+        useCount: useCount + 1,
+      };
       writeFileSync(join(path, USE_RECORD), JSON.stringify(record));
     } catch {
       // On a full disk the folder counts as unused since its earlier record.

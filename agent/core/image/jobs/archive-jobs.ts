@@ -144,5 +144,6 @@ export const archiveJobs: Omit<JobTable, 'ignore' | 'hash' | 'copy' | 'copyPart'
     return undefined;
   },
 
-  measure: ({ path }, context) => Promise.resolve(folderBytesSync(path, context.check)),
+  measure: ({ path, filesOnly = false }, { check }) =>
+    Promise.resolve(folderBytesSync(path, { check, filesOnly })),
 };

@@ -77,8 +77,8 @@ export interface JobTypes {
   compress: { args: CompressArgs; result: PackResult };
   extract: { args: ExtractArgs; result: { readonly contentBytes: number } };
   remove: { args: { readonly path: string }; result: undefined };
-  /** Returns the size of all files below a folder in bytes. */
-  measure: { args: { readonly path: string }; result: number };
+  /** Returns the size of all files below a folder in bytes; with `filesOnly`, without symbolic links. */
+  measure: { args: { readonly path: string; readonly filesOnly?: boolean }; result: number };
   ignore: { args: IgnoreArgs; result: undefined };
   hash: { args: HashArgs; result: HashResult };
   copy: { args: CopyArgs; result: CopyResult };

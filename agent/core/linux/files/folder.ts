@@ -27,15 +27,20 @@ export async function folderBytes(folder: string, seen = new Set<number>()): Pro
  * Like `folderBytes`, for worker threads: with many small files, this takes a small part of the processor time.
  * `check` is called for each folder.
  */
-export function folderBytesSync(folder: string, check: () => void, seen = new Set<number>()): number {
-  check();
+export function folderBytesSync(
+  folder: string,
+  opts: { readonly check: () => void; readonly filesOnly: boolean },
+  seen = new Set<number>(),
+): number {
+  opts.check();
   let total = 0;
   for (const entry of entriesIn(folder)) {
     const path = join(folder, entry.name);
     if (entry.isDirectory()) {
-      total += folderBytesSync(path, check, seen);
+      total += folderBytesSync(path, opts, seen);
       continue;
     }
+    if (opts.filesOnly && !entry.isFile()) continue;
     const stats = lstatSync(path, { throwIfNoEntry: false });
     if (stats === undefined || (stats.nlink > 1 && seen.has(stats.ino))) continue;
     if (stats.nlink > 1) seen.add(stats.ino);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Runtime } from '../processes/runtime.ts';
@@ -8,10 +8,12 @@ import { type Spawner, shellQuoted } from '../processes/spawner.ts';
 import { withNewerCalls } from './seccomp-filter.ts';
 import { defaultSeccomp, type SeccompProfile } from './seccomp-profile.ts';
 
+const DIGEST_BYTES = 32;
+
 /**
  * Compiles seccomp profiles and caches the filters on disk, because compiling takes longer than the rest of a
  * container start. To compile one, crun creates a container that is never started and writes the filter to its
- * state folder.
+ * state folder. A cached file begins with the digest of its filter, so one that a power loss has damaged is not used.
  */
 export class SeccompFilters {
   readonly #folder: string;
@@ -51,12 +53,19 @@ export class SeccompFilters {
   }
 
   async #load(key: string, profile: SeccompProfile): Promise<Buffer> {
-    const file = join(this.#folder, `${key}.bpf`);
-    if (existsSync(file)) return readFileSync(file);
+    const file = join(this.#folder, `${key}.filter`);
+    const cached = existsSync(file) ? readFileSync(file) : undefined;
+    if (cached?.subarray(0, DIGEST_BYTES).equals(digestOf(cached.subarray(DIGEST_BYTES))))
+      return cached.subarray(DIGEST_BYTES);
     const program = await this.#compile(`seccomp-${key}`, profile);
-    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
-    writeFileSync(`${file}.new`, program);
-    renameSync(`${file}.new`, file);
+    try {
+      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+      writeFileSync(file, Buffer.concat([digestOf(program), program]));
+      // Releases before 0.4.0 cached the filter without a digest, and a power loss may have emptied it.
+      rmSync(join(this.#folder, `${key}.bpf`), { force: true });
+    } catch {
+      // On a full disk the next daemon compiles the filter again.
+    }
     return program;
   }
 
@@ -84,6 +93,10 @@ export class SeccompFilters {
       rmSync(bundle, { recursive: true, force: true });
     }
   }
+}
+
+function digestOf(program: Buffer): Buffer {
+  return createHash('sha256').update(program).digest();
 }
 
 function compileOnlyConfig(profile: SeccompProfile): unknown {

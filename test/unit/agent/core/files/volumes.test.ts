@@ -84,3 +84,23 @@ test('volumes: a removal that crashed after its record was deleted is completed'
   open(folder, table);
   t.deepEqual(readdirSync(folder), []);
 });
+
+test('volumes: a copy of image files that a crash or a failure has interrupted is undone', async (t) => {
+  const [folder, table] = [scratch(t), notes()];
+  const volumes = open(folder, table);
+  for (const name of ['crashed', 'failed', 'whole']) volumes.create({ name });
+  const write = (name: string): void => writeFileSync(join(volumes.path(name), 'file'), 'content');
+  await volumes.fill('whole', async () => write('whole'));
+  const failed = volumes.fill('failed', async () => {
+    write('failed');
+    throw new Error('no space');
+  });
+  await t.throwsAsync(failed, { message: 'no space' });
+  t.deepEqual(readdirSync(volumes.path('failed')), []);
+  await new Promise<void>((copying) => {
+    void volumes.fill('crashed', () => new Promise(() => copying(write('crashed'))));
+  });
+  open(folder, table);
+  t.deepEqual(readdirSync(volumes.path('crashed')), []);
+  t.deepEqual(readdirSync(volumes.path('whole')), ['file']);
+});
