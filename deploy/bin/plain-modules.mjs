@@ -1,10 +1,11 @@
 /**
  * Preloaded into the program and its worker threads: finds and loads the program's own modules without the checks that Node
- * makes for each, which takes half of the time. In a checkout, it loads the modules that strip-types.mjs has written without
- * types: Node itself would load a compiler into every process, which takes tens of megabytes. Node loads all other modules.
+ * makes for each, which takes half of the time. In a checkout or an npm package, it loads the modules that strip-types.mjs has
+ * written without types: Node itself would load a compiler into every process, which takes tens of megabytes. Node loads all
+ * other modules.
  */
 import { spawnSync } from 'node:child_process';
-import { registerHooks } from 'node:module';
+import { registerHooks, stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { CACHES, cacheName, REPO, readIfThere } from './module-cache.mjs';
@@ -24,7 +25,7 @@ registerHooks({
   load(url, context, nextLoad) {
     if (!isOurs(url) || !/\.[jt]s$/.test(url)) return nextLoad(url, context);
     const text = readIfThere(fileURLToPath(url));
-    const source = text !== undefined && url.endsWith('.ts') ? plain(cacheName(text)) : text;
+    const source = text !== undefined && url.endsWith('.ts') ? withoutTypes(text) : text;
     return source === undefined ? nextLoad(url, context) : { format: 'module', source, shortCircuit: true };
   },
 });
@@ -39,8 +40,15 @@ function isOurs(url) {
 
 /** Returns the address of `./module` or `#folder/module`; undefined for packages and modules of Node. */
 function ownModule(specifier, parent) {
+  // npm links workspaces only in a checkout.
+  if (specifier === 'raft-ts') return `${ROOT}manager/raft/src/index.ts`;
   if (!/^(\.\.?|#\w+)\/.*\.[jt]s$/.test(specifier)) return undefined;
   return specifier.startsWith('#') ? ROOT + specifier.slice(1) : new URL(specifier, parent).href;
+}
+
+/** Node refuses to remove types below node_modules, which matters for a user who can write no cache. */
+function withoutTypes(text) {
+  return plain(cacheName(text)) ?? (ROOT.includes('/node_modules/') ? stripTypeScriptTypes(text) : undefined);
 }
 
 /** Returns the source of a module from the first cache that contains it. If none does, writes all modules, once. */

@@ -17,8 +17,8 @@ const LEFT_OUT =
 const KINDS = /\.(ts|mjs|js|sh|css|html|svg)$|^deploy\/bin\/shoald?$/;
 
 /**
- * Writes the program as plain JavaScript to `target`, in the same folders, because Node does not remove types from files
- * below `node_modules`. Imports of `raft-ts` refer to the copy in `manager/raft`.
+ * Writes the program as plain JavaScript to `target`, in the same folders, so that an installed program needs no cache of
+ * modules without types. Imports of `raft-ts` refer to the copy in `manager/raft`.
  */
 export function compileProgram(repo: string, target: string): void {
   rmSync(target, { recursive: true, force: true });

@@ -3,7 +3,6 @@ import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { messageOf } from '#proto/base/errors.ts';
 import { architectureOf } from './architecture.ts';
-import { compileProgram } from './compile.ts';
 
 const REPO = join(import.meta.dirname, '..', '..');
 const DIST = join(REPO, 'dist');
@@ -14,19 +13,17 @@ try {
     options: { arch: { type: 'string' } },
   });
   const made = await make(positionals[0] ?? 'deb', values.arch);
-  if (made !== undefined) console.log(relative(process.cwd(), made));
+  console.log(relative(process.cwd(), made));
 } catch (error) {
   console.error(`npm run package: ${messageOf(error)}`);
   process.exitCode = 1;
 }
 
-/** Returns the path of the package. `program` is the plain JavaScript that npm packages contain. */
-async function make(kind: string, arch: string | undefined): Promise<string | undefined> {
-  if (kind === 'program') return void compileProgram(REPO, join(DIST, 'program'));
-  // Loaded on demand: npm makes the program before it installs what the others need.
+/** Returns the path of the package. */
+async function make(kind: string, arch: string | undefined): Promise<string> {
   const opts = { architecture: architectureOf(arch) };
   if (kind === 'deb') return (await import('./deb.ts')).buildDeb(REPO, DIST, opts);
   if (kind === 'archive') return (await import('./archive/archive.ts')).buildArchive(REPO, DIST, opts);
   if (kind === 'images') return (await import('./image/image.ts')).packImages(REPO, DIST, opts.architecture);
-  throw new Error(`unknown kind ${kind}: expected deb, archive, images or program`);
+  throw new Error(`unknown kind ${kind}: expected deb, archive or images`);
 }

@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { VERSIONS_MIN } from '#deploy/node/program-versions.ts';
-import { compileProgram } from '#deploy/package/compile.ts';
+import { compileProgram, programFiles } from '#deploy/package/compile.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
 import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
 import { PATIENCE_MS } from '#test/support/wait-for.ts';
@@ -48,7 +48,7 @@ test('Debian package: its client and daemon work without the checkout', async (t
   t.true(Swarm.ControlAvailable);
 });
 
-test('npm package: contains the program as JavaScript with raft-ts, and no tests', (t) => {
+test('compiled program: contains JavaScript with raft-ts, and no tests', (t) => {
   const folder = join(folderFor(t), 'program');
   compileProgram(REPO, folder);
   const files = run('find', folder, '-type', 'f').split('\n');
@@ -59,4 +59,24 @@ test('npm package: contains the program as JavaScript with raft-ts, and no tests
   );
   // Otherwise the daemon would remove types from JavaScript at its first start.
   t.regex(readFileSync(join(folder, 'deploy/bin/plain-modules.mjs'), 'utf8'), /endsWith\('\.ts'\)/);
+});
+
+test('npm package: a checkout without modules packs the whole program, which runs below node_modules', (t) => {
+  const folder = folderFor(t);
+  const [clone, installed] = [join(folder, 'clone'), join(folder, 'node_modules/shoal')];
+  for (const path of ['package.json', '.npmrc', '.gitignore', ...programFiles(REPO)])
+    cpSync(join(REPO, path), join(clone, path));
+  const packed = run('env', '-C', clone, 'npm', 'pack', '--offline', '--cache', join(folder, 'cache'));
+  mkdirSync(installed, { recursive: true });
+  run('tar', '-xf', join(clone, packed), '-C', installed, '--strip-components=1');
+  t.deepEqual(programFiles(installed), programFiles(REPO));
+
+  const { bin, dependencies } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'));
+  for (const name of [...Object.keys(dependencies), `node-linux-${process.arch}`]) {
+    mkdirSync(dirname(join(folder, 'node_modules', name)), { recursive: true });
+    symlinkSync(join(REPO, 'node_modules', name), join(folder, 'node_modules', name));
+  }
+  t.regex(run(join(installed, bin.shoal), '--version'), /^\d+\.\d+\.\d+$/);
+  const load = `import(${JSON.stringify(join(installed, 'manager/consensus/raft-loop.ts'))})`;
+  t.is(run(process.execPath, '--import', join(installed, 'deploy/bin/plain-modules.mjs'), '-e', load), '');
 });
