@@ -49,6 +49,7 @@ export interface ClusterUpdate {
   readonly standbySpreadMs: number;
   /** If the session ends, the node begins the next one within this time. */
   readonly returnSpreadMs: number;
+  readonly refusesWorkerImages: boolean;
 }
 
 export interface ConversationModules {
@@ -183,6 +184,7 @@ export class ManagerStream {
         roots: rootCertificates,
         standbySpreadMs: message.cluster.standbySpreadMs,
         returnSpreadMs: message.cluster.returnSpreadMs,
+        refusesWorkerImages: message.cluster.refusesWorkerImages,
       });
     }
   }

@@ -44,6 +44,8 @@ export interface Membership extends AsyncDisposable {
   readonly dialer: RpcDialer;
   /** Requests a new certificate at once, because managers reject the current one. */
   readonly renewNow: () => void;
+  /** Whether the tag of a worker may stand in for a registry; false until a manager has told this node. */
+  readonly allowsWorkerImages: () => boolean;
 }
 
 /** Starts the membership of a node that has joined. Role and trusted roots follow the managers' messages. */
@@ -74,7 +76,9 @@ export async function openMembership(opts: MembershipOpts, modules: MembershipMo
     renewal.renewNow();
   };
   const newestRoots = new NewestRoots();
-  const onCluster = ({ certificate, roots }: ClusterUpdate): void => {
+  let allowsWorkerImages = false;
+  const onCluster = ({ certificate, roots, refusesWorkerImages }: ClusterUpdate): void => {
+    allowsWorkerImages = !refusesWorkerImages;
     renewal.follow(certificate);
     if (roots !== '') newestRoots.learn(roots);
     if (roots === '' || roots === identity.current().roots) return;
@@ -99,6 +103,7 @@ export async function openMembership(opts: MembershipOpts, modules: MembershipMo
     managers,
     dialer,
     renewNow: () => renewal.renewNow(),
+    allowsWorkerImages: () => allowsWorkerImages,
     [Symbol.asyncDispose]: () => stop.disposeAsync(),
   };
 }

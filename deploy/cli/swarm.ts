@@ -1,4 +1,5 @@
-import { Argument, Command } from 'commander';
+import { Argument, Command, Option } from 'commander';
+import { WORKER_IMAGES_LABEL, WORKER_IMAGES_VALUES } from '#proto/types/worker-images.ts';
 import { clientFor } from './context.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
 import { addBackup, addRestore } from './swarm-backup.ts';
@@ -8,6 +9,8 @@ import { addStatus } from './swarm-status.ts';
 const DEFAULT_LISTEN = '0.0.0.0:2377';
 
 interface Swarm {
+  readonly Version: { readonly Index: number };
+  readonly Spec: { readonly Labels?: Readonly<Record<string, string>> };
   readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
 }
 
@@ -25,6 +28,7 @@ export function swarmCommand(): Command {
   addJoin(swarm);
   addToken(swarm);
   addStatus(swarm);
+  addUpdate(swarm);
   addRecover(swarm);
   addBackup(swarm);
   addRestore(swarm);
@@ -118,6 +122,24 @@ interface JoinOpts {
   readonly advertiseAddr: string;
   readonly listenAddr: string;
   readonly availability: string;
+}
+
+/** `shoal swarm update`: the settings that `docker swarm update` has no option for. */
+function addUpdate(swarm: Command): void {
+  const workerImages = new Option('--worker-images <policy>', 'what happens to a tag that only a worker has')
+    .choices(WORKER_IMAGES_VALUES)
+    .makeOptionMandatory();
+  swarm
+    .command('update')
+    .description('Change settings of the cluster')
+    .addOption(workerImages)
+    .action(async (opts: { workerImages: string }, command: Command) => {
+      const client = clientFor(command);
+      const { Version, Spec } = await client.call<Swarm>('GET', '/swarm');
+      const body = { ...Spec, Labels: { ...Spec.Labels, [WORKER_IMAGES_LABEL]: opts.workerImages } };
+      await client.call('POST', '/swarm/update', { query: { version: String(Version.Index) }, body });
+      console.log('Swarm updated.');
+    });
 }
 
 function addToken(swarm: Command): void {

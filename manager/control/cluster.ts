@@ -1,10 +1,16 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
+import { isOlderEngine } from '#proto/types/version.ts';
+import {
+  refusesWorkerImages,
+  WORKER_IMAGES_LABEL,
+  WORKER_IMAGES_VALUES,
+} from '#proto/types/worker-images.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
-import type { Store } from '../store/view.ts';
+import type { Store, StoreView } from '../store/view.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
 import { checkClusterNumbers, checkRaftTicks } from './cluster-numbers.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
@@ -68,6 +74,8 @@ export class ClusterSettings {
     const { forceRotate } = cluster.spec;
     const defaults = { ...CLUSTER_DEFAULTS, ...(forceRotate !== undefined && { forceRotate }) };
     const spec = mergedSpec(defaults, requested, cluster.spec);
+    if (refusesWorkerImages({ spec }) && !refusesWorkerImages(cluster))
+      requireEnforcingManagers(store.view());
     const joinSecrets = rotatedSecrets(cluster, rotate.tokens, random);
     const { unlockKey: _key, settingsVersion: _version, ...rest } = withoutStoredFields(cluster);
     const unlockKey = unlockKeyFor({ ...cluster, spec }, rotate.unlockKey, random);
@@ -82,6 +90,18 @@ export class ClusterSettings {
       changes: [{ kind: 'putCluster', cluster: next }],
     });
   }
+}
+
+/** A manager of an earlier release would store the label and go on using the tags of workers. */
+function requireEnforcingManagers({ nodes }: StoreView): void {
+  const older = [...nodes.managers.all()]
+    .filter(({ description }) => isOlderEngine(description?.engine.version ?? '', '0.4.0'))
+    .map(({ id, description }) => description?.hostname ?? id);
+  if (older.length === 0) return;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    `${WORKER_IMAGES_LABEL}=refuse needs Shoal 0.4.0 on all managers: upgrade ${older.join(', ')} first`,
+  );
 }
 
 const NS_PER_MS = 1_000_000;
@@ -106,6 +126,11 @@ export function mergedSpec(
   if (spec.heartbeatPeriodNs < 0) throw invalid('heartbeat time period cannot be a negative duration');
   if (spec.taskHistoryPerSlot < 0)
     throw notYet('an unlimited task history is not supported yet: set a limit');
+  const workerImages = spec.labels?.[WORKER_IMAGES_LABEL];
+  if (workerImages !== undefined && !WORKER_IMAGES_VALUES.includes(workerImages))
+    throw invalid(
+      `invalid label ${WORKER_IMAGES_LABEL}=${workerImages}: expected ${WORKER_IMAGES_VALUES.join(' or ')}`,
+    );
   checkClusterNumbers(spec);
   checkRaftTicks(spec, stored);
   return spec;

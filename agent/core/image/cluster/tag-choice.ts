@@ -52,7 +52,7 @@ export interface WorkerTagFacts {
 /** Returns why the tag of a worker may not be used, with the remedy; undefined if it may. */
 export function workerTagRefusal({ failure, isAllowed, canWarn }: WorkerTagFacts): string | undefined {
   if (!isAllowed)
-    return 'this cluster takes no tags from workers: build the image on a manager, or push it to a registry';
+    return 'this cluster takes no tags from workers (shoal swarm update --worker-images): build the image on a manager, or push it to a registry';
   if (failure === 'refused')
     return 'the registry may have another one: try again, or name the image by its digest';
   if (!canWarn)

@@ -1,6 +1,10 @@
 import test from 'ava';
+import { withoutStoredFields } from '#manager/control/unstored.ts';
+import { clusterInfoFor } from '#manager/dispatcher/cluster-info.ts';
+import type { Node } from '#proto/types/objects.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
-import { ApiLab, DIGEST } from './lab.ts';
+import { engineVersionOf } from '#proto/types/version.ts';
+import { ApiLab, DIGEST, SELF } from './lab.ts';
 
 const [SECOND, THIRD] = [`sha256:${'b'.repeat(64)}`, `sha256:${'c'.repeat(64)}`];
 /** The query of `docker service update` in version 29, which resolves no tags. */
@@ -111,4 +115,25 @@ test('a digest that the client got from the tag of a worker gives the warning ab
     workerWarning: async (tag: string, digest: string) => `${tag} ${digest} of w1`,
   });
   t.is(await update(lab, '', { Image: `nginx:1@${SECOND}` }), `nginx:1 ${SECOND} of w1`);
+});
+
+test('worker images: the label is checked, needs upgraded managers, and is told to nodes', async (t) => {
+  await using lab = await ApiLab.open();
+  const set = async (value: string): Promise<unknown> => {
+    const body = { Labels: { 'shoal.worker-images': value } };
+    return (await lab.call('POST', `/swarm/update?version=${lab.view.cluster?.version}`, body)).body;
+  };
+  const isRefused = (): unknown => clusterInfoFor(lab.view, SELF, 5_000).refusesWorkerImages;
+  t.like(await set('no'), { message: 'invalid label shoal.worker-images=no: expected warn or refuse' });
+  await set('refuse');
+  t.true(isRefused());
+  await set('warn');
+  t.false(isRefused());
+
+  const self = lab.view.nodes.get(SELF) as Node;
+  const description = { ...self.description, hostname: 'old', engine: { version: engineVersionOf('0.3.0') } };
+  const manager = { raftId: 1, addr: '10.0.0.1:2377', raftAddr: '10.0.0.1:2378' };
+  await lab.write({ kind: 'putNode', node: { ...withoutStoredFields(self), description, manager } as Node });
+  t.regex(JSON.stringify(await set('refuse')), /upgrade old first/);
+  t.false(isRefused());
 });
