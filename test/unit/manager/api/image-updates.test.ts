@@ -132,7 +132,7 @@ test('worker images: the label is checked, needs upgraded managers, and is told 
 
   const self = lab.view.nodes.get(SELF) as Node;
   const description = { ...self.description, hostname: 'old', engine: { version: engineVersionOf('0.3.0') } };
-  const manager = { raftId: 1, addr: '10.0.0.1:2377', raftAddr: '10.0.0.1:2378' };
+  const manager = { raftId: 1, addr: '10.0.0.1:2377', raftAddr: '10.0.0.1:2378', reachability: 'reachable' };
   await lab.write({ kind: 'putNode', node: { ...withoutStoredFields(self), description, manager } as Node });
   t.regex(JSON.stringify(await set('refuse')), /upgrade old first/);
   t.false(isRefused());
