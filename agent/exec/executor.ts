@@ -21,7 +21,7 @@ export interface TaskContext {
 export type TaskKey = AssignedTask['id'];
 
 /** The part of a task's status that the executor provides: container, addresses, ports. */
-export type RunInfo = Pick<TaskStatus, 'container' | 'meshAddr' | 'ports'>;
+export type RunInfo = Pick<TaskStatus, 'container' | 'meshAddr' | 'ports' | 'error'>;
 
 export interface TaskExit {
   readonly code: number;

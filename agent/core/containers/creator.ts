@@ -82,7 +82,7 @@ export class Creator {
       const warnings = [
         ...platformWarnings(platform, request.platform),
         ...appArmorWarnings(spec.hostConfig, hasAppArmor()),
-        ...warningsOf(spec.hostConfig, machine),
+        ...warningsOf(request.hostConfig, machine),
       ];
       return { id, warnings };
     } catch (error) {

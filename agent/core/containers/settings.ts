@@ -106,7 +106,7 @@ export function completedHostConfig(
   machine: Machine,
   defaults?: EngineDefaults,
 ): HostConfig {
-  const config = withContainerDefaults(given, defaults?.container);
+  const config = withoutMissingLimits(withContainerDefaults(given, defaults?.container), machine);
   const privileged = config.Privileged ?? false;
   const mode = config.NetworkMode ?? '';
   return {

@@ -26,6 +26,8 @@ const SETTINGS: readonly (readonly [LimitKind, string, readonly (keyof HostConfi
   ],
 ];
 
+const DISCARDED = 'Limitation discarded.';
+
 function missingSettings({ missingLimits = [] }: Limits): typeof SETTINGS {
   return SETTINGS.filter(([kind]) => missingLimits.includes(kind));
 }
@@ -42,8 +44,13 @@ export function missingLimitWarnings(config: HostConfig, machine: Limits): strin
     .filter(([, , keys]) => keys.some((key) => isLimit(config[key])))
     .map(
       ([, name]) =>
-        `Your kernel does not support ${name} capabilities or the cgroup is not mounted. Limitation discarded.`,
+        `Your kernel does not support ${name} capabilities or the cgroup is not mounted. ${DISCARDED}`,
     );
+}
+
+/** Returns true for the results of `missingLimitWarnings`. */
+export function isAboutMissingLimit(warning: string): boolean {
+  return warning.endsWith(DISCARDED);
 }
 
 /** Returns the warnings of `docker info`. */

@@ -5,6 +5,7 @@ import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images } from '../../core/engine.ts';
 import { tryParseReference } from '../../core/image/reference.ts';
+import { isAboutMissingLimit } from '../../core/oci/missing-limits.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
 import { exitError } from '../../task/status.ts';
 import {
@@ -41,6 +42,8 @@ export interface ContainerControllerModules {
 export class ContainerController implements TaskController {
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
+  /** Warnings about limits that this node cannot set. */
+  #discarded: readonly string[] = [];
 
   constructor(context: TaskContext, modules: ContainerControllerModules) {
     this.#context = context;
@@ -63,7 +66,7 @@ export class ContainerController implements TaskController {
           'named' in each && isDevicePath(each.named) ? [each.named] : [],
         ),
       });
-      await containers.create(name, request, extras);
+      this.#discarded = (await containers.create(name, request, extras)).warnings.filter(isAboutMissingLimit);
     });
   }
 
@@ -180,6 +183,8 @@ export class ContainerController implements TaskController {
       },
       ...(meshAddr === undefined ? {} : { meshAddr }),
       ...this.#hostPorts(container),
+      // Of a task, Docker's client shows only the state and the error.
+      ...(state.Running && this.#discarded.length > 0 && { error: `WARNING: ${this.#discarded.join(' ')}` }),
     };
   }
 
