@@ -16,6 +16,8 @@ export interface RpcDialerOpts {
 export interface RpcDialerModules {
   /** If absent, only services that need no certificate can be called. */
   readonly identity?: IdentitySource;
+  /** Returns the host:port to connect to for the address of a node; by default that address. */
+  readonly redirect?: (addr: string) => string;
 }
 
 const CHANNELS_MAX = 1_024;
@@ -84,6 +86,7 @@ class Channels implements RpcDialer, AsyncDisposable {
   readonly #channelsMax: number;
   readonly #keepaliveMs: number;
   readonly #identity: IdentitySource | undefined;
+  readonly #redirect: (addr: string) => string;
   /** Ordered by last use, oldest first. */
   readonly #channels = new Map<string, Channel>();
   readonly #closing = new AbortController();
@@ -93,6 +96,7 @@ class Channels implements RpcDialer, AsyncDisposable {
     this.#channelsMax = opts.channelsMax ?? CHANNELS_MAX;
     this.#keepaliveMs = opts.keepaliveMs ?? LIMITS.heartbeatPeriodMs;
     this.#identity = modules.identity;
+    this.#redirect = modules.redirect ?? ((addr) => addr);
     this.#unfollow = modules.identity?.onChange(() => this.#retireAll());
   }
 
@@ -131,7 +135,7 @@ class Channels implements RpcDialer, AsyncDisposable {
       expect === 'anyone'
         ? channelCredentials(undefined, 'node')
         : channelCredentials(this.#identity?.current(), expect);
-    return new grpc.Client(`dns:${addr}`, credentials, {
+    return new grpc.Client(`dns:${this.#redirect(addr)}`, credentials, {
       ...CHANNEL_OPTIONS,
       'grpc.keepalive_time_ms': this.#keepaliveMs,
       'grpc.keepalive_timeout_ms': this.#keepaliveMs,

@@ -18,6 +18,7 @@ import {
   ownAddresses,
   ownAddressOf,
   PEER_PORT,
+  textOf,
 } from './addresses.ts';
 import { withCurrentAddresses } from './current-addresses.ts';
 
@@ -105,6 +106,17 @@ export function withAddresses(
 /** Returns true if the data path has an address that no interface ever had: that of a router with 1:1 NAT. */
 export function isBehindNat({ dataPathAddr, dataPathDevice }: SwarmSettings): boolean {
   return dataPathDevice === undefined && !dataPathAddr.startsWith('127.');
+}
+
+/**
+ * Returns the address at which this node reaches `addr`. Its own advertised address may belong to a router, and many
+ * routers do not send packets back to their sender. Other ports of that router may lead to other nodes.
+ */
+export function directAddress(settings: SwarmSettings, addr: string): string {
+  const { advertiseHost: host, advertiseDevice, listen, peerPort } = settings;
+  const port = [listen.port, peerPort].find((own) => addr === textOf({ host, port: own }));
+  if (port === undefined || advertiseDevice !== undefined || host.startsWith('127.')) return addr;
+  return textOf({ host: listen.host === '0.0.0.0' ? '127.0.0.1' : listen.host, port });
 }
 
 /** The data path follows, unless it has an address of its own or would change from an interface to a router. */

@@ -12,7 +12,7 @@ import {
   type SwarmServicesOpts,
   startSwarmServices,
 } from '../swarm-services.ts';
-import { chooseSettings, type SwarmSettings } from '../swarm-settings.ts';
+import { chooseSettings, directAddress, type SwarmSettings } from '../swarm-settings.ts';
 import { nextState, type SwarmEvent, type SwarmState } from './state.ts';
 
 const ALREADY_MEMBER =
@@ -110,7 +110,8 @@ export class SwarmMembership implements AsyncDisposable {
   async start(settings: SwarmSettings, how: ServicesStart = {}): Promise<SwarmServices> {
     await using stack = new AsyncDisposableStack();
     const opts = { daemon: this.opts, settings, remoteAddrs: [], ...how };
-    const services = stack.use(await startSwarmServices(opts, this.modules));
+    const modules = { ...this.modules, redirect: (addr: string) => directAddress(settings, addr) };
+    const services = stack.use(await startSwarmServices(opts, modules));
     this.apply({ kind: 'started', settings: await this.#settle(settings), services });
     stack.move();
     return services;
