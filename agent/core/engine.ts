@@ -25,6 +25,8 @@ export interface ContainerSummary {
   readonly ports: readonly PortBinding[];
   /** Generic resources of the node that belong to this container. */
   readonly resources?: readonly GenericResource[];
+  /** Warnings about requested limits that the kernel cannot set; absent without any. */
+  readonly limitWarnings?: readonly string[];
 }
 
 /** What a running container has used since its start. */

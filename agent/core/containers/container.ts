@@ -211,7 +211,7 @@ export class Container {
 
   summary(): ContainerSummary {
     const { sandbox } = this.#run;
-    const { resources } = this.#spec.extras ?? {};
+    const { extras: { resources } = {}, limitWarnings } = this.#spec;
     return {
       id: this.id,
       name: this.name,
@@ -220,6 +220,7 @@ export class Container {
       ...(sandbox?.meshAddr === undefined ? {} : { meshAddr: sandbox.meshAddr }),
       ports: sandbox?.ports ?? [],
       ...(resources === undefined ? {} : { resources }),
+      ...(limitWarnings && { limitWarnings }),
     };
   }
 

@@ -20,6 +20,7 @@ import { checkedContainerName, randomId } from '../names.ts';
 import { endpointOn } from '../networks/endpoints.ts';
 import { resolveLinks } from '../networks/links.ts';
 import { publishedPorts } from '../networks/ports.ts';
+import { missingLimitWarnings } from '../oci/missing-limits.ts';
 import { appArmorWarnings } from '../oci/security.ts';
 import type { EngineParts } from '../parts.ts';
 import { checkConflicts, checkUserNamespace } from './conflicts.ts';
@@ -130,6 +131,7 @@ export class Creator {
     const shared = /^(host|container:.*)$/.test(hostConfig.NetworkMode ?? '');
     const config = { ...merged, Hostname: merged.Hostname || (shared ? '' : id.slice(0, 12)) };
     publishedPorts(config, hostConfig);
+    const limitWarnings = missingLimitWarnings(requestedHostConfig, machine);
     return {
       id,
       name,
@@ -137,6 +139,7 @@ export class Creator {
       imageId: image.id,
       config,
       hostConfig,
+      ...(limitWarnings.length > 0 && { limitWarnings }),
       ...commandLine(config),
       mounts: [],
       ...(requestedHostConfig.Links?.length

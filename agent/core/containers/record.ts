@@ -73,6 +73,8 @@ export interface ContainerSpec {
   /** Links on the default bridge; see networks/links.ts. */
   readonly links?: readonly LinkRecord[];
   readonly extras?: TaskExtras;
+  /** Name the requested limits that are not in `hostConfig` because the kernel cannot set them. */
+  readonly limitWarnings?: readonly string[];
   /** The engine's configured control group when the container was last started; empty or absent for the default one. */
   readonly cgroupParent?: string;
 }

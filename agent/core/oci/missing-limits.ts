@@ -26,8 +26,6 @@ const SETTINGS: readonly (readonly [LimitKind, string, readonly (keyof HostConfi
   ],
 ];
 
-const DISCARDED = 'Limitation discarded.';
-
 function missingSettings({ missingLimits = [] }: Limits): typeof SETTINGS {
   return SETTINGS.filter(([kind]) => missingLimits.includes(kind));
 }
@@ -44,13 +42,8 @@ export function missingLimitWarnings(config: HostConfig, machine: Limits): strin
     .filter(([, , keys]) => keys.some((key) => isLimit(config[key])))
     .map(
       ([, name]) =>
-        `Your kernel does not support ${name} capabilities or the cgroup is not mounted. ${DISCARDED}`,
+        `Your kernel does not support ${name} capabilities or the cgroup is not mounted. Limitation discarded.`,
     );
-}
-
-/** Returns true for the results of `missingLimitWarnings`. */
-export function isAboutMissingLimit(warning: string): boolean {
-  return warning.endsWith(DISCARDED);
 }
 
 /** Returns the warnings of `docker info`. */

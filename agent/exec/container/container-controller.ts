@@ -5,7 +5,6 @@ import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images } from '../../core/engine.ts';
 import { tryParseReference } from '../../core/image/reference.ts';
-import { isAboutMissingLimit } from '../../core/oci/missing-limits.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
 import { exitError } from '../../task/status.ts';
 import {
@@ -42,8 +41,6 @@ export interface ContainerControllerModules {
 export class ContainerController implements TaskController {
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
-  /** Warnings about limits that this node cannot set. */
-  #discarded: readonly string[] = [];
 
   constructor(context: TaskContext, modules: ContainerControllerModules) {
     this.#context = context;
@@ -66,7 +63,7 @@ export class ContainerController implements TaskController {
           'named' in each && isDevicePath(each.named) ? [each.named] : [],
         ),
       });
-      this.#discarded = (await containers.create(name, request, extras)).warnings.filter(isAboutMissingLimit);
+      await containers.create(name, request, extras);
     });
   }
 
@@ -172,7 +169,7 @@ export class ContainerController implements TaskController {
   info(): RunInfo {
     const container = this.#container();
     if (container === undefined) return {};
-    const { state, meshAddr } = container;
+    const { state, meshAddr, limitWarnings } = container;
     // A container whose start failed is still in state `created`, but has an exit code that explains the failure.
     const ran = state.Status !== 'created' || state.ExitCode !== 0;
     return {
@@ -184,7 +181,7 @@ export class ContainerController implements TaskController {
       ...(meshAddr === undefined ? {} : { meshAddr }),
       ...this.#hostPorts(container),
       // Of a task, Docker's client shows only the state and the error.
-      ...(state.Running && this.#discarded.length > 0 && { error: `WARNING: ${this.#discarded.join(' ')}` }),
+      ...(state.Running && limitWarnings && { error: `WARNING: ${limitWarnings.join(' ')}` }),
     };
   }
 
