@@ -103,7 +103,7 @@ export class RaftLoop implements Disposable {
     this.#reads = new PendingReads(modules.random.bytes(8), {
       ask: (context) => this.#askRead(context),
       answer: (ids, index) => this.#answerReads(ids, index),
-      giveUp: (ids) => this.#refuse('read', ids, 'the cluster has no leader, or the leader has no quorum'),
+      giveUp: (ids) => this.#refuse('read', ids, this.#readRefusal()),
     });
   }
 
@@ -357,6 +357,12 @@ export class RaftLoop implements Disposable {
     if (this.#leadership.leader === 0) return 'the cluster has no leader at the moment';
     if (this.#role !== 'leader') return 'this manager does not lead the cluster';
     return 'the leader accepts no writes at the moment: too many are waiting, or it is transferring leadership';
+  }
+
+  #readRefusal(): string {
+    if (this.#leadership.leader === 0 || this.#role === 'leader')
+      return 'the cluster has no leader, or the leader has no quorum';
+    return 'the leader does not answer this manager, or has no quorum: check that this manager reaches it at its Raft address';
   }
 
   #askRead(context: Uint8Array): boolean {
