@@ -13,14 +13,18 @@ export interface ClockWatchModules {
   readonly askTime: (addr: string, signal: AbortSignal) => Promise<{ readonly nowMs: number }>;
   /** Whether the last attempt to begin a session failed because of a certificate. */
   readonly isCertificateRefused: () => boolean;
+  /** Whether most other nodes have the condition ClockOff; only a manager knows. */
+  readonly areOthersOff: () => boolean;
   readonly renewNow: () => void;
   readonly conditions: ConditionReporter;
   readonly clock: Clock;
 }
 
-/** Managers are asked at this interval while something is wrong, and otherwise at the longer one. */
+/** A step of this node's clock, or a refused certificate, is noticed after this time. */
 const TICK_MS = 3_000;
 const ASK_EVERY_MS = 60_000;
+/** The interval while no manager agrees. */
+const ASK_AGAIN_MS = 8_000;
 /** A leader whose clock is wrong issues one wrongly dated certificate after the other. */
 const RENEW_EVERY_MS = 300_000;
 /** A certificate that is dated this little ahead does no harm. */
@@ -61,15 +65,18 @@ export class ClockWatch implements AsyncDisposable {
   }
 
   async #check(signal: AbortSignal): Promise<void> {
-    const { clock, conditions, identity, otherManagers } = this.#modules;
+    const { clock, conditions, identity, otherManagers, areOthersOff } = this.#modules;
     const addrs = otherManagers();
     const offsets = await this.#offsets(addrs, signal);
     if (signal.aborted) return;
     const isAlone = addrs.length === 0;
-    const problem = isAlone ? undefined : clockProblem(offsets, identity.validity().fromMs - clock.wallMs());
+    const problem = isAlone
+      ? aloneProblem(areOthersOff())
+      : clockProblem(offsets, identity.validity().fromMs - clock.wallMs());
+    this.#askAtMs = clock.monotonicMs() + ASK_AGAIN_MS;
     if (problem !== undefined) return conditions.set(ConditionKind.ClockOff, problem);
     conditions.clear(ConditionKind.ClockOff);
-    this.#askAtMs = clock.monotonicMs() + (offsets.length > 0 || isAlone ? ASK_EVERY_MS : ASK_EVERY_MS / 4);
+    if (offsets.length > 0) this.#askAtMs = clock.monotonicMs() + ASK_EVERY_MS;
     if (offsets.length > 0 || isAlone) this.#maybeRenew();
   }
 
@@ -95,6 +102,13 @@ export class ClockWatch implements AsyncDisposable {
     this.#renewAtMs = clock.monotonicMs() + RENEW_EVERY_MS;
     renewNow();
   }
+}
+
+/** The only manager has no other to ask. */
+function aloneProblem(areOthersOff: boolean): string | undefined {
+  return areOthersOff
+    ? `the clock of this manager differs from those of most other nodes; ${CLOCK_REMEDY}`
+    : undefined;
 }
 
 function agrees(aheadMs: number | undefined): boolean {

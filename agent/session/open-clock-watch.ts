@@ -5,7 +5,7 @@ import type { Membership, MembershipModules } from './open.ts';
 const ANSWER_MS_MAX = 5_000;
 
 interface Modules
-  extends Pick<ClockWatchModules, 'clock' | 'conditions'>,
+  extends Pick<ClockWatchModules, 'clock' | 'conditions' | 'areOthersOff'>,
     Pick<MembershipModules, 'localAddr'> {
   readonly identity: NodeIdentity;
 }

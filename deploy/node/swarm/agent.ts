@@ -29,6 +29,8 @@ export interface AgentOpts {
 
 export interface AgentModules extends Pick<MembershipModules, 'identity' | 'localAddr' | 'ownCa'> {
   readonly machine: Machine;
+  /** See ClockWatchModules. */
+  readonly areOthersOff: () => boolean;
   readonly dialer: RpcDialer;
   readonly attachable: Pick<AttachableSwitch, 'set'>;
   readonly clock: Clock;

@@ -4,6 +4,7 @@ import type { Peer } from '#agent/core/image/cluster/fetch-coordinators.ts';
 import { FetchLeases } from '#agent/core/image/cluster/fetch-leases.ts';
 import { taskLogs } from '#agent/exec/container/task-logs.ts';
 import { encryptionModes, encryptionOf } from '#agent/net/encryption/modes.ts';
+import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
 import type { ClusterEvent } from '#manager/api/events.ts';
@@ -14,6 +15,7 @@ import type { Random } from '#proto/base/random.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
+import { conditionsOf } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import type { Machine } from '../machine.ts';
 import { type AgentModules, type AgentPart, startAgent } from './agent.ts';
@@ -114,6 +116,7 @@ export async function startSwarmServices(
         describe: () => describeNode(daemon, reached, encryption()),
         localAddr: () => localManager(manager.current),
         ownCa: () => leadingCa(manager.current),
+        areOthersOff: () => areOthersOff(manager.current),
       },
     ),
   );
@@ -161,4 +164,12 @@ function knownManagers(own: ManagerPart | undefined, remoteAddrs: readonly strin
     { nodeId: own.nodeId, addr: own.addr },
     ...others.map(({ nodeId, controlAddr }) => ({ nodeId, addr: controlAddr })),
   ];
+}
+
+/** One other node is no majority: either clock may be the wrong one. */
+function areOthersOff(own: ManagerPart | undefined): boolean {
+  const nodes = [...(own?.store.view().nodes.all() ?? [])];
+  const others = nodes.filter(({ id, status }) => id !== own?.nodeId && status.state === 'ready');
+  const off = others.filter((node) => clockOffIn(conditionsOf(node)) !== undefined);
+  return off.length > Math.max(1, others.length / 2);
 }

@@ -208,3 +208,19 @@ test('a certificate that has expired while the node was off is renewed at once',
   while (at.requestedAtMs.length === 0) await settlePromises();
   t.is(at.requestedAtMs.length, 1);
 });
+
+test('renewal: a node to which each new certificate looks old does not ask without a pause', async (t) => {
+  await using at = await scene(0);
+  const ahead = new VirtualClock(at.clock.wallMs() + 200 * 24 * HOUR_MS);
+  let requests = 0;
+  const issue = async () => {
+    requests += 1;
+    return at.identity.current();
+  };
+  const renewed = Promise.withResolvers<void>();
+  const log = { ...nullLog, info: () => renewed.resolve() };
+  await using _ = new Renewal({ identity: at.identity, clock: ahead, random: systemRandom, log, issue });
+  await renewed.promise;
+  await ahead.advance(60_000);
+  t.is(requests, 1);
+});
