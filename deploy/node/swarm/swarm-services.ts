@@ -139,8 +139,8 @@ function offerPeers(
     return up.map(({ nodeId, peerAddr }) => ({ nodeId, address: peerAddr, isWorker: !managers.has(nodeId) }));
   };
   const nodeId = (): string => assigned().self.nodeId;
-  const { dialer } = membership;
-  peers.set(new ContentPeers({ dialer, nodeId, leases, peers: others, clock, random }));
+  const { dialer, allowsWorkerImages } = membership;
+  peers.set(new ContentPeers({ dialer, nodeId, leases, peers: others, allowsWorkerImages, clock, random }));
   return { [Symbol.dispose]: () => peers.set(undefined) };
 }
 
