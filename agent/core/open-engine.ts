@@ -159,6 +159,7 @@ function makeParts(
   clearAfterBoot(opts.execRoot, machine.bootId);
   const events = new EventBus({ clock });
   const containers = new ContainerSet();
+  containers.isShuttingDown = opts.isShuttingDown ?? false;
   stack.defer(() => removeGroups(opts, cgroups));
   const { spawner, runtime } = openRuntime(opts, cgroups, { clock, log }, stack);
   stack.defer(() => closeRuntime(opts, runtime, containers));

@@ -33,6 +33,8 @@ export interface EngineOpts {
    * maps.
    */
   readonly idMaps?: IdMaps;
+  /** True for an engine that only stops or removes containers: restart policies start none. */
+  readonly isShuttingDown?: boolean;
   readonly crun?: string;
   readonly conmon?: string;
   /** Number of shells that start containers. */

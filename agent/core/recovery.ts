@@ -129,7 +129,8 @@ async function cleanUp(container: Container, parts: EngineParts, modules: Module
   const wanted =
     status === 'restarting' ||
     startsWithEngine(spec.hostConfig.RestartPolicy, { ...run, everStarted: status === 'exited' });
-  if (wanted && container.cancelRestart === undefined) startSoon(container, parts, modules);
+  if (wanted && !parts.containers.isShuttingDown && container.cancelRestart === undefined)
+    startSoon(container, parts, modules);
 }
 
 function startSoon(container: Container, parts: EngineParts, modules: Modules): void {

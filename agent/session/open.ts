@@ -3,7 +3,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { IssueCertificateReply } from '#proto/gen/shoal.ts';
-import { openDialer } from '#proto/rpc/client.ts';
+import { openDialer, type RpcDialerModules } from '#proto/rpc/client.ts';
 import type { RpcDialer, TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { ClusterUpdate } from './conversation.ts';
@@ -23,7 +23,9 @@ export interface MembershipOpts {
   readonly description: NodeDescription;
 }
 
-export interface MembershipModules extends Pick<SessionModules, 'consumer' | 'statuses' | 'localAddr'> {
+export interface MembershipModules
+  extends Pick<SessionModules, 'consumer' | 'statuses' | 'localAddr'>,
+    Pick<RpcDialerModules, 'redirect'> {
   /** Identity of a node that has joined. Its owner starts and stops the local manager when the role changes. */
   readonly identity: NodeIdentity;
   /**

@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { InfoOpts } from '#agent/api/info.ts';
-import type { AttachableNetworks, ContentPeers } from '#agent/core/engine.ts';
+import { type AttachableNetworks, type ContentPeers, NO_ATTACHABLE_NETWORKS } from '#agent/core/engine.ts';
 import { imagesForContainers } from '#agent/core/image/image-source.ts';
 import { ImageStore } from '#agent/core/image/image-store.ts';
 import { Images } from '#agent/core/image/images.ts';
 import { droppedImages, maybeRepairIndex } from '#agent/core/image/repair-index.ts';
 import { type Engine, openEngine } from '#agent/core/open-engine.ts';
+import type { EngineOpts } from '#agent/core/parts.ts';
 import { Registries } from '#agent/core/registry/registries.ts';
 import { caLocations } from '#agent/core/registry/trust-store.ts';
 import type { NodeNetwork } from '#agent/net/node-network.ts';
@@ -25,6 +26,7 @@ import { Reserve } from './data-root/reserve.ts';
 import { DataRootWatch } from './data-root/watch.ts';
 import { runtimeProgram } from './program-versions.ts';
 import { serviceSocketStore } from './service-manager.ts';
+import { PeersSwitch } from './swarm/peers-switch.ts';
 
 /** The container core of this machine. */
 export interface Machine extends AsyncDisposable {
@@ -65,7 +67,10 @@ export function bridgeAddresses({ engine }: Pick<Machine, 'engine'>): ReadonlySe
 }
 
 /** Opens the container core and adopts containers that an earlier daemon left running. */
-export async function openMachine(opts: RemappedOpts, modules: MachineModules): Promise<Machine> {
+export async function openMachine(
+  opts: RemappedOpts & Pick<EngineOpts, 'isShuttingDown'>,
+  modules: MachineModules,
+): Promise<Machine> {
   await using stack = new AsyncDisposableStack();
   const { clock, random, log } = modules;
   const instance = instanceOf(opts.dataRoot);
@@ -98,6 +103,7 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
         instance: instance || 'default',
         defaults: opts,
         ...(opts.idMaps && { idMaps: opts.idMaps }),
+        isShuttingDown: opts.isShuttingDown ?? false,
         crun: runtimeProgram('crun') ?? '/usr/bin/crun',
         conmon: runtimeProgram('conmon') ?? 'conmon',
       },
@@ -124,6 +130,19 @@ export async function openMachine(opts: RemappedOpts, modules: MachineModules): 
     },
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+/** Opens the container core of a stopped daemon, to stop or remove its containers. Starts none. */
+export function openStoppedMachine(
+  opts: RemappedOpts,
+  modules: Pick<MachineModules, 'clock' | 'random' | 'log'>,
+): Promise<Machine> {
+  const alone = {
+    peers: new PeersSwitch(),
+    attachable: NO_ATTACHABLE_NETWORKS,
+    dataPathAddr: () => undefined,
+  };
+  return openMachine({ ...opts, isShuttingDown: true }, { ...modules, ...alone });
 }
 
 async function openImageStore(

@@ -1,6 +1,5 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { NO_ATTACHABLE_NETWORKS } from '#agent/core/engine.ts';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { ACCEPT_LOSS } from '#agent/core/state-file.ts';
 import { teardownNodeNetwork } from '#agent/net/open.ts';
@@ -14,8 +13,7 @@ import { optsOfEveryRemap } from './config/userns-remap.ts';
 import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { openLog } from './log.ts';
-import { instanceOf, openMachine } from './machine.ts';
-import { PeersSwitch } from './swarm/peers-switch.ts';
+import { instanceOf, openStoppedMachine } from './machine.ts';
 
 const REMOVED_AT_ONCE = 16;
 
@@ -52,12 +50,7 @@ async function removeContainers(opts: DaemonOpts): Promise<void> {
   mkdirSync(join(opts.dataRoot, 'engine'), { recursive: true, mode: 0o700 });
   writeFileSync(join(opts.dataRoot, 'engine', ACCEPT_LOSS), '');
   {
-    await using machine = await openMachine(opts, {
-      ...modules,
-      peers: new PeersSwitch(),
-      attachable: NO_ATTACHABLE_NETWORKS,
-      dataPathAddr: () => undefined,
-    });
+    await using machine = await openStoppedMachine(opts, modules);
     const { containers } = machine.engine;
     const ids = machine.engine.parts.containers.all().map(({ id }) => id);
     while (ids.length > 0) {

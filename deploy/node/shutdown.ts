@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { NO_ATTACHABLE_NETWORKS } from '#agent/core/engine.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { ConditionKind } from '#proto/types/conditions.ts';
@@ -8,9 +7,8 @@ import { entryNames } from './config/own-files.ts';
 import { withRemappedRoots } from './config/userns-remap.ts';
 import { isInUse, lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { openLog } from './log.ts';
-import { type Machine, openMachine } from './machine.ts';
+import { type Machine, openStoppedMachine } from './machine.ts';
 import { daemonIn } from './pid-file.ts';
-import { PeersSwitch } from './swarm/peers-switch.ts';
 
 /** Makes the daemon stop all containers and then end. */
 export const STOP_CONTAINERS_SIGNAL = 'SIGUSR2';
@@ -40,9 +38,6 @@ export async function stopContainers(given: DaemonOpts): Promise<void> {
   if (entryNames(join(opts.execRoot, 'engine', 'c')).length === 0) return;
   using _data = lockDataRoot(given.dataRoot);
   using _run = lockExecRoot(given.execRoot);
-  await using machine = await openMachine(opts, {
-    ...{ clock: systemClock, random: systemRandom, log, peers: new PeersSwitch() },
-    ...{ attachable: NO_ATTACHABLE_NETWORKS, dataPathAddr: () => undefined },
-  });
+  await using machine = await openStoppedMachine(opts, { clock: systemClock, random: systemRandom, log });
   await machine.engine.containers.stopAll();
 }
