@@ -56,7 +56,7 @@ export const KERNEL_FEATURES: readonly KernelFeature[] = [
   },
   {
     name: 'ipv6',
-    option: 'CONFIG_NF_TABLES_IPV6 with CONFIG_NFT_FIB_IPV6',
+    option: 'CONFIG_NF_TABLES_IPV6 and CONFIG_NFT_FIB_IPV6',
     module: 'nft_fib_ipv6',
     probe: probe('fib daddr type local masquerade', 'ip6'),
     lost: 'networks cannot have IPv6, and ports are published for IPv4 only',

@@ -42,7 +42,8 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
   const write = async (managers: SimNode['managers']): Promise<void> => {
     if (!owner.gone) node.managers = managers;
   };
-  session = new Session(descriptionOf(node.name), {
+  const description = { ...descriptionOf(node.name), dataPathAddr: node.address, addresses: [node.address] };
+  session = new Session(description, {
     clock,
     random,
     log,

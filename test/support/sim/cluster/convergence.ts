@@ -5,6 +5,7 @@ import { isJob, type PortConfig, type TaskSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import { meetsConstraints, parseConstraints } from '#scheduler/constraints.ts';
 import { isDead, slotKeyOf } from '#scheduler/slots.ts';
+import { dataPlaneDifference } from './data-planes.ts';
 import { awaitedByDocker } from './docker-progress.ts';
 import { jobDifference, suitableNodes } from './job-runs.ts';
 import type { SimNode } from './node.ts';
@@ -21,7 +22,8 @@ export function differenceOf(view: StoreView, nodes: readonly SimNode[]): string
   return (
     leftovers(view) ??
     addressDifference(view) ??
-    nodes.map((node) => nodeDifference(view, node)).find((difference) => difference !== undefined)
+    nodes.map((node) => nodeDifference(view, node)).find((difference) => difference !== undefined) ??
+    nodes.map((node) => dataPlaneDifference(node, nodes)).find((difference) => difference !== undefined)
   );
 }
 

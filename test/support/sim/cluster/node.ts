@@ -19,6 +19,8 @@ export class SimNode {
   readonly executor: MockExecutor;
   readonly records = new Map<TaskId, TaskRecord>();
   managers: readonly KnownManager[] = [];
+  /** Its address for packets of containers. A daemon reports the one that the machine has at its start. */
+  address: string;
   /** The data plane of its kernel. */
   dataPlane: NetworkState | undefined;
   isOff = false;
@@ -28,6 +30,7 @@ export class SimNode {
   constructor(name: string, raft: SimManager | undefined, time: SimTime) {
     this.name = name;
     this.raft = raft;
+    this.address = `10.90.${raft === undefined ? 1 : 0}.${name.replace(/\D/g, '')}`;
     this.id = raft?.nodeId ?? (`node-${name}` as NodeId);
     const clock = new SkewedClock(1, time, { heldUntilMs: 0, gone: false });
     this.executor = new MockExecutor(descriptionOf(name), { clock });

@@ -88,14 +88,24 @@ async function storm(cluster: SimCluster, operators: Operators, faults: ClusterF
  * returns.
  */
 async function loseNode(cluster: SimCluster, operators: Operators): Promise<void> {
-  const [{ name }] = cluster.workers as [SimNode];
+  const [lost, other] = cluster.workers as [SimNode, SimNode?];
+  const { name } = lost;
   cluster.crash(name, true);
+  if (other !== undefined) exchangeAddresses(cluster, lost, other);
   await cluster.run(DOWN_AFTER_MS);
   await cluster.converge();
   await cluster.during(operators.labelAll());
   await cluster.converge();
   cluster.restart(name);
   await cluster.converge();
+}
+
+/** As with DHCP: until the lost node returns, the managers know both nodes by the same address. */
+function exchangeAddresses(cluster: SimCluster, lost: SimNode, other: SimNode): void {
+  cluster.note(`${other.name} gets the address of ${lost.name}`);
+  cluster.crash(other.name);
+  [lost.address, other.address] = [other.address, lost.address];
+  cluster.restart(other.name);
 }
 
 /** Random faults seldom hit the clock that counts, while restarts and updates wait. */
