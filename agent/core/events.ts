@@ -61,7 +61,8 @@ export class EventBus {
   /** Returns a unique timestamp for each event, so that a client that resumes with `since` receives no event twice. */
   #nextNs(): bigint {
     const now = BigInt(Math.floor(this.#clock.wallMs() * 1000)) * 1000n;
-    this.#lastNs = now > this.#lastNs ? now : this.#lastNs + 1n;
+    const wasSetBack = this.#lastNs - now > BigInt(LIMITS.clockStepMsMin) * 1_000_000n;
+    this.#lastNs = now > this.#lastNs || wasSetBack ? now : this.#lastNs + 1n;
     return this.#lastNs;
   }
 

@@ -1,4 +1,4 @@
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, originOf } from '#proto/base/clock.ts';
 import type { ConditionReporter } from '#proto/base/conditions.ts';
 import { issuedAtMs } from '#proto/rpc/certificates.ts';
 import { ConditionKind } from '#proto/types/conditions.ts';
@@ -13,6 +13,8 @@ export interface ClockWatchModules {
   readonly askTime: (addr: string, signal: AbortSignal) => Promise<{ readonly nowMs: number }>;
   /** Whether the last attempt to begin a session failed because of a certificate. */
   readonly isCertificateRefused: () => boolean;
+  /** Returns from when the earliest of the trusted roots is valid. */
+  readonly rootValidFromMs: () => number;
   /** Whether most other nodes have the condition ClockOff; only a manager knows. */
   readonly areOthersOff: () => boolean;
   readonly renewNow: () => void;
@@ -55,24 +57,24 @@ export class ClockWatch implements AsyncDisposable {
 
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, isCertificateRefused } = this.#modules;
-    const origin = (): number => clock.wallMs() - clock.monotonicMs();
-    for (let originMs = origin(); !signal.aborted; ) {
-      if (Math.abs(origin() - originMs) > OFFSET_MS_MAX) [this.#askAtMs, this.#renewAtMs] = [0, 0];
-      originMs = origin();
+    for (let originMs = originOf(clock); !signal.aborted; ) {
+      if (Math.abs(originOf(clock) - originMs) > OFFSET_MS_MAX) [this.#askAtMs, this.#renewAtMs] = [0, 0];
+      originMs = originOf(clock);
       if (clock.monotonicMs() >= this.#askAtMs || isCertificateRefused()) await this.#check(signal);
       await clock.sleep(TICK_MS, signal).catch(() => undefined);
     }
   }
 
   async #check(signal: AbortSignal): Promise<void> {
-    const { clock, conditions, identity, otherManagers, areOthersOff } = this.#modules;
+    const { clock, conditions, identity, otherManagers, areOthersOff, rootValidFromMs } = this.#modules;
     const addrs = otherManagers();
     const offsets = await this.#offsets(addrs, signal);
     if (signal.aborted) return;
     const isAlone = addrs.length === 0;
-    const problem = isAlone
+    const difference = isAlone
       ? aloneProblem(areOthersOff())
       : clockProblem(offsets, identity.validity().fromMs - clock.wallMs());
+    const problem = difference ?? rootProblem(rootValidFromMs(), clock.wallMs());
     this.#askAtMs = clock.monotonicMs() + ASK_AGAIN_MS;
     if (problem !== undefined) return conditions.set(ConditionKind.ClockOff, problem);
     conditions.clear(ConditionKind.ClockOff);
@@ -104,6 +106,15 @@ export class ClockWatch implements AsyncDisposable {
   }
 }
 
+/** Releases before 0.4.0 dated a root only an hour back. */
+function rootProblem(validFromMs: number, nowMs: number): string | undefined {
+  if (validFromMs <= nowMs) return undefined;
+  return (
+    `the root certificate of the swarm is only valid from ${new Date(validFromMs).toISOString()}; set the clock of this node, ` +
+    'or if that is right, run "docker swarm ca --rotate" on a manager'
+  );
+}
+
 /** The only manager has no other to ask. */
 function aloneProblem(areOthersOff: boolean): string | undefined {
   return areOthersOff
@@ -119,7 +130,7 @@ function agrees(aheadMs: number | undefined): boolean {
  * Returns the message of the condition; undefined if nothing speaks against this node's clock. `validInMs` is the time until its
  * certificate becomes valid, the only sign if no manager names its time.
  */
-export function clockProblem(offsets: readonly number[], validInMs: number): string | undefined {
+function clockProblem(offsets: readonly number[], validInMs: number): string | undefined {
   if (offsets.some(agrees)) return undefined;
   const [nearestMs] = offsets.toSorted((a, b) => Math.abs(a) - Math.abs(b));
   if (nearestMs !== undefined) return `${offsetText(nearestMs, 'the managers')}; ${CLOCK_REMEDY}`;

@@ -1,3 +1,4 @@
+import { certificatesIn } from '#proto/rpc/certificates.ts';
 import { ClockWatch, type ClockWatchModules } from './clock-watch.ts';
 import type { NodeIdentity } from './identity.ts';
 import type { Membership, MembershipModules } from './open.ts';
@@ -30,5 +31,14 @@ export function openClockWatch(
     return ask('manager').catch(() => ask('anyone'));
   };
   const isCertificateRefused = (): boolean => /certificate/i.test(session.status().error ?? '');
-  return new ClockWatch({ ...modules, otherManagers, askTime, isCertificateRefused, renewNow });
+  const rootValidFromMs = (): number =>
+    Math.min(...certificatesIn(modules.identity.current().roots).map((root) => root.validFromDate.getTime()));
+  return new ClockWatch({
+    ...modules,
+    rootValidFromMs,
+    otherManagers,
+    askTime,
+    isCertificateRefused,
+    renewNow,
+  });
 }

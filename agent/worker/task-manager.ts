@@ -1,4 +1,4 @@
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, originOf } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -33,6 +33,8 @@ export class TaskManager implements AsyncDisposable {
   readonly #closing = new AbortController();
   #task: AssignedTask;
   #status: TaskStatus;
+  /** See `originOf`; at the last status. */
+  #originMs: number;
   #leavingSinceMs: number | undefined;
   /** Temporary failures in a row. */
   #failedTries = 0;
@@ -43,6 +45,7 @@ export class TaskManager implements AsyncDisposable {
     this.#modules = modules;
     this.#task = task;
     this.#status = status;
+    this.#originMs = originOf(modules.clock);
     this.#noteLeaving();
   }
 
@@ -190,10 +193,20 @@ export class TaskManager implements AsyncDisposable {
    */
   #move(status: TaskStatus): void {
     this.#failedTries = 0;
-    this.#status = status;
+    this.#status = this.#redated(status);
     for (let step = this.#next(); step.kind === 'mark'; step = this.#next())
       this.#status = statusInState(this.#status, step.to, this.#modules.clock.wallMs());
     this.#modules.saved(this.#status);
+  }
+
+  /** Moves the start by a step of the clock since the last status: the monitor of an update judges how long a task ran. */
+  #redated(status: TaskStatus): TaskStatus {
+    const originMs = originOf(this.#modules.clock);
+    const stepMs = Math.round(originMs - this.#originMs);
+    this.#originMs = originMs;
+    const { startedAtMs } = this.#status;
+    if (startedAtMs === undefined || Math.abs(stepMs) < LIMITS.clockStepMsMin) return status;
+    return { ...status, startedAtMs: Math.max(0, startedAtMs + stepMs) };
   }
 }
 

@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process';
 import { registerHooks, stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { CACHES, cacheName, REPO, readIfThere } from './module-cache.mjs';
+import { CACHES, cacheName, REPO, readCached, readIfThere } from './module-cache.mjs';
 
 const ROOT = `${pathToFileURL(REPO)}/`;
 const PACKAGES = `${ROOT}node_modules/`;
@@ -61,5 +61,5 @@ function plain(name) {
 }
 
 function lookUp(name) {
-  return CACHES.map((folder) => readIfThere(join(folder, name))).find((source) => source !== undefined);
+  return CACHES.map((folder) => readCached(join(folder, name))).find((source) => source !== undefined);
 }

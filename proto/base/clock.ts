@@ -10,6 +10,11 @@ export interface Clock {
   timer(ms: number, fire: () => void): () => void;
 }
 
+/** Returns the wall-clock time at which the monotonic time was 0. It changes when the clock is set. */
+export function originOf(clock: Pick<Clock, 'wallMs' | 'monotonicMs'>): number {
+  return clock.wallMs() - clock.monotonicMs();
+}
+
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),

@@ -47,6 +47,7 @@ export function watchHealth(container: Container, modules: Modules): (() => void
 class HealthMonitor {
   readonly #container: Container;
   readonly #check: HealthCheck;
+  /** Monotonic, so that a step of the clock does not change the start period. */
   readonly #startedAtMs: number;
   readonly #modules: Modules;
   readonly #signal: AbortSignal;
@@ -60,13 +61,13 @@ class HealthMonitor {
   ) {
     this.#container = container;
     this.#check = check;
-    this.#startedAtMs = startedAtMs;
+    this.#startedAtMs = modules.clock.monotonicMs() - Math.max(0, modules.clock.wallMs() - startedAtMs);
     this.#modules = modules;
     this.#signal = signal;
   }
 
   get #sinceStartMs(): number {
-    return this.#modules.clock.wallMs() - this.#startedAtMs;
+    return this.#modules.clock.monotonicMs() - this.#startedAtMs;
   }
 
   scheduleCheck(): void {

@@ -14,6 +14,7 @@ interface Facts {
   /** When the certificate was issued, relative to this node's time. */
   issuedInMs?: number;
   areOthersOff?: boolean;
+  rootValidInMs?: number;
 }
 
 async function watching(facts: Facts) {
@@ -32,6 +33,7 @@ async function watching(facts: Facts) {
     },
     isCertificateRefused: () => false,
     areOthersOff: () => facts.areOthersOff ?? false,
+    rootValidFromMs: () => clock.wallMs() + (facts.rootValidInMs ?? 0),
     renewNow: () => void seen.renewals++,
   });
   await clock.advance(0);
@@ -75,3 +77,11 @@ for (const facts of [{ managers: [DAY_MS] }, { managers: [], areOthersOff: true 
     t.regex(node.message() ?? '', /clock/);
     t.is(node.renewals, 0);
   });
+
+test('clock watch: a root that is not valid yet is named with its remedy', async (t) => {
+  await using node = await watching({ managers: [], rootValidInMs: 200 * DAY_MS });
+  t.regex(
+    node.message() ?? '',
+    /root certificate of the swarm is only valid from .* "docker swarm ca --rotate"/,
+  );
+});

@@ -55,3 +55,23 @@ test('task manager: after too many temporary failures, the task fails with the l
   t.is(status.error, 'connection refused');
   t.is(tries, 10);
 });
+
+test('task manager: a step of the clock does not change how long a task ran', async (t) => {
+  const clock = new VirtualClock();
+  const [exit, ended] = [Promise.withResolvers<{ code: number }>(), Promise.withResolvers<TaskStatus>()];
+  const controller = { wait: () => exit.promise, info: () => ({}) } as unknown as TaskController;
+  const saved = (status: TaskStatus): void => ended.resolve(status);
+  const running = {
+    state: TaskState.Running,
+    atMs: clock.wallMs(),
+    startedAtMs: clock.wallMs(),
+    message: '',
+  };
+  new TaskManager(ASSIGNED, running, { clock, log: nullLog, controller, saved }).start();
+  await clock.advance(3_000);
+  const laterMs = clock.wallMs() + 7_200_000;
+  clock.wallMs = () => laterMs;
+  exit.resolve({ code: 1 });
+  const { atMs, startedAtMs = 0 } = await ended.promise;
+  t.is(atMs - startedAtMs, 3_000);
+});

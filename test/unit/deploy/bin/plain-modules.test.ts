@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { readFileSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -65,4 +66,15 @@ test('modules: a daemon in no swarm loads nothing that only a swarm needs', asyn
     loaded.filter((url) => swarms.test(url)),
     [],
   );
+});
+
+test('modules: a cached module that a power loss has emptied is written again', async (t) => {
+  // No other test loads this module while it is damaged.
+  const lines = "console.log(Object.keys(await import('#deploy/demo/screen.ts')))";
+  const whole = await run(lines, ['--import', PRELOAD]);
+  const source = JSON.stringify(readFileSync(join(REPO, 'deploy/demo/screen.ts'), 'utf8'));
+  const where = `import { CACHES, cacheName } from './deploy/bin/module-cache.mjs';
+    console.log(CACHES[0] + '/' + cacheName(${source}))`;
+  truncateSync(await run(where, []));
+  t.is(await run(lines, ['--import', PRELOAD]), whole);
 });
