@@ -96,26 +96,14 @@ export async function openMachine(
     },
   });
   const engine = stack.use(
-    await openEngine(
-      {
-        dataRoot: opts.dataRoot,
-        execRoot: opts.execRoot,
-        instance: instance || 'default',
-        defaults: opts,
-        ...(opts.idMaps && { idMaps: opts.idMaps }),
-        isShuttingDown: opts.isShuttingDown ?? false,
-        crun: runtimeProgram('crun') ?? '/usr/bin/crun',
-        conmon: runtimeProgram('conmon') ?? 'conmon',
+    await openEngine(engineOptsOf(opts), {
+      ...{ clock, random, log: log.child('engine'), attachable: modules.attachable },
+      ...{
+        images: imagesForContainers(imageStore),
+        net: network,
+        makeRoom: () => reserve.makeRoom('state'),
       },
-      {
-        ...{ clock, random, log: log.child('engine'), attachable: modules.attachable },
-        ...{
-          images: imagesForContainers(imageStore),
-          net: network,
-          makeRoom: () => reserve.makeRoom('state'),
-        },
-      },
-    ),
+    }),
   );
   parts = engine.parts;
   await imageStore.collect();
@@ -129,6 +117,19 @@ export async function openMachine(
       return { ...opts, debug: opts.logLevel === 'debug', warnings, conditions: conditions.list() };
     },
     [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}
+
+function engineOptsOf(opts: RemappedOpts & Pick<EngineOpts, 'isShuttingDown'>): EngineOpts {
+  return {
+    dataRoot: opts.dataRoot,
+    execRoot: opts.execRoot,
+    instance: instanceOf(opts.dataRoot) || 'default',
+    defaults: opts,
+    ...(opts.idMaps && { idMaps: opts.idMaps }),
+    isShuttingDown: opts.isShuttingDown ?? false,
+    crun: runtimeProgram('crun') ?? '/usr/bin/crun',
+    conmon: runtimeProgram('conmon') ?? 'conmon',
   };
 }
 

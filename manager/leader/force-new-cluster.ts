@@ -22,7 +22,7 @@ const EPOCH_MAX = 2 ** 32 - 1;
 /** What a user may change in the same write. */
 export interface AloneSettings {
   readonly spec: Partial<ClusterSpec>;
-  /** Of the manager that continues. */
+  /** The availability of the manager that continues. */
   readonly availability?: NodeAvailability;
 }
 

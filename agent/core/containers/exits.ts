@@ -5,7 +5,7 @@ import { settleBoth } from '../settle-both.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import { type ContainerRun, endedAtMs, timestamp } from './record.ts';
-import { restartDelayMs, shouldRestart } from './restart.ts';
+import { restartDelayMs, STOPPED_FOR_SHUTDOWN, shouldRestart } from './restart.ts';
 import type { Starter } from './starter.ts';
 
 type Parts = Pick<EngineParts, 'clock' | 'containers' | 'events' | 'log' | 'runtime'>;
@@ -86,7 +86,7 @@ export class ExitHandler implements Disposable {
    * requested. The caller holds the lock.
    */
   async handleExit(container: Container, exit: { code: number; atMs: number }): Promise<void> {
-    const { runtime, events, containers } = this.#parts;
+    const { runtime, events } = this.#parts;
     const { starter } = this.#modules;
     container.stopHealth?.();
     container.stopHealth = undefined;
@@ -100,7 +100,7 @@ export class ExitHandler implements Disposable {
     const atMs = endedAtMs(exit.atMs, before);
     // During a shutdown, the next engine applies the restart policy.
     const again =
-      !containers.isShuttingDown &&
+      before.error !== STOPPED_FOR_SHUTDOWN &&
       shouldRestart(container.spec.hostConfig.RestartPolicy, { ...before, exitCode: exit.code });
     const after: ContainerRun = {
       ...before,

@@ -180,7 +180,7 @@ export class ContainerController implements TaskController {
       },
       ...(meshAddr === undefined ? {} : { meshAddr }),
       ...this.#hostPorts(container),
-      // Of a task, Docker's client shows only the state and the error.
+      // Docker's client shows only the state and the error of a task.
       ...(state.Running && limitWarnings && { error: `WARNING: ${limitWarnings.join(' ')}` }),
     };
   }

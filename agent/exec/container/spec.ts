@@ -160,10 +160,12 @@ function deviceOf({ pathOnHost, pathInContainer, cgroupPermissions }: DeviceMapp
   };
 }
 
-function securityOf({ privileges = {}, securityOpt = [] }: ContainerSpec): string[] | null {
+function securityOf({ privileged, privileges = {}, securityOpt = [] }: ContainerSpec): string[] | null {
   const { noNewPrivileges, seccomp, apparmor, selinuxContext } = privileges;
   const options = [
     ...(noNewPrivileges ? ['no-new-privileges'] : []),
+    // Without a name, a privileged container would get no profile.
+    ...(privileged && privileged && seccomp?.mode === 'default' ? ['seccomp=builtin'] : []),
     ...(seccomp?.mode === 'unconfined' ? ['seccomp=unconfined'] : []),
     ...(seccomp?.mode === 'custom' ? [`seccomp=${decodedProfile(seccomp.profile)}`] : []),
     ...(apparmor?.mode === 'disabled' ? ['apparmor=unconfined'] : []),

@@ -12,7 +12,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
-import { openDialer } from '#proto/rpc/client.ts';
+import { openDialer, type RpcDialerModules } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
@@ -27,7 +27,7 @@ import { machineHost } from './manager-host.ts';
 import { ManagerSwitch } from './manager-switch.ts';
 import { isPeer } from './peer-admission.ts';
 import type { PeersSwitch } from './peers-switch.ts';
-import type { SwarmFolder, SwarmSettings } from './swarm-settings.ts';
+import { isBehindNat, type SwarmFolder, type SwarmSettings } from './swarm-settings.ts';
 
 /** The parts of a node that run while it is in a swarm. */
 export interface SwarmServices extends AsyncDisposable {
@@ -44,7 +44,7 @@ export interface SwarmServicesOpts {
   readonly beginning?: ManagerStart;
 }
 
-export interface SwarmServicesModules {
+export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'> {
   readonly identity: NodeIdentity;
   readonly folder: SwarmFolder;
   readonly machine: Machine;
@@ -101,10 +101,7 @@ export async function startSwarmServices(
   // A failed `swarm init` or `join` reports the manager's error; after a restart the node works without its manager.
   if (beginning === undefined && remoteAddrs.length === 0) await manager.resume();
   else await manager.enter(beginning);
-  const { advertiseHost, dataPathAddr } = settings;
-  const reached = { peer: { host: advertiseHost, port: peers.port }, dataPathAddr };
-  const modes = await encryptionModes(modules);
-  const encryption = (): ReturnType<typeof encryptionOf> => encryptionOf(modes, machine.network);
+  const describe = await describer(opts, peers.port, modules);
   const { hostname, executor } = daemon;
   const managers = knownManagers(manager.current, remoteAddrs);
   agent = stack.use(
@@ -113,7 +110,7 @@ export async function startSwarmServices(
       {
         ...modules,
         dialer,
-        describe: () => describeNode(daemon, reached, encryption()),
+        describe,
         localAddr: () => localManager(manager.current),
         ownCa: () => leadingCa(manager.current),
         areOthersOff: () => areOthersOff(manager.current),
@@ -125,6 +122,21 @@ export async function startSwarmServices(
   stack.use(offerPeers(agent, leases, modules));
   const running = stack.move();
   return { agent, manager, [Symbol.asyncDispose]: () => running.disposeAsync() };
+}
+
+/** Returns the function that describes this node for the managers. */
+async function describer(
+  { daemon, settings }: SwarmServicesOpts,
+  peerPort: number,
+  modules: SwarmServicesModules,
+): Promise<AgentModules['describe']> {
+  const reached = {
+    peer: { host: settings.advertiseHost, port: peerPort },
+    dataPathAddr: settings.dataPathAddr,
+  };
+  // Both ends of ESP must see the same addresses.
+  const modes = (await encryptionModes(modules)).filter((mode) => mode !== 'esp' || !isBehindNat(settings));
+  return () => describeNode(daemon, reached, encryptionOf(modes, modules.machine.network));
 }
 
 /** Offers the other nodes as a source of images until disposed of. */

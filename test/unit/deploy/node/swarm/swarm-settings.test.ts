@@ -1,6 +1,6 @@
 import test from 'ava';
 import { interfaceAddresses } from '#deploy/node/swarm/addresses.ts';
-import { type SwarmSettings, withAddresses } from '#deploy/node/swarm/swarm-settings.ts';
+import { directAddress, type SwarmSettings, withAddresses } from '#deploy/node/swarm/swarm-settings.ts';
 
 const SETTINGS: SwarmSettings = {
   ...{ listen: { host: '0.0.0.0', port: 2377 }, raftPort: 2378, peerPort: 7946 },
@@ -33,4 +33,11 @@ test('settings: an advertised port on which the node does not listen is refused'
     withAddresses(SETTINGS, { listenAddr: '0.0.0.0:4000', advertiseAddr: '203.0.113.7:4000' }).listen.port,
     4000,
   );
+});
+
+test('settings: a node reaches its own ports without the router that has its address', (t) => {
+  const { advertiseDevice: _none, ...behindNat } = { ...SETTINGS, advertiseHost: '203.0.113.7' };
+  t.is(directAddress(behindNat, '203.0.113.7:2377'), '127.0.0.1:2377');
+  for (const other of ['203.0.113.8:2377', '203.0.113.7:3377']) t.is(directAddress(behindNat, other), other);
+  t.is(directAddress({ ...behindNat, advertiseDevice: 'eth0' }, '203.0.113.7:2377'), '203.0.113.7:2377');
 });
