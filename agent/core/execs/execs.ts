@@ -3,10 +3,12 @@ import type { Readable } from 'node:stream';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
+import type { HostConfig } from '../containers/container-types.ts';
 import { userNamespaceOf } from '../containers/namespaces.ts';
 import { localAccountsOf } from '../files/accounts.ts';
 import { type ExecProcess, startExec } from '../linux/processes/exec-process.ts';
 import { rootOf, signalProcess } from '../linux/processes/process.ts';
+import { ProcessFamily } from '../linux/processes/process-family.ts';
 import { RuntimeFailure } from '../linux/processes/runtime-failure.ts';
 import { CAPABILITIES } from '../linux/security/capability-names.ts';
 import { toHostId } from '../linux/security/id-map.ts';
@@ -18,6 +20,7 @@ import { rlimitsOf } from '../oci/resources.ts';
 import type { OciProcess } from '../oci/types.ts';
 import { type Accounts, resolveUser } from '../oci/user.ts';
 import type { EngineParts } from '../parts.ts';
+import { cgroupOf } from './usage.ts';
 
 /** The settings of a command to run in a container (POST /containers/{id}/exec). */
 export interface ExecConfig {
@@ -32,6 +35,8 @@ export interface ExecConfig {
   readonly attachStderr?: boolean;
   readonly detachKeys?: string;
   readonly consoleSize?: readonly [height: number, width: number];
+  /** The mark of a ProcessFamily. */
+  readonly mark?: number;
 }
 
 /** A command in a container. It is created first, started once, and stays known for a while after it has ended. */
@@ -46,6 +51,9 @@ export interface Exec {
 }
 
 const SIGKILL = 9;
+const KILLED = 137;
+/** How long to wait for the end of a killed command. A process that waits for a disk or is frozen does not end. */
+const KILL_WAIT_MS = 1_000;
 /** Number of ended commands that the engine still knows. Docker forgets them after some minutes instead. */
 const ENDED_KEPT = 256;
 
@@ -53,6 +61,7 @@ type Parts = Pick<
   EngineParts,
   | 'opts'
   | 'machine'
+  | 'cgroups'
   | 'cgroupMoves'
   | 'containers'
   | 'events'
@@ -103,13 +112,13 @@ export class Execs {
   }
 
   /** Runs the command. If it cannot be started, throws a RuntimeFailure and records that failure's exit code. */
-  async start(exec: Exec): Promise<ExecProcess> {
+  async start(exec: Exec, signal?: AbortSignal): Promise<ExecProcess> {
     checkAcceptsExec(exec.container);
     if (exec.started) throw new ShoalError('CONFLICT', `exec command ${exec.id} has already run`);
     exec.started = true;
     this.#emit(exec, `exec_start: ${exec.config.cmd.join(' ')}`);
     try {
-      const process = await this.#run(exec);
+      const process = await this.#run(exec, signal);
       exec.process = process;
       if (exec.size) process.terminal?.resize(...exec.size);
       void process.exit.then((code) => this.#recordExit(exec, code));
@@ -137,8 +146,8 @@ export class Execs {
   }
 
   /**
-   * Runs a command to its end and returns at most `outputBytesMax` bytes of its output. Kills it when the signal
-   * aborts.
+   * Runs a command to its end and returns at most `outputBytesMax` bytes of its output. Kills it with its
+   * children when the signal aborts, and the children that are left when it ends.
    */
   async runToEnd(
     container: Container,
@@ -146,26 +155,44 @@ export class Execs {
     outputBytesMax: number,
     signal: AbortSignal,
   ): Promise<{ exitCode: number; output: string }> {
-    const exec = this.create(container.id, { cmd, attachStdout: true, attachStderr: true });
+    const { clock, random } = this.#parts;
+    const family = new ProcessFamily({ group: cgroupOf(this.#parts, container), clock, random });
+    const exec = this.create(container.id, {
+      cmd,
+      attachStdout: true,
+      attachStderr: true,
+      mark: family.mark,
+    });
     try {
-      const process = await this.start(exec);
-      const kill = (): void => void (process.process && signalProcess(process.process, SIGKILL));
-      if (signal.aborted) kill();
-      signal.addEventListener('abort', kill, { once: true });
-      const output = collect([process.stdout, process.stderr], outputBytesMax);
-      const exitCode = await process.exit;
-      signal.removeEventListener('abort', kill);
-      return { exitCode, output: await output };
+      const process = await this.start(exec, signal);
+      const output = collect([process.stdout, process.stderr], outputBytesMax, signal);
+      const exitCode = await exitOrAbort(process, signal);
+      if (exitCode === undefined) await this.#kill(process, family, output);
+      else if (process.pid !== undefined) await family.killLeftovers(process.pid);
+      return { exitCode: exitCode ?? KILLED, output: await output };
     } finally {
       container.execs.delete(exec.id);
       this.#byId.delete(exec.id);
     }
   }
 
-  async #run(exec: Exec): Promise<ExecProcess> {
+  /** Resolves when the output has ended. */
+  async #kill(process: ExecProcess, family: ProcessFamily, output: Promise<unknown>): Promise<void> {
+    await family.killAll();
+    // The command may have changed its mark.
+    if (process.process) signalProcess(process.process, SIGKILL);
+    const cancel = this.#parts.clock.timer(KILL_WAIT_MS, () => {
+      for (const stream of [process.stdout, process.stderr]) stream?.destroy();
+    });
+    await output.finally(cancel);
+  }
+
+  async #run(exec: Exec, signal: AbortSignal | undefined): Promise<ExecProcess> {
     const { runtime, spawner, clock, opts } = this.#parts;
     const { attachStdin, attachStdout, attachStderr } = exec.config;
     const process = this.#process(exec, await this.#accountsOf(exec.container));
+    // The engine may have stopped meanwhile.
+    signal?.throwIfAborted();
     const owner = this.#ownerOf(process, exec.container);
     return await startExec(
       {
@@ -214,7 +241,8 @@ export class Execs {
       : requestedCapabilities(hostConfig);
     const [height = 0, width = 0] = execConfig.consoleSize ?? [];
     const mapped = userNamespaceOf(container.spec, this.#parts) !== undefined;
-    const rlimits = rlimitsOf(hostConfig, machine, { mapped });
+    const Ulimits = withMark(hostConfig.Ulimits ?? [], execConfig.mark);
+    const rlimits = rlimitsOf({ Ulimits }, machine, { mapped });
     return {
       terminal: execConfig.tty ?? false,
       ...(execConfig.tty && height > 0 && width > 0 ? { consoleSize: { height, width } } : {}),
@@ -233,6 +261,22 @@ export class Execs {
   }
 }
 
+type Ulimits = NonNullable<HostConfig['Ulimits']>;
+
+function withMark(limits: Ulimits, mark: number | undefined): Ulimits {
+  if (mark === undefined) return limits;
+  return [...limits.filter(({ Name }) => Name !== 'locks'), { Name: 'locks', Soft: mark, Hard: mark }];
+}
+
+/** Resolves with the exit code of the process, or with undefined when the signal aborts. */
+function exitOrAbort({ exit }: ExecProcess, signal: AbortSignal): Promise<number | undefined> {
+  if (signal.aborted) return Promise.resolve(undefined);
+  const aborted = Promise.withResolvers<undefined>();
+  const onAbort = (): void => aborted.resolve(undefined);
+  signal.addEventListener('abort', onAbort, { once: true });
+  return Promise.race([exit, aborted.promise]).finally(() => signal.removeEventListener('abort', onAbort));
+}
+
 function checkAcceptsExec(container: Container): void {
   if (container.run.status === 'paused')
     throw new ShoalError(
@@ -247,14 +291,21 @@ function checkAcceptsExec(container: Container): void {
   container.requireRunning();
 }
 
-/** Reads all streams to their end and returns the first `bytesMax` bytes of their combined output. */
-async function collect(streams: readonly (Readable | undefined)[], bytesMax: number): Promise<string> {
+/**
+ * Reads all streams to their end and returns the first `bytesMax` bytes of their combined output. Leaves out what follows
+ * the abort of the signal: shells report each child that is killed.
+ */
+async function collect(
+  streams: readonly (Readable | undefined)[],
+  bytesMax: number,
+  signal: AbortSignal,
+): Promise<string> {
   const chunks: Buffer[] = [];
   let length = 0;
   const read = async (stream: Readable | undefined): Promise<void> => {
     if (stream === undefined) return;
     for await (const chunk of stream as AsyncIterable<Buffer>) {
-      if (length < bytesMax) chunks.push(chunk.subarray(0, bytesMax - length));
+      if (length < bytesMax && !signal.aborted) chunks.push(chunk.subarray(0, bytesMax - length));
       length += chunk.length;
     }
   };

@@ -96,7 +96,8 @@ class HealthMonitor {
     const { command, timeoutMs } = this.#check;
     const Start = timestamp(clock.wallMs());
     const timeout = new AbortController();
-    const cancel = clock.timer(timeoutMs, () => timeout.abort());
+    const exceeded = `Health check exceeded timeout (${goDuration(timeoutMs)})`;
+    const cancel = clock.timer(timeoutMs, () => timeout.abort(new Error(exceeded)));
     try {
       const signal = AbortSignal.any([timeout.signal, this.#signal]);
       const { exitCode, output } = await execs.runToEnd(this.#container, command, OUTPUT_BYTES_MAX, signal);
@@ -106,7 +107,7 @@ class HealthMonitor {
         Start,
         End,
         ExitCode: TIMED_OUT,
-        Output: `Health check exceeded timeout (${goDuration(timeoutMs)})${output === '' ? '' : `: ${output}`}`,
+        Output: output === '' ? exceeded : `${exceeded}: ${output}`,
       };
     } catch (error) {
       return { Start, End: timestamp(clock.wallMs()), ExitCode: TIMED_OUT, Output: messageOf(error) };

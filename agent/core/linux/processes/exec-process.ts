@@ -12,6 +12,9 @@ import { ConsoleSocket, type Terminal } from './terminal.ts';
 
 /** Time to wait for output after the process has ended: its child processes may keep the streams open. */
 const OUTPUT_AFTER_EXIT_MS = 3_000;
+const OUTPUT_CHECK_MS = 100;
+/** The largest pipe that a process without privileges can make: /proc/sys/fs/pipe-max-size. */
+const PIPE_BYTES_MAX = 1024 * 1024;
 
 export interface ExecSpec {
   /** Folder for the files of this process; deleted when the process ends. */
@@ -28,6 +31,8 @@ export interface ExecSpec {
 
 /** A process that was started in a running container. */
 export interface ExecProcess {
+  /** Undefined if the runtime reported none. */
+  readonly pid: number | undefined;
   /** Undefined if the process ended before its start time could be read. */
   readonly process: ProcessRef | undefined;
   readonly stdin?: Socket;
@@ -54,18 +59,17 @@ export async function startExec(spec: ExecSpec, modules: Modules): Promise<ExecP
   using consoleSocket = spec.process.terminal ? new ConsoleSocket(join(spec.folder, 'c')) : undefined;
   const pipes = openPipes(spec);
   const exit = modules.spawner.code(commandLine(spec, modules.runtime));
-  const ended = exit.then(() => closePipes(pipes, modules.clock));
-  const pid = await Promise.race([pidFrom(pipes.pid.stream), ended.then(() => undefined)]);
-  const failure = pid === undefined ? failureOf(spec, await exit) : undefined;
-  if (failure) {
+  const ended = exit.finally(() => closePipes(pipes, modules.clock));
+  const pid = await pidOrFailure(spec, pipes, ended).catch((error: unknown) => {
     destroyAll(pipes);
     rmSync(spec.folder, { recursive: true, force: true });
-    throw failure;
-  }
+    throw error;
+  });
   const terminal = await consoleSocket?.receive(modules.clock);
   // If the folder cannot be deleted now, the next daemon deletes it (forgetExecs).
   ended.then(() => rmSync(spec.folder, { recursive: true, force: true })).catch(() => undefined);
   return {
+    pid,
     process: pid === undefined ? undefined : processRef(pid),
     ...(terminal
       ? { stdin: terminal.stream, stdout: terminal.stream, terminal }
@@ -76,6 +80,18 @@ export async function startExec(spec: ExecSpec, modules: Modules): Promise<ExecP
         }),
     exit,
   };
+}
+
+/** Returns undefined if the process ran and ended before its pid was read. */
+async function pidOrFailure(
+  spec: ExecSpec,
+  pipes: Pipes,
+  exit: Promise<number>,
+): Promise<number | undefined> {
+  const pid = await Promise.race([pidFrom(pipes.pid.stream), exit.then(() => undefined)]);
+  const failure = pid === undefined ? failureOf(spec, await exit) : undefined;
+  if (failure) throw failure;
+  return pid;
 }
 
 interface Pipes {
@@ -168,11 +184,23 @@ function closePipes(pipes: Pipes, clock: Clock): void {
   for (const output of [pipes.stdout, pipes.stderr]) {
     if (output === undefined) continue;
     output.release();
-    output.stream.once(
-      'close',
-      clock.timer(OUTPUT_AFTER_EXIT_MS, () => output.stream.destroy()),
-    );
+    closeLater(output.stream, clock);
   }
+}
+
+/** Closes the output of a process that has ended. The time in which a slow reader leaves that output unread does not count. */
+function closeLater(stream: Socket, clock: Clock): void {
+  if (stream.destroyed) return;
+  const ownBytesMax = stream.bytesRead + PIPE_BYTES_MAX;
+  let leftMs = OUTPUT_AFTER_EXIT_MS;
+  const check = (): void => {
+    if (stream.readableLength === 0 || stream.bytesRead - stream.readableLength > ownBytesMax)
+      leftMs -= OUTPUT_CHECK_MS;
+    if (leftMs <= 0) stream.destroy();
+    else cancel = clock.timer(OUTPUT_CHECK_MS, check);
+  };
+  let cancel = clock.timer(OUTPUT_CHECK_MS, check);
+  stream.once('close', () => cancel());
 }
 
 function destroyAll(pipes: Pipes): void {

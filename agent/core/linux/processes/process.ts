@@ -13,6 +13,20 @@ export function processRef(pid: number): ProcessRef | undefined {
   return { pid, startTime: Number(fields[19]) };
 }
 
+/** A process with the pid of its parent and the id of its session. */
+export interface ProcessStat extends ProcessRef {
+  readonly parent: number;
+  readonly session: number;
+}
+
+/** Returns undefined if there is no process with this pid. */
+export function processStat(pid: number): ProcessStat | undefined {
+  const fields = statFields(pid);
+  return (
+    fields && { pid, startTime: Number(fields[19]), parent: Number(fields[1]), session: Number(fields[3]) }
+  );
+}
+
 export function isAlive(process: ProcessRef): boolean {
   return processRef(process.pid)?.startTime === process.startTime;
 }

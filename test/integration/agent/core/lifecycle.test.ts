@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import type { EngineEvent } from '#agent/core/events.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
-import { timeLimit } from '#test/support/wait-for.ts';
+import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 let lab: EngineLab;
 
@@ -232,6 +232,50 @@ test('health: a check that exceeds its timeout is killed and counts as a failure
   const id = await lab.run({ Cmd: ['sleep', '1000'], Healthcheck });
   await containers.waitUntilUnhealthy(id, timeLimit());
   t.regex(containers.find(id).run.health?.Log.at(-1)?.Output ?? '', /exceeded timeout \(100ms\)/);
+});
+
+/** Returns the command lines of a container's processes, with those that have ended and were not reaped. */
+async function commandsIn(id: string): Promise<string[]> {
+  const { containers, execs } = lab.engine;
+  const { output } = await execs.runToEnd(containers.find(id), ['ps', '-o', 'args'], 4096, timeLimit());
+  return output
+    .trim()
+    .split('\n')
+    .slice(1)
+    .filter((line) => line !== 'ps -o args');
+}
+
+test('health: a check that is aborted is killed with all its children, also those that left its session', async (t) => {
+  const { containers, execs } = lab.engine;
+  const id = await lab.run({ Cmd: ['sleep', '1000'] });
+  const timeout = new AbortController();
+  const script = 'echo waiting; (setsid sleep 71 >/dev/null 2>&1 &); sleep 72 | cat';
+  const check = execs.runToEnd(containers.find(id), ['sh', '-c', script], 100, timeout.signal);
+  await waitFor('the children of the check', async () => {
+    const commands = await commandsIn(id);
+    return ['sleep 71', 'sleep 72', 'cat'].every((command) => commands.includes(command));
+  });
+  timeout.abort();
+  t.deepEqual(await check, { exitCode: 137, output: 'waiting\n' });
+  t.deepEqual(
+    (await commandsIn(id)).filter((line) => !line.startsWith('[')),
+    ['sleep 1000'],
+  );
+});
+
+test('health: a check ends before its children, they are killed unless they have a session of their own', async (t) => {
+  const { containers, execs } = lab.engine;
+  const id = await lab.run({ Cmd: ['sleep', '1000'] });
+  await execs.start(execs.create(id, { cmd: ['sh', '-c', 'sleep 73 &'] }));
+  const daemon = 'setsid sh -c "touch /up; exec sleep 74" >/dev/null 2>&1 &';
+  const script = `${daemon} sleep 75 & sleep 76 >/dev/null 2>&1 & until test -f /up; do :; done`;
+  t.is((await execs.runToEnd(containers.find(id), ['sh', '-c', script], 100, timeLimit())).exitCode, 0);
+  const living = async () => (await commandsIn(id)).filter((line) => !line.startsWith('[')).sort();
+  await waitFor(
+    'the daemons',
+    async () => (await living()).filter((line) => /^sleep 7[34]$/.test(line)).length === 2,
+  );
+  t.deepEqual(await living(), ['sleep 1000', 'sleep 73', 'sleep 74']);
 });
 
 test('networks: a container joins the requested network and can be connected to others later', async (t) => {

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import test from 'ava';
 import type { Attachment } from '#agent/core/execs/io.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
@@ -114,6 +115,21 @@ test('exec: returns output and exit code, and applies environment, working direc
   let text = '';
   for await (const chunk of process.stdout as AsyncIterable<Buffer>) text += chunk.toString();
   t.is(text, '1\n/etc\ndaemon\n');
+});
+
+test('exec: a reader begins long after the command has ended, gets all output', async (t) => {
+  const { execs } = lab.engine;
+  const id = await lab.run({ Cmd: ['sleep', '1000'] });
+  const start = (line: string) =>
+    execs.start(execs.create(id, { cmd: ['sh', '-c', line], attachStdout: true }));
+  const unread = await start('head -c 100000 /dev/zero');
+  await unread.exit;
+  // The output of this one is closed by the time limit, which begins later.
+  const kept = await start('sleep 1000 &');
+  await once((kept.stdout ?? t.fail()).resume(), 'close');
+  let bytes = 0;
+  for await (const chunk of unread.stdout as AsyncIterable<Buffer>) bytes += chunk.length;
+  t.is(bytes, 100_000);
 });
 
 test('exec: passes input and its end', async (t) => {
