@@ -207,11 +207,11 @@ export class ConsensusServer implements AsyncDisposable {
    */
   #tickAt(dueMs: number): void {
     const { clock } = this.#modules;
-    const { tickMs, electionTicks } = this.#opts.limits;
+    const { tickMs } = this.#opts.limits;
     this.#cancelTick = clock.timer(Math.max(0, dueMs - clock.monotonicMs()), () => {
       const nowMs = clock.monotonicMs();
       this.#metrics.ticked(nowMs - dueMs, tickMs);
-      this.#stalls.tickArrived(nowMs, nowMs - dueMs, (electionTicks * tickMs) / 2);
+      this.#stalls.tickArrived(nowMs, nowMs - dueMs, this.#pacer.harmlessDelayMs);
       this.#pacer.tick(nowMs, nowMs - dueMs);
       this.#tick();
       // After a pause, the messages that have arrived meanwhile are not read yet.

@@ -84,6 +84,8 @@ export class RaftLoop implements Disposable {
   readonly #applying = new ApplyTracker();
   /** Committed entries not yet sent to the main thread: the disk write goes first, or more entries are collected. */
   readonly #committed: Message[] = [];
+  /** Proposals that wait for the end of a transfer of leadership, oldest first. */
+  readonly #held: { readonly firstId: number; readonly datas: readonly Uint8Array[] }[] = [];
   #sentAtMs = Number.NEGATIVE_INFINITY;
   /** A local read waits until this index is applied. */
   #readIndex = 0;
@@ -127,6 +129,7 @@ export class RaftLoop implements Disposable {
     try {
       work();
       this.#processReady();
+      this.#maybeReleaseHeld();
     } catch (error) {
       this.#modules.failed(error);
     }
@@ -164,14 +167,7 @@ export class RaftLoop implements Disposable {
   }
 
   propose(firstId: number, datas: readonly Uint8Array[]): void {
-    this.run(() => {
-      const ids = datas.map((_, at) => firstId + at);
-      if (this.#modules.disk.full) return this.#refuse('proposal', ids, 'the disk of this manager is full');
-      const last = this.#tryPropose(datas);
-      if (last === undefined) return this.#refuse('proposal', ids, this.#proposalRefusal());
-      for (const [at, id] of ids.entries())
-        this.#proposals.add(id, last.index - datas.length + 1 + at, last.term);
-    });
+    this.run(() => this.#propose(firstId, datas));
   }
 
   read(id: number): void {
@@ -344,6 +340,27 @@ export class RaftLoop implements Disposable {
     if (voters.length === 1 && voters[0] === this.#opts.raftId) this.#modules.node.campaign();
   }
 
+  #propose(firstId: number, datas: readonly Uint8Array[]): void {
+    const ids = datas.map((_, at) => firstId + at);
+    if (this.#modules.disk.full) return this.#refuse('proposal', ids, 'the disk of this manager is full');
+    const last = this.#tryPropose(datas);
+    if (last === undefined && this.#isTransferring()) return void this.#held.push({ firstId, datas });
+    if (last === undefined) return this.#refuse('proposal', ids, this.#proposalRefusal());
+    for (const [at, id] of ids.entries())
+      this.#proposals.add(id, last.index - datas.length + 1 + at, last.term);
+  }
+
+  /** After a transfer the proposals are refused, and their callers turn to the new leader. After a failed one they are made. */
+  #maybeReleaseHeld(): void {
+    if (this.#held.length === 0 || this.#isProcessing || this.#isTransferring()) return;
+    for (const { firstId, datas } of this.#held.splice(0)) this.#propose(firstId, datas);
+    this.#processReady();
+  }
+
+  #isTransferring(): boolean {
+    return this.#modules.node.status().leadTransferee !== 0;
+  }
+
   #tryPropose(datas: readonly Uint8Array[]): { index: number; term: number } | undefined {
     try {
       return this.#modules.node.proposeAll(datas);
@@ -356,7 +373,7 @@ export class RaftLoop implements Disposable {
   #proposalRefusal(): string {
     if (this.#leadership.leader === 0) return 'the cluster has no leader at the moment';
     if (this.#role !== 'leader') return 'this manager does not lead the cluster';
-    return 'the leader accepts no writes at the moment: too many are waiting, or it is transferring leadership';
+    return 'the leader accepts no writes at the moment: too many are waiting';
   }
 
   #readRefusal(): string {

@@ -17,7 +17,7 @@ export interface PacerModules {
   readonly metrics: Pick<Metrics, 'gauge'>;
   readonly self: () => number;
   readonly members: () => readonly { readonly raftId: number }[];
-  readonly node: () => Pick<RawNode, 'setTimeouts' | 'setGraceTicks'>;
+  readonly node: () => Pick<RawNode, 'setTimerTicks' | 'setGraceTicks'>;
   readonly send: (message: Message) => void;
   /** Called when a member has answered a probe, so that messages pass in both directions. */
   readonly answered: (raftId: number) => void;
@@ -69,6 +69,13 @@ export class Pacer {
   get reachableMs(): number {
     const slowerTicks = this.#timeouts.heartbeatTicks - this.#opts.heartbeatTicks;
     return 2 * this.electionMs + slowerTicks * this.#opts.tickMs;
+  }
+
+  /** The delay of a tick that is no reason to transfer leadership: it is short, or the disks of all others cause it, too. */
+  get harmlessDelayMs(): number {
+    const { electionTicks, tickMs } = this.#opts;
+    const syncsMs = [...this.#links.values()].map(({ last }) => last.syncMs);
+    return Math.max((electionTicks * tickMs) / 2, syncsMs.length === 0 ? 0 : 2 * Math.min(...syncsMs));
   }
 
   /** Returns the leader that a member has named in its latest probes; 0 if none. */
@@ -169,7 +176,7 @@ export class Pacer {
       electionTicks: Math.ceil(electionMsOf(measurements, electionTicks * tickMs) / tickMs),
       heartbeatTicks: Math.max(heartbeatTicks, Math.floor(heartbeatMs / tickMs)),
     };
-    this.#modules.node().setTimeouts(this.#timeouts);
+    this.#modules.node().setTimerTicks(this.#timeouts);
     this.#gauge.set((this.electionMs + this.#wanted.graceMs) / 1_000);
   }
 }

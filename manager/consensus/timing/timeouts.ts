@@ -7,8 +7,8 @@ const ROUND_TRIP_OUTLIERS = 1;
 const SYNC_OUTLIERS = 1;
 /** Limit on the time that is added for round trips above the usual one, as lost packets cause them. */
 const SPREAD_MS_MAX = 2_000;
-/** A disk write blocks the Raft thread, and a new segment or a snapshot takes several in a row. */
-const SYNCS_IN_A_ROW = 3;
+/** A disk write blocks the Raft thread: an answer may wait for one that has begun, and then for its own. */
+const SYNCS_IN_A_ROW = 2;
 const BACKOFF_FACTOR_MAX = 8;
 const ELECTION_MS_MAX = 10_000;
 

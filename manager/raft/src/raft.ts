@@ -69,7 +69,7 @@ export class Raft {
   /** The random part of electionTimeout, as a share of electionTicks. */
   timeoutShare = 0;
 
-  /** The values of the configuration, or greater ones, see RawNode.setTimeouts. */
+  /** The values of the configuration, or greater ones, see RawNode.setTimerTicks. */
   electionTicks: number;
   heartbeatTicks: number;
 

@@ -87,7 +87,7 @@ export class RawNode {
    * Replaces electionTicks and heartbeatTicks, also for the running timers. Neither may be less than in the configuration,
    * on which leases rest. Members need not agree on the values. Throws ConfigError.
    */
-  setTimeouts(timeouts: Pick<Config, 'electionTicks' | 'heartbeatTicks'>): void {
+  setTimerTicks(timeouts: Pick<Config, 'electionTicks' | 'heartbeatTicks'>): void {
     const raft = this.#raft;
     for (const name of ['electionTicks', 'heartbeatTicks'] as const) {
       const [ticks, least] = [timeouts[name], raft.settings[name]];

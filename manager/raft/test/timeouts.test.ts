@@ -12,7 +12,7 @@ test('timeouts: longer ones apply to the running timers of leader and followers'
   const network = new Network(OPTS);
   network.elect(1);
   network.cut(1);
-  for (const id of [1, 2, 3]) network.node(id).setTimeouts({ electionTicks: 50, heartbeatTicks: 1 });
+  for (const id of [1, 2, 3]) network.node(id).setTimerTicks({ electionTicks: 50, heartbeatTicks: 1 });
   for (const id of [1, 2, 3]) network.tick(id, 49);
   t.deepEqual(rolesOf(network), ['leader', 'follower', 'follower']);
   for (let tick = 0; tick < 51; tick += 1) for (const id of [1, 2, 3]) network.tick(id);
@@ -27,7 +27,7 @@ test('timeouts: values below the configured ones are refused', (t) => {
     [10, 0],
     [10.5, 1],
   ] as const)
-    t.throws(() => node.setTimeouts({ electionTicks, heartbeatTicks }), { instanceOf: ConfigError });
+    t.throws(() => node.setTimerTicks({ electionTicks, heartbeatTicks }), { instanceOf: ConfigError });
 });
 
 for (const [preVoteTieBreak, candidates] of [

@@ -104,3 +104,14 @@ test('heartbeats: become rare only when every member waits that long, and the le
   );
   t.true((await group.resolved(group.consensus('m1').status())).members.every(({ reachable }) => reachable));
 });
+
+test('slow transfer of leadership: a write is refused only once it can go to the new leader', async (t) => {
+  const group = await groupAt(330);
+  t.teardown(() => group.close());
+  const { name } = await group.awaitLeader();
+  const transferred = group.membership(name).transferLeadership();
+  await group.clock.advance(10);
+  await t.throwsAsync(group.resolved(group.raftLog(name).propose(Buffer.from('a'))), { code: 'UNAVAILABLE' });
+  t.false(group.consensus(name).leadership().leading);
+  await group.resolved(transferred);
+});

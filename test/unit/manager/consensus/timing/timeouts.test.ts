@@ -24,8 +24,8 @@ test('timeouts: round trips that lost packets prolong add at most two seconds', 
   t.is(electionMs({ roundTripsMs: [[0, 0, 0, 0, 6_000, 7_000]] }), 2_000);
 });
 
-test('timeouts: three disk writes, unless only one was slow', (t) => {
-  t.is(electionMs({ syncMs: syncMsOf([2, 300, 300]) }), 900);
+test('timeouts: two disk writes, unless only one was slow', (t) => {
+  t.is(electionMs({ syncMs: syncMsOf([2, 300, 300]) }), 600);
   t.is(electionMs({ syncMs: syncMsOf([2, 2, 3_000]) }), LEAST_MS);
 });
 
