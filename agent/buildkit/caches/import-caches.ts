@@ -93,7 +93,10 @@ async function readCaches(
   const reference = withDefaultTag(parseReference(name));
   const auth = await credentialsFor(session, reference.domain, signal);
   const isInsecure = isOn(option.attrs, 'registry.insecure');
-  const { root, source } = await images.registries.resolve(reference, auth, signal, { isInsecure });
+  const { root, source } = await images.registries.resolve(reference, auth, signal, {
+    isInsecure,
+    stored: images.store.blobs,
+  });
   return await cachesIn(root.bytes, source, platforms);
 }
 

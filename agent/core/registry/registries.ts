@@ -41,7 +41,7 @@ export interface ResolvedReference {
 export interface ResolveOpts {
   /** Accept any certificate and plain HTTP. */
   readonly isInsecure?: boolean;
-  /** A manifest among these blobs is not downloaded again. */
+  /** If given, a manifest among these blobs or among recent answers is not downloaded again. */
   readonly stored?: StoredBlobs;
 }
 
@@ -91,7 +91,9 @@ export class Registries implements Disposable {
       client: RegistryClient,
       behind: readonly RegistryClient[],
     ): Promise<ResolvedReference> => {
-      const root = await client.currentManifest(tagOrDigest, find, signal);
+      const root = await (stored
+        ? client.currentManifest(tagOrDigest, find, signal)
+        : client.manifest(tagOrDigest, signal));
       this.#manifests.remember(root.descriptor.digest, root.bytes);
       return { root, source: withMirrors([client, ...behind].map((place) => fromRegistry(place, root))) };
     };

@@ -60,9 +60,12 @@ export function workerTagRefusal({ failure, isAllowed, canWarn }: WorkerTagFacts
   return undefined;
 }
 
-/** Returns the warning for a user who gets this tag's image because the registry failed with `reason`. */
+/**
+ * Returns the warning for a user who gets this tag's image because the registry failed with `reason`. A node's own tag
+ * only stands in for a service, which the leader writes.
+ */
 export function fallbackWarning(name: string, tag: KnownTag, reason: string): string {
-  const { holder = 'this node', copiedFrom, mayHaveMoved, digest } = tag;
+  const { holder = 'the leading manager', copiedFrom, mayHaveMoved, digest } = tag;
   const source = copiedFrom === undefined ? holder : `a copy on ${holder} of the image of ${copiedFrom}`;
   const doubt = mayHaveMoved || copiedFrom !== undefined ? ', which may be outdated' : '';
   return `image ${name} is taken from ${source}${doubt}, with digest ${digest}. Its registry gave none: ${reason}`;
