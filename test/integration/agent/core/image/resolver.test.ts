@@ -43,13 +43,10 @@ async function openCluster(t: ExecutionContext) {
 }
 
 test.serial('the tag of a worker never beats a registry that has the name', async (t) => {
-  const { cluster, registry, m1, m2, w1, w2, name, build, publish, pull } = await openCluster(t);
+  const { registry, m1, m2, w1, w2, name, build, publish, pull } = await openCluster(t);
   const published = await publish('published');
   await build(w1, 'other');
   t.like(await m1.images.resolve(name), { digest: published, warning: undefined });
-  await w2.images.ensure(name);
-  t.is(w2.images.resolveLocal(name)?.digest, published);
-  cluster.nodes.delete('w2');
 
   for (const failure of [429, 500, 503]) {
     registry.failure = failure;
@@ -59,6 +56,8 @@ test.serial('the tag of a worker never beats a registry that has the name', asyn
   await t.throwsAsync(m1.images.resolve(name, { username: 'me', password: 'old' }), { message: /not used/ });
 
   registry.failure = undefined;
+  await w2.images.ensure(name);
+  t.is(w2.images.resolveLocal(name)?.digest, published);
   await pull(m2);
   registry.failure = 'dropping';
   t.is((await m1.images.resolve(name)).digest, published, 'an earlier pull shows that it has the name');
