@@ -11,6 +11,7 @@ import { startsWithEngine } from './containers/restart.ts';
 import type { Starter } from './containers/starter.ts';
 import { engineGroup } from './defaults.ts';
 import { Cgroup, groupsUnder } from './linux/cgroups/cgroup.ts';
+import { createNamespace, isNamespace, removeNamespace } from './linux/net/netns.ts';
 import { forgetExecs } from './linux/processes/exec-process.ts';
 import { readExit } from './linux/processes/exit-watch.ts';
 import { isAlive, signalPid, signalProcess } from './linux/processes/process.ts';
@@ -53,6 +54,7 @@ export async function recover(parts: EngineParts, modules: Modules): Promise<voi
   const containers = parts.state.containers().map(({ spec, run }) => modules.creator.restore(spec, run));
   holdImages(containers, parts);
   const running = containers.filter(({ hasProcess }) => hasProcess);
+  for (const container of running) maybeBindNamespace(container, parts);
   await parts.net.recover(running.flatMap(({ run }) => (run.sandbox ? [run.sandbox] : [])));
   await ensureNetworks(parts, running);
   // A container that fails to recover must not delay the others.
@@ -106,12 +108,33 @@ async function adopt(container: Container, parts: EngineParts, modules: Modules)
   volumes.adopt(container.spec.mounts, container.id);
   const exit = readExit(runtime.exitFolder, container.id);
   const lives = init !== undefined && isAlive(init);
-  if (exit || !lives || (conmon && !isAlive(conmon))) {
+  if (exit || !lives || (conmon && !isAlive(conmon)) || isStranded(container, parts)) {
     if (!exit && lives && init) signalProcess(init, SIGKILL);
     return modules.exits.handleExit(container, exit ?? { code: 137, atMs: clock.wallMs() });
   }
   if (runtime.startIfWaiting(container.id)) emitContainer(parts.events, container, 'start');
   modules.onStarted(container);
+}
+
+/** Gives the network namespace of a container its file again, which may have been deleted while no daemon ran. */
+function maybeBindNamespace({ id, run: { init, sandbox } }: Container, { log }: EngineParts): void {
+  if (sandbox === undefined || isNamespace(sandbox.netnsPath) || init === undefined || !isAlive(init)) return;
+  try {
+    removeNamespace(sandbox.netnsPath);
+    createNamespace(sandbox.netnsPath, `/proc/${init.pid}/ns/net`);
+  } catch (err) {
+    log.warn('cannot restore the network namespace of a container', { container: id, err });
+  }
+}
+
+/**
+ * Whether a container has lost its bundle or its network, as it does when a daemon with another data root has used this
+ * exec root. It would count as running, although no request reaches it and its end is not reported.
+ */
+function isStranded({ id, run: { sandbox } }: Container, parts: EngineParts): boolean {
+  if (hasBundle(parts, id) && (sandbox === undefined || isNamespace(sandbox.netnsPath))) return false;
+  parts.log.warn('a container has lost its files in the exec root, ending it', { container: id });
+  return true;
 }
 
 /** Cleans up a container without a process and completes interrupted operations: removal (`--rm`) or restart. */

@@ -49,7 +49,10 @@ export class DesiredNetworkState {
     };
   }
 
-  /** Keeps these sandboxes and forgets all others. Sandboxes without a record are restored from their description. */
+  /**
+   * Keeps these sandboxes and forgets all others. Sandboxes without a record are restored from their description, those on
+   * networks of the cluster only if its state is known.
+   */
   keepOnly(sandboxes: readonly Sandbox[], isThere: (sandbox: Sandbox) => boolean): void {
     const wanted = new Map(sandboxes.map((sandbox) => [sandbox.containerId, sandbox]));
     for (const id of [...this.sandboxes.keys()]) {
@@ -59,6 +62,7 @@ export class DesiredNetworkState {
     }
     for (const sandbox of sandboxes) {
       if (this.sandboxes.has(sandbox.containerId) || !isThere(sandbox)) continue;
+      if (sandbox.meshAddr !== undefined && this.cluster === undefined) continue;
       this.sandboxes.set(sandbox.containerId, recordOf(sandbox, this.cluster));
     }
   }

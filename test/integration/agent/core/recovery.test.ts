@@ -1,10 +1,11 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
+import { removeNamespace } from '#agent/core/linux/net/netns.ts';
 import { isAlive } from '#agent/core/linux/processes/process.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
@@ -98,6 +99,34 @@ test('engine restart: a container whose conmon was killed is ended with code 137
     const engine = await lab.openEngine();
     t.is((await engine.containers.wait(id, 'not-running')).exitCode, 137);
     t.false(init !== undefined && isAlive(init));
+  } finally {
+    await cleanedUp(t, lab);
+  }
+});
+
+test('engine restart: a container whose network namespace lost its file gets it back and continues', async (t) => {
+  const lab = await EngineLab.open('recovery');
+  try {
+    const id = await lab.run({ Cmd: ['sleep', '1000'] }, { NetworkMode: 'bridge' });
+    const { sandbox } = lab.engine.containers.find(id).run;
+    await lab.engine[Symbol.asyncDispose]();
+    removeNamespace(sandbox?.netnsPath as string);
+    const { run } = (await lab.openEngine()).containers.find(id);
+    t.is(statSync(sandbox?.netnsPath as string).ino, statSync(`/proc/${run.init?.pid}/ns/net`).ino);
+  } finally {
+    await cleanedUp(t, lab);
+  }
+});
+
+test('engine restart: a container whose bundle was removed by another daemon is ended with code 137', async (t) => {
+  const lab = await EngineLab.open('recovery');
+  try {
+    const id = await lab.run({ Cmd: ['sleep', '1000'] });
+    const { runtime } = lab.engine.parts;
+    await lab.engine[Symbol.asyncDispose]();
+    runtime.forget(id);
+    const engine = await lab.openEngine();
+    t.is((await engine.containers.wait(id, 'not-running')).exitCode, 137);
   } finally {
     await cleanedUp(t, lab);
   }
