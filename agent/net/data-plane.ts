@@ -55,9 +55,8 @@ export class DataPlane implements Disposable {
     return this.#isDamaged;
   }
 
-  /** Whether settings of the node's devices have changed since the last call, by this daemon or another program. */
+  /** Whether isDamaged() or apply() has seen settings of the node's devices change since the last call. */
   takeSettingsNotice(): boolean {
-    if (this.#plan !== undefined && !this.#applying) this.#findDamage(this.#plan);
     return this.#damage.takeSettingsNotice();
   }
 
@@ -68,7 +67,9 @@ export class DataPlane implements Disposable {
   restoreSettings(): string[] {
     if (this.#plan === undefined) return [];
     const settings: Record<string, number> = {};
-    for (const fragment of this.#plan.fragments.values()) {
+    for (const [cause, fragment] of this.#plan.fragments) {
+      // A device that could not be created may have the name of another program's.
+      if (this.#failedCauses.has(cause)) continue;
       const part = fragment.get(NODE_NAMESPACE);
       Object.assign(settings, part?.settings);
       for (const { setting } of part?.items ?? []) if (setting) settings[setting.path] = setting.value;

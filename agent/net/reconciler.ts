@@ -130,8 +130,9 @@ export class NetworkReconciler implements AsyncDisposable {
   /** Runs again if another program changed the kernel, if the last run failed in part, or if the machine has changed. */
   async repair(): Promise<void> {
     try {
+      const isDamaged = this.#plane.isDamaged();
       this.#maybeRestoreSettings();
-      if ((await this.#hasMachineChanged()) || this.#isRepairDue()) await this.#runs.run();
+      if ((await this.#hasMachineChanged()) || this.#isRepairDue(isDamaged)) await this.#runs.run();
     } finally {
       this.#reportConditions();
     }
@@ -157,8 +158,7 @@ export class NetworkReconciler implements AsyncDisposable {
     return proxy?.hasMoved === true || (await encryption?.isDamaged(context)) === true;
   }
 
-  #isRepairDue(): boolean {
-    const isDamaged = this.#plane.isDamaged();
+  #isRepairDue(isDamaged: boolean): boolean {
     if (!isDamaged && !this.isFailing) return false;
     if (!this.#pace.take(this.#modules.clock.monotonicMs(), isDamaged ? REPAIR_MS_MAX : RETRY_MS_MAX))
       return false;

@@ -194,30 +194,39 @@ function instances(): string {
   return `${[...new Set(tags)].join()} with ${topology.run(netns, 'ip rule').match(/nop/g)?.length} mesh`;
 }
 
-test.serial('another data root: takes the place of the former one, whose containers still run', async (t) => {
-  const first = topology.node(3);
-  await first.net('applyCluster', alone.stateFor(3));
-  await first.net('createLocal', BRIDGE);
-  await startTask(topology, 'old', 3, '10.0.1.31');
-  await first.driver.end('SIGKILL');
-  const second = topology.secondNode(first, 'a', first.execRoot);
-  await second.open();
-  await second.net('applyCluster', alone.stateFor(3));
-  await second.net('createLocal', { ...BRIDGE, id: 'e'.repeat(64), name: 'other' });
-  t.is(instances(), 'a with 1 mesh');
-  t.is(await conditionsOf(second), '');
+test.serial(
+  'another data root: takes the place of the former one, and of its containers keeps those that it knows',
+  async (t) => {
+    const first = topology.node(3);
+    await first.net('applyCluster', alone.stateFor(3));
+    await first.net('createLocal', BRIDGE);
+    await startTask(topology, 'old', 3, '10.0.1.31');
+    const moved = await startTask(topology, 'moved', 3, '10.0.1.32');
+    await first.driver.end('SIGKILL');
+    const second = topology.secondNode(first, 'a', first.execRoot);
+    await second.open([moved.sandbox]);
+    await second.net('applyCluster', alone.stateFor(3));
+    await second.net('createLocal', { ...BRIDGE, id: 'e'.repeat(64), name: 'other' });
+    t.is(instances(), 'a with 1 mesh');
+    t.is(await conditionsOf(second), '');
+    t.is(await moved.web.call('ask', lanAddress(2), 8080), `server ${lanAddress(3)}`);
+    await moved.web.end('SIGKILL');
+    await second.net('closeSandbox', moved.sandbox.containerId);
 
-  const third = topology.secondNode(first, 'b');
-  await third.open();
-  await third.net('applyCluster', alone.stateFor(3));
-  t.regex(
-    await nextCondition(third),
-    /device mesh-a has VXLAN id 4096 at UDP port 4789 and belongs to another Shoal daemon, which runs/,
-  );
-  await second.driver.end('SIGKILL');
-  await third.net('applyCluster', alone.stateFor(3));
-  t.is(instances(), 'b with 1 mesh', 'a daemon that neither runs nor has containers gives way');
-});
+    const third = topology.secondNode(first, 'b');
+    await third.open();
+    await third.net('applyCluster', alone.stateFor(3));
+    t.regex(
+      await nextCondition(third),
+      /device mesh-a has VXLAN id 4096 at UDP port 4789 and belongs to another Shoal daemon, which runs/,
+    );
+    await second.driver.end('SIGKILL');
+    await waitFor('the daemon that neither runs nor has containers has given way', async () => {
+      await third.net('applyCluster', alone.stateFor(3));
+      return instances() === 'b with 1 mesh';
+    });
+  },
+);
 
 test.serial(
   'kernel features: this kernel has all, and the tables load without each optional one',
