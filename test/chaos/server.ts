@@ -21,7 +21,7 @@ export class Server {
   readonly node: LocalNode;
   readonly disk: Disk;
   readonly #modules: ServerModules;
-  /** Of the interface, while the power is off. */
+  /** The MAC address, kept while the power is off. */
   #mac = '';
 
   constructor(node: LocalNode, modules: ServerModules) {
