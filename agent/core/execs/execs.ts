@@ -51,6 +51,8 @@ export interface Exec {
 }
 
 const SIGKILL = 9;
+/** As long as Docker waits for the start of a health check. */
+const START_MS_MAX = 30_000;
 const KILLED = 137;
 /** How long to wait for the end of a killed command. A process that waits for a disk or is frozen does not end. */
 const KILL_WAIT_MS = 1_000;
@@ -200,11 +202,12 @@ export class Execs {
         containerId: exec.container.id,
         process,
         ...(owner && { owner }),
+        startMsMax: opts.fileSilenceMsMax ?? START_MS_MAX,
         stdin: attachStdin ?? false,
         stdout: attachStdout ?? false,
         stderr: attachStderr ?? false,
       },
-      { runtime, spawner, clock },
+      { runtime, spawner, clock, group: cgroupOf(this.#parts, exec.container) },
     );
   }
 

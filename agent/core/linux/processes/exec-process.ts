@@ -1,10 +1,12 @@
-import { chownSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { Cgroup } from '../cgroups/cgroup.ts';
 import { mkfifo } from '../sys.ts';
 import { openFifoReader, openFifoWriter, unblockFifo } from './fifo.ts';
-import { type ProcessRef, processRef } from './process.ts';
+import { type ProcessRef, processRef, processStat, signalProcess } from './process.ts';
 import type { Runtime } from './runtime.ts';
 import { lastMessage, type RuntimeFailure, runtimeFailure } from './runtime-failure.ts';
 import { type Spawner, shellQuoted } from './spawner.ts';
@@ -22,6 +24,8 @@ export interface ExecSpec {
   readonly containerId: string;
   /** The field `process` of the OCI runtime specification. */
   readonly process: { readonly args: readonly string[]; readonly terminal: boolean };
+  /** The start fails if the process does not run after this time. */
+  readonly startMsMax: number;
   readonly stdin: boolean;
   readonly stdout: boolean;
   readonly stderr: boolean;
@@ -51,18 +55,22 @@ interface Modules {
   readonly runtime: Runtime;
   readonly spawner: Spawner;
   readonly clock: Clock;
+  /** The container's control group. */
+  readonly group: Pick<Cgroup, 'processes'>;
 }
 
-/** Starts a process in a container and resolves when it runs. Throws RuntimeFailure if it cannot be started. */
+/**
+ * Starts a process in a container and resolves when it runs. Throws RuntimeFailure if it cannot be started, and
+ * DEADLINE_EXCEEDED if that takes too long.
+ */
 export async function startExec(spec: ExecSpec, modules: Modules): Promise<ExecProcess> {
   mkdirSync(spec.folder, { recursive: true, mode: 0o700 });
   using consoleSocket = spec.process.terminal ? new ConsoleSocket(join(spec.folder, 'c')) : undefined;
   const pipes = openPipes(spec);
   const exit = modules.spawner.code(commandLine(spec, modules.runtime));
   const ended = exit.finally(() => closePipes(pipes, modules.clock));
-  const pid = await pidOrFailure(spec, pipes, ended).catch((error: unknown) => {
-    destroyAll(pipes);
-    rmSync(spec.folder, { recursive: true, force: true });
+  const pid = await inTime(pidOrFailure(spec, pipes, ended), spec, modules).catch((error: unknown) => {
+    discard(spec, pipes);
     throw error;
   });
   const terminal = await consoleSocket?.receive(modules.clock);
@@ -92,6 +100,40 @@ async function pidOrFailure(
   const failure = pid === undefined ? failureOf(spec, await exit) : undefined;
   if (failure) throw failure;
   return pid;
+}
+
+/** crun waits without limit if the working folder or the program is on a file system whose server is silent. */
+async function inTime(
+  started: Promise<number | undefined>,
+  spec: ExecSpec,
+  { clock, group }: Modules,
+): Promise<number | undefined> {
+  const late = Promise.withResolvers<'late'>();
+  const cancel = clock.timer(spec.startMsMax, () => late.resolve('late'));
+  const pid = await Promise.race([started, late.promise]).finally(cancel);
+  if (pid !== 'late') return pid;
+  killStarting(spec.folder, group);
+  throw new ShoalError(
+    'DEADLINE_EXCEEDED',
+    `${spec.process.args[0]} did not start within ${spec.startMsMax / 1000} s: check that the servers of the container's volumes and bind mounts answer`,
+  );
+}
+
+/** Kills the process that crun has made in the container for the exec with this folder. crun then reaps it and exits. */
+function killStarting(folder: string, group: Modules['group']): void {
+  const members = new Set(group.processes());
+  // Reading the command line of a process in the container could wait for the same server.
+  for (const member of [...members].flatMap((pid) => processStat(pid) ?? []))
+    if (!members.has(member.parent) && commandOf(member.parent).includes(`--log=${join(folder, 'log')}\0`))
+      signalProcess(member, 'SIGKILL');
+}
+
+function commandOf(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
+  } catch {
+    return '';
+  }
 }
 
 interface Pipes {
@@ -203,6 +245,7 @@ function closeLater(stream: Socket, clock: Clock): void {
   stream.once('close', () => cancel());
 }
 
-function destroyAll(pipes: Pipes): void {
+function discard(spec: ExecSpec, pipes: Pipes): void {
   for (const stream of [pipes.stdin, pipes.stdout?.stream, pipes.stderr?.stream]) stream?.destroy();
+  rmSync(spec.folder, { recursive: true, force: true });
 }

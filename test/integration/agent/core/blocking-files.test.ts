@@ -4,12 +4,13 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import test from 'ava';
+import { cgroupOf } from '#agent/core/execs/usage.ts';
 import { isLocalPath } from '#agent/core/linux/files/local-paths.ts';
 import { readMounts } from '#agent/core/linux/files/mounts.ts';
 import { MS, mount } from '#agent/core/linux/sys.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { mountSilentServer } from '#test/support/engine/silent-server.ts';
-import { timeLimit } from '#test/support/wait-for.ts';
+import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /*
  * The engine runs on the thread of these tests: if it waits for a file, the test never ends.
@@ -18,7 +19,7 @@ import { timeLimit } from '#test/support/wait-for.ts';
 let lab: EngineLab;
 
 test.before(async () => {
-  lab = await EngineLab.open('blocking', { fileSilenceMsMax: 2_000 });
+  lab = await EngineLab.open('blocking', { fileSilenceMsMax: 4_000 });
 });
 
 test.after.always(async (t) => {
@@ -37,7 +38,7 @@ function silence(subject: string): { code: string; message: string } {
   const remedy = 'check that its server (NFS, CIFS, FUSE) runs and that this node can reach it';
   return {
     code: 'DEADLINE_EXCEEDED',
-    message: `${subject}: no answer from the file system within 2 s: ${remedy}`,
+    message: `${subject}: no answer from the file system within 4 s: ${remedy}`,
   };
 }
 
@@ -96,13 +97,14 @@ test.serial(
 );
 
 test.serial('silent server: file operations on a container that has it fail with the reason', async (t) => {
-  const { files, containers } = lab.engine;
+  const { files, containers, execs } = lab.engine;
   const shared = join(lab.folder, 'shared');
   mkdirSync(shared);
   mount('tmpfs', shared, 'tmpfs', 0);
   mount('', shared, '', MS.SHARED);
   const id = await lab.run(SLEEP, { Binds: [`${shared}:/m:rslave`] }, 'app');
   const stopped = await lab.create(SLEEP, { Binds: [`${shared}/server:/m`] }, 'stopped');
+  const other = await lab.run(SLEEP, { Binds: [`${shared}:/m:rslave`] });
   await shell(id, 'ln -sf /m/server/passwd /etc/passwd');
   using _server = mountSilentServer(join(shared, 'server'));
   const archive = Readable.from([execFileSync('tar', ['-C', '/etc', '-cf', '-', 'passwd'])]);
@@ -115,7 +117,12 @@ test.serial('silent server: file operations on a container that has it fail with
     t.throwsAsync(files.stat('stopped', '/m/file'), silence('/m/file in container stopped')),
     t.throwsAsync(containers.start(stopped), silence(`bind source ${shared}/server`)),
     t.throwsAsync(shell(id, 'true'), silence('/etc/passwd or /etc/group in container app')),
+    t.throwsAsync(execs.start(execs.create(other, { cmd: ['true'], workingDir: '/m/server' })), {
+      message: /^true did not start within 4 s: check that the servers/,
+    }),
   ]);
+  const group = cgroupOf(lab.engine.parts, containers.find(other));
+  await waitFor('the waiting process is killed', () => group.processes().length === 1);
   t.is((await files.stat('app', '/bin')).name, 'bin');
   t.deepEqual(readdirSync(join(lab.folder, 'data/tmp')), []);
 });
