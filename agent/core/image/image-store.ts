@@ -389,7 +389,7 @@ export class ImageStore implements AsyncDisposable {
     for (const digest of this.blobs.all()) if (!used.has(digest)) bytes += this.blobs.remove(digest);
     const layers = this.layerStore.all().filter(({ chainId }) => !used.has(chainId));
     for (const { chainId } of layers) bytes += this.layerStore.remove(chainId);
-    this.emptyTrash();
+    this.#removeReplacedTrees();
     return { bytes, layers: layers.map(({ chainId }) => chainId) };
   }
 
@@ -399,6 +399,18 @@ export class ImageStore implements AsyncDisposable {
    */
   async collectIfFull(failure: unknown): Promise<void> {
     if (codeOf(failure) === 'RESOURCE_EXHAUSTED') await this.collect();
+  }
+
+  #removeReplacedTrees(): void {
+    const runs = ({ id }: StoredImage): boolean =>
+      this.users.containersOf(id).some((each) => this.isRunning(each));
+    this.layerStore.removeReplaced(() =>
+      this.table
+        .images()
+        .filter(runs)
+        .flatMap(({ chain }) => chain),
+    );
+    this.emptyTrash();
   }
 
   #referenced(): Set<Digest> {

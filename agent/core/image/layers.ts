@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { assert } from '#proto/base/assert.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
-import { readMounts } from '../linux/files/mounts.ts';
 import { syncFileSystem } from '../linux/sys.ts';
 import { chainIds, type Digest } from './digest.ts';
 import { moveToTrash, uniquePath } from './disk.ts';
@@ -59,6 +58,8 @@ export class LayerStore {
   readonly #unverified = new Set<Digest>();
   /** Layers that wait for `sync`. */
   readonly #unsynced = new Set<Layer>();
+  /** Folder names with REPLACED. */
+  readonly #replaced = new Set<string>();
   readonly #singleFlight = new SingleFlight<Layer>();
   /** Folder names of layers that are being stored. */
   readonly #reservedNames = new Set<string>();
@@ -87,12 +88,25 @@ export class LayerStore {
     }
   }
 
-  /** Frees a name in the folder. A tree that a running container has mounted is kept until a later start. */
+  /** Frees a name in the folder. A layer's tree is only renamed, because a running container may have it mounted. */
   #discard(file: string): void {
-    const path = join(this.#root, file);
-    const [name = '', replaced] = file.split(REPLACED);
-    if (!isMounted(name)) moveToTrash(path, this.#trash);
-    else if (replaced === undefined) renameSync(path, `${path}${REPLACED}${randomUUID()}`);
+    if (!/^[a-z2-7]+$/.test(file) && !file.includes(REPLACED))
+      return moveToTrash(join(this.#root, file), this.#trash);
+    const replaced = file.includes(REPLACED) ? file : `${file}${REPLACED}${randomUUID()}`;
+    renameSync(join(this.#root, file), join(this.#root, replaced));
+    this.#replaced.add(replaced);
+  }
+
+  /** Removes the trees that were replaced, but for those of the layers that `mounted` returns. */
+  removeReplaced(mounted: () => readonly Digest[]): void {
+    if (this.#replaced.size === 0) return;
+    const names = mounted().map(longestName);
+    for (const file of this.#replaced) {
+      const name = file.slice(0, file.indexOf(REPLACED));
+      if (names.some((longest) => longest.startsWith(name))) continue;
+      this.#replaced.delete(file);
+      moveToTrash(join(this.#root, file), this.#trash);
+    }
   }
 
   /** Writes new layers to the disk, and records them as complete. */
@@ -252,7 +266,7 @@ export class LayerStore {
    */
   #nameFor(chainId: Digest): string {
     const names = new Set([...this.#reservedNames, ...[...this.#layers.values()].map(({ name }) => name)]);
-    const full = base32(createHash('sha256').update(chainId).digest());
+    const full = longestName(chainId);
     for (let length = NAME_LENGTH_MIN; ; length++) {
       const name = full.slice(0, length);
       if (!names.has(name)) return name;
@@ -273,11 +287,8 @@ export class LayerStore {
   }
 }
 
-/** Whether an overlay has a lower folder of this name. With a user namespace, the path before the name is another one. */
-function isMounted(name: string): boolean {
-  const isLower = (option: string): boolean =>
-    option.startsWith('lowerdir') && option.split(':').some((path) => path.endsWith(`/${name}`));
-  return readMounts().some(({ type, superOptions }) => type === 'overlay' && superOptions.some(isLower));
+function longestName(chainId: Digest): string {
+  return base32(createHash('sha256').update(chainId).digest());
 }
 
 function base32(bytes: Uint8Array): string {

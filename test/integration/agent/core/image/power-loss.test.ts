@@ -1,4 +1,15 @@
-import { existsSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { CacheFolders } from '#agent/core/build/cache/folders.ts';
@@ -104,4 +115,21 @@ test('power loss: a cache mount that a build was writing is emptied', async (t) 
   disk.boot();
   t.is(statSync(join(path, 'object')).size, 0);
   t.deepEqual(readdirSync((await use()).path), []);
+});
+
+test('crash: the tree of a running container is kept while its layer is unpacked again', async (t) => {
+  const { root, file } = await olderStore(t);
+  const mounted = openSync(file, 'r');
+  t.teardown(() => closeSync(mounted));
+  rmSync(`${join(file, '../..')}.json`);
+  const store = await openStore(t, root);
+  store.hold(store.resolve('app'), 'container');
+  await store.collect();
+  t.is(await contentIn(store), CONTENT);
+  await store[Symbol.asyncDispose]();
+  t.is(fstatSync(mounted).nlink, 1);
+  const again = await openStore(t, root);
+  await again.collect();
+  await again[Symbol.asyncDispose]();
+  t.is(fstatSync(mounted).nlink, 0);
 });
