@@ -85,7 +85,7 @@ const UNLIMITED_V1 = 2 ** 62;
 
 function limited(value: string | undefined): number {
   const bytes = Number(value ?? 'max');
-  return Number.isFinite(bytes) && bytes < UNLIMITED_V1 ? bytes : 0;
+  return bytes > 0 && bytes < UNLIMITED_V1 ? bytes : 0;
 }
 
 function pidsOf(group: Cgroup): CgroupStats['pids'] {

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { type CgroupLayout, currentRoots } from './cgroup-layout.ts';
@@ -158,7 +158,10 @@ function removed(folder: string): boolean {
     rmdirSync(folder);
     return true;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return true;
+    const { code } = error as NodeJS.ErrnoException;
+    // A control group answers EBUSY. Where a controller of version 1 is not mounted, crun makes plain folders and files.
+    if (code === 'ENOTEMPTY') rmSync(folder, { recursive: true, force: true });
+    if (code === 'ENOENT' || code === 'ENOTEMPTY') return true;
   }
   const children = subfolders(folder);
   return children.length > 0 && children.every((name) => removed(join(folder, name))) && removed(folder);

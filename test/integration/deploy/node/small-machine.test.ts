@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { runCommand } from '#deploy/local/run.ts';
@@ -18,7 +19,7 @@ const WITHOUT_MEMORY = `cd /sys/fs/cgroup
 if [ -e cgroup.controllers ]; then
   sed 's/ memory//' cgroup.controllers >"$0" && mount --bind "$0" cgroup.controllers
 else
-  umount memory
+  umount memory && mount -t tmpfs none memory
 fi
 cd / && exec "$@"`;
 const DISCARDED = /does not support memory limit capabilities.*Limitation discarded/;
@@ -124,6 +125,10 @@ test.serial('no memory controller: a task runs, and its status has the warning',
     docker('service', 'ps', '--no-trunc', '--format', '{{.CurrentState}} {{.Error}}', 'task');
   await waitFor('the task runs', async () => (await shown()).startsWith('Running'));
   t.regex(await shown(), DISCARDED);
+  const stats = `/containers/${await docker('ps', '-q')}/stats`;
+  t.like(await daemon.client.call('GET', stats, { query: { stream: '0', 'one-shot': '1' } }), {
+    memory_stats: { limit: totalmem() },
+  });
 });
 
 test.serial(
