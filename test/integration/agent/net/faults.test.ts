@@ -140,6 +140,10 @@ test.serial('half-closed connection: is tracked for an hour on every node that i
     seconds.filter((left) => left < 3_000),
     [],
   );
+  const { open } = await topology
+    .node(2)
+    .net('inboundConnections', server.sandbox.containerId, server.web.pid, []);
+  t.is(open, 3, 'a task that is about to stop waits for them');
 });
 
 test.serial('settings of devices that another program resets: are restored', async (t) => {
@@ -183,6 +187,25 @@ test.serial('name of a bridge: a device of the machine is left alone, an empty b
 });
 
 const alone = new Cluster([3]);
+
+test.serial(
+  'VXLAN id or UDP port of another program: is named, and tasks start when it is free',
+  async (t) => {
+    const third = topology.node(3);
+    const start = (): Promise<Task> => startTask(topology, 'task', 3, '10.0.1.30');
+    topology.run(third.netns, 'ip link add other type vxlan id 4096 dstport 4789');
+    await third.net('applyCluster', alone.stateFor(3));
+    await t.throwsAsync(start, {
+      message: /device other has VXLAN id 4096 at UDP port 4789 and does not belong to Shoal/,
+    });
+    const program = topology.probe(third.netns);
+    await program.call('serve', 'other', 4789);
+    topology.run(third.netns, 'ip link del other');
+    await t.throwsAsync(start, { message: /another program has UDP port 4789/ });
+    await program.end('SIGKILL');
+    await t.notThrowsAsync(start);
+  },
+);
 
 /** Returns the names of the instances that have devices, rules or tables on node 3. */
 function instances(): string {
