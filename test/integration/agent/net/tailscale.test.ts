@@ -8,7 +8,7 @@ import { waitFor } from '#test/support/wait-for.ts';
 /* A cluster with its mesh in 100.64.0.0/10, on a node with Tailscale's rules. The LAN's device stands for the tailnet. */
 
 const SHORT = { timeoutMs: 500 };
-/** A port that the administrator has closed to everybody, after Tailscale's rules. */
+/** A port that the administrator has closed to all clients, after Tailscale's rules. */
 const CLOSED = 81;
 
 const IPTABLES = `*filter
