@@ -1,11 +1,14 @@
 import test from 'ava';
+import { nodeView, withConditionsInVersion } from '#manager/api/convert/node.ts';
+import { NO_TLS } from '#manager/api/convert/tls-info.ts';
 import { UsageCounters } from '#manager/leader/usage-counters.ts';
 import { explainService } from '#manager/orchestrator/explain/service.ts';
-import { withConditions } from '#proto/types/conditions.ts';
+import { conditionsOf, withConditions } from '#proto/types/conditions.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import type { Cluster, NodeDescription } from '#proto/types/objects.ts';
+import type { Cluster, Node, NodeDescription } from '#proto/types/objects.ts';
 import type { ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { engineVersionOf, releaseOf } from '#proto/types/version.ts';
 import { nodeRow } from '../leader/rows.ts';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
@@ -138,4 +141,17 @@ test('rejection: the last attempt of the restart policy waits for the delay', (t
   t.is(sim.tasks(web).find(({ nodeId }) => nodeId === 'c')?.desired, TaskState.Ready);
   sim.advance(5_000);
   t.is(nodesOf(sim, web), 'c');
+});
+
+test('conditions: the API shows them, also unknown ones, with the state and release unchanged, until the node is down', (t) => {
+  const sim = cluster('a');
+  report(sim, 'a', 'Of a newer release', 'DiskFull');
+  const node = sim.view.nodes.get('a' as NodeId) as Node;
+  const version = node.description?.engine.version;
+  t.like(nodeView(withConditionsInVersion(node), NO_TLS), {
+    Description: { Engine: { EngineVersion: `${version}-DiskFull-Ofanewerrelease` } },
+    Status: { State: 'ready', Message: 'DiskFull: cause; remedy; Of a newer release: cause; remedy' },
+  });
+  t.is(releaseOf(`${engineVersionOf('0.4.0')}-DiskFull`), '0.4.0');
+  t.deepEqual(conditionsOf({ ...node, status: { state: 'down' } }), []);
 });
