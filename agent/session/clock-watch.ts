@@ -7,7 +7,7 @@ import type { NodeIdentity } from './identity.ts';
 
 export interface ClockWatchModules {
   readonly identity: Pick<NodeIdentity, 'validity'>;
-  /** Returns the addresses of the managers on other nodes, the one to ask first at the front. */
+  /** Returns the addresses of the managers on other nodes, those with an open connection at the front. */
   readonly otherManagers: () => readonly string[];
   /** Asks a manager for its time. */
   readonly askTime: (addr: string, signal: AbortSignal) => Promise<{ readonly nowMs: number }>;
@@ -25,7 +25,7 @@ export interface ClockWatchModules {
 /** A step of this node's clock, or a refused certificate, is noticed after this time. */
 const TICK_MS = 3_000;
 const ASK_EVERY_MS = 60_000;
-/** The interval while no manager agrees. */
+/** The interval while the clock is off or no manager answers. */
 const ASK_AGAIN_MS = 8_000;
 /** A leader whose clock is wrong issues one wrongly dated certificate after the other. */
 const RENEW_EVERY_MS = 300_000;
@@ -33,7 +33,7 @@ const RENEW_EVERY_MS = 300_000;
 const DATED_AHEAD_MS_MAX = 30 * 60_000;
 
 /**
- * Compares this node's clock with those of the managers, and sets the condition ClockOff if none of them agrees. While the clock
+ * Compares this node's clock with those of the managers, and sets the condition ClockOff if most of them differ. While the clock
  * is right, replaces a certificate that was issued by a wrong one.
  */
 export class ClockWatch implements AsyncDisposable {
@@ -82,7 +82,7 @@ export class ClockWatch implements AsyncDisposable {
     if (offsets.length > 0 || isAlone) this.#maybeRenew();
   }
 
-  /** Returns the offsets to the managers that answer. Asks only one if that one agrees. */
+  /** Returns the offsets to the managers that answer. Asks only two if these agree. */
   async #offsets(addrs: readonly string[], signal: AbortSignal): Promise<number[]> {
     const { askTime, clock } = this.#modules;
     const ask = (addr: string): Promise<number | undefined> =>
@@ -90,8 +90,8 @@ export class ClockWatch implements AsyncDisposable {
         (reply) => offsetFrom(reply, clock),
         () => undefined,
       );
-    const offsets = await Promise.all(addrs.slice(0, 1).map(ask));
-    if (!offsets.some(agrees)) offsets.push(...(await Promise.all(addrs.slice(1).map(ask))));
+    const offsets = await Promise.all(addrs.slice(0, 2).map(ask));
+    if (!offsets.every(agrees)) offsets.push(...(await Promise.all(addrs.slice(2).map(ask))));
     return offsets.filter((ms) => ms !== undefined);
   }
 
@@ -131,8 +131,9 @@ function agrees(aheadMs: number | undefined): boolean {
  * certificate becomes valid, the only sign if no manager names its time.
  */
 function clockProblem(offsets: readonly number[], validInMs: number): string | undefined {
-  if (offsets.some(agrees)) return undefined;
-  const [nearestMs] = offsets.toSorted((a, b) => Math.abs(a) - Math.abs(b));
+  const differing = offsets.filter((ms) => !agrees(ms));
+  if (offsets.length > 0 && differing.length <= offsets.length / 2) return undefined;
+  const [nearestMs] = differing.toSorted((a, b) => Math.abs(a) - Math.abs(b));
   if (nearestMs !== undefined) return `${offsetText(nearestMs, 'the managers')}; ${CLOCK_REMEDY}`;
   if (validInMs <= 0) return undefined;
   return `the certificate of this node is not valid yet: its clock is behind that of the manager that issued it; ${CLOCK_REMEDY}`;

@@ -85,3 +85,8 @@ test('clock watch: a root that is not valid yet is named with its remedy', async
     /root certificate of the swarm is only valid from .* "docker swarm ca --rotate"/,
   );
 });
+
+test('clock watch: a manager with the same wrong clock does not hide it', async (t) => {
+  await using node = await watching({ managers: [0, DAY_MS, DAY_MS] });
+  t.regex(node.message() ?? '', /about 1 day behind/);
+});
