@@ -5,6 +5,7 @@ import { signalDaemon } from '#deploy/local/daemon.ts';
 import { hostAddress } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/run.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { checkReady, usualWarnings } from './checks.ts';
 import type { Lab } from './lab.ts';
 import { delayLink, dropArriving, inNode, setAddress } from './links.ts';
 import { MANAGERS, NODES, type Targets, WORKERS } from './plan.ts';
@@ -165,7 +166,9 @@ export const FAULTS = {
     async begin(lab, [node], end, { clockOffsetSeconds }) {
       await lab.server(node).stop('SIGTERM');
       await lab.server(node).startWithClock(0);
-      await waitFor('all nodes are ready', () => lab.cluster.allReady('m1'));
+      await waitFor('all nodes are ready', async () =>
+        checkReady(lab.cluster, await usualWarnings(lab.cluster)),
+      );
       lab.server(node).setClock(clockOffsetSeconds);
       end.defer(() => lab.server(node).setClock(0));
     },
