@@ -1,8 +1,9 @@
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { ChangeOf } from '../store/changes.ts';
+import type { ReplicatedStore } from '../store/store.ts';
 import type { StoreClock } from '../store/store-clock.ts';
-import type { Store, StoreView } from '../store/view.ts';
+import type { StoreView } from '../store/view.ts';
 
 type Shift = ChangeOf<'shiftTimes'>;
 
@@ -10,7 +11,7 @@ type Shift = ChangeOf<'shiftTimes'>;
 const TASKS_MAX = 50_000;
 
 export interface ClockStepsModules {
-  readonly store: Pick<Store, 'view' | 'update'>;
+  readonly store: Pick<ReplicatedStore, 'view' | 'update' | 'keepsOrder'>;
   readonly clock: Pick<StoreClock, 'wallMs' | 'startedAtMs' | 'takeMachineTime'>;
   readonly log: Log;
 }
@@ -30,6 +31,8 @@ export class ClockSteps {
   /** Must run between passes of the controllers. Returns true if times may have changed. Never rejects. */
   async maybeShift(): Promise<boolean> {
     const { store, clock } = this.#modules;
+    // A write that the shift overtook would keep its old date. The store's clock stays steady until a later pass.
+    if (!store.keepsOrder()) return false;
     const byMs = clock.takeMachineTime();
     if (byMs !== 0) await this.#write({ kind: 'shiftTimes', byMs, afterMs: 0 });
     if (this.#hasCheckedRows && byMs === 0) return false;

@@ -128,6 +128,11 @@ export class Proposer {
     });
   }
 
+  /** Whether a large transaction waits, which transactions submitted now would overtake. */
+  get hasLarge(): boolean {
+    return this.#large.length > 0;
+  }
+
   /** Fails all pending transactions. */
   stop(): void {
     this.#stopped = true;

@@ -63,6 +63,11 @@ export class ReplicatedStore implements Store, AsyncDisposable {
     return this.#timed(this.#writeSeconds, () => this.#proposer.submit({ atMs, expects, changes }));
   }
 
+  /** Whether a write would be applied after all that were made before it. */
+  keepsOrder(): boolean {
+    return !this.#proposer.hasLarge;
+  }
+
   subscribe(applied: (batch: EventBatch) => void): () => void {
     return this.#modules.machine.subscribe(applied);
   }
