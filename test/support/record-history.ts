@@ -4,13 +4,13 @@
  */
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
 import type { CommittedEntry } from '#manager/consensus/consensus.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { decodeEntry, decodeParts, type LoggedTransaction } from '#manager/store/log-entry.ts';
 import { NO_PARTS, updateParts } from '#manager/store/parts.ts';
 import { assert } from '#proto/base/assert.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
+import fc from '#test/support/fast-check.ts';
 import { anyTransactions } from './arbitrary/changes.ts';
 import { openTestStore, type TestStore } from './local-log.ts';
 import { settlePromises } from './virtual-clock.ts';

@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import fc from 'fast-check';
 import {
   type ConfChange,
   ConfChangeError,
@@ -30,6 +29,7 @@ import {
   runScript,
   type ScriptCase,
 } from '../testing/index.ts';
+import fc from './fast-check.ts';
 
 const SCRIPTS = join(import.meta.dirname, 'data', 'confchange', 'testdata');
 

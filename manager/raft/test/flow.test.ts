@@ -1,8 +1,8 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { type Message, MessageType } from '../src/index.ts';
 import { Inflights } from '../src/membership/inflights.ts';
 import { Network } from '../testing/index.ts';
+import fc from './fast-check.ts';
 import { type SingleMember, singleLeader, singleMember } from './single.ts';
 
 const BYTES = new Uint8Array(100);

@@ -1,5 +1,4 @@
 import test from 'ava';
-import fc from 'fast-check';
 import {
   CompactedError,
   type Entry,
@@ -12,6 +11,7 @@ import {
 } from '../src/index.ts';
 import { EntryList } from '../src/log/entry-list.ts';
 import { RaftLog } from '../src/log/raft-log.ts';
+import fc from './fast-check.ts';
 import { entriesOf, singleMember } from './single.ts';
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;

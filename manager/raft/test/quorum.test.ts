@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import fc from 'fast-check';
 import { quorumReached, quorumVote, type VoteResult, type Voters } from '../src/membership/quorum.ts';
 import type { PeerId } from '../src/types.ts';
 import { describeQuorum, runScript, type ScriptCase } from '../testing/index.ts';
+import fc from './fast-check.ts';
 
 const SCRIPTS = join(import.meta.dirname, 'data', 'quorum', 'testdata');
 const RESULTS: Record<VoteResult, string> = { pending: 'VotePending', won: 'VoteWon', lost: 'VoteLost' };

@@ -1,9 +1,9 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { MessageType, type ReadState } from '../src/index.ts';
 import { leaseHolds } from '../src/messages/leader-reads.ts';
 import { PendingReads } from '../src/messages/pending-reads.ts';
 import { Network } from '../testing/index.ts';
+import fc from './fast-check.ts';
 import { type SingleMember, singleLeader, singleMember } from './single.ts';
 
 const CONTEXT = Uint8Array.of(1, 2, 3);

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import type { Change, Expectation, TableName } from '#manager/store/changes.ts';
 import {
   type AttachmentId,
@@ -13,6 +12,7 @@ import {
 import type { JobSchedule } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import fc from '#test/support/fast-check.ts';
 import {
   anyAttachment,
   anyCluster,

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import type {
   AssignedFile,
   AssignedTask,
@@ -33,6 +32,7 @@ import type {
 } from '#proto/types/objects.ts';
 import type * as specs from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
+import fc from '#test/support/fast-check.ts';
 
 import {
   anyId,

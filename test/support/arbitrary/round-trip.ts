@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
 import type { Converter } from '#proto/convert/shape.ts';
 import type { Messages } from '#proto/gen/shoal.ts';
 import { decode, type EncodableMessage, encode, type MessageName } from '#proto/rpc/codec.ts';
+import fc from '#test/support/fast-check.ts';
 
 /** Returns the value after encoding and decoding. */
 export function roundTrip<Domain, Name extends MessageName>(

@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import type { Id } from '#proto/types/ids.ts';
 import type { ServiceSettings } from '#proto/types/objects.ts';
 import type * as specs from '#proto/types/specs.ts';
+import fc from '#test/support/fast-check.ts';
 
 /*
  * Random values of all specs, and the generators that they consist of: optional fields may be absent, lists and

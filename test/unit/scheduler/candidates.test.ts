@@ -1,5 +1,4 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { Edition } from '#proto/types/edition.ts';
 import type { Node, Revision } from '#proto/types/objects.ts';
 import { Candidates } from '#scheduler/candidates.ts';
@@ -7,6 +6,7 @@ import { demandOf } from '#scheduler/demand.ts';
 import { fits } from '#scheduler/filters.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
 import { NodeLoads } from '#scheduler/node-loads.ts';
+import fc from '#test/support/fast-check.ts';
 import { nodeRow } from '../manager/leader/rows.ts';
 
 const DEMAND = demandOf({

@@ -1,6 +1,6 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { NumberHeap } from '#scheduler/number-heap.ts';
+import fc from '#test/support/fast-check.ts';
 
 const keys = fc.array(fc.integer({ min: 0, max: 5 }), { maxLength: 40 });
 

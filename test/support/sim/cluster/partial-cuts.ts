@@ -8,7 +8,7 @@ import { pick } from './random-specs.ts';
 /** Longer than a new leader waits for a node that no manager reports. */
 const WATCHED_MS = 40_000;
 const CHECK_EVERY_MS = 1_000;
-/** Of one node. Round trips between two such nodes take four times as long. */
+/** The delay of one node. Round trips between two such nodes take four times as long. */
 const DISTANCE_MS_MAX = 85;
 
 const DIRECTIONS = ['from', 'to', 'from and to'] as const;

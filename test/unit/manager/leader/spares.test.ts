@@ -1,5 +1,4 @@
 import test from 'ava';
-import fc from 'fast-check';
 import type { MemberStatus } from '#manager/consensus/consensus.ts';
 import { UnreachableManagers } from '#manager/leader/absences.ts';
 import { roleDuties } from '#manager/leader/roles.ts';
@@ -9,6 +8,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { NodeRole, NodeState } from '#proto/types/states.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
+import fc from '#test/support/fast-check.ts';
 import { openTestStoreWith, type TestStore } from '#test/support/local-log.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
 

@@ -1,6 +1,6 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { StreamMerger, type TimedRecord } from '#manager/logs/merge.ts';
+import fc from '#test/support/fast-check.ts';
 import { settlePromises, VirtualClock } from '#test/support/virtual-clock.ts';
 
 const at = (ns: number, bytes = 1): TimedRecord => ({ atNs: BigInt(ns), data: new Uint8Array(bytes) });

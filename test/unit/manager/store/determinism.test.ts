@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
-import fc from 'fast-check';
 import { applyTransaction, type Outcome } from '#manager/store/apply/transaction.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { hashOf } from '#manager/store/hash.ts';
@@ -9,6 +8,7 @@ import { StoreMachine } from '#manager/store/machine.ts';
 import { TABLES, Tables } from '#manager/store/tables.ts';
 import { TablesDraft } from '#manager/store/tables-view.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
+import fc from '#test/support/fast-check.ts';
 import { anyChange, anyTransaction, anyTransactions } from '../../../support/arbitrary/changes.ts';
 
 const runs = { numRuns: 100 };

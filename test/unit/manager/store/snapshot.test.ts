@@ -1,5 +1,4 @@
 import test from 'ava';
-import fc from 'fast-check';
 import type { Change } from '#manager/store/changes.ts';
 import { hashOf } from '#manager/store/hash.ts';
 import { readSnapshot, writeSnapshot } from '#manager/store/snapshot.ts';
@@ -7,6 +6,7 @@ import type { Tables } from '#manager/store/tables.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
+import fc from '#test/support/fast-check.ts';
 import { anyTransactions } from '../../../support/arbitrary/changes.ts';
 import { createTask, N1, putNode, putService, S1, Sandbox, specOf, statusOf } from './fixtures.ts';
 

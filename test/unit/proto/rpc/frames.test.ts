@@ -1,7 +1,7 @@
 import test from 'ava';
-import fc from 'fast-check';
 import type { ShoalError } from '#proto/base/errors.ts';
 import { FrameReader, frameOf } from '#proto/rpc/frames.ts';
+import fc from '#test/support/fast-check.ts';
 
 /** Splits bytes into pieces of these sizes; the last piece is the rest. */
 function cut(bytes: Buffer, sizes: readonly number[]): Buffer[] {

@@ -1,8 +1,8 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { codeOf } from '#proto/base/errors.ts';
 import { executeTemplate } from '#proto/types/go-template.ts';
 import { expandTemplate, expandTemplates, type TemplateFacts } from '#proto/types/task-template.ts';
+import fc from '#test/support/fast-check.ts';
 
 const FACTS: TemplateFacts = {
   service: { id: 'svc1', name: 'web', labels: { tier: 'front', 'com.x': 'y' } },

@@ -1,9 +1,9 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { parseArchiveManifest } from '#agent/core/image/archives/docker-manifest.ts';
 import { ociLayerOf, parseImageConfig, parseIndex, parseManifest } from '#agent/core/image/oci.ts';
 import { choosePlatform, configPlatform, HOST_PLATFORM } from '#agent/core/image/platform.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import fc from '#test/support/fast-check.ts';
 
 const DIGEST = `sha256:${'ab'.repeat(32)}`;
 const LAYER = { mediaType: 'application/vnd.oci.image.layer.v1.tar+gzip', digest: DIGEST, size: 9 };

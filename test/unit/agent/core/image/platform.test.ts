@@ -1,5 +1,4 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { chainIds, isDigest, sha256Of } from '#agent/core/image/digest.ts';
 import { manifestTypeOf, parseImageConfig, parseIndex, parseManifest } from '#agent/core/image/oci.ts';
 import { matchesPattern } from '#agent/core/image/pattern.ts';
@@ -12,6 +11,7 @@ import {
   samePlatform,
 } from '#agent/core/image/platform.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import fc from '#test/support/fast-check.ts';
 
 const DIGEST = `sha256:${'ab'.repeat(32)}`;
 

@@ -1,5 +1,4 @@
 import test from 'ava';
-import fc from 'fast-check';
 import {
   familiarName,
   fullName,
@@ -9,6 +8,7 @@ import {
   withDefaultTag,
 } from '#agent/core/image/reference.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import fc from '#test/support/fast-check.ts';
 
 const HEX = 'ab'.repeat(32);
 

@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
-import fc from 'fast-check';
 import { decodeBody } from '#manager/api/convert/fields.ts';
 import { withoutLaterFields } from '#manager/api/convert/gates.ts';
 import { serviceSpec } from '#manager/api/convert/service-spec.ts';
@@ -10,6 +9,7 @@ import { withAuth } from '#manager/control/registry-auth.ts';
 import { codeOf, type FailureCode, messageOf } from '#proto/base/errors.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { anyServiceSpec } from '#test/support/arbitrary/specs.ts';
+import fc from '#test/support/fast-check.ts';
 
 type Json = Record<string, unknown>;
 

@@ -1,8 +1,8 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { CompactedError, type Entry, MemoryStorage, type Snapshot, UnavailableError } from 'raft-ts';
 import { LogStorage } from '#manager/consensus/log/log-storage.ts';
 import { NO_MEMBERSHIP } from '#manager/consensus/log/membership.ts';
+import fc from '#test/support/fast-check.ts';
 import { withCode } from '../support/sim-disk.ts';
 import { entries, entry, WalHarness } from '../support/wal.ts';
 

@@ -1,10 +1,10 @@
 import test from 'ava';
-import fc from 'fast-check';
 import type { EntryType, Message, MessageType } from 'raft-ts';
 import { NO_MEMBERSHIP } from '#manager/consensus/log/membership.ts';
 import { encodeBatch } from '#manager/consensus/peers/batch-frame.ts';
 import { decodeFrame, encodeFrame, messageFromWire, messageToWire } from '#manager/consensus/peers/wire.ts';
 import { snapshotOf } from '#manager/consensus/snapshots/snapshot-info.ts';
+import fc from '#test/support/fast-check.ts';
 
 /* Numbers at which the length of their encoding changes, up to the largest. */
 const number = fc.oneof(

@@ -1,6 +1,6 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { toChunks, toPieces } from '#manager/consensus/snapshots/chunk-stream.ts';
+import fc from '#test/support/fast-check.ts';
 
 async function* cut(bytes: Uint8Array, sizes: readonly number[]): AsyncGenerator<Uint8Array> {
   let at = 0;

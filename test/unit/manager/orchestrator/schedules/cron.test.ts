@@ -1,8 +1,8 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { parseCron } from '#manager/orchestrator/schedules/cron.ts';
 import { nextTime } from '#manager/orchestrator/schedules/next-time.ts';
 import { messageOf } from '#proto/base/errors.ts';
+import fc from '#test/support/fast-check.ts';
 
 /** The next scheduled times after `from`, as ISO 8601 to the minute. */
 function times(expression: string, zone: string, from: string, count: number): string[] {

@@ -1,10 +1,10 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { Slab } from '#manager/store/tasks/slab.ts';
 import { StringTable } from '#manager/store/tasks/string-table.ts';
 import { decodeTask, encodeBody } from '#manager/store/tasks/task-body.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import type { Task } from '#proto/types/objects.ts';
+import fc from '#test/support/fast-check.ts';
 import { anyTask } from '../../../../support/arbitrary/objects.ts';
 
 function throughBytes(task: Task, words: StringTable): Task {

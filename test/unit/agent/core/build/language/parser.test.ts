@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import fc from 'fast-check';
 import { DockerfileError, type DockerfileNode, parseDockerfile } from '#agent/core/build/language/parser.ts';
+import fc from '#test/support/fast-check.ts';
 
 const DATA = join(import.meta.dirname, '../../../../../data/buildkit/parser');
 

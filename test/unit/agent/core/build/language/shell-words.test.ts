@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import fc from 'fast-check';
 import { expandWord, expandWords } from '#agent/core/build/language/shell-words.ts';
+import fc from '#test/support/fast-check.ts';
 
 const DATA = join(import.meta.dirname, '../../../../../data/buildkit/shell');
 const BACKSLASH = { escape: '\\' };

@@ -1,7 +1,7 @@
 import test from 'ava';
-import fc from 'fast-check';
 import { IgnorePatterns } from '#agent/core/build/tree/ignore.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import fc from '#test/support/fast-check.ts';
 
 const CASES: readonly [patterns: string, path: string, ignored: boolean][] = [
   ['*.md', 'README.md', true],
