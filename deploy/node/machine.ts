@@ -21,7 +21,7 @@ import { hostWarnings } from './config/hosts.ts';
 import type { RemappedOpts } from './config/userns-remap.ts';
 import { DamageNotes } from './data-root/damage-notes.ts';
 import { checkLayout } from './data-root/layout.ts';
-import { missingFolders } from './data-root/missing-folders.ts';
+import { missingFolders, missingImages } from './data-root/missing-folders.ts';
 import { Reserve } from './data-root/reserve.ts';
 import { DataRootWatch } from './data-root/watch.ts';
 import { runtimeProgram } from './program-versions.ts';
@@ -77,6 +77,7 @@ export async function openMachine(
   const [reserve, damage] = [new Reserve(opts.dataRoot), new DamageNotes(opts.dataRoot, { log })];
   checkLayout(opts.dataRoot);
   reserve.makeRoom('start');
+  for (const note of missingImages(opts.dataRoot)) damage.add(note);
   const conditions = new Conditions({ log });
   const network = stack.use(
     await openNodeNetwork(

@@ -12,6 +12,9 @@ import { waitFor } from '#test/support/wait-for.ts';
 const OPAQUE =
   /^(image\/(l\/[^/]+|trash|tmp|build)|containers\/[^/]+\/(upper|work)|volumes\/[^/]+\/_data|reserve)$/;
 
+/** A regular expression that chooses paths; all of them take some minutes. */
+const PATHS = process.env['SHOAL_TEST_PATHS'] ?? '';
+
 /** Returns every path that the daemon keeps, so that files of later releases are tested, too. */
 function pathsIn(root: string, folder = ''): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
@@ -55,18 +58,22 @@ async function furnish(cluster: E2eCluster): Promise<void> {
   const id = await cluster.docker('w1', 'inspect', '--format', '{{.Id}}', 'kept');
   writeFileSync(join(dataRoot, 'containers', id, 'upper/own'), 'in the container\n');
   writeFileSync(join(dataRoot, 'volumes/data/_data/own'), 'in the volume\n');
+  // A stop writes the descriptions of new layers.
+  await cluster.stop('w1');
+  await cluster.start('w1');
   await cluster.docker('w1', 'start', '--attach', 'kept');
+  await waitFor('the worker is ready', () => cluster.allReady('m1'));
   await cluster.kill('w1');
 }
 
 test('damaged worker: after any damage to any of its files, it works as before or names the file', async (t) => {
-  t.timeout(30 * 60_000);
+  t.timeout(60 * 60_000);
   await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
     await furnish(cluster);
     const [{ dataRoot }, whole] = [cluster.node('w1'), join(cluster.folder, 'whole')];
     execFileSync('cp', ['-a', dataRoot, whole]);
     const unexplained: string[] = [];
-    for (const path of pathsIn(whole).filter((one) => one.match(process.env['SHOAL_TEST_PATHS'] ?? '')))
+    for (const path of pathsIn(whole).filter((one) => one.match(PATHS)))
       for (const [name, damage] of Object.entries(
         statSync(join(whole, path)).isFile() ? FILE_DAMAGES : FOLDER_DAMAGES,
       )) {

@@ -1,4 +1,4 @@
-import { closeSync, mkdirSync, openSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ContainerConfig } from '../containers/container-types.ts';
@@ -103,6 +103,8 @@ export class RootFilesystems {
     // After a power loss, layers may have to be unpacked again.
     await this.#images.unpacked(imageId);
     const writable = { upper: this.upper(containerId), work: this.work(containerId) };
+    // Only overlayfs uses this folder, so a lost one is no loss.
+    if (!existsSync(writable.work)) mkdirSync(writable.work, { recursive: true, mode: 0o755 });
     const layers = { lowers: [...this.#images.layers(imageId), this.mountPoints], writable };
     await mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target);
   }

@@ -1,5 +1,14 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert } from '#proto/base/assert.ts';
@@ -79,7 +88,8 @@ export class LayerStore {
   #load(file: string): void {
     try {
       const { synced, ...layer } = JSON.parse(readFileSync(join(this.#root, file), 'utf8')) as Description;
-      if (!existsSync(join(this.#root, layer.name))) return;
+      if (`${layer.name}${DESCRIPTION}` !== file) return;
+      if (!statSync(join(this.#root, layer.name), { throwIfNoEntry: false })?.isDirectory()) return;
       this.#layers.set(layer.chainId, layer);
       if (!synced) this.#unverified.add(layer.chainId);
     } catch (error) {

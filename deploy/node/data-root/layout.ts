@@ -7,7 +7,8 @@ import { entryNames } from '../config/own-files.ts';
 
 /** The daemon creates these again, or finds by itself what is lost with them. */
 const REBUILT = [
-  ...['damaged.txt', 'reserve/', 'tmp/', 'seccomp/', 'seccomp/*.bpf'],
+  ...['damaged.txt', 'reserve/', 'tmp/', 'seccomp/', 'seccomp/*'],
+  ...['upper/', 'work/', 'container.log'].map((path) => `containers/*/${path}`),
   ...['engine/lock', 'engine/engine.db-shm', 'engine/engine.serial'],
   ...['', 'dev/', 'etc/', 'proc/', 'sys/', '.dockerenv', 'etc/*'].map((path) => `mount-points/${path}`),
   ...['oci-layout', 'index.json', 'tmp/', 'trash/', 'build/', 'l/', 'l/*.json'].map(

@@ -3,14 +3,24 @@ import { basename, dirname, join } from 'node:path';
 import type { EngineParts } from '#agent/core/parts.ts';
 import { entryNames } from '../config/own-files.ts';
 
-/** Returns a note for each folder that the engine's state needs and that does not exist. */
+/** The engine's fact that the node has had a session in a swarm, and has not left it since. */
+export const IN_SWARM = 'in-swarm';
+
+/** Returns a note if the image store is gone. Call it before the store is opened, which creates it. */
+export function missingImages(dataRoot: string): string[] {
+  const folder = join(dataRoot, 'image');
+  if (existsSync(folder) || !existsSync(join(dataRoot, 'engine/engine.db'))) return [];
+  return [`${folder} was missing, with all images of this node: pull or build them again`];
+}
+
+/** Returns a note for each folder that the engine's state needs and that does not exist. A lost swarm is noted once. */
 export function missingFolders(
   dataRoot: string,
   { state, volumes, containers, rootfs }: EngineParts,
 ): string[] {
   const swarm = join(dataRoot, 'swarm');
-  // A node that leaves a swarm deletes its tasks first.
-  const hasLostSwarm = !existsSync(swarm) && state.tasks.all().length > 0;
+  const hasLostSwarm = !existsSync(swarm) && state.facts.get(IN_SWARM) !== undefined;
+  if (hasLostSwarm) state.facts.delete(IN_SWARM);
   return [
     ...containers
       .all()

@@ -16,6 +16,7 @@ import type { NodeAssignments } from '#proto/types/assignments.ts';
 import { conditionText, withConditions } from '#proto/types/conditions.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import { isBarring } from '#scheduler/conditions.ts';
+import { IN_SWARM } from '../data-root/missing-folders.ts';
 import type { Machine } from '../machine.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 
@@ -88,6 +89,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     ),
   );
   const { session } = membership;
+  void session.begun.then(() => session.status().manager && noteMembership(modules));
   stack.use(openClockWatch(membership, { ...modules, conditions }));
   const describeAgain = (): void => {
     try {
@@ -175,6 +177,7 @@ export async function clearTasks(
   await executor.sweep(new Set(), signal).catch((error: unknown) => {
     log.warn('cannot remove every container of the swarm, leaving it anyway', { err: error });
   });
+  machine.engine.parts.state.facts.delete(IN_SWARM);
   await disconnectContainers({ machine, log });
   await machine.network.applyCluster(undefined);
 }
@@ -192,6 +195,15 @@ export async function disconnectContainers({
       err: error,
     });
   });
+}
+
+function noteMembership({ machine, log }: AgentModules): void {
+  const { facts } = machine.engine.parts.state;
+  try {
+    if (facts.get(IN_SWARM) === undefined) facts.put(IN_SWARM, true);
+  } catch (err) {
+    log.warn('cannot store that this node is in a swarm', { err });
+  }
 }
 
 function refusalOf({ dataRoot, conditions }: Machine): string | undefined {
