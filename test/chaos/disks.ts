@@ -1,14 +1,9 @@
-import { closeSync, mkdirSync, openSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import koffi from 'koffi';
 import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+import { cutPowerOf } from '#test/support/power-loss.ts';
 
 const DISK_SIZE = '400M';
-/** From linux/ext4.h: stop the file system, and write neither data nor journal. */
-const EXT4_IOC_SHUTDOWN = 0x8004587d;
-const GOING_FLAGS_NOLOGFLUSH = 2;
-
-const ioctl = koffi.load('libc.so.6').func('int ioctl(int fd, unsigned long request, const uint32_t *flags)');
 
 /** An ext4 file system in a file, so that its faults do not reach the machine's disk. */
 export class Disk implements AsyncDisposable {
@@ -55,13 +50,7 @@ export class Disk implements AsyncDisposable {
 
   /** Discards all data that was not synced, as a loss of power does. */
   cutPower(): void {
-    const fd = openSync(this.#target, 'r');
-    try {
-      if (ioctl(fd, EXT4_IOC_SHUTDOWN, [GOING_FLAGS_NOLOGFLUSH]) !== 0)
-        throw new Error(`cannot shut down the file system at ${this.#target}: errno ${koffi.errno()}`);
-    } finally {
-      closeSync(fd);
-    }
+    cutPowerOf(this.#target);
   }
 
   /** Mounts what the disk kept after `cutPower`. A copy, because another mount namespace may hold the old mount. */

@@ -10,6 +10,14 @@ const NO_LOG_FLUSH = 2;
 
 const ioctl = koffi.load('libc.so.6').func('int ioctl(int, unsigned long, const uint32_t *)');
 
+/** From now on nothing of the ext4 file system at this path reaches its disk, and every call on it fails. */
+export function cutPowerOf(path: string): void {
+  const folder = openSync(path, 'r');
+  const result = ioctl(folder, SHUTDOWN, Uint32Array.of(NO_LOG_FLUSH)) as number;
+  closeSync(folder);
+  if (result !== 0) throw new Error(`cannot shut down ${path}: errno ${koffi.errno()}`);
+}
+
 /** An ext4 file system in a file of its own, which can lose what was not synced. */
 export class LosingDisk implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'shoal-test-power-'));
@@ -22,12 +30,8 @@ export class LosingDisk implements Disposable {
     this.#mount();
   }
 
-  /** From now on nothing reaches the disk, and every call on the file system fails. */
   losePower(): void {
-    const folder = openSync(this.path, 'r');
-    const result = ioctl(folder, SHUTDOWN, Uint32Array.of(NO_LOG_FLUSH)) as number;
-    closeSync(folder);
-    if (result !== 0) throw new Error(`cannot shut down ${this.path}: errno ${koffi.errno()}`);
+    cutPowerOf(this.path);
   }
 
   /** Mounts what has reached the disk. A copy, because another mount namespace may still hold the old file system. */

@@ -1,8 +1,9 @@
 import { closeSync, existsSync, mkdirSync, openSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { ContainerConfig } from '../containers/container-types.ts';
 import type { Platform } from '../image/oci.ts';
+import { syncToDisk } from '../linux/files/durable.ts';
 import { folderBytes } from '../linux/files/folder.ts';
 import { unmountIfMounted } from '../linux/files/mounts.ts';
 import { mappedLayers, mountOverlay, mountOverlayAsync } from '../linux/files/overlay.ts';
@@ -82,6 +83,9 @@ export class RootFilesystems {
     for (const image of images) await this.#images.unpacked(image);
     for (const folder of [this.upper(containerId), this.work(containerId)])
       mkdirSync(folder, { recursive: true, mode: 0o755 });
+    // After a power loss, the container's record must not be there without its folder.
+    const folder = this.folder(containerId);
+    await Promise.all([folder, dirname(folder)].map(syncToDisk));
   }
 
   /**

@@ -133,6 +133,7 @@ export class LocalVolumes {
     this.#modules.table.put(record.name, record);
     try {
       mkdirSync(this.path(record.name), { recursive: true });
+      for (const folder of [join(this.#folder, record.name), this.#folder]) syncToDiskNow(folder);
     } catch (error) {
       this.#modules.table.delete(record.name);
       throw error;
