@@ -1,6 +1,6 @@
 /*
  * Finds the ends of frames in a zstd stream (RFC 8878, section 3.1). Node's decoder stops without an error at a frame
- * that ends in the middle of a chunk (nodejs/node issue 64741), and continues only if each frame begins a new chunk.
+ * that ends in the middle of a chunk (nodejs/node#64741), and continues only if each frame begins a new chunk.
  */
 
 const FRAME_MAGIC = 0xfd2fb528;

@@ -35,15 +35,15 @@ function running(overrides: Partial<ContainerStorage>) {
   return { container, exits, reported };
 }
 
-test("exit: if it cannot be recorded, the container's resources are kept so that it is found again", async (t) => {
+test('exit: if the disk takes no write, the container does not count as running any more', async (t) => {
   const { container, exits, reported } = running({
     write: () => {
       throw new Error('no space left');
     },
   });
-  await t.throwsAsync(exits.handleExit(container, END), { message: 'no space left' });
-  t.deepEqual(reported, []);
-  t.true(container.hasProcess);
+  await exits.handleExit(container, END);
+  t.deepEqual(reported.toSorted(), ['cleared', 'error', 'event']);
+  t.like(container.run, { status: 'exited', exitCode: 3 });
 });
 
 test('exit: reported after it is on disk, and also if the disk write fails', async (t) => {
