@@ -9,7 +9,8 @@ test.serial(
 );
 
 test.serial('replay: the same seed gives the same history', async (t) => {
-  const traces = await Promise.all([traceOf(7), traceOf(7), traceOf(8)]);
+  // In turn, as in `npm run sim`: histories at the same time would share the queue of `yieldToEventLoop`.
+  const traces = [await traceOf(7), await traceOf(7), await traceOf(8)];
   t.deepEqual(traces[0], traces[1]);
   t.notDeepEqual(traces[0], traces[2]);
 });

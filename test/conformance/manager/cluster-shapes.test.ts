@@ -24,6 +24,9 @@ const recorded = JSON.parse(
 const NOT_RECORDED =
   /Engine\.Labels|EnableIPv4|GenericResources|Warnings|VirtualIPs|UpdateStatus|Window|ServiceStatus|\.Spec\.Mode$/;
 
+/** Fields that only Shoal has. */
+const OWN = ['.MeshAddrPool'];
+
 const FULL = {
   Labels: { a: 'b' },
   TaskTemplate: {
@@ -93,7 +96,7 @@ function compare(t: ExecutionContext, operation: string, answer: unknown): void 
   t.truthy(shape, operation);
   const ours = flatten(answer);
   for (const [path, types] of ours) {
-    if (path === '' || NOT_RECORDED.test(path)) continue;
+    if (path === '' || NOT_RECORDED.test(path) || OWN.includes(path)) continue;
     const theirs = known(operation, path);
     t.truthy(theirs, `${operation}: Docker has no ${path}`);
     for (const type of types) t.true(type in (theirs ?? {}), `${operation}: ${path} is never ${type}`);
