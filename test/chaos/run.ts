@@ -20,6 +20,8 @@ import { Writer } from './writer.ts';
 const HEAL_MS_MAX = 30_000;
 /** An update that a fault has interrupted may have to wait for restart delays and for absent nodes. */
 const CONVERGE_MS_MAX = 90_000;
+/** The kernel keeps the link of a removed container while it repeats packets to a lost peer: for about 100 seconds. */
+const REMOVAL_MS_MAX = 150_000;
 /** Between two requests to one node. */
 const REQUEST_PAUSE_MS = 100;
 
@@ -68,7 +70,7 @@ export class ChaosRun implements AsyncDisposable {
     await this.#checkWrites();
     await this.#restartUnderLoad(round.operator);
     await this.#workload.remove();
-    await waitFor('nothing has leaked', () => checkNothingLeaked(cluster, this.#idle), CONVERGE_MS_MAX);
+    await waitFor('nothing has leaked', () => checkNothingLeaked(cluster, this.#idle), REMOVAL_MS_MAX);
     return healMs;
   }
 
