@@ -232,7 +232,7 @@ test('groups: subgroups that a container created are deleted with it', async (t)
   const path = isV2 ? '' : '/pids';
   const { exitCode, output } = await inside(
     id,
-    `mount -o remount,rw /sys/fs/cgroup${path} 2>/dev/null; g=/sys/fs/cgroup${path}$(test -d /sys/fs/cgroup${path}/shoal && grep ${isV2 ? '^0:' : ':pids:'} /proc/self/cgroup | cut -d: -f3); mkdir -p $g/mine/below && (sleep 1003 & echo $! > $g/mine/below/cgroup.procs)`,
+    `mount -o remount,rw /sys/fs/cgroup${path} 2>/dev/null; g=/sys/fs/cgroup${path}$(test -d /sys/fs/cgroup${path}/shoal && grep ${isV2 ? '^0:' : ':pids:'} /proc/self/cgroup | cut -d: -f3); mkdir -p $g/mine/below && setsid sh -c 'sleep 1003 & echo $! > $0' $g/mine/below/cgroup.procs; exit $?`,
   );
   t.is(exitCode, 0, output);
   t.is(groupOf(id).processes().length, 2);
