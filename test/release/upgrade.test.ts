@@ -38,8 +38,11 @@ test('upgrade: no request fails and no container restarts while nodes change to 
     await replace(first);
     await replace(first, OLD);
     await replace(first);
-    const refused = await cluster.try(first, 'config', 'create', 'greeting', '/etc/hostname');
-    t.regex(refused.err, /cannot read secrets or configs: upgrade to Shoal/);
+    // The stand-in is a release without configs.
+    if (FOLDER === undefined) {
+      const refused = await cluster.try(first, 'config', 'create', 'greeting', '/etc/hostname');
+      t.regex(refused.err, /cannot read secrets or configs: upgrade to Shoal/);
+    }
     for (const name of [second, leader, 'w1']) await replace(name);
     await waitFor('the new managers accept a config', async () => {
       return (await cluster.try(first, 'config', 'create', 'greeting', '/etc/hostname')).code === 0;
