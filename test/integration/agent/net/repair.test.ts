@@ -88,6 +88,8 @@ function lines(output: string): string {
   const text = output
     .replace(/@if\d+/g, '')
     .replace(/ +/g, ' ')
+    // The kernel takes up to a second to turn the state of a new link that is up from UNKNOWN to UP.
+    .replace(/ UNKNOWN /g, ' UP ')
     .replace(/^(v\S+ \S+) \S+/gm, '$1');
   const isOurs = (line: string): boolean => !line.includes(' self permanent') || line.includes(' dst ');
   return text
