@@ -19,6 +19,8 @@ const folder = mkdtempSync(join(tmpdir(), 'shoal-nat-'));
 const cli = new DockerCli(name);
 const ROUTER = namespaceOf(name, 'router');
 const [first, second] = [nodeOf(1), nodeOf(2)];
+/** An absolute path, because an npm package has a program of the same name. */
+const NFT = '/usr/sbin/nft';
 /** That of Google's cloud. */
 const MTU = 1460;
 const NAT = `table ip nat {
@@ -76,7 +78,7 @@ test.before(async () => {
     );
   }
   await runCommand(['ip', 'netns', 'exec', ROUTER, 'sysctl', '-w', 'net.ipv4.ip_forward=1']);
-  await runCommand(['ip', 'netns', 'exec', ROUTER, 'nft', '-f', '-'], NAT);
+  await runCommand(['ip', 'netns', 'exec', ROUTER, NFT, '-f', '-'], NAT);
   const context = busyboxContext(join(folder, 'context'));
   for (const node of [first, second]) {
     await startDaemon(node);
