@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { Platform } from '#proto/types/specs.ts';
 import {
@@ -90,10 +90,6 @@ export function textOf(constraint: Constraint): string {
     return `${key} ${operator} ${operator.endsWith('in') ? `(${value})` : value}`.trim();
   });
   return texts.join(` ${OR} `);
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }
 
 /** Whether a node meets all constraints. */

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { checkKnownLabel, itemsOf, type KnownLabel } from '#proto/types/known-labels.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
@@ -109,8 +109,4 @@ function isRelation(text: string): boolean {
   return (
     /^[a-z0-9][\w.-]*$/i.test(service) && more.length === 0 && (label === undefined || isNodeLabel(label))
   );
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { fieldNames, type JsonObject } from '#proto/http/json-names.ts';
 
 /*
@@ -86,8 +86,7 @@ function readMap(value: unknown, each: FieldType, at: string): JsonObject {
 
 function mismatch(value: unknown, at: string, type: string): ShoalError {
   const found = Array.isArray(value) ? 'array' : typeof value === 'boolean' ? 'bool' : typeof value;
-  return new ShoalError(
-    'INVALID_ARGUMENT',
+  return invalid(
     `json: cannot unmarshal ${value === null ? 'null' : found} into Go struct field ${at} of type ${type}`,
   );
 }

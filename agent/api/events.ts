@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { type Filters, matchesFilter, parseFilters, parseMoment } from '#proto/http/filters.ts';
 import { type ApiRequest, type Reply, type Route, streamReply } from '#proto/http/types.ts';
 import type { EngineEvent } from '../core/events.ts';
@@ -19,7 +20,6 @@ const KEYS = [
   'type',
   'volume',
 ];
-const NS_PER_MS = 1_000_000;
 
 /** Routes for events of this machine and, on a manager, of its cluster. */
 export function eventRoutes({ engine }: { engine: Engine }): Route[] {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import {
   type Filters,
   flagFilter,
@@ -72,7 +72,7 @@ function isChosen(engine: Engine, network: NetworkView, filters: Filters): boole
 function isOfType(type: string, builtIn: boolean): boolean {
   if (type === 'builtin') return builtIn;
   if (type === 'custom') return !builtIn;
-  throw new ShoalError('INVALID_ARGUMENT', `invalid filter: 'type'='${type}'`);
+  throw invalid(`invalid filter: 'type'='${type}'`);
 }
 
 async function inspect({ engine, cluster }: NetworkModules, { params, query }: ApiRequest): Promise<Reply> {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
 import { API_MINOR_MAX, API_MINOR_MIN, ENGINE_VERSION, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Engine } from '../core/open-engine.ts';
@@ -88,7 +88,7 @@ const DF_TYPES = ['container', 'image', 'volume', 'build-cache'];
 async function df({ engine, images }: SystemModules, { query, version }: ApiRequest): Promise<Reply> {
   const types = query.getAll('type');
   const unknown = types.find((type) => !DF_TYPES.includes(type));
-  if (unknown !== undefined) throw new ShoalError('INVALID_ARGUMENT', `unknown object type: ${unknown}`);
+  if (unknown !== undefined) throw invalid(`unknown object type: ${unknown}`);
   const wants = (type: string): boolean => types.length === 0 || types.includes(type);
   const usage = wants('image') ? images?.usage(version) : undefined;
   return json({

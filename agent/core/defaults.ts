@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
@@ -175,10 +175,6 @@ export function logConfigOf(
 ): { Type: string; Config: Record<string, string> } {
   const type = requested?.Type || logDriver;
   return { Type: type, Config: { ...(type === logDriver ? logOpts : {}), ...requested?.Config } };
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }
 
 /** Returns the control group path to store with a container: empty unless the daemon has a configured parent group. */

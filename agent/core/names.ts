@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 
 /**
@@ -16,8 +16,5 @@ export function randomId(random: Random): string {
 export function checkedContainerName(name: string): string {
   const bare = name.startsWith('/') ? name.slice(1) : name;
   if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/.test(bare)) return bare;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `Invalid container name (${name}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`,
-  );
+  throw invalid(`Invalid container name (${name}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`);
 }

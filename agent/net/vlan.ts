@@ -1,4 +1,4 @@
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf } from '#proto/base/errors.ts';
 import type { NetCommands } from './net-machine.ts';
 import { addLink, deleteLink, setLink } from './plan/items.ts';
 
@@ -34,8 +34,7 @@ export class ParentDevices {
     if (missing === undefined) return;
     const vlan = vlanOf(device);
     const problem = vlan === undefined ? missing : await this.#make(device, vlan);
-    if (problem !== undefined)
-      throw new ShoalError('INVALID_ARGUMENT', `invalid parent device ${device}: ${problem}`);
+    if (problem !== undefined) throw invalid(`invalid parent device ${device}: ${problem}`);
   }
 
   /** Deletes a device if it was created here. A missing device is no error. */

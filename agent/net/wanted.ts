@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork, Sandbox } from './node-network.ts';
 import type { NodeFacts } from './plan/context.ts';
@@ -102,10 +102,9 @@ export class DesiredNetworkState {
 
   #checked(network: LocalNetwork): LocalNetwork {
     if (network.driver !== 'bridge') return network;
-    if (network.subnet === undefined)
-      throw new ShoalError('INVALID_ARGUMENT', `network ${network.name} has no subnet`);
+    if (network.subnet === undefined) throw invalid(`network ${network.name} has no subnet`);
     if (network.bridgeName !== undefined && !DEVICE_NAME.test(network.bridgeName))
-      throw new ShoalError('INVALID_ARGUMENT', `invalid name of a bridge: ${network.bridgeName}`);
+      throw invalid(`invalid name of a bridge: ${network.bridgeName}`);
     const subnet = subnetOf(network.subnet);
     for (const other of this.#locals.values()) {
       if (other.id === network.id || other.subnet === undefined) continue;

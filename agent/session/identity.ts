@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { lockBox, openBox } from '#proto/base/locked-box.ts';
 import { type Random, systemRandom } from '#proto/base/random.ts';
 import { certificatesIn, issuerOf, keyDigest } from '#proto/rpc/certificates.ts';
@@ -216,6 +216,6 @@ function checked({ certificate, key, roots }: TlsIdentity): TlsIdentity {
     return { certificate, key, roots };
   } catch (error) {
     const message = `the node's certificate can't be used: ${messageOf(error)}`;
-    throw new ShoalError('INVALID_ARGUMENT', message, { cause: error });
+    throw invalid(message, { cause: error });
   }
 }

@@ -1,6 +1,6 @@
 import { join as pathOf } from 'node:path';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
-import { codeOf, FAILURES, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, FAILURES, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
@@ -90,10 +90,7 @@ async function firstOf<T>(
   log: Log,
   attempt: (addr: string) => Promise<T>,
 ): Promise<T> {
-  let failure: unknown = new ShoalError(
-    'INVALID_ARGUMENT',
-    'at least one address of a manager is needed to join',
-  );
+  let failure: unknown = invalid('at least one address of a manager is needed to join');
   for (const addr of addrs) {
     try {
       return await attempt(addr);

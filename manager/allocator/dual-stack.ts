@@ -1,5 +1,5 @@
 import { Address6 } from 'ip-address';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { ipv6NumberOf, ipv6SubnetOf, PREFIX_BITS_MAX_IPV6 } from '#proto/types/dual-stack.ts';
 import type { Network } from '#proto/types/objects.ts';
 import type { IpamConfig, NetworkSpec } from '#proto/types/specs.ts';
@@ -106,10 +106,6 @@ export function checkIpv6(view: StoreView, spec: NetworkSpec, gatewayNumber: num
           `network '${network.spec.name}' (${network.id})`,
       );
   }
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }
 
 function notYet({ name }: NetworkSpec, what: string): ShoalError {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import type { IpamConfig, NetworkSpec } from '#proto/types/specs.ts';
@@ -205,8 +205,4 @@ function checkConfig({ subnet: text, range, gateway }: IpamConfig): void {
   if (address === undefined) throw invalid(`ipam configuration: invalid gateway ${gateway}`);
   if (subnet === undefined || address <= subnet.first || address >= subnet.last)
     throw invalid(`no matching subnet for gateway ${gateway}`);
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

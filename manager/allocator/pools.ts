@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { type AddressRange, firstFreeSubnet, formatSubnet, parseSubnet, rangesOverlap } from './subnet.ts';
 
 /*
@@ -73,8 +73,4 @@ export function chooseIngressSubnet(
 
 function rangesOf(subnets: readonly string[]): AddressRange[] {
   return subnets.flatMap((subnet) => parseSubnet(subnet) ?? []);
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
@@ -25,7 +25,7 @@ export function checkPublishedPorts(
     book.record(service, service.endpoint?.ports ?? []);
   }
   const message = book.conflict(ports, serviceId);
-  if (message !== undefined) throw new ShoalError('INVALID_ARGUMENT', message);
+  if (message !== undefined) throw invalid(message);
 }
 
 /** The published ports of all services, as allocated. */

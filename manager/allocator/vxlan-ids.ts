@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { NetworkSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
 
@@ -29,8 +29,7 @@ export function checkVxlanIds(view: StoreView, spec: NetworkSpec): void {
   if (text === undefined) return;
   for (const id of text.split(','))
     if (!/^\s*\d+\s*$/.test(id) || Number(id) < 1 || Number(id) > VNI_MAX)
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
+      throw invalid(
         `invalid vxlan id value ${JSON.stringify(id)} passed in ${VXLAN_IDS}: expected a number from 1 to ${VNI_MAX}`,
       );
   const requestedId = requestedVxlanId(spec);

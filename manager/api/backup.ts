@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest, Reply } from '#proto/http/types.ts';
 import { boolQuery, streamReply } from '#proto/http/types.ts';
 import type { ClusterId, NodeId } from '#proto/types/ids.ts';
@@ -137,5 +137,5 @@ function headerIn(line: string): BackupHeader {
 }
 
 function noBackup(why: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `invalid backup: ${why}`);
+  return invalid(`invalid backup: ${why}`);
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import { type ApiHandler, type ApiRequest, boolQuery, type Reply } from '#proto/http/types.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { StoreView } from '../store/view.ts';
@@ -127,7 +127,7 @@ export function versionQuery({ query }: ApiRequest, kind: string): number {
   const version = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(version)) return version;
   const reason = `strconv.ParseUint: parsing "${text}": invalid syntax`;
-  throw new ShoalError('INVALID_ARGUMENT', `invalid ${kind} version '${text}': ${reason}`);
+  throw invalid(`invalid ${kind} version '${text}': ${reason}`);
 }
 
 /** Returns a parameter of the route's path. */

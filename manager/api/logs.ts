@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type ApiRequest, boolQuery, type Reply, type Route, streamReply } from '#proto/http/types.ts';
 import { findService, findTask } from '../control/lookup.ts';
 import { encodeLogs } from '../logs/frames.ts';
@@ -51,8 +51,7 @@ function answer(
 function optsOf({ query }: ApiRequest): LogOpts {
   const stdout = boolQuery(query, 'stdout');
   const stderr = boolQuery(query, 'stderr');
-  if (!stdout && !stderr)
-    throw new ShoalError('INVALID_ARGUMENT', 'Bad parameters: you must choose at least one stream');
+  if (!stdout && !stderr) throw invalid('Bad parameters: you must choose at least one stream');
   const sinceNs = momentNs(query.get('since'));
   const untilNs = momentNs(query.get('until'));
   const tail = tailOf(query.get('tail') ?? '');
@@ -72,8 +71,8 @@ function tailOf(text: string): number | undefined {
   if (text === '' || text === 'all') return undefined;
   const lines = Number(text);
   if (/^\d+$/.test(text)) return Math.min(lines, TAIL_MAX);
-  if (/^-\d+$/.test(text)) throw new ShoalError('INVALID_ARGUMENT', 'negative tail values not supported');
-  throw new ShoalError('INVALID_ARGUMENT', 'tail value must be a positive integer or "all"');
+  if (/^-\d+$/.test(text)) throw invalid('negative tail values not supported');
+  throw invalid('tail value must be a positive integer or "all"');
 }
 
 const NS_PER_SECOND = 1_000_000_000n;
@@ -85,6 +84,6 @@ const NS_PER_SECOND = 1_000_000_000n;
 function momentNs(text: string | null): bigint | undefined {
   if (text === null || /^0*(\.0*)?$/.test(text)) return undefined;
   const match = /^(\d+)(?:\.(\d{1,9}))?$/.exec(text);
-  if (!match) throw new ShoalError('INVALID_ARGUMENT', `invalid timestamp: ${text}`);
+  if (!match) throw invalid(`invalid timestamp: ${text}`);
   return BigInt(match[1] as string) * NS_PER_SECOND + BigInt((match[2] ?? '').padEnd(9, '0'));
 }

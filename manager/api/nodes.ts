@@ -1,4 +1,4 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid } from '#proto/base/errors.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -34,8 +34,7 @@ async function list(view: StoreView, { query }: ApiRequest, parts: ManagerParts)
 
 function checkWords(filters: Filters, key: string, words: readonly string[]): void {
   for (const value of filters.get(key) ?? [])
-    if (value !== '' && !words.includes(value))
-      throw new ShoalError('INVALID_ARGUMENT', `Invalid ${key} filter: '${value}'`);
+    if (value !== '' && !words.includes(value)) throw invalid(`Invalid ${key} filter: '${value}'`);
 }
 
 function isChosen({ id, role, spec, description }: Node, filters: Filters): boolean {

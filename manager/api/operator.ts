@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
 import { BACKUP_TYPE, type BackupParts, backup } from './backup.ts';
 import { booleanField, decodeBody, objectField } from './convert/fields.ts';
@@ -58,7 +58,7 @@ async function restore(
   { query, headers, body }: ApiRequest,
 ): Promise<Reply> {
   if (headers['content-type'] !== BACKUP_TYPE) {
-    throw new ShoalError('INVALID_ARGUMENT', `a backup of type ${BACKUP_TYPE} is expected`);
+    throw invalid(`a backup of type ${BACKUP_TYPE} is expected`);
   }
   return json({ NodeID: await lifecycle.restore(restoreRequest(query), body) });
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
@@ -142,11 +142,11 @@ function shownWarnings(warnings: readonly string[]): readonly string[] | null {
 function isRollback(option: string): boolean {
   if (option === 'previous') return true;
   if (option === '' || option === 'none') return false;
-  throw new ShoalError('INVALID_ARGUMENT', `unrecognized rollback option ${option}`);
+  throw invalid(`unrecognized rollback option ${option}`);
 }
 
 function authFromQuery(option: string): AuthSource {
   if (option === '' || option === 'spec') return 'spec';
   if (option === 'previous-spec') return option;
-  throw new ShoalError('INVALID_ARGUMENT', 'unsupported registryAuthFrom value');
+  throw invalid('unsupported registryAuthFrom value');
 }

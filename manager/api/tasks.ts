@@ -1,4 +1,4 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
@@ -35,8 +35,7 @@ const STATES = Object.values(TaskState).map(taskStateName);
 async function list(view: StoreView, { query }: ApiRequest, self: NodeId): Promise<Reply> {
   const filters = parseFilters(query, KEYS);
   for (const state of filters.get('desired-state') ?? [])
-    if (!STATES.includes(state))
-      throw new ShoalError('INVALID_ARGUMENT', `Invalid desired-state filter: '${state}'`);
+    if (!STATES.includes(state)) throw invalid(`Invalid desired-state filter: '${state}'`);
   const services = resolved(filters, 'service', (ref) => findService(view, ref).id);
   const nodes = resolved(filters, 'node', (ref) => nodeIdOf(view, ref, self));
   const isShown = filters.has(UP_TO_DATE) ? upToDate(view) : () => true;

@@ -1,4 +1,5 @@
 import { type KeyObject, X509Certificate } from 'node:crypto';
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { issuerOf, keyDigest } from '#proto/rpc/certificates.ts';
@@ -10,8 +11,6 @@ import { externalCasOf, signExternally } from './external.ts';
 import { type Issued, issueCertificate, type Subject } from './issue.ts';
 import type { IssuerModules } from './root.ts';
 import { signingRoot } from './roots.ts';
-
-const NS_PER_MS = 1_000_000;
 
 export interface CertifyModules extends IssuerModules {
   /** This manager's identity, with which it authenticates to external CAs. */

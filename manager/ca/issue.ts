@@ -1,5 +1,5 @@
 import { createHash, createPublicKey, type KeyObject, webcrypto } from 'node:crypto';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { BACKDATED_FOR_OLD_NODES_MS, BACKDATED_MS, keyDigest } from '#proto/rpc/certificates.ts';
 import { base36 } from '#proto/rpc/join-token.ts';
 import { roleName } from '#proto/rpc/tls.ts';
@@ -43,7 +43,7 @@ export async function requestedKey(request: string): Promise<KeyObject> {
     if (!(await parsed.verify(webcrypto as Crypto))) throw new Error('its signature does not match its key');
     return key;
   } catch (error) {
-    throw new ShoalError('INVALID_ARGUMENT', `CSR could not be used: ${messageOf(error)}`, { cause: error });
+    throw invalid(`CSR could not be used: ${messageOf(error)}`, { cause: error });
   }
 }
 

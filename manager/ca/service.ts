@@ -1,5 +1,5 @@
 import type { KeyObject } from 'node:crypto';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { GetRootCaReply, IssueCertificateReply, IssueCertificateRequest } from '#proto/gen/shoal.ts';
 import { keyDigest } from '#proto/rpc/certificates.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
@@ -178,10 +178,7 @@ function isKeyOf({ id, certificateKey, description }: Node, key: KeyObject): boo
 function availabilityOf(text: string): NodeAvailability {
   if (text === '') return 'active';
   if (AVAILABILITIES.includes(text)) return text as NodeAvailability;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `invalid availability ${text}, expected one of ${AVAILABILITIES.join(', ')}`,
-  );
+  throw invalid(`invalid availability ${text}, expected one of ${AVAILABILITIES.join(', ')}`);
 }
 
 function reply(cluster: Cluster, nodeId: NodeId, role: NodeRole, issued: Issued): IssueCertificateReply {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 
@@ -31,8 +31,7 @@ export function formatUnlockKey(stored: string): string {
  */
 export function parseUnlockKey(typed: string): string {
   const bytes = Buffer.from(typed.slice(PREFIX.length), 'base64');
-  if (!typed.startsWith(PREFIX) || bytes.length !== KEY_BYTES)
-    throw new ShoalError('INVALID_ARGUMENT', 'invalid key string');
+  if (!typed.startsWith(PREFIX) || bytes.length !== KEY_BYTES) throw invalid('invalid key string');
   return bytes.toString('base64');
 }
 

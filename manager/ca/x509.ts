@@ -1,5 +1,5 @@
 import { createPrivateKey } from 'node:crypto';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 
 /**
  * Loads the certificate library on first use: it is large, and most managers rarely sign. It requires reflect-metadata
@@ -37,10 +37,7 @@ export function signerOf(pem: string): Signer {
     return { signingKey, signingAlgorithm: { name: 'ECDSA', hash } };
   }
   if (key.asymmetricKeyType !== 'rsa' || modulusLength < RSA_BITS_MIN)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `a CA key must be ECDSA P-256, P-384 or P-521, or RSA with at least ${RSA_BITS_MIN} bits`,
-    );
+    throw invalid(`a CA key must be ECDSA P-256, P-384 or P-521, or RSA with at least ${RSA_BITS_MIN} bits`);
   const algorithm = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' } as const;
   return {
     signingKey: key.toCryptoKey(algorithm, false, ['sign']) as CryptoKey,

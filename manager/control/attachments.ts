@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
 import { type AttachmentId, attachmentId, type NodeId } from '#proto/types/ids.ts';
@@ -121,7 +121,7 @@ function checkRequestedAddress(network: Network, text: string): void {
   const address = parseAddress(text);
   const subnet = subnetOf(network);
   const isInside = address !== undefined && subnet && address > subnet.first && address < subnet.last;
-  if (!isInside) throw new ShoalError('INVALID_ARGUMENT', `no configured subnet contains IP address ${text}`);
+  if (!isInside) throw invalid(`no configured subnet contains IP address ${text}`);
 }
 
 /** Returns the row to store. An existing attachment keeps its address unless another one is requested. */

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { BALANCING_LABELS, BALANCING_PREFIX } from '#proto/types/balancing.ts';
 import { checkKnownLabel } from '#proto/types/known-labels.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
@@ -31,8 +31,4 @@ function checkProxiedPort(value: string, { protocol, targetPort, publishMode }: 
     throw invalid(
       `${port} is published in host mode, where nothing can add a header: publish it in ingress mode, with the label shoal.network.prefer=local for tasks of the same node`,
     );
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

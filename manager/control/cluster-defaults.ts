@@ -1,7 +1,7 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 
-const NS_PER_MS = 1_000_000;
 const DAY_NS = 24 * 3_600_000 * NS_PER_MS;
 
 /** The only valid name of a cluster. */

@@ -1,9 +1,8 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import { CLUSTER_DEFAULTS } from './cluster-defaults.ts';
-
-const NS_PER_MS = 1_000_000;
 
 /** The limit of each setting, with its name in the Engine API. */
 const MAXIMA = [
@@ -71,8 +70,4 @@ function withDefaults({ electionTicks, heartbeatTicks }: RaftTicks): RaftTicks {
     electionTicks: electionTicks || CLUSTER_DEFAULTS.electionTicks,
     heartbeatTicks: heartbeatTicks || CLUSTER_DEFAULTS.heartbeatTicks,
   };
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

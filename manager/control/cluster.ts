@@ -1,4 +1,5 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
+import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
@@ -104,7 +105,6 @@ function requireEnforcingManagers({ nodes }: StoreView): void {
   );
 }
 
-const NS_PER_MS = 1_000_000;
 const HOUR_NS = 3_600_000 * NS_PER_MS;
 /** The longest duration in Go, 2^63 ns. */
 const EXPIRY_HOURS_MAX = 2_562_047;
@@ -134,10 +134,6 @@ export function mergedSpec(
   checkClusterNumbers(spec);
   checkRaftTicks(spec, stored);
   return spec;
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }
 
 function notYet(message: string): ShoalError {

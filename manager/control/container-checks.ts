@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import {
   checkNamespaceModes,
   checkReadOnlyOptions,
@@ -60,8 +60,4 @@ export function checkSwap({ limits, swapBytes, memorySwappiness = -1 }: Resource
     throw invalid('You should always set the Memory limit when using Memoryswap limit, see usage');
   if (memorySwappiness < -1 || memorySwappiness > SWAPPINESS_MAX)
     throw invalid(`Invalid value: ${memorySwappiness}, valid memory swappiness range is 0-${SWAPPINESS_MAX}`);
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

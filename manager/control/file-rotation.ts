@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { FileId } from '#proto/types/ids.ts';
 import type { Service, StoredFile } from '#proto/types/objects.ts';
 import { type ContainerSpec, type FileSpec, filesOf, isJob, type ServiceSpec } from '#proto/types/specs.ts';
@@ -70,8 +70,7 @@ function archived(view: StoreView, kind: FileKind, { spec }: StoredFile): FileSp
   while (view[`${kind}s`].byName(`${spec.name}.${number}`) !== undefined) number++;
   const name = `${spec.name}.${number}`;
   if (name.length > NAME_CHARS_MAX)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       `${kind} ${spec.name}: the previous version would be kept as ${name}, which is longer than ${NAME_CHARS_MAX} characters: create a ${kind} with a shorter name`,
     );
   return { ...spec, name, labels: { ...spec.labels, [VERSION_OF]: spec.name } };

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { type FileId, newId, type ServiceId } from '#proto/types/ids.ts';
@@ -59,8 +59,7 @@ export class SecretsAndConfigs {
     const { labels, ...others } = requested;
     // Clients cannot send back the data of a secret, because they never get it.
     const data = others.data.length === 0 ? fixed.data : others.data;
-    if (!sameValue({ ...others, data }, fixed))
-      throw new ShoalError('INVALID_ARGUMENT', 'only updates to Labels are allowed');
+    if (!sameValue({ ...others, data }, fixed)) throw invalid('only updates to Labels are allowed');
     await store.update({
       expects: [{ table: this.#kind, id, version }],
       changes: [putFile(this.#kind, id, { ...fixed, ...(labels === undefined ? {} : { labels }) })],
@@ -75,8 +74,7 @@ export class SecretsAndConfigs {
       const { id, spec } = findFile(view, this.#kind, ref);
       const users = usersOf(view, id);
       if (users.length > 0)
-        throw new ShoalError(
-          'INVALID_ARGUMENT',
+        throw invalid(
           `${this.#kind} '${spec.name}' is in use by the following service${users.length > 1 ? 's' : ''}: ${users.join(', ')}`,
         );
       await store.update({ changes: [{ kind: 'delete', table: this.#kind, id }] });
@@ -106,20 +104,15 @@ export class SecretsAndConfigs {
 
 function checkFileSpec(kind: FileKind, { name, data, templating }: FileSpec): void {
   if (!NAME.test(name))
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       name === ''
         ? 'name must be provided'
         : 'invalid name, only 64 [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]',
     );
   if (data.length === 0 || data.length >= BYTES_END[kind])
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `${kind} data must be larger than 0 and less than ${BYTES_END[kind]} bytes`,
-    );
+    throw invalid(`${kind} data must be larger than 0 and less than ${BYTES_END[kind]} bytes`);
   if (templating !== undefined && templating.name !== TEMPLATING)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       `${kind} ${name}: unknown template driver ${JSON.stringify(templating.name)}: use ${TEMPLATING}`,
     );
 }
@@ -142,7 +135,6 @@ export function checkFileReferences({ secrets = [], configs = [] }: ContainerSpe
 }
 
 function checkReferences(kind: FileKind, references: readonly FileReference[]): void {
-  const invalid = (message: string): ShoalError => new ShoalError('INVALID_ARGUMENT', message);
   const names = new Map<string, string>();
   for (const { id, name, target, runtime } of references) {
     if (id === '' || name === '') throw invalid(`malformed ${kind} reference`);
@@ -181,9 +173,6 @@ function expectationsOf(
     else missing.push(name);
   }
   if (missing.length > 0)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `${kind}${missing.length > 1 ? 's' : ''} not found: ${missing.join(', ')}`,
-    );
+    throw invalid(`${kind}${missing.length > 1 ? 's' : ''} not found: ${missing.join(', ')}`);
   return found;
 }

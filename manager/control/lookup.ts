@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { FileId, NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Network, Node, Service, StoredFile, Task } from '#proto/types/objects.ts';
 import type { StoreView } from '../store/view.ts';
@@ -52,5 +52,5 @@ function onlyOne<Row>(kind: string, ref: string, found: readonly Row[]): Row {
   const [first] = found;
   if (first === undefined) throw new ShoalError('NOT_FOUND', `${kind} ${ref} not found`);
   if (found.length === 1) return first;
-  throw new ShoalError('INVALID_ARGUMENT', `${kind} ${ref} is ambiguous (${found.length} matches found)`);
+  throw invalid(`${kind} ${ref} is ambiguous (${found.length} matches found)`);
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
@@ -181,10 +181,6 @@ function isUnused(view: StoreView, network: Network): boolean {
 
 function inUse(message: string): ShoalError {
   return new ShoalError('FAILED_PRECONDITION', message);
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }
 
 function notYet(name: string, what: string): ShoalError {

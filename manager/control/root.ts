@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { certificatesIn } from '#proto/rpc/certificates.ts';
 import { rootDigest } from '#proto/rpc/join-token.ts';
 import type { Cluster, RootCa, RootRotation, Stored } from '#proto/types/objects.ts';
@@ -136,8 +136,4 @@ async function crossSigned(next: RootCa, cluster: ClusterRow, modules: RootModul
   const request = await crossSignRequest(next.certificate, next.key);
   const cas = externalCasOf(cluster, cluster.rootCa);
   return await signExternally(cas, cluster.rootCa, request, modules.identity.current());
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

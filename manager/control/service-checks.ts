@@ -1,4 +1,5 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { SCHEDULE_LABEL } from '#proto/types/job-schedule.ts';
@@ -30,7 +31,6 @@ import { parseImageName } from './image-name.ts';
 import { checkName } from './names.ts';
 import { labelsFrom } from './service-labels.ts';
 
-const NS_PER_MS = 1_000_000;
 const MIB = 1024 * 1024;
 const NANO_CPUS_MIN = 1_000_000;
 const MEMORY_BYTES_MIN = 4 * MIB;
@@ -207,8 +207,4 @@ function checkEndpoint({ mode, ports = [] }: EndpointSpec = {}): void {
     if (taken.has(key)) throw invalid('EndpointSpec: duplicate published ports provided');
     taken.add(key);
   }
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

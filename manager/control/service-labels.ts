@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 
 /**
@@ -10,8 +10,7 @@ export function labelsFrom(prefix: string, { labels, task }: ServiceSpec): [name
     Object.entries(map).filter(([name]) => name.startsWith(prefix));
   const [misplaced] = matching(task.container.labels);
   if (misplaced !== undefined)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       `container label ${misplaced.join('=')}: must be a label of the service (--label, or deploy.labels in a stack file)`,
     );
   return matching(labels);

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Network } from '#proto/types/objects.ts';
 import type { NetworkAttachmentConfig, ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
@@ -24,8 +24,7 @@ export function withNetworkIds(view: StoreView, spec: ServiceSpec): ServiceSpec 
 function withNetworkId(view: StoreView, attachment: NetworkAttachmentConfig): NetworkAttachmentConfig {
   const { id, spec } = findNetwork(view, attachment.target);
   if (spec.ingress)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       `Service cannot be explicitly attached to the ingress network ${JSON.stringify(spec.name)}`,
     );
   return { ...attachment, target: id };

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
@@ -171,10 +171,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       const first = await Promise.race([messages.next(), late.promise]);
       const hello = first.done ? undefined : first.value.hello;
       if (!hello?.description)
-        throw new ShoalError(
-          'INVALID_ARGUMENT',
-          'the first message of a session must be a hello with a description',
-        );
+        throw invalid('the first message of a session must be a hello with a description');
       const description = nodeDescription.fromWire(hello.description);
       const { known, movesItself } = hello;
       return { description, movesItself, ...(known && { known: knownFromWire(known) }) };

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, Node } from '#proto/types/objects.ts';
@@ -52,8 +52,7 @@ type Value = string | number | readonly string[] | undefined;
 function refuseChange(name: string, named: Value, stored: Value): void {
   if (named === undefined || String(named) === String(stored)) return;
   const from = stored === undefined ? '' : ` from ${String(stored)}`;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     `--force-new-cluster continues the existing swarm, and cannot change ${name}${from} to ${String(named)}: leave it out. Nothing was changed`,
   );
 }

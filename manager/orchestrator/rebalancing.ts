@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { examine } from '#scheduler/examine.ts';
@@ -9,7 +10,6 @@ import type { Progress } from './update-progress.ts';
 
 /* Decides when and from where tasks move so that a service is spread evenly over its nodes again. */
 
-const NS_PER_MS = 1_000_000;
 /** Tasks moved at a time if the service has no limit for updates. */
 const MOVES_MAX = 10;
 

@@ -1,9 +1,9 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { RestartPolicy } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 
-const NS_PER_MS = 1_000_000;
 /** The longest delay between tasks that fail again and again, as in Kubernetes, unless the policy has a longer one. */
 const DELAY_MS_MAX = 5 * 60_000;
 /** The second delay if the policy has none. */

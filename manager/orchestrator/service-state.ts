@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
@@ -19,8 +20,6 @@ import type { StoreView } from '../store/view.ts';
 import { isGone, newestOf, type Slot, slotsOf, withLost } from './slots.ts';
 import { nodesInDoubt, type Placement, placementIn, satisfies, unfitNodes } from './unfit-nodes.ts';
 import { Deadline } from './updates/deadline.ts';
-
-const NS_PER_MS = 1_000_000;
 
 /**
  * Why a task must be replaced. lost: its node is down or was removed. drained: its node is drained. unsuitable: its

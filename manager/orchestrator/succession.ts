@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -15,7 +16,6 @@ import { activeOf, endedByItself, newestOf, type Slot, tasksStillStopping } from
  * decides as the old one would have.
  */
 
-const NS_PER_MS = 1_000_000;
 /** If a task has not stopped this long after its grace period, its successor starts anyway. */
 const STOP_WAIT_MS = 60_000;
 

@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import type { UpdateConfig } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -10,8 +11,6 @@ import { activeOf, endedByItself, isAccepting, isRunning, isUnplaced, type Slot 
  * Measures the progress of an update from the stored tasks alone. The tasks of an update are those that match the
  * current spec and were created after the update began.
  */
-
-const NS_PER_MS = 1_000_000;
 
 export interface Progress {
   readonly state: ServiceState;

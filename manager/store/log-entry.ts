@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { unstoredAttachment } from '#proto/convert/attachment.ts';
 import { REVISIONS, unstoredCluster } from '#proto/convert/cluster.ts';
 import { unstoredFile } from '#proto/convert/file.ts';
@@ -234,10 +234,7 @@ const change: Converter<Change, wire.Change> = {
       const kind = key as Kind;
       return { kind, ...(converterOf(kind).fromWire(message[kind]) as object) } as Change;
     }
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      'the kind of this change is unknown to this version of Shoal: use a newer one',
-    );
+    throw invalid('the kind of this change is unknown to this version of Shoal: use a newer one');
   },
 };
 

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { type Random, randomInt } from '#proto/base/random.ts';
 import type { Consensus, RaftLog } from '../consensus/consensus.ts';
@@ -161,8 +161,7 @@ export class Proposer {
   #refuseTooMany({ changes }: Transaction): void {
     const { transactionChangesMax } = this.#opts;
     if (changes.length > transactionChangesMax)
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
+      throw invalid(
         `this transaction has ${changes.length} changes, and one may have ${transactionChangesMax}: make it in several`,
       );
   }
@@ -171,13 +170,11 @@ export class Proposer {
     const { changeBytesMax, transactionBytesMax } = this.#opts;
     const largest = largestChangeBytes(changes);
     if (largest > changeBytesMax)
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
+      throw invalid(
         `this change takes ${largest} bytes, and one change may take ${changeBytesMax}: make it smaller`,
       );
     if (bytes > transactionBytesMax)
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
+      throw invalid(
         `this transaction takes ${bytes} bytes, and one may take ${transactionBytesMax}: make it in several`,
       );
   }

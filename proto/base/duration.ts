@@ -1,3 +1,6 @@
+/** The Engine API and stored specs give durations in nanoseconds. */
+export const NS_PER_MS = 1_000_000;
+
 const UNIT_MS: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,

@@ -42,6 +42,11 @@ export class ShoalError extends Error {
   }
 }
 
+/** Returns the error for a request or setting that is not valid. */
+export function invalid(message: string, options?: ErrorOptions): ShoalError {
+  return new ShoalError('INVALID_ARGUMENT', message, options);
+}
+
 /** Returns the failure code of any thrown value; INTERNAL unless it is a ShoalError. */
 export function codeOf(error: unknown): FailureCode {
   return error instanceof ShoalError ? error.code : 'INTERNAL';

@@ -1,4 +1,4 @@
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 import type * as wire from '../gen/shoal.ts';
 import type { Stored } from '../types/objects.ts';
 import type { GenericResource, LabelMap, PortConfig, PortProtocol, PublishMode } from '../types/specs.ts';
@@ -38,7 +38,7 @@ export function storedObject<Row extends Stored, Wire extends { stored?: wire.St
     ...(needOf && { needOf }),
     toWire: (row) => ({ stored: stored.toWire(row), ...body.toWire(row) }) as Wire,
     fromWire(message) {
-      if (!message.stored) throw new ShoalError('INVALID_ARGUMENT', `${name}: its version is missing`);
+      if (!message.stored) throw invalid(`${name}: its version is missing`);
       return Object.freeze({ ...body.fromWire(message), ...stored.fromWire(message.stored) }) as Row;
     },
   };
@@ -73,7 +73,7 @@ const genericResource: Converter<GenericResource, wire.GenericResource> = {
     if (typeof named === 'string' && Object.hasOwn(message, 'named')) return Object.freeze({ kind, named });
     if (typeof count === 'number' && Object.hasOwn(message, 'count'))
       return Object.freeze({ kind, count: uint64.fromWire(count) });
-    throw new ShoalError('INVALID_ARGUMENT', `generic resource ${kind}: it has neither a name nor a count`);
+    throw invalid(`generic resource ${kind}: it has neither a name nor a count`);
   },
 };
 export const genericResources: Converter<readonly GenericResource[], wire.GenericResourceList> =

@@ -1,4 +1,4 @@
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 import type * as wire from '../gen/shoal.ts';
 import type { NetworkId, ServiceId } from '../types/ids.ts';
 import { SCHEDULE_LABEL } from '../types/job-schedule.ts';
@@ -78,7 +78,7 @@ const mode: Converter<ServiceMode, wire.ServiceMode> = {
     if (message.replicatedJob)
       return Object.freeze({ kind: 'replicated-job', ...replicatedJob.fromWire(message.replicatedJob) });
     if (message.globalJob) return Object.freeze({ kind: 'global-job' });
-    throw new ShoalError('INVALID_ARGUMENT', 'service mode: the message names no known mode');
+    throw invalid('service mode: the message names no known mode');
   },
 };
 

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import { ShoalError } from '../base/errors.ts';
+import { invalid, type ShoalError } from '../base/errors.ts';
 import type { StringList, StringMap } from '../gen/shoal.ts';
 import type { LabelMap } from '../types/specs.ts';
 import { isOlder, type Need, SHOAL_VERSION } from '../types/version.ts';
@@ -98,7 +98,7 @@ export function messageConverter<Domain extends object, Wire extends object>(
 }
 
 function missing(name: string, key: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `${name}: ${key} is missing`);
+  return invalid(`${name}: ${key} is missing`);
 }
 
 export function optional<Domain, Wire>(field: Converter<Domain, Wire>): OptionalField<Domain, Wire> {
@@ -141,7 +141,7 @@ export function id<Id extends string>(): Converter<Id, string> {
 function integer(name: string, min: number, max: number): Converter<number, number> {
   const check = (value: number): number => {
     if (Number.isInteger(value) && value >= min && value <= max) return value;
-    throw new ShoalError('INVALID_ARGUMENT', `${value} is no ${name}: expected ${min} to ${max}`);
+    throw invalid(`${value} is no ${name}: expected ${min} to ${max}`);
   };
   return { toWire: check, fromWire: check };
 }
@@ -166,10 +166,7 @@ export function word<Word extends string>(
   const check = (value: string): Word => {
     const found = known.get(value);
     if (found !== undefined) return found;
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `unknown ${name} ${JSON.stringify(value)}: expected ${[...known.keys()].join(', ')}`,
-    );
+    throw invalid(`unknown ${name} ${JSON.stringify(value)}: expected ${[...known.keys()].join(', ')}`);
   };
   return { toWire: check, fromWire: check };
 }
@@ -180,7 +177,7 @@ export function code<Code extends number>(name: string, codes: readonly Code[]):
   const check = (value: number): Code => {
     const found = known.get(value);
     if (found !== undefined) return found;
-    throw new ShoalError('INVALID_ARGUMENT', `unknown ${name} ${value}: expected ${codes.join(', ')}`);
+    throw invalid(`unknown ${name} ${value}: expected ${codes.join(', ')}`);
   };
   return { toWire: check, fromWire: check };
 }

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 import { LIMITS } from '../base/limits.ts';
 import type { ApiRequest } from './types.ts';
 
@@ -44,8 +44,4 @@ export async function readAll(body: AsyncIterable<Uint8Array>, bytesMax: number)
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,5 +1,5 @@
 import { parseDuration } from '../base/duration.ts';
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 
 /** The `filters` parameter of a list or prune request: values by key. */
 export type Filters = ReadonlyMap<string, readonly string[]>;
@@ -12,8 +12,7 @@ export function parseFilters(query: URLSearchParams, keys: readonly string[]): F
   const text = query.get('filters') ?? '';
   if (text === '') return new Map();
   const filters = new Map(Object.entries(parsed(text)).map(([key, values]) => [key, valuesOf(values)]));
-  for (const key of filters.keys())
-    if (!keys.includes(key)) throw new ShoalError('INVALID_ARGUMENT', `invalid filter '${key}'`);
+  for (const key of filters.keys()) if (!keys.includes(key)) throw invalid(`invalid filter '${key}'`);
   return filters;
 }
 
@@ -24,14 +23,14 @@ function parsed(text: string): object {
   } catch {
     // Reported below, with the message for every malformed filter.
   }
-  throw new ShoalError('INVALID_ARGUMENT', `invalid filter: ${text}`);
+  throw invalid(`invalid filter: ${text}`);
 }
 
 function valuesOf(values: unknown): string[] {
   if (Array.isArray(values)) return values.map(String);
   if (typeof values === 'object' && values !== null)
     return Object.entries(values).flatMap(([value, on]) => (on === true ? [value] : []));
-  throw new ShoalError('INVALID_ARGUMENT', `invalid filter: ${JSON.stringify(values)}`);
+  throw invalid(`invalid filter: ${JSON.stringify(values)}`);
 }
 
 /** Returns true if the request has no such filter, or one of its values matches. */
@@ -69,7 +68,7 @@ export function flagFilter(filters: Filters, key: string): boolean | undefined {
   if (value === undefined) return undefined;
   if (/^(1|t|true)$/i.test(value)) return true;
   if (/^(0|f|false)$/i.test(value)) return false;
-  throw new ShoalError('INVALID_ARGUMENT', `invalid filter '${key}=[${value}]'`);
+  throw invalid(`invalid filter '${key}=[${value}]'`);
 }
 
 /**
@@ -81,7 +80,6 @@ export function parseMoment(text: string, nowMs: number): number {
   const ago = parseDuration(text);
   if (ago !== undefined) return nowMs - ago;
   const at = Date.parse(text);
-  if (Number.isNaN(at))
-    throw new ShoalError('INVALID_ARGUMENT', `failed to parse value as time or duration: "${text}"`);
+  if (Number.isNaN(at)) throw invalid(`failed to parse value as time or duration: "${text}"`);
   return at;
 }

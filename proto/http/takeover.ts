@@ -1,6 +1,6 @@
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 
 /*
  * Connections that switch from HTTP to raw bytes: attach and exec use them in both directions after the response
@@ -124,10 +124,6 @@ function nextChunk(socket: Duplex): Promise<Buffer> {
     socket.on('end', onEnd);
     socket.on('close', onEnd);
   });
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }
 
 function head(status: string, headers: Readonly<Record<string, string>>): string {

@@ -1,4 +1,4 @@
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 import { API_MINOR_MAX, API_MINOR_MIN } from '../types/version.ts';
 import type { ApiVersion } from './types.ts';
 
@@ -15,15 +15,11 @@ export function splitVersion(path: string): { path: string; version: ApiVersion 
   const version = { major: Number(major), minor: Number(minor) };
   const clientText = `client version ${major}.${minor}`;
   if (version.major < 1 || (version.major === 1 && version.minor < API_MINOR_MIN))
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       `${clientText} is too old. Minimum supported API version is 1.${API_MINOR_MIN}, please upgrade your client to a newer version`,
     );
   if (version.major > 1 || version.minor > API_MINOR_MAX)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `${clientText} is too new. Maximum supported API version is 1.${API_MINOR_MAX}`,
-    );
+    throw invalid(`${clientText} is too new. Maximum supported API version is 1.${API_MINOR_MAX}`);
   return { path: rest as string, version };
 }
 

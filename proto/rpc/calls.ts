@@ -1,6 +1,6 @@
 import type { PeerCertificate } from 'node:tls';
 import type * as grpc from '@grpc/grpc-js';
-import { messageOf, ShoalError } from '../base/errors.ts';
+import { invalid, messageOf, ShoalError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { ClusterId } from '../types/ids.ts';
 import type { Admission } from './admission.ts';
@@ -176,7 +176,7 @@ function decodeRequest(codec: Codec, bytes: Buffer): unknown {
   try {
     return codec.decode(bytes);
   } catch (error) {
-    throw new ShoalError('INVALID_ARGUMENT', `cannot decode request: ${messageOf(error)}`, { cause: error });
+    throw invalid(`cannot decode request: ${messageOf(error)}`, { cause: error });
   }
 }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 
 /* Splits a byte stream into frames. Each frame is preceded by its length. */
 
@@ -71,6 +71,6 @@ export class FrameReader {
     const length = lengthOf(all, at);
     if (length <= this.#bytesMax) return at + bytes + length;
     const message = `a frame of ${length} bytes was announced, and at most ${this.#bytesMax} are allowed`;
-    throw new ShoalError('INVALID_ARGUMENT', message);
+    throw invalid(message);
   }
 }

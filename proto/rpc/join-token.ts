@@ -1,5 +1,5 @@
 import { createHash, X509Certificate } from 'node:crypto';
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 
 const PREFIX = 'SWMTKN-1';
 export const DIGEST_CHARS = 50;
@@ -23,8 +23,7 @@ export function formatJoinToken(token: JoinToken): string {
 export function parseJoinToken(text: string): JoinToken {
   const [, digest, secret] = SHAPE.exec(text.trim()) ?? [];
   if (digest === undefined || secret === undefined)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       'invalid join token: expected SWMTKN-1-…, as "docker swarm join-token worker" shows it on a manager',
     );
   return { digest, secret };

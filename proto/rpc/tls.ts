@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls';
 import { ChannelCredentials, experimental } from '@grpc/grpc-js';
-import { messageOf, ShoalError } from '../base/errors.ts';
+import { invalid, messageOf, ShoalError } from '../base/errors.ts';
 import type { ClusterId, NodeId } from '../types/ids.ts';
 import type { NodeRole } from '../types/states.ts';
 import type { IdentitySource, PeerIdentity, TlsIdentity } from './types.ts';
@@ -22,7 +22,7 @@ export function identityOf(certificate: string): PeerIdentity {
   try {
     return peerOf(new X509Certificate(certificate).toLegacyObject());
   } catch (error) {
-    throw new ShoalError('INVALID_ARGUMENT', `not a node certificate: ${messageOf(error)}`, { cause: error });
+    throw invalid(`not a node certificate: ${messageOf(error)}`, { cause: error });
   }
 }
 

@@ -1,13 +1,9 @@
-import { ShoalError } from '../base/errors.ts';
+import { invalid, type ShoalError } from '../base/errors.ts';
 
 /*
  * Rules for settings that containers and services share, so that managers refuse a service before its tasks fail.
  * The messages are Docker's.
  */
-
-function invalid(message: string, cause?: unknown): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message, { cause });
-}
 
 type NamespaceModes = Partial<Record<'PidMode' | 'IpcMode' | 'UTSMode' | 'CgroupnsMode', string>>;
 
@@ -72,7 +68,7 @@ export function seccompProfile(value: string): 'default' | 'unconfined' | { read
 }
 
 export function invalidSeccompProfile(reason: unknown): ShoalError {
-  return invalid(`Decoding seccomp profile failed: ${String(reason)}`, reason);
+  return invalid(`Decoding seccomp profile failed: ${String(reason)}`, { cause: reason });
 }
 
 export function invalidMount(type: string, reason: string): ShoalError {

@@ -1,4 +1,4 @@
-import { ShoalError } from '../base/errors.ts';
+import { invalid, type ShoalError } from '../base/errors.ts';
 
 /* Parses the text of a template into nodes for go-template.ts. Language: https://pkg.go.dev/text/template. */
 
@@ -38,7 +38,7 @@ export function parseTemplate(text: string): readonly TemplateNode[] {
 }
 
 export function invalidTemplate(why: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `template: ${why}`);
+  return invalid(`template: ${why}`);
 }
 
 type Part = { readonly text: string } | { readonly action: string };

@@ -1,4 +1,4 @@
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 
 /** A label with a meaning to Shoal. */
 export interface KnownLabel {
@@ -25,10 +25,9 @@ export function checkKnownLabel(
 ): void {
   const label = Object.hasOwn(known, name) ? known[name] : undefined;
   if (label === undefined)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       `unknown label ${name}=${value}: allowed are ${Object.keys(known).join(', ')}, and others that do not start with ${prefix}`,
     );
   if (label.parse(value) === undefined)
-    throw new ShoalError('INVALID_ARGUMENT', `invalid label ${name}=${value}: expected ${label.allowed}`);
+    throw invalid(`invalid label ${name}=${value}: expected ${label.allowed}`);
 }

@@ -1,4 +1,4 @@
-import { messageOf, ShoalError } from '../base/errors.ts';
+import { invalid, messageOf } from '../base/errors.ts';
 import { executeTemplate, type TemplateValue } from './go-template.ts';
 import type { LabelMap, Mount } from './specs.ts';
 
@@ -39,11 +39,7 @@ export function expandTemplate(text: string, facts: TemplateFacts, what: string)
   try {
     return executeTemplate(text, templateData(facts));
   } catch (error) {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `expanding ${what} ${JSON.stringify(text)} failed: ${messageOf(error)}`,
-      { cause: error },
-    );
+    throw invalid(`expanding ${what} ${JSON.stringify(text)} failed: ${messageOf(error)}`, { cause: error });
   }
 }
 

@@ -1,5 +1,5 @@
 import { parseDuration } from '../base/duration.ts';
-import { ShoalError } from '../base/errors.ts';
+import { invalid } from '../base/errors.ts';
 import { checkKnownLabel, type KnownLabel } from './known-labels.ts';
 import { isJob, type LabelMap, type ServiceSpec } from './specs.ts';
 
@@ -80,8 +80,4 @@ function parseShare(value: string): Canary['tasksOf'] | undefined {
 function parseErrors(value: string): number | undefined {
   const [, percent = ''] = /^(\d\d?(?:\.\d)?)%$/.exec(value) ?? [];
   return Number(percent) > 0 && Number(percent) <= 99 ? Number(percent) / 100 : undefined;
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { hasBody } from '#proto/http/body.ts';
 import { type ApiRequest, boolQuery, json, type Reply, type Route } from '#proto/http/types.ts';
 import { applyChanges } from '../../core/build/changes.ts';
@@ -58,7 +58,7 @@ function referenceOf(query: URLSearchParams): ReturnType<typeof parseReference> 
   const repository = query.get('repo') ?? '';
   const tag = query.get('tag') ?? '';
   if (repository === '') {
-    if (tag !== '') throw new ShoalError('INVALID_ARGUMENT', 'refusing to create a tag without a repository');
+    if (tag !== '') throw invalid('refusing to create a tag without a repository');
     return undefined;
   }
   return withDefaultTag(parseReference(tag === '' ? repository : `${repository}:${tag}`));

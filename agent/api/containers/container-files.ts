@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import {
   type ApiRequest,
   boolQuery,
@@ -38,7 +38,7 @@ async function changes({ files }: Engine, params: ApiRequest['params']): Promise
 
 function pathOf(query: URLSearchParams): string {
   const path = query.get('path') ?? '';
-  if (path === '') throw new ShoalError('INVALID_ARGUMENT', 'missing parameter: path');
+  if (path === '') throw invalid('missing parameter: path');
   return path.startsWith('/') ? path : `/${path}`;
 }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type Filters, flagFilter, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { boolQuery } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
@@ -54,7 +54,7 @@ export async function listContainers(
 
 function checkWords(filters: Filters, key: string, known: readonly string[]): void {
   for (const word of filters.get(key) ?? [])
-    if (!known.includes(word)) throw new ShoalError('INVALID_ARGUMENT', `invalid filter '${key}=${word}'`);
+    if (!known.includes(word)) throw invalid(`invalid filter '${key}=${word}'`);
 }
 
 async function withSizes(
@@ -173,7 +173,7 @@ function nameMatches(name: string, pattern: string): boolean {
 
 function exitCodeOf(value: string): number {
   if (/^-?\d+$/.test(value)) return Number(value);
-  throw new ShoalError('INVALID_ARGUMENT', `invalid filter 'exited=${value}'`);
+  throw invalid(`invalid filter 'exited=${value}'`);
 }
 
 function isOfImage({ spec }: Container, value: string): boolean {

@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { skipBody } from '#proto/http/body.ts';
 import { type ApiRequest, boolQuery, type Reply, streamReply } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
@@ -30,8 +30,7 @@ export function logs({ containers }: Engine, { params, query, version, signal }:
 function logOpts(query: URLSearchParams): LogOpts {
   const stdout = boolQuery(query, 'stdout');
   const stderr = boolQuery(query, 'stderr');
-  if (!stdout && !stderr)
-    throw new ShoalError('INVALID_ARGUMENT', 'Bad parameters: you must choose at least one stream');
+  if (!stdout && !stderr) throw invalid('Bad parameters: you must choose at least one stream');
   const since = unixTimeNs(query.get('since'));
   const until = unixTimeNs(query.get('until'));
   const tail = query.get('tail') ?? 'all';
@@ -49,7 +48,7 @@ function logOpts(query: URLSearchParams): LogOpts {
 export function unixTimeNs(text: string | null): bigint {
   if (text === null || text === '') return 0n;
   const match = /^(\d+)(?:\.(\d{1,9}))?$/.exec(text);
-  if (!match) throw new ShoalError('INVALID_ARGUMENT', `invalid timestamp: ${text}`);
+  if (!match) throw invalid(`invalid timestamp: ${text}`);
   return BigInt(match[1] as string) * NS_PER_SECOND + BigInt((match[2] ?? '').padEnd(9, '0'));
 }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { lacksLabels, matchesLabels, parseFilters, parseMoment } from '#proto/http/filters.ts';
 import {
   type ApiRequest,
@@ -128,8 +128,7 @@ async function inspect(engine: Engine, { params, query, version }: ApiRequest): 
 function stopOpts({ query }: ApiRequest): { signal?: string; graceMs?: number } {
   const signal = query.get('signal');
   const seconds = query.get('t');
-  if (seconds !== null && !/^-?\d+$/.test(seconds))
-    throw new ShoalError('INVALID_ARGUMENT', `invalid number of seconds: ${seconds}`);
+  if (seconds !== null && !/^-?\d+$/.test(seconds)) throw invalid(`invalid number of seconds: ${seconds}`);
   return {
     ...(signal ? { signal } : {}),
     ...(seconds === null ? {} : { graceMs: Number(seconds) * 1000 }),
@@ -159,8 +158,7 @@ const CONDITIONS: Readonly<Record<string, WaitCondition>> = {
 function wait({ containers }: Engine, { params, query, signal }: ApiRequest): Reply {
   const awaitedCondition = query.get('condition') ?? '';
   const condition = CONDITIONS[awaitedCondition];
-  if (condition === undefined)
-    throw new ShoalError('INVALID_ARGUMENT', `invalid condition: "${awaitedCondition}"`);
+  if (condition === undefined) throw invalid(`invalid condition: "${awaitedCondition}"`);
   const waiting = containers.find(params['id'] as string).wait(condition, signal);
   waiting.catch(() => undefined);
   return streamReply('application/json', waitBody(waiting, condition === 'not-running'));
@@ -185,10 +183,7 @@ function resize({ containers }: Engine, { params, query }: ApiRequest): Reply {
 export function terminalSize(query: URLSearchParams, name: 'h' | 'w'): number {
   const size = Number(query.get(name));
   if (Number.isInteger(size) && size >= 0 && size < 65_536) return size;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `invalid resize ${name === 'h' ? 'height' : 'width'} "${query.get(name)}"`,
-  );
+  throw invalid(`invalid resize ${name === 'h' ? 'height' : 'width'} "${query.get(name)}"`);
 }
 
 async function update({ updater }: Engine, request: ApiRequest): Promise<Reply> {

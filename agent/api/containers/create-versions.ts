@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type {
   ContainerConfig,
   CreateRequest,
@@ -81,8 +81,4 @@ function bindOfVersion(
   minor: number,
 ): NonNullable<MountConfig['BindOptions']> {
   return { ...others, ...(minor < 40 || NonRecursive === undefined ? {} : { NonRecursive }) };
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 
 const DEFAULT = 'ctrl-p,ctrl-q';
 
@@ -8,10 +8,7 @@ export function parseDetachKeys(text: string | null | undefined): Buffer {
     if (key.length === 1) return key.charCodeAt(0);
     const letter = /^ctrl-([a-z@[\\\]^_])$/.exec(key)?.[1];
     if (letter === undefined)
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
-        `Invalid detach keys (${text}) provided: unknown character: '${key}'`,
-      );
+      throw invalid(`Invalid detach keys (${text}) provided: unknown character: '${key}'`);
     return letter.toUpperCase().charCodeAt(0) - 64;
   });
   return Buffer.from(keys);

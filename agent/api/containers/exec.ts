@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { hasBody } from '#proto/http/body.ts';
 import { type ApiRequest, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
 import { emitContainer } from '../../core/containers/container-events.ts';
@@ -89,8 +89,7 @@ async function startDetached({ execs }: Engine, exec: Exec): Promise<void> {
     stdout?.resume();
     stderr?.resume();
   } catch (error) {
-    if (error instanceof RuntimeFailure)
-      throw new ShoalError('INVALID_ARGUMENT', error.message, { cause: error });
+    if (error instanceof RuntimeFailure) throw invalid(error.message, { cause: error });
     throw error;
   }
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { parseFilters, parseMoment } from '#proto/http/filters.ts';
 import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.ts';
 import type { BuilderModules } from '../../core/build/build.ts';
@@ -53,8 +53,7 @@ function ruleOf(query: URLSearchParams, nowMs: number): CacheRule {
 
 /** Returns the value of a filter. As in Docker, several values are an error. */
 function onlyValue(values: readonly string[]): string | undefined {
-  if (values.length > 1)
-    throw new ShoalError('INVALID_ARGUMENT', `filters expect only one value, got ${values.join(', ')}`);
+  if (values.length > 1) throw invalid(`filters expect only one value, got ${values.join(', ')}`);
   return values[0];
 }
 

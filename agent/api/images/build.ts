@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { registryAuths } from '#proto/http/registry-auth.ts';
 import { type ApiRequest, boolQuery, emptyReply, type Reply, type Route } from '#proto/http/types.ts';
 import type { BuildkitService } from '../../buildkit/api/service.ts';
@@ -78,13 +78,12 @@ async function streamBuild(
 
 function refuseUnsupported(query: URLSearchParams): void {
   if (query.get('version') === '2') {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       'BuildKit is not supported by this daemon: build with the classic builder (DOCKER_BUILDKIT=0)',
     );
   }
   if (boolQuery(query, 'squash')) {
-    throw new ShoalError('INVALID_ARGUMENT', 'squash is only supported with experimental mode');
+    throw invalid('squash is only supported with experimental mode');
   }
 }
 
@@ -115,7 +114,7 @@ function optionsOf(query: URLSearchParams): Omit<BuildOptions, 'auths'> {
 function tagOf(text: string): BuildOptions['tags'][number] {
   const reference = parseReference(text);
   if (reference.digest !== undefined) {
-    throw new ShoalError('INVALID_ARGUMENT', 'build tag cannot contain a digest');
+    throw invalid('build tag cannot contain a digest');
   }
   return reference;
 }
@@ -130,7 +129,7 @@ function jsonMap(query: URLSearchParams, name: string): Record<string, unknown> 
   } catch {
     // Invalid JSON gives the same error as JSON that is not an object.
   }
-  throw new ShoalError('INVALID_ARGUMENT', `error reading build args: ${name} must be a JSON object`);
+  throw invalid(`error reading build args: ${name} must be a JSON object`);
 }
 
 /**
@@ -174,20 +173,20 @@ function listOf<T = string>(query: URLSearchParams, name: string, isItem = isTex
     .flatMap((text): unknown => (/^[[{]|^null$/.test(text) ? parsedJson(text, name) : text));
   const given = items.filter((item) => item !== null);
   if (given.every(isItem)) return given as T[];
-  throw new ShoalError('INVALID_ARGUMENT', `error reading ${name} settings`);
+  throw invalid(`error reading ${name} settings`);
 }
 
 function parsedJson(text: string, name: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new ShoalError('INVALID_ARGUMENT', `error reading ${name} settings`, { cause: error });
+    throw invalid(`error reading ${name} settings`, { cause: error });
   }
 }
 
 function cancel({ query }: ApiRequest, running: Running): Reply {
   const id = query.get('id') ?? '';
-  if (id === '') throw new ShoalError('INVALID_ARGUMENT', 'build ID not provided');
+  if (id === '') throw invalid('build ID not provided');
   running.get(id)?.abort(new ShoalError('CANCELLED', 'Build cancelled'));
   return emptyReply(204);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { parseFilters } from '#proto/http/filters.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import {
@@ -80,8 +80,7 @@ async function create(request: ApiRequest, images: Images): Promise<Reply> {
   const fromImage = query.get('fromImage');
   if (fromImage !== null && fromImage !== '') return await pull(request, fromImage, images);
   const source = query.get('fromSrc');
-  if (source === null)
-    throw new ShoalError('INVALID_ARGUMENT', 'expected the query parameter fromImage or fromSrc');
+  if (source === null) throw invalid('expected the query parameter fromImage or fromSrc');
   return await importFrom(source, request, images);
 }
 
@@ -140,7 +139,7 @@ async function importFrom(
 function importAddress(source: string): URL {
   const url = parseWebUrl(source) ?? parseWebUrl(`http://${source}`);
   if (url) return url;
-  throw new ShoalError('INVALID_ARGUMENT', `invalid source to import from: ${source}`);
+  throw invalid(`invalid source to import from: ${source}`);
 }
 
 async function load({ query, body, signal }: ApiRequest, { store }: Images): Promise<Reply> {
@@ -174,7 +173,7 @@ async function pushImage(
 async function tag({ params, query }: ApiRequest, { store }: Images): Promise<Reply> {
   const reference = pulledReference(query.get('repo') ?? '', query.get('tag') ?? '');
   if (reference.digest !== undefined) {
-    throw new ShoalError('INVALID_ARGUMENT', 'refusing to create a tag with a digest reference');
+    throw invalid('refusing to create a tag with a digest reference');
   }
   await store.tag(params['name'] ?? '', reference);
   return emptyReply(201);

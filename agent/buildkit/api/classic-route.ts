@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 import { randomId } from '../../core/build/build.ts';
 import type { Builds } from '../builds/builds.ts';
@@ -109,12 +109,8 @@ function parsed<T>(query: URLSearchParams, name: string): T | null {
   try {
     return JSON.parse(text) as T | null;
   } catch (error) {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `build option ${name}: expected JSON, got ${JSON.stringify(text)}`,
-      {
-        cause: error,
-      },
-    );
+    throw invalid(`build option ${name}: expected JSON, got ${JSON.stringify(text)}`, {
+      cause: error,
+    });
   }
 }

@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { BuildInput, BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { type Method, method } from '#proto/rpc/h2/server.ts';
 import type { BuildCache } from '../../core/build/cache/build-cache.ts';
@@ -6,7 +7,6 @@ import type { CacheRecord, CacheRule } from '../../core/build/cache/records.ts';
 import { timestampOf } from '../builds/vertex.ts';
 
 const SERVICE = '/moby.buildkit.v1.Control/';
-const NS_PER_MS = 1_000_000;
 
 /** The methods of `docker buildx du` and `docker buildx prune`. */
 export function usageMethods(cache: BuildCache): [string, Method][] {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import {
   ANY,
@@ -62,5 +62,5 @@ function check({ type, attrs }: CacheOption, known: typeof TO, option: string): 
 export function attributeOf({ type, attrs }: CacheOption, name: string): string {
   const value = attrs[name] ?? '';
   if (value !== '') return value;
-  throw new ShoalError('INVALID_ARGUMENT', `build cache of type ${type}: ${name}=… is missing`);
+  throw invalid(`build cache of type ${type}: ${name}=… is missing`);
 }

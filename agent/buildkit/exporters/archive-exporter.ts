@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { archiveOfImages } from '../../core/image/archives/save.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import { fullName } from '../../core/image/reference.ts';
@@ -27,10 +27,7 @@ export async function exportArchive(
 ): Promise<ExporterResponse> {
   const { image, target, all } = exported;
   if (kind === 'docker' && all.length > 1)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      'an archive of type=docker has one platform: use type=oci for several',
-    );
+    throw invalid('an archive of type=docker has one platform: use type=oci for several');
   const tags = tagsIn(attrs['name']);
   const { signal } = build;
   await build.show(`exporting to ${kind} image format`, async (vertex) => {

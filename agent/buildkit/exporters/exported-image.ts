@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Digest } from '../../core/image/digest.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
 import { type Descriptor, MEDIA_TYPES } from '../../core/image/oci.ts';
@@ -47,10 +47,7 @@ function isPlain({ compression, level, isDockerType, annotations, epoch }: Image
 function targetOf({ manifest, config }: StoredImage, { annotations }: ImageOptions): Descriptor {
   const index = annotations.find(({ place }) => place.startsWith('index'));
   if (index)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `annotation-${index.place}.${index.key}: an image for a single platform has no index`,
-    );
+    throw invalid(`annotation-${index.place}.${index.key}: an image for a single platform has no index`);
   return annotated(manifest, annotationsFor('manifest-descriptor', annotations, config));
 }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Digest } from '../../core/image/digest.ts';
 import type { Images } from '../../core/image/images.ts';
 import {
@@ -38,7 +38,7 @@ export async function exportImage(
   const names = namesFor(tags, target.digest, attrs);
   const isPushed = isOn(attrs, 'push');
   if (isPushed && tags.length === 0)
-    throw new ShoalError('INVALID_ARGUMENT', 'an image needs a name to be pushed: add -t REGISTRY/NAME');
+    throw invalid('an image needs a name to be pushed: add -t REGISTRY/NAME');
   await build.show('exporting to image', async (vertex) => {
     vertex.progress('exporting layers', 0, { isDone: true });
     await store.show(image);
@@ -89,7 +89,7 @@ export function tagsIn(names = ''): Reference[] {
     .filter((name) => name !== '')
     .map(parseReference);
   if (references.some(({ digest }) => digest !== undefined))
-    throw new ShoalError('INVALID_ARGUMENT', 'build tag cannot contain a digest');
+    throw invalid('build tag cannot contain a digest');
   return references.map(withDefaultTag);
 }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { LayerCompression } from '../../core/image/jobs/jobs.ts';
 
 /** The options of an output by name, as clients send them. */
@@ -109,16 +109,16 @@ export function imageOptionsOf(attrs: ExporterAttributes, epoch: string | undefi
   const level = wholeNumber('compression-level', attrs['compression-level']);
   const limit = LEVEL_MAX[compression ?? 'gzip'];
   if (level !== undefined && level > limit)
-    throw invalid('compression-level', attrs['compression-level'], `a number up to ${limit}`);
+    throw invalidOption('compression-level', attrs['compression-level'], `a number up to ${limit}`);
   const isDockerType = isOff(attrs, 'oci-mediatypes');
   if (isDockerType && compression === 'zstd')
-    throw invalid('oci-mediatypes', 'false', 'true, which compression=zstd needs');
+    throw invalidOption('oci-mediatypes', 'false', 'true, which compression=zstd needs');
   const seconds = wholeNumber('SOURCE_DATE_EPOCH', attrs['source-date-epoch'] ?? epoch);
   if (seconds !== undefined && seconds > EPOCH_MAX)
-    throw invalid('SOURCE_DATE_EPOCH', String(seconds), `a number up to ${EPOCH_MAX}`);
+    throw invalidOption('SOURCE_DATE_EPOCH', String(seconds), `a number up to ${EPOCH_MAX}`);
   const rewriteTimes = isOn(attrs, 'rewrite-timestamp');
   if (rewriteTimes && seconds === undefined)
-    throw invalid('rewrite-timestamp', 'true', 'the build argument SOURCE_DATE_EPOCH as well');
+    throw invalidOption('rewrite-timestamp', 'true', 'the build argument SOURCE_DATE_EPOCH as well');
   return {
     ...(compression !== undefined && { compression }),
     ...(level !== undefined && { level }),
@@ -156,9 +156,9 @@ function annotationOf(name: string, value: string): Annotation | undefined {
 function wholeNumber(name: string, text: string | undefined): number | undefined {
   if (text === undefined || text === '') return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw invalid(name, text, 'a whole number');
+  throw invalidOption(name, text, 'a whole number');
 }
 
-function invalid(name: string, value: string | undefined, expected: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `${name}=${value}: expected ${expected}`);
+function invalidOption(name: string, value: string | undefined, expected: string): ShoalError {
+  return invalid(`${name}=${value}: expected ${expected}`);
 }

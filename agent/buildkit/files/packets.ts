@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 
 /*
  * The exchange of files between a build client and a daemon (fsutil): one side lists its files with STAT, the other one
@@ -52,10 +52,7 @@ export function goMode(kind: Exclude<FileKind, 'other'>, permissions: number): n
  */
 export function checkPath(path: string, isFolder: (path: string) => boolean): void {
   const refuse = (because: string): never => {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `the build client sent the path ${JSON.stringify(path)}: ${because}`,
-    );
+    throw invalid(`the build client sent the path ${JSON.stringify(path)}: ${because}`);
   };
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) refuse(`at most ${PATH_BYTES_MAX} bytes are allowed`);
   if (NOT_NORMAL.test(path)) refuse('it is not relative and normal');

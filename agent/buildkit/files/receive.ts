@@ -1,5 +1,5 @@
 import type { OutgoingHttpHeaders } from 'node:http2';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { countStreamed } from '../../core/linux/memory.ts';
 import { FETCH_FILES } from '../session/session-methods.ts';
@@ -52,8 +52,7 @@ export async function receiveFiles(
       if (type === PACKET.end) exchange.end();
       else if (type === PACKET.data) await files.write(id, data);
       else if (type === PACKET.stat && stat) {
-        if (stat.size > fileBytesMax)
-          throw new ShoalError('INVALID_ARGUMENT', `${stat.path} is larger than ${fileBytesMax} bytes`);
+        if (stat.size > fileBytesMax) throw invalid(`${stat.path} is larger than ${fileBytesMax} bytes`);
         if (files.add(stat, listed)) await exchange.send({ type: PACKET.request, id: listed });
         listed += 1;
       } else isListComplete = true;

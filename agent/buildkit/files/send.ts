@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { BuildInput } from '#proto/rpc/h2/buildkit-codec.ts';
 import type { CallOpts, Exchange } from '#proto/rpc/h2/client.ts';
@@ -33,8 +33,7 @@ export async function sendFiles(
     if (type === PACKET.error) throw new ShoalError('FAILED_PRECONDITION', Buffer.from(data).toString());
     if (type === PACKET.request) {
       const path = files.get(id);
-      if (path === undefined)
-        throw new ShoalError('INVALID_ARGUMENT', `the build client asked for file ${id}`);
+      if (path === undefined) throw invalid(`the build client asked for file ${id}`);
       for await (const content of chunksOf(path)) {
         await exchange.send({ type: PACKET.data, id, data: content });
         bytes += content.length;

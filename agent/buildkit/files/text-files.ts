@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { resolveLinks } from '../../core/linux/files/root-path.ts';
 import { kindOf } from './packets.ts';
@@ -20,7 +20,7 @@ export class TextFiles implements FileTarget {
   #bytes = 0;
 
   add(stat: BuildMessages['Stat'], number: number): boolean {
-    if (this.#files.size >= FILES_MAX) throw invalid(`more than ${FILES_MAX} files`);
+    if (this.#files.size >= FILES_MAX) throw notADockerfile(`more than ${FILES_MAX} files`);
     const file = { stat, parts: [] };
     this.#files.set(stat.path, file);
     if (kindOf(stat.mode) !== 'file' || stat.linkname !== '') return false;
@@ -30,9 +30,9 @@ export class TextFiles implements FileTarget {
 
   write(number: number, data: Uint8Array): Promise<void> {
     const file = this.#incomplete.get(number);
-    if (!file) throw invalid(`content that was not requested (file ${number})`);
+    if (!file) throw notADockerfile(`content that was not requested (file ${number})`);
     this.#bytes += data.length;
-    if (this.#bytes > BYTES_MAX) throw invalid(`more than ${BYTES_MAX} bytes`);
+    if (this.#bytes > BYTES_MAX) throw notADockerfile(`more than ${BYTES_MAX} bytes`);
     if (data.length > 0) file.parts.push(data);
     else this.#incomplete.delete(number);
     return Promise.resolve();
@@ -66,6 +66,6 @@ export class TextFiles implements FileTarget {
   }
 }
 
-function invalid(what: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `the build client sent ${what} instead of a Dockerfile`);
+function notADockerfile(what: string): ShoalError {
+  return invalid(`the build client sent ${what} instead of a Dockerfile`);
 }

@@ -19,7 +19,7 @@ import {
 } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { DiskReserve, writeFailure } from '../../core/image/disk.ts';
 import { checkPath, type FileKind, kindOf, permissionsOf } from './packets.ts';
@@ -232,8 +232,4 @@ function isSame(before: Stats | undefined, { mode, size, modTime }: Stat): boole
 
 function hasTime({ mtimeMs }: Stats, modTime: number): boolean {
   return Math.abs(mtimeMs - modTime / 1e6) < TIME_ERROR_MS;
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { errorOfStatus } from '#proto/rpc/h2/status.ts';
 import type { Digest } from '../../core/image/digest.ts';
@@ -141,7 +141,7 @@ async function exportResult(
     await exportToClient(build, all, target, images.store);
     return {};
   }
-  if (!built) throw new ShoalError('INVALID_ARGUMENT', 'No image was generated. Is your Dockerfile empty?');
+  if (!built) throw invalid('No image was generated. Is your Dockerfile empty?');
   const exported = await exportedImageOf(built, options, modules);
   if (type === 'oci' || type === 'docker')
     return await exportArchive(build, exported, { session, kind: type, number, attrs }, images.store);

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type LintResult, lint } from '../../core/build/language/lint/lint.ts';
 import { RULES, ruleUrl } from '../../core/build/language/lint/rules.ts';
 import { DockerfileError } from '../../core/build/language/parser.ts';
@@ -44,7 +44,7 @@ export function showWarnings(
   const [first] = warnings;
   if (!isStrict || !first) return;
   const rules = [...new Set(warnings.map(({ rule }) => rule))].join(', ');
-  throw new ShoalError('INVALID_ARGUMENT', `lint violation found for rules: ${rules}`, {
+  throw invalid(`lint violation found for rules: ${rules}`, {
     cause: new DockerfileError(first.message, first.start),
   });
 }

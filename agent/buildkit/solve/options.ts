@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
 import { buildHostConfig } from '../../core/build/container-settings.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
@@ -70,10 +70,7 @@ function listOf(text = ''): string[] {
 function numberOf(name: string, text = ''): number {
   const value = Number(text);
   if (Number.isSafeInteger(value)) return value;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `build option ${name}: expected a whole number, got ${JSON.stringify(text)}`,
-  );
+  throw invalid(`build option ${name}: expected a whole number, got ${JSON.stringify(text)}`);
 }
 
 /** Parses `nofile=1024:2048`; without a hard limit, both are the same. */

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { lstatSync, type Stats } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { BuildInput, BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import { NO_SOURCES } from '../../core/build/build-sources.ts';
@@ -68,8 +68,7 @@ export class RemoteResults {
     const { file, stats } = this.#find(ref, path);
     const offset = range?.offset ?? 0;
     const length = Math.min(range?.length || stats.size, Math.max(0, stats.size - offset));
-    if (length > READ_BYTES_MAX)
-      throw new ShoalError('INVALID_ARGUMENT', `${path} is larger than ${READ_BYTES_MAX} bytes`);
+    if (length > READ_BYTES_MAX) throw invalid(`${path} is larger than ${READ_BYTES_MAX} bytes`);
     await using handle = await open(file);
     const { buffer, bytesRead } = await handle.read(Buffer.alloc(length), 0, length, offset);
     return buffer.subarray(0, bytesRead);

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import type { RegistryAuth } from '../engine.ts';
@@ -109,6 +109,6 @@ export function withInvalidArgument<T>(work: () => T): T {
     return work();
   } catch (error) {
     if (error instanceof ShoalError) throw error;
-    throw new ShoalError('INVALID_ARGUMENT', (error as Error).message, { cause: error });
+    throw invalid((error as Error).message, { cause: error });
   }
 }

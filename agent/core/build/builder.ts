@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { shortId } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { Platform } from '../image/oci.ts';
@@ -74,7 +74,7 @@ export async function build(
   const request = { options, sources, report, signal, results, dockerfile, folders };
   const { image, warning } = await run('classic', request, modules);
   if (warning !== undefined) await output.text(`${warning}\n`);
-  if (!image) throw new ShoalError('INVALID_ARGUMENT', 'No image was generated. Is your Dockerfile empty?');
+  if (!image) throw invalid('No image was generated. Is your Dockerfile empty?');
   await output.text(`Successfully built ${shortId(image.id)}\n`);
   for (const tag of options.tags)
     await output.text(`Successfully tagged ${await tagAs(modules, tag, image)}\n`);

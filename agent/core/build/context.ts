@@ -1,6 +1,6 @@
 import { lstatSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { spoolToFile } from '../image/archives/spool.ts';
 import type { ImageStore } from '../image/image-store.ts';
 import { pathInRoot } from '../linux/files/root-path.ts';
@@ -42,10 +42,10 @@ async function readContextDockerfile(folder: string, wanted = DEFAULT_DOCKERFILE
   for (const name of names) {
     const text = await readContextFile(folder, name);
     if (text === undefined) continue;
-    if (text === '') throw new ShoalError('INVALID_ARGUMENT', `the Dockerfile (${name}) cannot be empty`);
+    if (text === '') throw invalid(`the Dockerfile (${name}) cannot be empty`);
     return readDockerfile(text, 'classic');
   }
-  throw new ShoalError('INVALID_ARGUMENT', `Cannot locate specified Dockerfile: ${wanted}`);
+  throw invalid(`Cannot locate specified Dockerfile: ${wanted}`);
 }
 
 /**
@@ -56,10 +56,7 @@ export async function readContextFile(folder: string, name: string): Promise<str
   const size = sizeOf(path);
   if (size === undefined) return undefined;
   if (size > DOCKERFILE_BYTES_MAX) {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `${name} has ${size} bytes, more than the ${DOCKERFILE_BYTES_MAX} allowed`,
-    );
+    throw invalid(`${name} has ${size} bytes, more than the ${DOCKERFILE_BYTES_MAX} allowed`);
   }
   return await readFile(path, 'utf8');
 }

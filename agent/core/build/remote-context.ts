@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { chunksOf } from '../image/blobs.ts';
 import type { Images } from '../image/images.ts';
 import { compressionIn } from '../image/jobs/compression.ts';
@@ -93,8 +93,7 @@ async function archiveOfDockerfile(
     if (size > DOCKERFILE_BYTES_MAX) break;
     parts.push(Buffer.from(chunk));
   }
-  if (size > DOCKERFILE_BYTES_MAX)
-    throw new ShoalError('INVALID_ARGUMENT', `${source} is neither an archive nor a Dockerfile`);
+  if (size > DOCKERFILE_BYTES_MAX) throw invalid(`${source} is neither an archive nor a Dockerfile`);
   const header = headerOf({ ...EMPTY_FILE_ENTRY, name: 'Dockerfile', size });
   return Buffer.concat([header, ...parts, paddingOf(size), TAR_END]);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import { type Build, withInvalidArgument } from './build.ts';
 import { expandInstruction } from './language/expand.ts';
@@ -73,7 +73,7 @@ async function runStage(build: Build, index: number, plan: StepPlan): Promise<St
   const written = build.dockerfile.stages[index] as Stage;
   const { name } = written;
   if (name !== undefined && build.stages.byName(name, index) !== undefined)
-    throw new ShoalError('INVALID_ARGUMENT', `${name} stage name already used`);
+    throw invalid(`${name} stage name already used`);
   const stage = await located(build, written, () => startStage(build, index, plan));
   for (const [at, instruction] of written.instructions.entries()) {
     await checkCancelled(build, stage.report);

@@ -1,4 +1,4 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import type { RegistryAuth } from '../engine.ts';
 import { isDigest } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
@@ -32,15 +32,12 @@ export async function baseImage(
 ): Promise<StoredImage | undefined> {
   const stage = build.dockerfile.stages[index] as Stage;
   const name = expandMetaArgs(build, stage.base);
-  if (name === '') throw new ShoalError('INVALID_ARGUMENT', `base name (${stage.base}) should not be blank`);
+  if (name === '') throw invalid(`base name (${stage.base}) should not be blank`);
   const earlier = build.stages.byName(name, index);
   if (earlier !== undefined) return await build.stages.result(earlier);
   const context = await build.sources.namedContext(name);
   if (context && 'folder' in context)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `FROM ${name}: the build context ${name} is a folder, not an image`,
-    );
+    throw invalid(`FROM ${name}: the build context ${name} is a folder, not an image`);
   if (!context && name === SCRATCH) return undefined;
   const wanted = expandMetaArgs(build, stage.platform ?? build.options.platform ?? '');
   const platform = build.style === 'buildkit' && wanted !== '' ? parsePlatform(wanted) : build.platform;
@@ -116,8 +113,7 @@ function checkStageOrder({ dockerfile: { stages } }: Build, from: string, curren
   const found = named < 0 && /^\d+$/.test(from) ? Number(from) : named;
   if (found < current) return;
   const name = stages[current]?.name ?? `stage-${current}`;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     found === current
       ? `circular dependency detected on stage: ${name}`
       : `cannot copy from stage ${JSON.stringify(from)}, it needs to be defined before current stage ${JSON.stringify(name)}`,

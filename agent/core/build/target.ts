@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { BuildOptions } from './build.ts';
 import type { Dockerfile, Instruction, Stage } from './language/instructions.ts';
 
@@ -21,7 +21,7 @@ function indexOfTarget({ stages }: Dockerfile, target: string): number {
   const byName = stages.findIndex(({ name }) => name === target.toLowerCase());
   const index = byName < 0 && /^\d+$/.test(target) ? Number(target) : byName;
   if (index >= 0 && index < stages.length) return index;
-  throw new ShoalError('INVALID_ARGUMENT', `target stage ${JSON.stringify(target)} could not be found`);
+  throw invalid(`target stage ${JSON.stringify(target)} could not be found`);
 }
 
 function withLabels(stage: Stage, labels: BuildOptions['labels']): Stage {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { checkNamespaceModes } from '#proto/types/container-rules.ts';
 import type { ContainerConfig, CreateRequest, HostConfig } from './container-types.ts';
 
@@ -44,10 +44,7 @@ export function checkConflicts({
   for (const network of ['bridge', 'default']) {
     const { IPv4Address, IPv6Address } = endpoints[network]?.IPAMConfig ?? {};
     if (IPv4Address || IPv6Address)
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
-        'user specified IP address is supported on user defined networks only',
-      );
+      throw invalid('user specified IP address is supported on user defined networks only');
   }
 }
 
@@ -69,19 +66,16 @@ const IN_USER_NAMESPACE: readonly (readonly [is: (hostConfig: HostConfig) => unk
 /** Refuses options that a container in a user namespace cannot have. Throws INVALID_ARGUMENT with Docker's messages. */
 export function checkUserNamespace(hostConfig: HostConfig): void {
   const [, message] = IN_USER_NAMESPACE.find(([is]) => is(hostConfig)) ?? [];
-  if (message !== undefined) throw new ShoalError('INVALID_ARGUMENT', message);
+  if (message !== undefined) throw invalid(message);
 }
 
 function conflict(what: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `conflicting options: ${what}`);
+  return invalid(`conflicting options: ${what}`);
 }
 
 /** Throws INVALID_ARGUMENT for unknown namespace modes. */
 export function checkModes(hostConfig: HostConfig): void {
   if (hostConfig.NetworkMode === 'container:')
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      'Invalid network mode: invalid container format container:<name|id>',
-    );
+    throw invalid('Invalid network mode: invalid container format container:<name|id>');
   checkNamespaceModes(hostConfig);
 }

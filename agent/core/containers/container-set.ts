@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Container } from './container.ts';
 
 /** All containers of the engine, by id and name. */
@@ -60,8 +60,7 @@ export class ContainerSet {
 
   #byPrefix(prefix: string): Container {
     const matches = /^[0-9a-f]+$/.test(prefix) ? this.all().filter(({ id }) => id.startsWith(prefix)) : [];
-    if (matches.length > 1)
-      throw new ShoalError('INVALID_ARGUMENT', `Multiple IDs found with provided prefix: ${prefix}`);
+    if (matches.length > 1) throw invalid(`Multiple IDs found with provided prefix: ${prefix}`);
     if (matches[0]) return matches[0];
     throw new ShoalError('NOT_FOUND', `No such container: ${prefix}`);
   }

@@ -1,4 +1,4 @@
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type {
   ContainerCounters,
   ContainerExit,
@@ -275,14 +275,10 @@ export class ContainerEngine implements Containers {
   async rename(idOrName: string, newName: string): Promise<void> {
     const name = newName.replace(/^\//, '');
     const container = this.find(idOrName);
-    if (newName === '') throw new ShoalError('INVALID_ARGUMENT', 'Neither old nor new names may be empty');
+    if (newName === '') throw invalid('Neither old nor new names may be empty');
     await container.lock.run(async () => {
       const old = container.name;
-      if (name === old)
-        throw new ShoalError(
-          'INVALID_ARGUMENT',
-          'Renaming a container with the same name as its current name',
-        );
+      if (name === old) throw invalid('Renaming a container with the same name as its current name');
       allocating(() => this.#parts.containers.reserve(checkedContainerName(name), container.id));
       container.updateSpec({ name });
       this.#parts.containers.releaseName(old);

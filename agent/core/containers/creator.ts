@@ -1,6 +1,6 @@
 import { lstatSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import { storedCgroupParent } from '../defaults.ts';
 import type { TaskExtras } from '../engine.ts';
@@ -152,8 +152,7 @@ export class Creator {
   }
 
   async #image({ config: { Image }, platform }: CreateRequest): Promise<ImageForContainers> {
-    if (!Image)
-      throw new ShoalError('INVALID_ARGUMENT', 'config cannot be empty in order to create a container');
+    if (!Image) throw invalid('config cannot be empty in order to create a container');
     const image = await this.#parts.images.resolve(Image);
     checkPlatform(Image, image.platform, platform);
     return image;

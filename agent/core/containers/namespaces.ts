@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Sandbox } from '../../net/node-network.ts';
 import { namespaceFile } from '../linux/processes/process.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
@@ -63,8 +63,7 @@ function sharedUserNamespace({ hostConfig }: ContainerSpec, containers: Containe
   for (const mode of [NetworkMode, PidMode, IpcMode]) {
     const other = containerToJoin(mode, containers);
     if (other?.spec.hostConfig.UsernsMode === 'host')
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
+      throw invalid(
         `container ${other.id} is in the user namespace of the host: to share a namespace with it takes --userns=host`,
       );
     if (other?.hasProcess && other.run.init) return namespaceFile(other.run.init.pid, 'user');

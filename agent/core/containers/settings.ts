@@ -1,4 +1,5 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { checkShmSize } from '#proto/types/container-rules.ts';
 import { type EngineDefaults, logConfigOf } from '../defaults.ts';
 import type { Machine } from '../linux/machine.ts';
@@ -22,7 +23,6 @@ const MIB = 1024 * 1024;
 const MEMORY_MIN = 6 * MIB;
 const CPU_PERIOD_MIN_US = 1_000;
 const CPU_PERIOD_MAX_US = 1_000_000;
-const NS_PER_MS = 1_000_000;
 export const WEIGHT_DISCARDED =
   'Your kernel does not support Block I/O weight or the cgroup is not mounted. Weight discarded.';
 export const SWAP_DISCARDED =
@@ -266,8 +266,4 @@ function oomKillerWarnings({ OomKillDisable, Memory }: HostConfig, { cgroupVersi
 
 function hasWeight({ BlkioWeight, BlkioWeightDevice }: HostConfig): boolean {
   return (BlkioWeight ?? 0) > 0 || (BlkioWeightDevice ?? []).length > 0;
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { CreateRequest, DeviceRequest } from './container-types.ts';
 
 /**
@@ -18,8 +18,4 @@ export function checkSupported({ hostConfig }: Pick<CreateRequest, 'hostConfig'>
 function noDriverFor({ Driver = '', Capabilities }: DeviceRequest): string {
   const sets = (Capabilities ?? []).map((set) => `[${set.join(' ')}]`);
   return `could not select device driver "${Driver}" with capabilities: [${sets.join(' ')}]`;
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

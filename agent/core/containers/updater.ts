@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { changeLimits, type LimitChanges } from '../linux/cgroups/cgroup-update.ts';
 import type { Machine } from '../linux/machine.ts';
 import { missingLimitWarnings, withoutMissingLimits } from '../oci/missing-limits.ts';
@@ -102,7 +102,7 @@ function bandwidthConflict(before: HostConfig, changes: HostConfigChanges): stri
 }
 
 function cannotUpdate(id: string, why: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `Cannot update container ${id}: ${why}`);
+  return invalid(`Cannot update container ${id}: ${why}`);
 }
 
 /** Removes unset fields: clients send all of them, with 0 and '' for no change. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
 import type { HostConfig } from '../containers/container-types.ts';
@@ -90,7 +90,7 @@ export class Execs {
   create(idOrName: string, config: ExecConfig): Exec {
     const container = this.#parts.containers.find(idOrName);
     checkAcceptsExec(container);
-    if (config.cmd.length === 0) throw new ShoalError('INVALID_ARGUMENT', 'No exec command specified');
+    if (config.cmd.length === 0) throw invalid('No exec command specified');
     const exec: Exec = { id: randomId(this.#parts.random), container, config, started: false };
     this.#byId.set(exec.id, exec);
     // The start of the command will move a process into the container's control group.

@@ -1,6 +1,6 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { HealthConfig, HealthState } from '../containers/container-types.ts';
 
-const NS_PER_MS = 1_000_000;
 const DEFAULT_INTERVAL_MS = 30_000;
 const DEFAULT_TIMEOUT_MS = 30_000;
 const DEFAULT_START_INTERVAL_MS = 5_000;

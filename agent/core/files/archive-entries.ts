@@ -1,6 +1,6 @@
 import type { Stats } from 'node:fs';
 import { basename, dirname, normalize } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { nameOf, type TarEntry, type TarSink } from '../image/tar/entry.ts';
 import { headerOf, paddingOf, TAR_END } from '../image/tar/writer.ts';
 import { contentOf, entryOf, itemsOf, typeOf } from '../image/tree/tree-reader.ts';
@@ -61,7 +61,7 @@ export function folderAt(root: ContainerRoot, path: string): Handle {
   if (folder === undefined) throw notFound(root, path);
   if (folder.stat().isDirectory()) return folder;
   folder[Symbol.dispose]();
-  throw new ShoalError('INVALID_ARGUMENT', 'extraction point is not a directory');
+  throw invalid('extraction point is not a directory');
 }
 
 /** Returns a path of a container without symbolic links. Missing parts are kept unchanged. */
@@ -191,5 +191,5 @@ export function withOwners(
 function requireHostId(map: readonly IdRange[], id: number): number {
   const outside = toHostId(map, id);
   if (outside !== undefined) return outside;
-  throw new ShoalError('INVALID_ARGUMENT', `Container ID ${id} cannot be mapped to a host ID`);
+  throw invalid(`Container ID ${id} cannot be mapped to a host ID`);
 }

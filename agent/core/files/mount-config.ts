@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import {
   checkReadOnlyOptions,
   checkSubpath,
@@ -165,10 +165,8 @@ export function volumeMount(opts: {
 }
 
 export function checkedPlace(path: string): string {
-  if (!path.startsWith('/'))
-    throw new ShoalError('INVALID_ARGUMENT', `invalid mount path: '${path}' mount path must be absolute`);
+  if (!path.startsWith('/')) throw invalid(`invalid mount path: '${path}' mount path must be absolute`);
   const place = normalizedPath(path);
-  if (place === '/')
-    throw new ShoalError('INVALID_ARGUMENT', "invalid volume specification: destination can't be '/'");
+  if (place === '/') throw invalid("invalid volume specification: destination can't be '/'");
   return place;
 }

@@ -1,4 +1,4 @@
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf } from '#proto/base/errors.ts';
 import type { ContainerConfig, HostConfig } from '../containers/container-types.ts';
 import type { MountPoint } from '../containers/record.ts';
 import { normalizedPath } from '../oci/mounts.ts';
@@ -37,8 +37,7 @@ export function planMounts(
   const named = new Set<string>();
   const add = (planned: PlannedMount): void => {
     const { destination } = planned.mount;
-    if (named.has(destination))
-      throw new ShoalError('INVALID_ARGUMENT', `Duplicate mount point: ${destination}`);
+    if (named.has(destination)) throw invalid(`Duplicate mount point: ${destination}`);
     named.add(destination);
     byPlace.set(destination, planned);
   };
@@ -70,7 +69,7 @@ function fromBind(bind: string, driver: string | undefined, modules: Modules): P
   const parts = bind.split(':');
   const [source = '', place = '', mode = ''] = parts;
   if (parts.length < 2 || parts.length > 3 || source === '' || place === '')
-    throw new ShoalError('INVALID_ARGUMENT', `invalid volume specification: '${bind}'`);
+    throw invalid(`invalid volume specification: '${bind}'`);
   const destination = checkedPlace(place);
   const { rw, propagation, noCopy } = parseMode(mode);
   if (!source.startsWith('/')) {
@@ -95,7 +94,7 @@ function parseMode(mode: string): { rw: boolean; propagation?: string; noCopy: b
   const words = mode === '' ? [] : mode.split(',');
   for (const word of words) {
     const known = ['ro', 'rw', 'rbind', 'bind', ...PROPAGATIONS, ...WITHOUT_MEANING];
-    if (!known.includes(word)) throw new ShoalError('INVALID_ARGUMENT', `invalid mode: ${mode}`);
+    if (!known.includes(word)) throw invalid(`invalid mode: ${mode}`);
   }
   const propagation = words.find((word) => PROPAGATIONS.includes(word));
   return {
@@ -121,6 +120,6 @@ function mountsOf(name: string, modules: Modules): readonly MountPoint[] {
     return modules.mountsOf(name);
   } catch (error) {
     if (codeOf(error) !== 'NOT_FOUND') throw error;
-    throw new ShoalError('INVALID_ARGUMENT', messageOf(error), { cause: error });
+    throw invalid(messageOf(error), { cause: error });
   }
 }

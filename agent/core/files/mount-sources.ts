@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import type { MountPoint } from '../containers/record.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
 import type { FileHelpers } from './helpers/file-helpers.ts';
@@ -88,8 +88,7 @@ export function subjectOf({ type, name, source }: MountPoint): string {
 }
 
 export function missingSource(point: MountPoint): ShoalError {
-  return new ShoalError(
-    'INVALID_ARGUMENT',
+  return invalid(
     point.subpath === undefined
       ? `invalid mount config for type "bind": bind source path does not exist: ${point.source}`
       : `cannot access path ${point.subpath} of ${subjectOf(point)}: no such file or directory`,

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmSync } 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { type MountPoint, timestamp } from '../containers/record.ts';
@@ -110,12 +110,8 @@ export class LocalVolumes {
       );
     const odd = Object.keys(request.options ?? {}).find((option) => !OPTIONS.includes(option));
     if (request.options?.['size'])
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
-        `create ${request.name}: quota size requested but no quota support`,
-      );
-    if (odd !== undefined)
-      throw new ShoalError('INVALID_ARGUMENT', `create ${request.name}: invalid option: "${odd}"`);
+      throw invalid(`create ${request.name}: quota size requested but no quota support`);
+    if (odd !== undefined) throw invalid(`create ${request.name}: invalid option: "${odd}"`);
     const existing = request.name ? this.#byName.get(request.name) : undefined;
     if (existing) return existing;
     const record = this.#recordOf(request);
@@ -373,8 +369,7 @@ function namesOf(mounts: readonly MountPoint[]): string[] {
 
 function checkedName(name: string): string {
   if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/.test(name)) return name;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     `create ${name}: "${name}" includes invalid characters for a local volume name, only "[a-zA-Z0-9][a-zA-Z0-9_.-]" are allowed. If you intended to pass a host directory, use absolute path`,
   );
 }

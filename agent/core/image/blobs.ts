@@ -2,7 +2,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { createReadStream, type Dirent, mkdirSync, type PathLike, readdirSync, statSync } from 'node:fs';
 import { type FileHandle, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { renameFile } from '../linux/files/durable.ts';
 import { countStreamed, freeingBuffers } from '../linux/memory.ts';
 import { algorithmOf, type Digest, hexOf, isDigest, sha256Of } from './digest.ts';
@@ -89,8 +89,7 @@ export class BlobStore {
   async read(digest: Digest): Promise<Buffer> {
     const size = this.#sizes.get(digest);
     if (size === undefined) throw missing(digest);
-    if (size > DOCUMENT_BYTES_MAX)
-      throw new ShoalError('INVALID_ARGUMENT', `${digest} exceeds the size limit for documents`);
+    if (size > DOCUMENT_BYTES_MAX) throw invalid(`${digest} exceeds the size limit for documents`);
     return await readFile(this.path(digest));
   }
 

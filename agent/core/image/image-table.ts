@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { replaceFile } from '../linux/files/durable.ts';
 import type { BlobStore } from './blobs.ts';
@@ -368,8 +368,7 @@ export async function readImage(
   const content = parseManifest(bytes);
   const config = parseImageConfig(await blobs.read(content.config.digest));
   if (config.rootfs.diff_ids.length !== content.layers.length) {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       `manifest ${digest} has ${content.layers.length} layers, its config ${config.rootfs.diff_ids.length}`,
     );
   }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ContainerConfig } from '../containers/container-types.ts';
 import { type Digest, isDigest } from './digest.ts';
 import { parseRunConfig } from './run-config.ts';
@@ -207,12 +207,8 @@ function parseJson(bytes: Uint8Array, what: string): Record<string, unknown> {
   try {
     document = JSON.parse(Buffer.from(bytes).toString('utf8'));
   } catch (error) {
-    throw invalid(`${what} is not valid JSON`, error);
+    throw invalid(`${what} is not valid JSON`, { cause: error });
   }
   if (!isObject(document)) throw invalid(`${what} is not a JSON object`);
   return document;
-}
-
-function invalid(message: string, cause?: unknown): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message, cause === undefined ? {} : { cause });
 }

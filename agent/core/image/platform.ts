@@ -1,5 +1,5 @@
 import { arch } from 'node:process';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type Descriptor, type Platform, parseIndex } from './oci.ts';
 
 /** Node's names of processor architectures, mapped to the names in images (GOARCH). */
@@ -31,20 +31,14 @@ const PROCESSORS: ReadonlySet<string> = new Set(
 export function parsePlatform(text: string): Platform {
   const parts = text.trim().toLowerCase().split('/');
   if (parts.length > 3 || !parts.every((part) => /^[a-z0-9_.-]+$/.test(part))) {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `"${text}" is an invalid component of platform: expected os/arch[/variant]`,
-    );
+    throw invalid(`"${text}" is an invalid component of platform: expected os/arch[/variant]`);
   }
   const [first = '', second, variant] = parts;
   if (second === undefined) {
     if (SYSTEMS.has(first)) return { ...HOST_PLATFORM, os: first };
     const platform = normalizePlatform({ os: 'linux', architecture: first });
     if (PROCESSORS.has(platform.architecture)) return platform;
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `"${text}": unknown operating system or architecture: expected os/arch[/variant]`,
-    );
+    throw invalid(`"${text}": unknown operating system or architecture: expected os/arch[/variant]`);
   }
   return normalizePlatform({
     os: first,

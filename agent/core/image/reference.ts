@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type Digest, isDigest } from './digest.ts';
 
 /*
@@ -87,10 +87,6 @@ export function isTag(text: string): boolean {
 
 function isPath(path: string): boolean {
   return path.split('/').every((part) => PATH_PART.test(part));
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }
 
 /** Adds the tag `latest` to a reference without tag and digest. */

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import type { RunConfig } from './oci.ts';
 
 /*
@@ -59,7 +59,7 @@ const HEALTH_RULES: Readonly<Record<string, Rule>> = {
  */
 export function parseRunConfig(value: unknown): RunConfig {
   if (value === undefined || value === null) return {};
-  if (!isMap(value)) throw invalid('config', SET);
+  if (!isMap(value)) throw invalidField('config', SET);
   const given = withoutNulls(value as Readonly<Record<string, unknown>>);
   checkAll(given, RULES, 'config.');
   const health = given['Healthcheck'];
@@ -79,10 +79,10 @@ function checkAll(
   where: string,
 ): void {
   for (const [name, rule] of Object.entries(rules)) {
-    if (given[name] !== undefined && !rule.check(given[name])) throw invalid(where + name, rule);
+    if (given[name] !== undefined && !rule.check(given[name])) throw invalidField(where + name, rule);
   }
 }
 
-function invalid(name: string, { expected }: Rule): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `image config: ${name} must be ${expected}`);
+function invalidField(name: string, { expected }: Rule): ShoalError {
+  return invalid(`image config: ${name} must be ${expected}`);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 
 const MIB = 1024 * 1024;
@@ -24,10 +24,7 @@ export function logOptions({ LogConfig }: Pick<HostConfig, 'LogConfig'>): LogSet
   const size = options['max-size'];
   const files = Number(options['max-file'] ?? (driver === 'local' ? 5 : 1));
   if (!Number.isInteger(files) || files < 1)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `invalid value for max-file: ${options['max-file']}: must be 1 or more`,
-    );
+    throw invalid(`invalid value for max-file: ${options['max-file']}: must be 1 or more`);
   if (driver === 'none') return { driver, filesMax: 1 };
   if (driver === 'local') return { driver, bytesMax: size ? parseSize(size) : 20 * MIB, filesMax: files };
   return {
@@ -50,17 +47,13 @@ export function checkLogOptions({ LogConfig }: Pick<HostConfig, 'LogConfig'>): v
   const driver = LogConfig?.Type || 'json-file';
   const known = OPTIONS[driver];
   const unknown = Object.keys(LogConfig?.Config ?? {}).find((name) => known && !known.includes(name));
-  if (unknown !== undefined)
-    throw new ShoalError('INVALID_ARGUMENT', `unknown log opt '${unknown}' for ${driver} log driver`);
+  if (unknown !== undefined) throw invalid(`unknown log opt '${unknown}' for ${driver} log driver`);
 }
 
 function parseSize(text: string): number {
   const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([bkmg]?)b?$/i.exec(text) ?? [];
   const bytes = Number(number) * (UNITS[unit.toLowerCase()] ?? 1);
   if (number === '' || bytes < 1)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `invalid size: '${text}': max-size takes a number and a unit, such as 10m`,
-    );
+    throw invalid(`invalid size: '${text}': max-size takes a number and a unit, such as 10m`);
   return Math.floor(bytes);
 }

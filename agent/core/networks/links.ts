@@ -1,4 +1,4 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import type { BundleWriter } from '../containers/bundle.ts';
 import type { Container } from '../containers/container.ts';
 import type { ContainerSet } from '../containers/container-set.ts';
@@ -16,8 +16,7 @@ import { parsePort } from './ports.ts';
 export function parseLink(text: string): { name: string; alias: string } {
   const parts = text.split(':');
   const [name = '', alias = name] = parts;
-  if (name === '' || alias === '' || parts.length > 2)
-    throw new ShoalError('INVALID_ARGUMENT', `bad format for links: ${text}`);
+  if (name === '' || alias === '' || parts.length > 2) throw invalid(`bad format for links: ${text}`);
   return { name: name.replace(/^\//, ''), alias: alias.slice(alias.lastIndexOf('/') + 1) };
 }
 
@@ -43,10 +42,7 @@ function linkable(name: string, containers: Pick<ContainerSet, 'find'>): Contain
     return containers.find(name);
   } catch (error) {
     if (codeOf(error) !== 'NOT_FOUND') throw error;
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `could not get container for ${name}: No such container: ${name}`,
-    );
+    throw invalid(`could not get container for ${name}: No such container: ${name}`);
   }
 }
 
@@ -169,11 +165,7 @@ export function updateLinkedHosts(
 /** Removes a link for `docker rm --link web/alias`. Throws NOT_FOUND if it does not exist. */
 export function removeLink(containers: Pick<ContainerSet, 'find'>, path: string): void {
   const [, name = '', alias = ''] = /^\/?(.+)\/([^/]+)$/.exec(path) ?? [];
-  if (name === '')
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `Conflict, cannot remove the default link name of the container`,
-    );
+  if (name === '') throw invalid(`Conflict, cannot remove the default link name of the container`);
   const container = containers.find(name);
   const links = container.spec.links ?? [];
   if (!links.some((link) => link.alias === alias)) throw new ShoalError('NOT_FOUND', `No such link: ${path}`);

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { LocalNetwork } from '../../net/node-network.ts';
 import { MACVLAN_MODES } from '../../net/plan/local.ts';
 import { containsAddress, parseAddress, parseSubnet } from './subnet.ts';
@@ -66,11 +66,11 @@ export function checkIpamRanges({
     ipRange !== undefined &&
     (!subnet || !range || !containsAddress(subnet, range.base) || range.prefix < subnet.prefix)
   )
-    throw new ShoalError('INVALID_ARGUMENT', `no matching subnet for range ${ipRange}`);
+    throw invalid(`no matching subnet for range ${ipRange}`);
   for (const address of Object.values(auxiliary ?? {})) {
     const number = parseAddress(address);
     if (number === undefined || !subnet || !containsAddress(subnet, number))
-      throw new ShoalError('INVALID_ARGUMENT', `no matching subnet for aux-address ${address}`);
+      throw invalid(`no matching subnet for aux-address ${address}`);
   }
 }
 
@@ -78,12 +78,8 @@ export function checkIpamRanges({
 export function checkMacvlan({ options }: NetworkRequest): void {
   const { parent, macvlan_mode: mode = 'bridge' } = options;
   if (!parent || !/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/.test(parent))
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      'a macvlan network needs a device of this machine: name it with -o parent=DEVICE',
-    );
-  if (!MACVLAN_MODES.includes(mode))
-    throw new ShoalError('INVALID_ARGUMENT', `unknown macvlan mode: ${mode}`);
+    throw invalid('a macvlan network needs a device of this machine: name it with -o parent=DEVICE');
+  if (!MACVLAN_MODES.includes(mode)) throw invalid(`unknown macvlan mode: ${mode}`);
 }
 
 /** Bridge options with a boolean value. */
@@ -100,7 +96,7 @@ const FIXED: Readonly<Record<string, string>> = {
 export function checkBridge({ options, ipv6 }: Pick<NetworkRequest, 'options' | 'ipv6'>): void {
   for (const name of SWITCHES)
     if (!/^(true|false|1|0)?$/.test(options[name] ?? ''))
-      throw new ShoalError('INVALID_ARGUMENT', `invalid value for ${name}: ${options[name]}`);
+      throw invalid(`invalid value for ${name}: ${options[name]}`);
   for (const [name, value] of Object.entries(FIXED))
     if ((options[name] ?? value) !== value)
       throw new ShoalError('NOT_IMPLEMENTED', `${name}=${options[name]}: not supported`);
@@ -108,7 +104,7 @@ export function checkBridge({ options, ipv6 }: Pick<NetworkRequest, 'options' | 
     throw new ShoalError('NOT_IMPLEMENTED', 'IPv6 without masquerading: not supported');
   const hostIp = options[BRIDGE_OPTIONS.hostIp];
   if (hostIp && parseAddress(hostIp) === undefined)
-    throw new ShoalError('INVALID_ARGUMENT', `invalid value for ${BRIDGE_OPTIONS.hostIp}: ${hostIp}`);
+    throw invalid(`invalid value for ${BRIDGE_OPTIONS.hostIp}: ${hostIp}`);
 }
 
 function isOff(value: string | undefined): boolean {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
 import { address6Of, cidr6Of, holds6, maybeNumber6, overlaps6, subnet6Of } from '../../net/plan/ipv6.ts';
@@ -69,10 +69,7 @@ export class LocalNetworks {
     if (exact) return exact;
     const matches = this.list().filter(({ id }) => idOrName !== '' && id.startsWith(idOrName));
     if (matches.length > 1)
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
-        `network ${idOrName} is ambiguous (${matches.length} matches found on name)`,
-      );
+      throw invalid(`network ${idOrName} is ambiguous (${matches.length} matches found on name)`);
     if (matches[0]) return matches[0];
     throw new ShoalError('NOT_FOUND', `network ${idOrName} not found`);
   }
@@ -214,7 +211,7 @@ export class LocalNetworks {
 
   #recordOf(request: NetworkRequest): NetworkRecord {
     const { name, driver } = request;
-    if (name === '') throw new ShoalError('INVALID_ARGUMENT', 'invalid network name: name is empty');
+    if (name === '') throw invalid('invalid network name: name is empty');
     if (this.isBuiltIn(name))
       throw new ShoalError('FORBIDDEN', `operation is not permitted on predefined ${name} network`);
     if (this.#named(name)) throw new ShoalError('CONFLICT', `network with name ${name} already exists`);
@@ -246,8 +243,7 @@ export class LocalNetworks {
 
   #givenSubnet(cidr: string, gateway: string | undefined): { subnet: string; gateway: string } {
     const subnet = parseSubnet(cidr);
-    if (subnet === undefined)
-      throw new ShoalError('INVALID_ARGUMENT', `invalid subnet ${cidr}: expected an IPv4 CIDR`);
+    if (subnet === undefined) throw invalid(`invalid subnet ${cidr}: expected an IPv4 CIDR`);
     if (this.#used().some((other) => overlaps(other, subnet)))
       throw new ShoalError(
         'FORBIDDEN',
@@ -255,7 +251,7 @@ export class LocalNetworks {
       );
     const address = gateway === undefined ? subnet.base + 1 : parseAddress(gateway);
     if (address === undefined || !containsAddress(subnet, address))
-      throw new ShoalError('INVALID_ARGUMENT', `no matching subnet for gateway ${gateway ?? ''}`);
+      throw invalid(`no matching subnet for gateway ${gateway ?? ''}`);
     return { subnet: formatSubnet(subnet), gateway: formatAddress(address) };
   }
 
@@ -275,7 +271,7 @@ export class LocalNetworks {
       );
     const address = gateway === undefined ? subnet.first + 1n : maybeNumber6(gateway);
     if (address === undefined || !holds6(subnet, address))
-      throw new ShoalError('INVALID_ARGUMENT', `no matching subnet for gateway ${gateway ?? ''}`);
+      throw invalid(`no matching subnet for gateway ${gateway ?? ''}`);
     return { subnet: cidr6Of(subnet), gateway: address6Of(address) };
   }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { PortBinding } from '../../net/node-network.ts';
 import type { ContainerConfig, HostConfig } from '../containers/container-types.ts';
 
@@ -29,9 +29,9 @@ export function parsePort(key: string): Pick<PortBinding, 'protocol' | 'containe
   const [number = '', protocol = 'tcp'] = key.split('/');
   const containerPort = Number(number);
   if (!/^\d+$/.test(number) || containerPort < 1 || containerPort > PORT_MAX)
-    throw new ShoalError('INVALID_ARGUMENT', `invalid port specification: "${key}"`);
+    throw invalid(`invalid port specification: "${key}"`);
   if (protocol !== 'tcp' && protocol !== 'udp' && protocol !== 'sctp')
-    throw new ShoalError('INVALID_ARGUMENT', `invalid protocol: ${protocol}`);
+    throw invalid(`invalid protocol: ${protocol}`);
   return { protocol, containerPort };
 }
 
@@ -41,6 +41,6 @@ function hostPorts(text: string): Pick<PortBinding, 'hostPort' | 'hostPortMax'> 
   const hostPort = Number(match?.[1]);
   const hostPortMax = Number(match?.[2] ?? hostPort);
   if (!match || hostPort > hostPortMax || hostPortMax > PORT_MAX || (match[2] && hostPort === 0))
-    throw new ShoalError('INVALID_ARGUMENT', `invalid host port: ${text}`);
+    throw invalid(`invalid host port: ${text}`);
   return hostPort === hostPortMax ? { hostPort } : { hostPort, hostPortMax };
 }

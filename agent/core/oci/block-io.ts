@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import { type DeviceNumbers, deviceNumbers } from './devices.ts';
 
@@ -35,7 +35,7 @@ export function blockIoOf(config: HostConfig, byWeight: boolean): OciBlockIo | u
 
 function numbersOf(path: string): DeviceNumbers {
   const found = statSync(path, { throwIfNoEntry: false });
-  if (found === undefined) throw new ShoalError('INVALID_ARGUMENT', `no such device: ${path}`);
-  if (!found.isBlockDevice()) throw new ShoalError('INVALID_ARGUMENT', `${path} is not a block device`);
+  if (found === undefined) throw invalid(`no such device: ${path}`);
+  if (!found.isBlockDevice()) throw invalid(`${path} is not a block device`);
   return deviceNumbers(found.rdev);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import { CAPABILITIES } from '../linux/security/capability-names.ts';
 
@@ -42,6 +42,6 @@ function normalized(field: string, names: readonly string[]): string[] {
     if (upper === 'ALL' || upper === 'CAP_ALL') return 'ALL';
     const full = upper.startsWith('CAP_') ? upper : `CAP_${upper}`;
     if (ALL.includes(full)) return full;
-    throw new ShoalError('INVALID_ARGUMENT', `invalid ${field}: unknown capability: "${full}"`);
+    throw invalid(`invalid ${field}: unknown capability: "${full}"`);
   });
 }

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { DEFAULT_DOMAIN } from '../image/reference.ts';
 import { bareHost, isWithin, networksIn } from './networks.ts';
 
@@ -51,10 +51,7 @@ async function mirrorOf(text: string, opts: RegistryOpts, lookup: HostLookup): P
 export function mirrorUrl(text: string): URL {
   const url = URL.parse(text);
   if (url && ['http:', 'https:'].includes(url.protocol)) return url;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `invalid mirror: "${text}" is not a valid URI: expected http(s)://HOST`,
-  );
+  throw invalid(`invalid mirror: "${text}" is not a valid URI: expected http(s)://HOST`);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { domainToASCII } from 'node:url';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { bareHost, isWithin, networksIn } from './networks.ts';
 
 /** The daemon's proxy settings, as URLs or `host:port`. An empty text means no proxy. */
@@ -28,8 +28,7 @@ export function proxyFor(url: URL, opts: ProxyOpts = {}): URL | undefined {
 export function proxyUrl(proxy: string, protocol: string): URL {
   const parsed = URL.parse(proxy.includes('://') ? proxy : `http://${proxy}`);
   if (parsed && ['http:', 'https:'].includes(parsed.protocol)) return parsed;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     `invalid proxy address for ${protocol}// requests: expected http://HOST:PORT or https://HOST:PORT, ` +
       `got ${parsed ? `a ${parsed.protocol}// address` : 'no address'}`,
   );

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { RegistryAuth } from '../engine.ts';
 import { type Digest, shortId } from '../image/digest.ts';
 import type { ImageStore } from '../image/image-store.ts';
@@ -44,8 +44,7 @@ export async function push(reference: Reference, opts: PushOpts, modules: PushMo
 }
 
 function namesToPush(store: ImageStore, reference: Reference): ImageName[] {
-  if (reference.digest !== undefined)
-    throw new ShoalError('INVALID_ARGUMENT', 'cannot push a digest reference');
+  if (reference.digest !== undefined) throw invalid('cannot push a digest reference');
   const repository = repositoryOf(reference);
   const tagged = store.table.names().filter(({ name }) => name.startsWith(`${repository}:`));
   const familiar = familiarRepository(reference);

@@ -1,5 +1,5 @@
 import { lookup } from 'node:dns/promises';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { Digest } from '../image/digest.ts';
 import { DEFAULT_DOMAIN, type Reference } from '../image/reference.ts';
@@ -254,6 +254,6 @@ export function fromRegistry(client: RegistryClient, root?: FetchedManifest): Co
 function domainOf(address: string | undefined): string {
   if (address === undefined || address === '') return DEFAULT_DOMAIN;
   const host = address.replace(/^https?:\/\//, '').replace(/\/.*$/, '');
-  if (host === '') throw new ShoalError('INVALID_ARGUMENT', `invalid registry address: ${address}`);
+  if (host === '') throw invalid(`invalid registry address: ${address}`);
   return host === 'index.docker.io' || host === 'registry-1.docker.io' ? DEFAULT_DOMAIN : host;
 }

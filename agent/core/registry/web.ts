@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ProgressSink } from '../image/progress.ts';
 import type { HttpClient, HttpResponse } from './http.ts';
 
@@ -17,10 +17,7 @@ export async function openUrl(url: URL, http: HttpClient, signal: AbortSignal): 
   if (response.status < 300) return response;
   const responseBody = await response.bytes().catch(() => Buffer.alloc(0));
   const words = responseBody.toString('utf8', 0, WORDS_MAX).trim();
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `failed to GET ${url.href} with status ${response.status}: ${words}`,
-  );
+  throw invalid(`failed to GET ${url.href} with status ${response.status}: ${words}`);
 }
 
 /** Streams a response body with progress messages. UNAVAILABLE if the body ends early. */

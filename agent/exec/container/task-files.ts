@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { AssignedFile } from '#proto/types/assignments.ts';
 import { executeTemplate, type TemplateFunctions } from '#proto/types/go-template.ts';
 import type { FileId } from '#proto/types/ids.ts';
@@ -55,7 +55,7 @@ export class TaskFiles {
     } catch (error) {
       if (error instanceof TemporaryError) throw error;
       // The cause quotes the template, which may hold secret values, and task errors are visible to all users.
-      throw new ShoalError('INVALID_ARGUMENT', `${reference.name} is not a valid template for this task`);
+      throw invalid(`${reference.name} is not a valid template for this task`);
     }
   }
 
@@ -77,7 +77,7 @@ export class TaskFiles {
     const contentOf = (kind: string, references: readonly FileReference[]) => (wanted?: unknown) => {
       const found = references.find(({ target }) => target?.name === wanted);
       if (found !== undefined) return textOf(this.#get(found).data, found);
-      throw new ShoalError('INVALID_ARGUMENT', `${kind} target ${String(wanted)} not found`);
+      throw invalid(`${kind} target ${String(wanted)} not found`);
     };
     return {
       env: (name = '') => env.find((entry) => entry.startsWith(`${name}=`))?.slice(`${name}=`.length) ?? '',
@@ -91,7 +91,7 @@ function textOf(data: Uint8Array, { name }: FileReference): string {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(data);
   } catch {
-    throw new ShoalError('INVALID_ARGUMENT', `${name} is used as a template, but its data is not UTF-8 text`);
+    throw invalid(`${name} is used as a template, but its data is not UTF-8 text`);
   }
 }
 
@@ -101,5 +101,5 @@ const ID_MAX = 2 ** 32 - 2;
 function ownerOf(id: string, name: string): number {
   if (id === '') return 0;
   if (/^\d{1,10}$/.test(id) && Number(id) <= ID_MAX) return Number(id);
-  throw new ShoalError('INVALID_ARGUMENT', `${name}: owner ${JSON.stringify(id)} must be a numeric id`);
+  throw invalid(`${name}: owner ${JSON.stringify(id)} must be a numeric id`);
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
@@ -13,7 +14,6 @@ import type {
 } from '../executor.ts';
 
 const EXIT_ON_SIGTERM = 143;
-const NS_PER_MS = 1_000_000;
 
 /**
  * An executor without containers, selected with `shoald --executor mock`. It passes the executor conformance suite.

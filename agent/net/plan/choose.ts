@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { MESH_SLOTS_MAX } from '#proto/types/mesh.ts';
@@ -73,8 +73,7 @@ function chooseAttachment(
   facts: ChoiceFacts,
 ): AttachmentRecord {
   const number = firstFree(others.map((on) => on.number));
-  if (wanted.mac !== undefined && !MAC.test(wanted.mac))
-    throw new ShoalError('INVALID_ARGUMENT', `invalid MAC address ${wanted.mac}`);
+  if (wanted.mac !== undefined && !MAC.test(wanted.mac)) throw invalid(`invalid MAC address ${wanted.mac}`);
   const common = { networkId: wanted.networkId, number, aliases: wanted.aliases, ...linksOf(wanted) };
   if (others.some((on) => on.networkId === wanted.networkId))
     throw new ShoalError('FORBIDDEN', `the container is on network ${wanted.networkId} already`);
@@ -126,7 +125,7 @@ function linkLocalOf(
   const applied = linkLocal.flatMap((ip) => {
     const number6 = maybeNumber6(ip);
     if (number6 === undefined && maybeNumber(ip) === undefined)
-      throw new ShoalError('INVALID_ARGUMENT', `invalid link-local IP address: ${ip}`);
+      throw invalid(`invalid link-local IP address: ${ip}`);
     if (number6 === undefined) return [`${ip}/${LINK_LOCAL_BITS}`];
     return ipv6 === undefined ? [] : [`${address6Of(number6)}/${LINK_LOCAL_BITS6}`];
   });
@@ -145,7 +144,7 @@ function chooseIpv6(
     wanted !== undefined &&
     (requestedAddress === undefined || !subnet || !holds6(subnet, requestedAddress))
   )
-    throw new ShoalError('INVALID_ARGUMENT', `no configured subnet contains IP address ${wanted}`);
+    throw invalid(`no configured subnet contains IP address ${wanted}`);
   if (!ipv6 || !subnet) return {};
   const taken = new Set([ipv6.gateway, ...used].map((address) => maybeNumber6(withoutPrefixLength(address))));
   let number = requestedAddress ?? subnet.first + 1n;
@@ -167,10 +166,7 @@ function chooseOverlay(wanted: AttachmentRequest, cluster: NetworkState | undefi
   if (ENCRYPTED_OPTION in (overlay.options ?? {}) && overlay.encryption === undefined)
     throw new ShoalError('UNAVAILABLE', `network ${overlay.name}: the managers sent no keys to encrypt it`);
   if (wanted.address === undefined)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `network ${overlay.name}: managers choose its addresses, and none was given`,
-    );
+    throw invalid(`network ${overlay.name}: managers choose its addresses, and none was given`);
   if ((cluster?.self.meshIndex ?? 0) <= 0)
     throw new ShoalError('UNAVAILABLE', `network ${overlay.name}: this node has no mesh addresses yet`);
   const address = addressOf(numberOf(withoutPrefixLength(wanted.address)));
@@ -192,8 +188,7 @@ function overlayIpv6(
 ): Pick<AttachmentRecord, 'ipv6'> {
   const own = ipv6For(overlay, address);
   if (requested !== undefined && maybeNumber6(requested) !== maybeNumber6(own ?? ''))
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       own === undefined
         ? `no configured subnet contains IP address ${requested}`
         : `network ${overlay.name}: the IPv6 address that belongs to ${address} is ${own}, not ${requested}`,
@@ -215,7 +210,7 @@ function chooseAddress(
   if (wanted !== undefined) {
     const number = maybeNumber(wanted) ?? -1;
     if (number <= subnet.first || number > last)
-      throw new ShoalError('INVALID_ARGUMENT', `no configured subnet contains IP address ${wanted}`);
+      throw invalid(`no configured subnet contains IP address ${wanted}`);
     if (taken.has(number)) throw new ShoalError('FORBIDDEN', 'Address already in use');
     return wanted;
   }

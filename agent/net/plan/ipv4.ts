@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 
 /** An IPv4 subnet: its first address as a number, and its prefix length. */
 export interface Subnet {
@@ -33,7 +33,7 @@ export function isMachineAddress(text: string): boolean {
 /** Returns an IPv4 address as a number. Throws INVALID_ARGUMENT if it is invalid. */
 export function numberOf(address: string): number {
   const value = maybeNumber(address);
-  if (value === undefined) throw new ShoalError('INVALID_ARGUMENT', `invalid IPv4 address: ${address}`);
+  if (value === undefined) throw invalid(`invalid IPv4 address: ${address}`);
   return value;
 }
 
@@ -48,8 +48,7 @@ export function addressOf(value: number): string {
 export function subnetOf(cidr: string): Subnet {
   const [address = '', length = ''] = cidr.split('/');
   const bits = Number(length);
-  if (!/^\d{1,2}$/.test(length) || bits > 32)
-    throw new ShoalError('INVALID_ARGUMENT', `invalid CIDR address: ${cidr}`);
+  if (!/^\d{1,2}$/.test(length) || bits > 32) throw invalid(`invalid CIDR address: ${cidr}`);
   const size = 2 ** (32 - bits);
   return { first: Math.floor(numberOf(address) / size) * size, bits };
 }

@@ -1,5 +1,5 @@
 import { Address6 } from 'ip-address';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { NetworkInfo } from '#proto/types/assignments.ts';
 import { ipv6NumberOf } from '#proto/types/dual-stack.ts';
 import { addressOf, numberOf, subnetOf } from './ipv4.ts';
@@ -38,7 +38,7 @@ export function subnet6Of(cidr: string): Subnet6 {
   const number = maybeNumber6(address);
   const bits = Number(length);
   if (number === undefined || !/^\d{1,3}$/.test(length) || bits > BITS - 2)
-    throw new ShoalError('INVALID_ARGUMENT', `invalid CIDR address: ${cidr}`);
+    throw invalid(`invalid CIDR address: ${cidr}`);
   const rest = BigInt(BITS - bits);
   return { first: (number >> rest) << rest, bits };
 }

@@ -1,7 +1,7 @@
 import { recordTest } from '#agent/core/build/cache/filters.ts';
 import type { CacheRule } from '#agent/core/build/cache/records.ts';
 import { parseDuration } from '#proto/base/duration.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { bytesOf } from './sizes.ts';
 
 type Size = string | number;
@@ -110,8 +110,5 @@ function limitsOf({
 function durationMs(text: string): number {
   const ms = parseDuration(text);
   if (ms !== undefined) return ms;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `builder.gc: ${JSON.stringify(text)}: a duration such as 48h is expected`,
-  );
+  throw invalid(`builder.gc: ${JSON.stringify(text)}: a duration such as 48h is expected`);
 }

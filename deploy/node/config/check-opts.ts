@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { checkDefaults } from '#agent/core/defaults.ts';
 import { mirrorUrl } from '#agent/core/registry/endpoints.ts';
 import { networksIn } from '#agent/core/registry/networks.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf } from '#proto/base/errors.ts';
 import { hostPortOf } from '../swarm/addresses.ts';
 import type { DaemonOpts } from './flags.ts';
 
@@ -30,8 +30,7 @@ export function checkOpts(opts: DaemonOpts): void {
     ...problemOf(() => checkDefaults(opts)),
     ...Object.entries(CHECKS).flatMap(([key, check]) => problemOf(() => check(opts), `${key}: `)),
   ];
-  if (problems.length > 0)
-    throw new ShoalError('INVALID_ARGUMENT', `invalid configuration: ${problems.join('; ')}`);
+  if (problems.length > 0) throw invalid(`invalid configuration: ${problems.join('; ')}`);
 }
 
 function problemOf(check: () => void, prefix = ''): string[] {

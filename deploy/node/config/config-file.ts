@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Ajv } from 'ajv';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf, type ShoalError } from '#proto/base/errors.ts';
 import { decodeText } from '#proto/base/text.ts';
 import { IGNORED_SETTINGS } from './ignored-settings.ts';
 import { SETTINGS, type SettingType } from './settings.ts';
@@ -80,5 +80,5 @@ function shown(value: unknown): string {
 }
 
 function refusal(path: string, reason: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `unable to configure the daemon with file ${path}: ${reason}`);
+  return invalid(`unable to configure the daemon with file ${path}: ${reason}`);
 }

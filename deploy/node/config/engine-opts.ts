@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { ContainerDefaults } from '#agent/core/containers/container-defaults.ts';
 import type { EngineDefaults } from '#agent/core/defaults.ts';
 import { BRIDGE_OPTIONS } from '#agent/core/networks/network-record.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf } from '#proto/base/errors.ts';
 import { decodeText } from '#proto/base/text.ts';
 import { bytesOf } from './sizes.ts';
 
@@ -88,8 +88,4 @@ function seccompOf(profile: string): string {
   } catch (error) {
     throw invalid(`seccomp-profile: opening seccomp profile (${profile}) failed: ${messageOf(error)}`);
   }
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

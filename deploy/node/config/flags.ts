@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { ContainerDefaults } from '#agent/core/containers/container-defaults.ts';
 import type { EngineDefaults } from '#agent/core/defaults.ts';
 import type { ProxyOpts } from '#agent/core/registry/proxies.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type BuilderSetting, buildCacheRules } from './build-cache-rules.ts';
 import { readCommandLine } from './command-line.ts';
 import { readConfigFile } from './config-file.ts';
@@ -243,8 +243,4 @@ function tlsOf(values: Values): DaemonOpts['tls'] {
 function usualFile(name: string): string | undefined {
   const path = join(process.env['DOCKER_CERT_PATH'] || join(homedir(), '.docker'), name);
   return existsSync(path) ? path : undefined;
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,6 +1,6 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Listen } from '#proto/http/server.ts';
 import { passedDescriptors, STORED_PREFIX } from '../passed-descriptors.ts';
 import type { DaemonOpts } from './flags.ts';
@@ -11,8 +11,7 @@ const USUAL_SOCKET = '/run/shoal/docker.sock';
 export function parseHost(text: string, tls = false): string {
   const address = addressOf(text, tls);
   if (address !== undefined) return address;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     `invalid bind address (${text}): expected unix:///PATH, tcp://ADDRESS:PORT or fd://, such as unix://${USUAL_SOCKET}`,
   );
 }

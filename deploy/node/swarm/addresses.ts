@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, isIPv4, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 
 /** Port of a manager's control service, as in Swarm. Raft uses the next port. */
 export const CONTROL_PORT = 2377;
@@ -203,8 +203,4 @@ function tryListen(host: string, port: number): Promise<number | undefined> {
       server.close(() => resolve(typeof address === 'object' && address !== null ? address.port : undefined));
     });
   });
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

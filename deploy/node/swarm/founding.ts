@@ -9,6 +9,7 @@ import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
 import { freshNetworks } from '#manager/leader/bootstrap.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { Clock } from '#proto/base/clock.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -21,8 +22,6 @@ export interface NewSwarm {
   readonly identity: TlsIdentity;
   readonly changes: readonly Change[];
 }
-
-const NS_PER_MS = 1_000_000;
 
 /**
  * Creates a swarm's root certificate, its first manager's certificate and the initial store. Writes nothing to disk;

@@ -11,7 +11,8 @@ import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { TlsIdentity } from '#proto/rpc/types.ts';
@@ -21,8 +22,6 @@ import type { NodeAvailability } from '#proto/types/states.ts';
 import { textOf } from './addresses.ts';
 import { controlAddrOf } from './manager.ts';
 import type { SwarmSettings } from './swarm-settings.ts';
-
-const NS_PER_MS = 1_000_000;
 
 export interface RestoreOpts {
   /** Folder for the new manager's Raft state. */
@@ -63,7 +62,7 @@ export async function restore(
   await seedState(seed, chunks, { ...modules, disk: machineDisk });
   const view = await viewOf(opts.stateDir, index);
   const { cluster } = view;
-  if (cluster === undefined) throw new ShoalError('INVALID_ARGUMENT', 'this backup contains no swarm');
+  if (cluster === undefined) throw invalid('this backup contains no swarm');
   const lifetimeMs = cluster.spec.nodeCertExpiryNs / NS_PER_MS;
   const subject = { nodeId, role: 'manager', clusterId: cluster.id, lifetimeMs } as const;
   const issued = await issueCertificate(signingRoot(cluster), subject, requested, modules);
@@ -101,7 +100,7 @@ async function viewOf(stateDir: string, index: number): Promise<StoreView> {
   try {
     await machine.restore(dumpSnapshot(machineDisk, stateDir, snapshot.path), index);
   } catch (error) {
-    throw new ShoalError('INVALID_ARGUMENT', `this backup is incomplete: ${messageOf(error)}`, {
+    throw invalid(`this backup is incomplete: ${messageOf(error)}`, {
       cause: error,
     });
   }

@@ -7,7 +7,7 @@ import { MANAGERS_FILES } from '#agent/session/managers.ts';
 import type { Addresses } from '#manager/api/convert/swarm-requests.ts';
 import { SWARM_DEFAULTS } from '#manager/control/cluster-defaults.ts';
 import type { AloneSettings } from '#manager/leader/force-new-cluster.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import {
   addressTowards,
   advertiseAddress,
@@ -79,8 +79,7 @@ export async function chooseSettings(
 function advertisedHost(requested: string, listen: HostPort, ignored?: ReadonlySet<string>): string {
   const { host, port } = advertiseAddress(requested, listen, ignored);
   if (port === listen.port) return host;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     `invalid --advertise-addr: ${requested}: this node listens on port ${listen.port}, and cannot advertise another: leave the port out, or add --listen-addr ${listen.host}:${port}`,
   );
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { fieldNames, type JsonObject } from '#proto/http/json-names.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 
@@ -25,10 +25,7 @@ type Bag = Record<string, unknown>;
 
 function mismatch(path: string, expected: string, found: unknown): ShoalError {
   const what = path === '' ? 'the body' : path;
-  return new ShoalError(
-    'INVALID_ARGUMENT',
-    `invalid JSON: ${what} must be ${expected}, not ${kindOf(found)}`,
-  );
+  return invalid(`invalid JSON: ${what} must be ${expected}, not ${kindOf(found)}`);
 }
 
 function kindOf(json: unknown): string {
@@ -130,8 +127,7 @@ export function word<Word extends string>(
     decode(json, path) {
       const given = textField.decode(json, path);
       const found = words.find((each) => each === given);
-      if (given !== undefined && found === undefined)
-        throw new ShoalError('INVALID_ARGUMENT', refusal(given));
+      if (given !== undefined && found === undefined) throw invalid(refusal(given));
       return found;
     },
     encode: (value) => value,

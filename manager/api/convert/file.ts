@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { StoredFile } from '#proto/types/objects.ts';
 import type { FileSpec } from '#proto/types/specs.ts';
 import {
@@ -25,8 +25,7 @@ const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 const data: Field<Uint8Array> = mappedField<Uint8Array, string>(textField, {
   decode(given, path) {
     const plain = given.replace(/[\r\n]/g, '');
-    if (plain.length % 4 !== 0 || !BASE64.test(plain))
-      throw new ShoalError('INVALID_ARGUMENT', `invalid JSON: ${path} must be base64`);
+    if (plain.length % 4 !== 0 || !BASE64.test(plain)) throw invalid(`invalid JSON: ${path} must be base64`);
     return Uint8Array.from(Buffer.from(plain, 'base64'));
   },
   encode: (bytes) => Buffer.from(bytes).toString('base64'),

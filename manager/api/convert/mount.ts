@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Mount, MountType } from '#proto/types/specs.ts';
 import {
   booleanField,
@@ -23,7 +23,7 @@ const mountType: RequiredField<MountType> = {
     const given = textField.decode(json, path) ?? 'bind';
     const type = MOUNT_TYPES.find((each) => each === given);
     if (type !== undefined) return type;
-    throw new ShoalError('INVALID_ARGUMENT', `invalid MountType: "${given}"`);
+    throw invalid(`invalid MountType: "${given}"`);
   },
   encode: (type) => type,
 };

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type {
   EndpointMode,
@@ -50,8 +50,7 @@ const modes = objectField<{
 const mode: RequiredField<ServiceMode> = {
   decode(json, path) {
     const given = modes.decode(json, path) ?? {};
-    if (Object.keys(given).length > 1)
-      throw new ShoalError('INVALID_ARGUMENT', 'must specify only one service mode');
+    if (Object.keys(given).length > 1) throw invalid('must specify only one service mode');
     if (given.global !== undefined) return { kind: 'global' };
     if (given.globalJob !== undefined) return { kind: 'global-job' };
     if (given.replicatedJob !== undefined) return replicatedJob(given.replicatedJob);

@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
 import { SWARM_DEFAULTS } from '../../control/cluster-defaults.ts';
 import {
@@ -123,8 +123,7 @@ export function initRequest(body: unknown): InitRequest {
 
 function refuseSuppliedRoot({ ca }: WireSpec = {}): void {
   if (ca?.rootCertificate === undefined && ca?.rootKey === undefined) return;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     'swarm init takes no SigningCACert and no SigningCAKey: leave them out, then run "docker swarm ca --rotate --ca-cert FILE --ca-key FILE"',
   );
 }
@@ -171,8 +170,7 @@ const wireJoin = objectField<WireJoin>({
 export function joinRequest(body: unknown): JoinRequest {
   const wire = decodeBody(wireJoin, body);
   const { remoteAddrs = [], joinToken: token = '' } = wire;
-  if (remoteAddrs.length === 0)
-    throw new ShoalError('INVALID_ARGUMENT', 'at least 1 RemoteAddr is required to join');
+  if (remoteAddrs.length === 0) throw invalid('at least 1 RemoteAddr is required to join');
   return {
     ...addressesOf(wire),
     remoteAddrs,
@@ -194,23 +192,20 @@ const DATA_PATH_PORT_MAX = 49_151;
 
 function checkedDataPathPort(port: number): number {
   if (port >= DATA_PATH_PORT_MIN && port <= DATA_PATH_PORT_MAX) return port;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `data path port must be in the range of ${DATA_PATH_PORT_MIN} to ${DATA_PATH_PORT_MAX}`,
-  );
+  throw invalid(`data path port must be in the range of ${DATA_PATH_PORT_MIN} to ${DATA_PATH_PORT_MAX}`);
 }
 
 const SUBNET_BITS_MAX = 29;
 
 function checkedSubnetBits(bits: number): number {
   if (bits <= SUBNET_BITS_MAX) return bits;
-  throw new ShoalError('INVALID_ARGUMENT', `subnet size should be less than or equal to ${SUBNET_BITS_MAX}`);
+  throw invalid(`subnet size should be less than or equal to ${SUBNET_BITS_MAX}`);
 }
 
 function checkedPools(pools: readonly string[]): readonly string[] {
   const broken = pools.find((pool) => !isPool(pool));
   if (broken === undefined) return pools;
-  throw new ShoalError('INVALID_ARGUMENT', `Invalid default address pool ${broken}: expected an IPv4 subnet`);
+  throw invalid(`Invalid default address pool ${broken}: expected an IPv4 subnet`);
 }
 
 function isPool(pool: string): boolean {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type {
   GenericResource,
   NetworkAttachmentConfig,
@@ -67,7 +67,7 @@ export const genericResources: Field<readonly GenericResource[]> = listField(
     decode({ named, discrete }, path) {
       if (named !== undefined) return { kind: named.kind, named: named.value };
       if (discrete !== undefined) return { kind: discrete.kind, count: discrete.value };
-      throw new ShoalError('INVALID_ARGUMENT', `${path}: a generic resource is named or discrete`);
+      throw invalid(`${path}: a generic resource is named or discrete`);
     },
     encode: (resource) =>
       'named' in resource
@@ -128,8 +128,7 @@ const preference = mappedField<string, WirePreference>(
   }),
   {
     decode({ spread }, path) {
-      if (spread === undefined)
-        throw new ShoalError('INVALID_ARGUMENT', `${path}: a placement preference must be a Spread`);
+      if (spread === undefined) throw invalid(`${path}: a placement preference must be a Spread`);
       return spread.descriptor;
     },
     encode: (descriptor) => ({ spread: { descriptor } }),

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type ApiRequest, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
 import { findService } from '../../control/lookup.ts';
 import {
@@ -90,8 +90,7 @@ async function rollBackService(parts: ManagerParts, request: ApiRequest): Promis
   const view = parts.store.view();
   const service = findService(view, pathParam(request, 'id'));
   const number = numberQuery(request, 'revision');
-  if (number === undefined)
-    throw new ShoalError('INVALID_ARGUMENT', 'revision is missing: expected its number, such as revision=3');
+  if (number === undefined) throw invalid('revision is missing: expected its number, such as revision=3');
   return restore(parts, [{ service, spec: specOfRevision(view, service, number) }]);
 }
 
@@ -110,8 +109,5 @@ function numberQuery({ query }: ApiRequest, name: string): number | undefined {
   const text = query.get(name);
   if (text === null) return undefined;
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `invalid ${name} ${JSON.stringify(text)}: expected a number from 1`,
-  );
+  throw invalid(`invalid ${name} ${JSON.stringify(text)}: expected a number from 1`);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { RaftLog } from '../consensus.ts';
 import { packBuffers, transferList } from '../packed.ts';
@@ -116,7 +116,7 @@ export class RaftLogClient implements RaftLog {
     if (ended !== undefined) return new ShoalError('UNAVAILABLE', ended.message);
     if (data.length > LIMITS.raftEntryBytesMax) {
       const message = `the change takes ${data.length} bytes in the log, and at most ${LIMITS.raftEntryBytesMax} are allowed: make it in parts`;
-      return new ShoalError('INVALID_ARGUMENT', message);
+      return invalid(message);
     }
     const waiting = this.#proposals.size;
     if (waiting < this.#proposalsWaitingMax && this.#bytesWaiting + data.length <= PROPOSAL_BYTES_WAITING_MAX)

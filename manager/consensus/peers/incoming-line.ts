@@ -1,5 +1,5 @@
 import type { Message } from 'raft-ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { RaftBatch, RaftFrame } from '#proto/gen/shoal.ts';
 import type { Line, LineEvents } from '#proto/rpc/line.ts';
 import type { Peer } from '../log/membership.ts';
@@ -76,8 +76,7 @@ export class IncomingLine implements LineEvents {
   }
 
   #welcome(batch: RaftBatch): Peer {
-    if (!batch.sender)
-      throw new ShoalError('INVALID_ARGUMENT', 'the first batch on a Raft connection must name its sender');
+    if (!batch.sender) throw invalid('the first batch on a Raft connection must name its sender');
     const sender = peerFromWire(batch.sender);
     this.#modules.welcome(sender, this);
     this.#sender = sender;

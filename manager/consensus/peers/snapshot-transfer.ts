@@ -1,7 +1,7 @@
 import type { Message } from 'raft-ts';
 import { type BackoffOpts, backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { RaftFrame, RaftSnapshotChunk } from '#proto/gen/shoal.ts';
@@ -95,8 +95,7 @@ export class SnapshotReceiver {
   }
 
   #begin(chunk: RaftSnapshotChunk): { message: Message; intake: IncomingSnapshot } {
-    if (!chunk.message)
-      throw new ShoalError('INVALID_ARGUMENT', 'the first chunk of a snapshot must announce it');
+    if (!chunk.message) throw invalid('the first chunk of a snapshot must announce it');
     const message = messageFromWire(chunk.message);
     this.#admit(message.from);
     return { message, intake: this.#events.receiveSnapshot(infoOf(message)) };
@@ -113,7 +112,6 @@ function write(intake: IncomingSnapshot, chunk: RaftSnapshotChunk): void {
 }
 
 function infoOf(message: Message): SnapshotInfo {
-  if (message.snapshot === undefined)
-    throw new ShoalError('INVALID_ARGUMENT', 'the message announces no snapshot');
+  if (message.snapshot === undefined) throw invalid('the message announces no snapshot');
   return decodeSnapshotInfo(message.snapshot.data);
 }

@@ -1,5 +1,5 @@
 import type { ConfState, Snapshot, SnapshotMeta } from 'raft-ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type {
   RaftConfState as WireConfState,
   RaftSnapshotMeta as WireSnapshotMeta,
@@ -55,7 +55,7 @@ export function snapshotInfoFromWire(wire: WireSnapshotMeta): SnapshotInfo {
 }
 
 function readConfState(wire: WireConfState | null | undefined): ConfState {
-  if (!wire) throw new ShoalError('INVALID_ARGUMENT', 'the Raft snapshot has no list of voters');
+  if (!wire) throw invalid('the Raft snapshot has no list of voters');
   const { voters, learners, votersOutgoing, learnersNext, autoLeave } = wire;
   return { voters, learners, votersOutgoing, learnersNext, autoLeave };
 }

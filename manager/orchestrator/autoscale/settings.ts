@@ -1,5 +1,5 @@
 import { parseDuration } from '#proto/base/duration.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
@@ -153,8 +153,4 @@ function stabilisationOf(labels: LabelMap): number {
 /** NaN unless the text is a plain decimal number. */
 function numberIn(text: string): number {
   return /^\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

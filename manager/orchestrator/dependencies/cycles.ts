@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { type ByName, findByNames } from '#proto/types/stacks.ts';
 import { DEPENDS_LABEL, dependenciesOf } from './settings.ts';
@@ -12,8 +12,7 @@ export function refuseCycle(services: ByName<Named>, spec: Named['spec']): void 
   const byName = (name: string): Named | undefined => (name === spec.name ? { spec } : services.byName(name));
   const path = pathTo(spec.name, { byName }, spec, new Set());
   if (path === undefined) return;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     `invalid label ${DEPENDS_LABEL}=${spec.labels?.[DEPENDS_LABEL]}: ${spec.name} would wait for itself (${[spec.name, ...path].join(', ')})`,
   );
 }

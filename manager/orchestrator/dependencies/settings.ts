@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { itemsOf } from '#proto/types/known-labels.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { fullNamesOf } from '#proto/types/stacks.ts';
@@ -57,8 +57,4 @@ export function dependenciesOf({ labels = {} }: Pick<ServiceSpec, 'labels'>): re
     const condition = CONDITIONS.includes(text) ? (text as Condition) : 'started';
     return { service, fullNames: fullNamesOf(service, labels), condition };
   });
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

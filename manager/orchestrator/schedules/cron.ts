@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 
 /** The values that each field of a cron expression allows, in ascending order. */
 export interface CronExpression {
@@ -110,8 +110,4 @@ function wrongValue({ name, min, max, names }: Field, text: string): ShoalError 
   return invalid(
     `${name} ${JSON.stringify(text)}: expected ${min} to ${max}${orNames}, ranges (a-b), steps (*/n) and lists (a,b)`,
   );
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,5 +1,5 @@
 import { parseDuration } from '#proto/base/duration.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { isScheduled, SCHEDULE_LABEL } from '#proto/types/job-schedule.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { type CronExpression, parseCron } from './cron.ts';
@@ -110,8 +110,4 @@ function parseDeadline(value: string): Partial<ScheduleSettings> {
 function parseSuspend(value: string): Partial<ScheduleSettings> {
   if (value !== 'true' && value !== 'false') throw invalid('expected true or false');
   return { suspended: value === 'true' };
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { ConnectionCounts } from '#proto/types/load.ts';
 import type { UpdateStatus } from '#proto/types/objects.ts';
 import { CANARY_ERRORS } from '#proto/types/update-labels.ts';
@@ -9,7 +10,6 @@ import { isOfUpdate, type Progress } from '../update-progress.ts';
 
 /* Decides by the measured connections whether canaries fail: label `shoal.update.canary.errors`. */
 
-const NS_PER_MS = 1_000_000;
 /** Nodes measure at this interval. */
 export const MEASURED_EVERY_MS = 10_000;
 /** A node measures a new task twice before it reports it, with its next heartbeat. */

@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -13,7 +14,6 @@ import { isRunning } from '../slots.ts';
  * nothing that release 0.3.0 cannot read.
  */
 
-const NS_PER_MS = 1_000_000;
 /** In place of a spec version: no revision ran well. */
 const NONE = 0;
 

@@ -1,5 +1,5 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { type Digest, hexOf, isDigest } from '../../image/digest.ts';
 import type { Descriptor } from '../../image/oci.ts';
 
@@ -114,5 +114,5 @@ function chainOf(layers: readonly CacheLayer[], top: number): Descriptor[] {
 }
 
 function damaged(reason: string, cause?: unknown): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `the build cache is damaged: ${reason}`, { cause });
+  return invalid(`the build cache is damaged: ${reason}`, { cause });
 }

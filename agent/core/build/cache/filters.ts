@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { CacheRecord } from './records.ts';
 
 type RecordTest = (record: CacheRecord) => boolean;
@@ -36,8 +36,7 @@ function condition(text: string): RecordTest {
   if (flag && /^(0|false)$/i.test(value)) return (record) => !flag(record);
   const read = TEXTS[name];
   if (!read || operator === '')
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
+    throw invalid(
       `invalid build cache filter ${JSON.stringify(text)}: expected ${[...Object.keys(TEXTS), ...Object.keys(FLAGS)].join(', ')}`,
     );
   if (operator === '!=') return (record) => read(record) !== value;

@@ -2,7 +2,7 @@ import { existsSync, lstatSync, mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { DiskReserve } from '../../image/disk.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import { type GitOpts, runGit } from '../../linux/processes/git.ts';
@@ -63,12 +63,9 @@ export async function checkOut(
     const isWithoutKey = !/^https?:/.test(source.remote) && access.sshAgent === undefined;
     const remedy = isWithoutKey ? ' (for a repository that needs an SSH key, build with --ssh default)' : '';
     const message = `failed to fetch ${withoutCredentials(source.remote)}: ${messageOf(error)}${remedy}`;
-    throw new ShoalError('INVALID_ARGUMENT', message, { cause: error });
+    throw invalid(message, { cause: error });
   }
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
-    `${withoutCredentials(source.remote)} has no folder ${source.folder}`,
-  );
+  throw invalid(`${withoutCredentials(source.remote)} has no folder ${source.folder}`);
 }
 
 /** Fetches one version without its history, and returns its name for `git checkout`. */

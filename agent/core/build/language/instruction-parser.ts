@@ -1,5 +1,5 @@
 import { parseDuration } from '#proto/base/duration.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { HealthConfig } from '../../containers/container-types.ts';
 import type { BuildStyle } from '../build.ts';
 import { type FlagKind, readFlags } from './flags.ts';
@@ -14,8 +14,7 @@ const NO_STAGE = 'no build stage in current context';
 
 /** Parses a Dockerfile. INVALID_ARGUMENT with the message of the classic builder or of BuildKit if it is invalid. */
 export function readDockerfile(text: string, style: BuildStyle = 'buildkit'): Dockerfile {
-  if (text === '' && style === 'buildkit')
-    throw new ShoalError('INVALID_ARGUMENT', 'the Dockerfile cannot be empty');
+  if (text === '' && style === 'buildkit') throw invalid('the Dockerfile cannot be empty');
   const {
     nodes,
     escape: escapeChar,
@@ -42,7 +41,7 @@ function withDockerfileErrors<T>(work: () => T, words: (error: DockerfileError) 
     return work();
   } catch (error) {
     if (!(error instanceof DockerfileError)) throw error;
-    throw new ShoalError('INVALID_ARGUMENT', words(error), { cause: error });
+    throw invalid(words(error), { cause: error });
   }
 }
 

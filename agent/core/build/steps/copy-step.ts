@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid } from '#proto/base/errors.ts';
 import type { PackedFile } from '../../image/write.ts';
 import { settleBoth } from '../../settle-both.ts';
 import { withInvalidArgument } from '../build.ts';
@@ -38,8 +38,7 @@ export async function copyStep(stage: StageBuild, instruction: CopyInstruction):
     const found = await findSources(stage, instruction, source.root, name);
     const dest = destinationIn(stage.run.WorkingDir, instruction.dest);
     if (style === 'classic' && found.files.length > 1 && !dest.endsWith('/')) {
-      throw new ShoalError(
-        'INVALID_ARGUMENT',
+      throw invalid(
         `When using ${name} with more than one source file, the destination must be a directory and end with a /`,
       );
     }
@@ -145,7 +144,7 @@ async function fetchSource(
     ...{ clock: modules.clock, web: modules.images.web, sources },
   });
   if (checksum !== undefined && !commit.startsWith(checksum))
-    throw new ShoalError('INVALID_ARGUMENT', `expected checksum to match ${checksum}, got ${commit}`);
+    throw invalid(`expected checksum to match ${checksum}, got ${commit}`);
   // Files below `.git` contain times, so their hash differs after each fetch.
   const key = keepGitDir ? { key: `git:${commit}:${repository.folder}` } : {};
   return { root: path, path: '.', isContext: false, ...key };
@@ -193,7 +192,7 @@ async function hashSource(
     signal.throwIfAborted();
     const code = codeOf(error);
     if (code === 'INTERNAL' || source.ref !== undefined) throw error;
-    throw new ShoalError('INVALID_ARGUMENT', `${name} failed: ${(error as Error).message}`, { cause: error });
+    throw invalid(`${name} failed: ${(error as Error).message}`, { cause: error });
   }
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { mkdir, open, utimes } from 'node:fs/promises';
 import { join, posix } from 'node:path';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { chunksOf } from '../../image/blobs.ts';
 import { algorithmOf, isDigest } from '../../image/digest.ts';
 import { DiskReserve, writeFailure } from '../../image/disk.ts';
@@ -52,16 +52,11 @@ export async function downloadFile(url: URL, opts: DownloadOpts): Promise<Downlo
 }
 
 async function checkDigest(path: string, expected: string, url: URL): Promise<void> {
-  if (!isDigest(expected))
-    throw new ShoalError('INVALID_ARGUMENT', `invalid checksum ${expected}: expected sha256:HEX`);
+  if (!isDigest(expected)) throw invalid(`invalid checksum ${expected}: expected sha256:HEX`);
   const hash = createHash(algorithmOf(expected));
   for await (const chunk of chunksOf(path)) hash.update(chunk);
   const found = `${algorithmOf(expected)}:${hash.digest('hex')}`;
-  if (found !== expected)
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `digest mismatch for ${url.href}: ${found} (expected: ${expected})`,
-    );
+  if (found !== expected) throw invalid(`digest mismatch for ${url.href}: ${found} (expected: ${expected})`);
 }
 
 function urlOf(source: string): URL {
@@ -81,7 +76,7 @@ function fileNameOf(url: URL, response: HttpResponse): string {
   const isPlain = name !== '' && name !== '.' && name !== '..' && !/[/\0]/.test(name);
   if (isPlain) return name;
   response.drop();
-  throw new ShoalError('INVALID_ARGUMENT', `cannot determine filename from url: ${url.href}`);
+  throw invalid(`cannot determine filename from url: ${url.href}`);
 }
 
 function decoded(text: string): string {

@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { RunConfig } from '../../image/oci.ts';
 import { quotedHealthcheck, quotedList } from '../language/format.ts';
 import type { CommandLine, Instruction, KeyValue } from '../language/instructions.ts';
@@ -145,17 +145,16 @@ export function portsOf(spec: string): string[] {
   const match = /^(\d+)(?:-(\d+))?$/.exec(container);
   const [from, to] = [Number(match?.[1]), Number(match?.[2] ?? match?.[1])];
   if (!match || more.length > 0 || from > to || to > PORTS_MAX) {
-    throw new ShoalError('INVALID_ARGUMENT', `invalid containerPort: ${container}`);
+    throw invalid(`invalid containerPort: ${container}`);
   }
   if (!['tcp', 'udp', 'sctp'].includes(protocol.toLowerCase())) {
-    throw new ShoalError('INVALID_ARGUMENT', `invalid proto: ${protocol}`);
+    throw invalid(`invalid proto: ${protocol}`);
   }
   return Array.from({ length: to - from + 1 }, (_item, index) => `${from + index}/${protocol.toLowerCase()}`);
 }
 
 function withVolumes(run: RunConfig, paths: readonly string[]): Record<string, object> {
-  if (paths.includes(''))
-    throw new ShoalError('INVALID_ARGUMENT', 'VOLUME specified can not be an empty string');
+  if (paths.includes('')) throw invalid('VOLUME specified can not be an empty string');
   return { ...run.Volumes, ...Object.fromEntries(paths.map((path) => [path, {}])) };
 }
 
@@ -165,6 +164,6 @@ function checkedSignal(signal: string): string {
   const name = signal.toUpperCase().replace(/^(SIG)?/, 'SIG');
   const isNumber = /^\d+$/.test(signal) && Number(signal) > 0 && Number(signal) <= SIGNAL_MAX;
   const isName = name in constants.signals || /^SIGRT(MIN(\+\d+)?|MAX(-\d+)?)$/.test(name);
-  if (!isNumber && !isName) throw new ShoalError('INVALID_ARGUMENT', `invalid signal: ${signal}`);
+  if (!isNumber && !isName) throw invalid(`invalid signal: ${signal}`);
   return signal;
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { MemoryFile } from '../../containers/memory-files.ts';
 import type { MountPoint } from '../../containers/record.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
@@ -125,14 +125,13 @@ async function secretOf(
   { id, required }: SecretMount,
 ): Promise<Uint8Array | undefined> {
   const data = await build.sources.secret(id);
-  if (data === undefined && required) throw new ShoalError('INVALID_ARGUMENT', `secret ${id}: not found`);
+  if (data === undefined && required) throw invalid(`secret ${id}: not found`);
   return data;
 }
 
 async function agentOf({ build }: StageBuild, { id, required }: SshMount): Promise<string | undefined> {
   const socket = await build.sources.sshAgent(id);
-  if (socket === undefined && required)
-    throw new ShoalError('INVALID_ARGUMENT', `unset ssh forward key ${id}`);
+  if (socket === undefined && required) throw invalid(`unset ssh forward key ${id}`);
   return socket;
 }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { withInvalidArgument } from '../build.ts';
 import { expandInstruction } from '../language/expand.ts';
 import { parseInstruction } from '../language/instruction-parser.ts';
@@ -77,8 +77,7 @@ export async function runTriggers(stage: StageBuild): Promise<void> {
   for (const trigger of triggers) {
     const instruction = withInvalidArgument(() => {
       const [node, ...more] = parseDockerfile(trigger).nodes;
-      if (!node || more.length > 0)
-        throw new ShoalError('INVALID_ARGUMENT', 'onbuild trigger should be a single expression');
+      if (!node || more.length > 0) throw invalid('onbuild trigger should be a single expression');
       return parseInstruction(node, dockerfile.escape);
     });
     await instructionStep(stage, instruction);

@@ -1,6 +1,6 @@
 import { lstatSync, readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { packChunks } from '../../image/jobs/archive-jobs.ts';
 import type { JobContext, PackedTree } from '../../image/jobs/jobs.ts';
 import { nameOf, type TarEntry, textOf } from '../../image/tar/entry.ts';
@@ -136,7 +136,7 @@ function* copied(
 /** In the upper folder of an overlay mount, such a device would delete a file. Overlay mounts refuse it as well. */
 function refuseWhiteout({ name, type, major, minor }: TarEntry): void {
   if (type === 'char' && major === 0 && minor === 0)
-    throw new ShoalError('INVALID_ARGUMENT', `${textOf(name)}: a device 0:0 cannot be copied`);
+    throw invalid(`${textOf(name)}: a device 0:0 cannot be copied`);
 }
 
 function namesBelow(prefix: string, { name, type, linkName }: TarEntry): Pick<TarEntry, 'name' | 'linkName'> {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type PatternPart, patternPartAt, regexOf } from '../../image/pattern.ts';
 
 /*
@@ -46,11 +46,11 @@ function linesOf(file: string): string[] {
 function patternOf(line: string): Pattern {
   const except = line.startsWith('!');
   const text = cleaned(except ? line.slice(1).trim() : line);
-  if (text === '') throw new ShoalError('INVALID_ARGUMENT', 'illegal exclusion pattern: "!"');
+  if (text === '') throw invalid('illegal exclusion pattern: "!"');
   const source = sourceOf(text);
   const regex = source === undefined ? undefined : regexOf(source);
   if (regex) return { regex, except };
-  throw new ShoalError('INVALID_ARGUMENT', `error from .dockerignore: syntax error in pattern: ${line}`);
+  throw invalid(`error from .dockerignore: syntax error in pattern: ${line}`);
 }
 
 /** Returns the pattern as a relative path, without `.`, `..` and repeated slashes. */

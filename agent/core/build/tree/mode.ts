@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 
 /** Returns the new mode of a file. `X` in a mode depends on whether it is a folder or executable. */
 export type ModeChange = (mode: number, isFolder: boolean) => number;
@@ -20,10 +20,7 @@ export function parseMode(text: string): ModeChange {
   }
   const clauses = text.split(',').map((clause) => CLAUSE.exec(clause));
   if (clauses.some((clause) => clause === null) || /^\d/.test(text))
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `invalid chmod parameter: '${text}'. it should be octal string and between 0 and 07777`,
-    );
+    throw invalid(`invalid chmod parameter: '${text}'. it should be octal string and between 0 and 07777`);
   return (mode, isFolder) =>
     clauses.reduce((now, clause) => applyClause(now, clause?.[1] ?? '', clause?.[2] ?? '', isFolder), mode);
 }

@@ -1,6 +1,6 @@
 import { lchownSync, lstatSync, mkdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { decompressed } from '../../image/jobs/compression.ts';
 import type { JobContext, PackedTree } from '../../image/jobs/jobs.ts';
 import { nameOf, type TarEntry } from '../../image/tar/entry.ts';
@@ -89,7 +89,7 @@ function chownOf({ chown, root, style }: CopyArgs): Owner {
     return resolveOwner(chown, root);
   } catch (error) {
     const message = `unable to convert uid/gid chown string to host mapping: ${(error as Error).message}`;
-    throw new ShoalError('INVALID_ARGUMENT', message, { cause: error });
+    throw invalid(message, { cause: error });
   }
 }
 
@@ -204,7 +204,7 @@ async function isArchive(path: string): Promise<boolean> {
 function makeFolders(path: string, owner: Owner): void {
   const existing = lstatIfExists(nameOf(path));
   if (existing?.isDirectory()) return;
-  if (existing) throw new ShoalError('INVALID_ARGUMENT', `cannot copy to non-directory: ${path}`);
+  if (existing) throw invalid(`cannot copy to non-directory: ${path}`);
   makeFolders(dirname(path), owner);
   mkdirSync(path, { mode: 0o755 });
   lchownSync(path, owner.uid, owner.gid);

@@ -1,7 +1,7 @@
 import { createHash, type Hash } from 'node:crypto';
 import { lstatSync, readdirSync, type Stats } from 'node:fs';
 import { join, normalize, relative } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { JobContext } from '../../image/jobs/jobs.ts';
 import { patternOf } from '../../image/pattern.ts';
 import { nameOf } from '../../image/tar/entry.ts';
@@ -69,7 +69,7 @@ export function hashSources({ sources, digests: known }: HashArgs, context: JobC
     pathsOf(source).map((path) => hashOne(source, path, digests, context)),
   );
   if (found.length === 0 && sources.some(({ ref }) => ref === undefined))
-    throw new ShoalError('INVALID_ARGUMENT', 'no source files were specified');
+    throw invalid('no source files were specified');
   return { found, ...(digests && { digests: digests.records() }) };
 }
 
@@ -77,7 +77,7 @@ function pathsOf({ root, path }: HashSource): string[] {
   const wanted = insideOf(path);
   if (!/[*?[]/.test(wanted)) return [wanted];
   const regex = patternOf(wanted);
-  if (!regex) throw new ShoalError('INVALID_ARGUMENT', `syntax error in pattern: ${path}`);
+  if (!regex) throw invalid(`syntax error in pattern: ${path}`);
   return matching(root, '', wanted.split('/').length, regex).sort();
 }
 
@@ -98,7 +98,7 @@ function matching(root: string, prefix: string, depth: number, regex: RegExp): s
 function insideOf(path: string): string {
   const cleaned = normalize(path.replace(/^\/+/, '')).replace(/\/+$/, '');
   if (cleaned === '..' || cleaned.startsWith('../')) {
-    throw new ShoalError('INVALID_ARGUMENT', `forbidden path outside the build context: ${path} ()`);
+    throw invalid(`forbidden path outside the build context: ${path} ()`);
   }
   return cleaned === '.' ? '' : cleaned;
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 
 /** One image in the `manifest.json` of a `docker save` archive. */
 export interface ManifestEntry {
@@ -16,13 +16,13 @@ export interface ManifestEntry {
  */
 export function parseArchiveManifest(document: unknown): ManifestEntry[] {
   if (document === undefined || document === null) return [];
-  if (!Array.isArray(document)) throw invalid('must be a list');
+  if (!Array.isArray(document)) throw invalidManifest('must be a list');
   return document.map(entryOf);
 }
 
 function entryOf(item: unknown, index: number): ManifestEntry {
   const { Config: config, RepoTags: tags, Layers: layers } = (item ?? {}) as Record<string, unknown>;
-  if (typeof config !== 'string') throw invalid(`entry ${index} has no Config`);
+  if (typeof config !== 'string') throw invalidManifest(`entry ${index} has no Config`);
   return {
     config,
     tags: texts(tags, `RepoTags of entry ${index}`),
@@ -33,9 +33,9 @@ function entryOf(item: unknown, index: number): ManifestEntry {
 function texts(list: unknown, what: string): string[] {
   if (list === undefined || list === null) return [];
   if (Array.isArray(list) && list.every((text) => typeof text === 'string')) return list;
-  throw invalid(`${what} must be a list of strings`);
+  throw invalidManifest(`${what} must be a list of strings`);
 }
 
-function invalid(what: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `manifest.json in the archive: ${what}`);
+function invalidManifest(what: string): ShoalError {
+  return invalid(`manifest.json in the archive: ${what}`);
 }

@@ -1,6 +1,6 @@
 import { lstatSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import { chunksOf } from '../blobs.ts';
 import type { ContentLease } from '../content-leases.ts';
@@ -231,7 +231,7 @@ async function readJson(archive: Archive, path: string): Promise<unknown> {
   try {
     return JSON.parse(bytes.toString('utf8'));
   } catch (error) {
-    throw new ShoalError('INVALID_ARGUMENT', `${path} in the archive is not valid JSON`, { cause: error });
+    throw invalid(`${path} in the archive is not valid JSON`, { cause: error });
   }
 }
 
@@ -254,8 +254,4 @@ function sizeOf({ root }: Archive, path: string): number | undefined {
   } catch {
     return undefined;
   }
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', message);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { algorithmOf, type Digest, hexOf } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { ImageName, StoredImage } from '../image-table.ts';
@@ -29,7 +29,7 @@ export function saveImages(store: ImageStore, wanted: readonly string[]): AsyncG
 }
 
 function imagesOf(store: ImageStore, wanted: readonly string[]): SavedImage[] {
-  if (wanted.length === 0) throw new ShoalError('INVALID_ARGUMENT', 'no images were named');
+  if (wanted.length === 0) throw invalid('no images were named');
   const saved = new Map<Digest, SavedImage>();
   for (const name of wanted) {
     const repository = tagsOfRepository(store, name);

@@ -1,4 +1,4 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 import type { Images, LocalTag } from '../../engine.ts';
 import { isDigest } from '../digest.ts';
@@ -62,14 +62,12 @@ export function contentService(
     },
 
     turn({ digest, failed }, call) {
-      if (!isDigest(digest))
-        throw new ShoalError('INVALID_ARGUMENT', `invalid digest "${digest}": expected ALGORITHM:HEX`);
+      if (!isDigest(digest)) throw invalid(`invalid digest "${digest}": expected ALGORITHM:HEX`);
       return Promise.resolve(leases.request({ digest, failed }, call.peer?.nodeId ?? call.peerAddr));
     },
 
     async *read({ digest, offset, length }, call) {
-      if (!isDigest(digest))
-        throw new ShoalError('INVALID_ARGUMENT', `invalid digest "${digest}": expected ALGORITHM:HEX`);
+      if (!isDigest(digest)) throw invalid(`invalid digest "${digest}": expected ALGORITHM:HEX`);
       if ((images.size?.(digest) ?? Number.POSITIVE_INFINITY) <= UNLIMITED_BYTES_MAX) {
         return yield* messagesOf(images.open(digest, offset, call.signal), call.signal, length);
       }

@@ -1,7 +1,7 @@
 import { closeSync, createReadStream, openSync, readSync } from 'node:fs';
 import { pipeline } from 'node:stream';
 import { createGunzip, createZstdDecompress } from 'node:zlib';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { type DecompressProgram, decompressWith } from '../../linux/files/decompress.ts';
 import { isZstd, splitAtFrames } from './zstd-frames.ts';
 
@@ -55,7 +55,7 @@ export async function* decompressed(
   try {
     yield* stream as AsyncIterable<Buffer>;
   } catch (error) {
-    throw new ShoalError('INVALID_ARGUMENT', `${compression}: ${(error as Error).message}`, { cause: error });
+    throw invalid(`${compression}: ${(error as Error).message}`, { cause: error });
   } finally {
     file.destroy();
   }

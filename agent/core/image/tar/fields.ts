@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 
 /** Block size of tar archives in bytes. A header takes one block; content is padded to whole blocks. */
 export const BLOCK_BYTES = 512;
@@ -44,5 +44,5 @@ export function textBeforeZero(bytes: Buffer): string {
 
 /** Returns the error for an invalid archive. */
 export function invalidArchiveError(what: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `archive/tar: ${what}`);
+  return invalid(`archive/tar: ${what}`);
 }

@@ -1,4 +1,4 @@
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { ContentLease } from '../content-leases.ts';
 import { chainIds, type Digest, isDigest, sha256Of, shortId } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
@@ -58,8 +58,7 @@ export class Fetcher {
   }
 
   async #fetch(target: Descriptor, opts: FetchOpts): Promise<StoredImage> {
-    if (!isDigest(target.digest))
-      throw new ShoalError('INVALID_ARGUMENT', `invalid digest "${target.digest}": expected ALGORITHM:HEX`);
+    if (!isDigest(target.digest)) throw invalid(`invalid digest "${target.digest}": expected ALGORITHM:HEX`);
     using lease = this.#store.lease(target.digest);
     const manifest = isIndexType(target.mediaType) ? await this.#chooseManifest(target, lease, opts) : target;
     lease.add(manifest.digest);
@@ -94,10 +93,7 @@ export class Fetcher {
     }
     lease.add(chosen.digest);
     if (!isIndexType(chosen.mediaType)) return chosen;
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `index ${target.digest} contains another index, which is not supported`,
-    );
+    throw invalid(`index ${target.digest} contains another index, which is not supported`);
   }
 
   /** Returns a manifest, index or config from the store, after fetching it if necessary. */
@@ -246,10 +242,7 @@ async function withFallback(
 
 function checkShape(digest: Digest, content: ImageManifest, config: ImageConfig): void {
   if (content.layers.length !== config.rootfs.diff_ids.length || !isDigest(content.config.digest)) {
-    throw new ShoalError(
-      'INVALID_ARGUMENT',
-      `manifest ${digest} and its config have different numbers of layers`,
-    );
+    throw invalid(`manifest ${digest} and its config have different numbers of layers`);
   }
 }
 

@@ -1,4 +1,4 @@
-import { codeOf, FAILURES, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, FAILURES, invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ContentPeers, FetchLease } from '../../engine.ts';
 import type { BlobStore } from '../blobs.ts';
 import type { Digest } from '../digest.ts';
@@ -138,7 +138,7 @@ export async function readDocument(
   let size = 0;
   for await (const chunk of chunks) {
     size += chunk.length;
-    if (size > bytesMax) throw new ShoalError('INVALID_ARGUMENT', `document of more than ${bytesMax} bytes`);
+    if (size > bytesMax) throw invalid(`document of more than ${bytesMax} bytes`);
     parts.push(Buffer.from(chunk));
   }
   return Buffer.concat(parts);

@@ -2,6 +2,7 @@ import { lchownSync, mkdirSync, readlinkSync } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
 import { Handle } from '../../linux/files/handle.ts';
 import { pathOf, textOf } from '../tar/entry.ts';
+import { invalidArchiveError } from '../tar/fields.ts';
 import { copyAttributes, lstatIfExists, setMode } from './attributes.ts';
 
 const LINKS_MAX = 40;
@@ -99,7 +100,8 @@ export class FolderMap implements Disposable {
       const target = this.#step(resolved, part);
       if (target === undefined) continue;
       links += 1;
-      if (links > LINKS_MAX) throw invalid(`too many links on the way to ${textOf(parts.join('/'))}`);
+      if (links > LINKS_MAX)
+        throw invalidArchiveError(`too many links on the way to ${textOf(parts.join('/'))}`);
       if (target.startsWith('/')) resolved.length = 0;
       waiting.push(...target.split('/').reverse());
     }
@@ -114,7 +116,7 @@ export class FolderMap implements Disposable {
     const existing = lstatIfExists(path);
     if (existing?.isSymbolicLink()) return readlinkSync(pathOf(path), 'latin1');
     if (existing !== undefined && !existing.isDirectory())
-      throw invalid(`${textOf(part)} is not a directory`);
+      throw invalidArchiveError(`${textOf(part)} is not a directory`);
     if (existing === undefined) this.#make(path, [...resolved, part].join('/'));
     resolved.push(part);
     return undefined;
@@ -160,8 +162,4 @@ function replaced(name: string): ShoalError {
     'CONFLICT',
     `another process removed or replaced the folder ${textOf(name)} while files were copied into it: copy again`,
   );
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `archive/tar: ${message}`);
 }

@@ -13,10 +13,11 @@ import {
   unlinkSync,
   writeSync,
 } from 'node:fs';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { mkfifo, mknod } from '../../linux/sys.ts';
 import { DiskReserve } from '../disk.ts';
 import { type EntryType, nameOf, pathOf, type TarEntry, type TarSink, textOf } from '../tar/entry.ts';
+import { invalidArchiveError } from '../tar/fields.ts';
 import {
   clampedTime,
   isWhiteout,
@@ -244,15 +245,18 @@ export class TreeWriter implements TarSink {
     if (existing === undefined) {
       const found = copyUp(this.#folders, parts, base, path);
       if (!found)
-        throw invalid(`hard link ${textOf(entry.name)} to ${textOf(entry.linkName)}, which is not there`);
+        throw invalidArchiveError(
+          `hard link ${textOf(entry.name)} to ${textOf(entry.linkName)}, which is not there`,
+        );
     } else if (existing.isDirectory()) {
-      throw invalid(`hard link ${textOf(entry.name)} to the directory ${textOf(entry.linkName)}`);
+      throw invalidArchiveError(`hard link ${textOf(entry.name)} to the directory ${textOf(entry.linkName)}`);
     }
     return path;
   }
 
   #whiteout(parent: string, base: string, entry: TarEntry): void {
-    if (entry.size > 0 && entry.type === 'file') throw invalid(`whiteout ${textOf(entry.name)} with content`);
+    if (entry.size > 0 && entry.type === 'file')
+      throw invalidArchiveError(`whiteout ${textOf(entry.name)} with content`);
     if (base === OPAQUE) return setOpaque(`${parent}/.`);
     if (base.startsWith(WHITEOUT_META)) return;
     const deletedName = base.slice(WHITEOUT.length);
@@ -281,8 +285,7 @@ function requireSameKind(path: string, entry: TarEntry): void {
   const existing = lstatIfExists(path);
   if (!existing || existing.isSymbolicLink() || existing.isDirectory() === (entry.type === 'directory'))
     return;
-  throw new ShoalError(
-    'INVALID_ARGUMENT',
+  throw invalid(
     existing.isDirectory()
       ? `cannot overwrite directory "${textOf(entry.name)}" with non-directory`
       : `cannot overwrite non-directory "${textOf(entry.name)}" with directory`,
@@ -301,9 +304,5 @@ function cleanParts(name: string): string[] {
 }
 
 function breakout(name: string): ShoalError {
-  return invalid(`"${textOf(name)}" is outside of the directory it is unpacked into`);
-}
-
-function invalid(message: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `archive/tar: ${message}`);
+  return invalidArchiveError(`"${textOf(name)}" is outside of the directory it is unpacked into`);
 }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { writeFailure } from '../disk.ts';
 import { textOf } from '../tar/entry.ts';
 
@@ -28,5 +28,5 @@ export function entryFailure(error: unknown, name: string): unknown {
   if (error instanceof ShoalError) return error;
   const reason = REASONS[(error as NodeJS.ErrnoException).code ?? ''];
   if (reason === undefined) return writeFailure(error);
-  return new ShoalError('INVALID_ARGUMENT', `archive/tar: ${textOf(name)}: ${reason}`, { cause: error });
+  return invalid(`archive/tar: ${textOf(name)}: ${reason}`, { cause: error });
 }

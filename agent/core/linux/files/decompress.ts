@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 
 /** Compression formats that Node cannot read; each is named like its Debian program. */
 export type DecompressProgram = 'xz' | 'bzip2';
@@ -35,8 +35,7 @@ export async function* decompressWith(
   try {
     if (child.stdout) yield* child.stdout as AsyncIterable<Buffer>;
     const exitCode = await ended;
-    if (exitCode !== 0)
-      throw new ShoalError('INVALID_ARGUMENT', `${program}: ${complaint.trim() || `exit code ${exitCode}`}`);
+    if (exitCode !== 0) throw invalid(`${program}: ${complaint.trim() || `exit code ${exitCode}`}`);
   } finally {
     child.kill('SIGKILL');
   }

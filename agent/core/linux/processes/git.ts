@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 
 export interface GitOpts {
   readonly folder: string;
@@ -91,7 +91,7 @@ export async function runGit(
     const { code, out, err } = await outputOf(child);
     if (failure !== undefined) throw failure;
     if (code === 0) return out.trim();
-    throw new ShoalError('INVALID_ARGUMENT', `git ${args[0]}: ${reasonIn(err) ?? `exit code ${code}`}`);
+    throw invalid(`git ${args[0]}: ${reasonIn(err) ?? `exit code ${code}`}`);
   } finally {
     for (const stop of timers) stop();
     opts.signal.removeEventListener('abort', cancel);

@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, type ShoalError } from '#proto/base/errors.ts';
 
 const SIGRTMIN = 34;
 const SIGRTMAX = 64;
@@ -10,21 +10,21 @@ export function signalNumber(signal: string): number {
   if (/^\d+$/.test(name)) {
     const number = Number(name);
     if (number >= 1 && number <= SIGRTMAX) return number;
-    throw invalid(signal);
+    throw invalidSignal(signal);
   }
   const realTime = /^RT(MIN|MAX)(?:([+-])(\d+))?$/.exec(name);
   if (realTime) return realTimeSignal(signal, realTime);
   const number = (constants.signals as Readonly<Record<string, number>>)[`SIG${name}`];
-  if (number === undefined) throw invalid(signal);
+  if (number === undefined) throw invalidSignal(signal);
   return number;
 }
 
 function realTimeSignal(signal: string, [, end, sign, offset]: RegExpExecArray): number {
   const number = (end === 'MIN' ? SIGRTMIN : SIGRTMAX) + Number(`${sign ?? ''}${offset ?? 0}`);
-  if (number < SIGRTMIN || number > SIGRTMAX) throw invalid(signal);
+  if (number < SIGRTMIN || number > SIGRTMAX) throw invalidSignal(signal);
   return number;
 }
 
-function invalid(signal: string): ShoalError {
-  return new ShoalError('INVALID_ARGUMENT', `invalid signal: ${signal}`);
+function invalidSignal(signal: string): ShoalError {
+  return invalid(`invalid signal: ${signal}`);
 }

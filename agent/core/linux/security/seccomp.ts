@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { Runtime } from '../processes/runtime.ts';
 import { lastMessage } from '../processes/runtime-failure.ts';
 import { type Spawner, shellQuoted } from '../processes/spawner.ts';
@@ -81,10 +81,7 @@ export class SeccompFilters {
       await this.#spawner.code(`${create} </dev/null >/dev/null 2>&1`);
       const program = join(this.#runtime.stateRoot, id, 'seccomp.bpf');
       if (!existsSync(program))
-        throw new ShoalError(
-          'INVALID_ARGUMENT',
-          `invalid seccomp profile: ${lastMessage(log) ?? 'not compiled'}`,
-        );
+        throw invalid(`invalid seccomp profile: ${lastMessage(log) ?? 'not compiled'}`);
       const compiled = readFileSync(program);
       await this.#spawner.code(`${crun} delete -f ${id} >/dev/null 2>&1`);
       return compiled;
