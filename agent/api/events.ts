@@ -26,12 +26,12 @@ export function eventRoutes({ engine }: { engine: Engine }): Route[] {
   return [{ method: 'GET', path: '/events', handle: (request) => events(engine, request) }];
 }
 
-function events({ parts }: Engine, { query, signal }: ApiRequest): Reply {
+function events({ modules }: Engine, { query, signal }: ApiRequest): Reply {
   const filters = parseFilters(query, KEYS);
-  const nowMs = parts.clock.wallMs();
+  const nowMs = modules.clock.wallMs();
   const since = query.get('since') ? parseMoment(query.get('since') as string, nowMs) : undefined;
   const until = query.get('until') ? parseMoment(query.get('until') as string, nowMs) : undefined;
-  return streamReply('application/json', lines(parts, { since, until, filters }, signal));
+  return streamReply('application/json', lines(modules, { since, until, filters }, signal));
 }
 
 interface Wanted {
@@ -42,7 +42,7 @@ interface Wanted {
 }
 
 async function* lines(
-  { events, clock }: Pick<Engine['parts'], 'events' | 'clock'>,
+  { events, clock }: Pick<Engine['modules'], 'events' | 'clock'>,
   { since, until, filters }: Wanted,
   signal: AbortSignal,
 ): AsyncGenerator<string> {

@@ -56,7 +56,7 @@ const FIXED = {
   CDISpecDirs: [],
 };
 
-function warningsOf({ net, machine }: Engine['parts'], opts: InfoOpts): readonly string[] | null {
+function warningsOf({ net, machine }: Engine['modules'], opts: InfoOpts): readonly string[] | null {
   const warnings = [
     ...(opts.conditions ?? []).map(conditionText),
     ...(opts.warnings ?? []),
@@ -69,8 +69,8 @@ function warningsOf({ net, machine }: Engine['parts'], opts: InfoOpts): readonly
 
 /** Returns the body of GET /info without the field `Swarm`. */
 export function infoView(engine: Engine, opts: InfoOpts, images: number): Record<string, unknown> {
-  const { parts, id } = engine;
-  const { machine } = parts;
+  const { modules, id } = engine;
+  const { machine } = modules;
   return {
     ID: id,
     ...containerCounts(engine),
@@ -92,11 +92,11 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
     Debug: opts.debug ?? false,
     NFd: openFileCount(),
     NGoroutines: 1,
-    SystemTime: timestamp(parts.clock.wallMs()),
-    LoggingDriver: parts.opts.defaults?.logDriver ?? 'json-file',
+    SystemTime: timestamp(modules.clock.wallMs()),
+    LoggingDriver: modules.opts.defaults?.logDriver ?? 'json-file',
     CgroupDriver: 'cgroupfs',
     CgroupVersion: String(machine.cgroupVersion),
-    NEventsListener: parts.events.listeners,
+    NEventsListener: modules.events.listeners,
     KernelVersion: machine.kernel,
     OperatingSystem: machine.os,
     OSVersion: '',
@@ -107,20 +107,20 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
     NCPU: machine.cpus,
     MemTotal: machine.memoryBytes,
     GenericResources: null,
-    DockerRootDir: parts.opts.dataRoot,
+    DockerRootDir: modules.opts.dataRoot,
     Name: opts.hostname ?? machine.hostname,
     Labels: opts.labels ?? [],
-    ...addressPools(parts.opts.defaults),
+    ...addressPools(modules.opts.defaults),
     ServerVersion: ENGINE_VERSION,
     HttpProxy: withoutPassword(opts.proxies?.http ?? ''),
     HttpsProxy: withoutPassword(opts.proxies?.https ?? ''),
     NoProxy: opts.proxies?.no ?? '',
     ...FIXED,
-    Warnings: warningsOf(parts, opts),
+    Warnings: warningsOf(modules, opts),
     ...conditionsView(opts),
     SecurityOptions: [
       ...(machine.seccomp ? ['name=seccomp,profile=builtin'] : []),
-      ...(parts.userNamespace ? ['name=userns'] : []),
+      ...(modules.userNamespace ? ['name=userns'] : []),
       'name=cgroupns',
     ],
   };
@@ -148,7 +148,7 @@ function containerCounts({ containers }: Engine): Record<string, number> {
   };
 }
 
-function limits({ parts: { machine } }: Engine): Record<string, boolean> {
+function limits({ modules: { machine } }: Engine): Record<string, boolean> {
   const has = (kind: LimitKind): boolean => !machine.missingLimits?.includes(kind);
   return {
     MemoryLimit: has('memory'),

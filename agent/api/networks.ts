@@ -48,14 +48,14 @@ const KEYS = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
 async function list({ engine, cluster }: NetworkModules, { query, version }: ApiRequest): Promise<Reply> {
   const members = version.minor <= MEMBERS_MINOR_MAX;
   const filters = parseFilters(query, KEYS);
-  const local = engine.parts.networks.list().map((record) => localNetworkView(engine, record, members));
+  const local = engine.modules.networks.list().map((record) => localNetworkView(engine, record, members));
   const shared = (await askClusterIfAvailable(() => cluster?.()?.list(), [])) ?? [];
   const all = [...local, ...shared];
   return json(all.filter((network) => isChosen(engine, network, filters)));
 }
 
 function isChosen(engine: Engine, network: NetworkView, filters: Filters): boolean {
-  const builtIn = engine.parts.networks.isBuiltIn(network.Name) && network.Scope === 'local';
+  const builtIn = engine.modules.networks.isBuiltIn(network.Name) && network.Scope === 'local';
   const dangling = flagFilter(filters, 'dangling');
   const used = (): boolean => engine.membership.members(network.Id).length > 0;
   return (
@@ -80,7 +80,7 @@ async function inspect({ engine, cluster }: NetworkModules, { params, query }: A
   const scope = query.get('scope') ?? '';
   const others = scope === 'local' ? undefined : cluster;
   const isLocal = scope === '' || scope === 'local';
-  const local = isLocal ? await findLocal(engine.parts.networks, others, id) : undefined;
+  const local = isLocal ? await findLocal(engine.modules.networks, others, id) : undefined;
   if (local) return json(localNetworkView(engine, local, true));
   const shared = await findShared(others, id);
   if (shared)
@@ -118,7 +118,7 @@ async function create({ engine, cluster }: NetworkModules, request: ApiRequest):
   const wanted = localRequest(body);
   if (await sharedNamed(cluster, wanted.name))
     throw new ShoalError('CONFLICT', `network with name ${wanted.name} already exists`);
-  const record = await engine.parts.networks.create(wanted);
+  const record = await engine.modules.networks.create(wanted);
   return json({ Id: record.id, Warning: '' }, 201);
 }
 
@@ -164,9 +164,12 @@ function notSupported(what: string): ShoalError {
 
 async function remove({ engine, cluster }: NetworkModules, { params }: ApiRequest): Promise<Reply> {
   const id = params['id'] as string;
-  const local = await findLocal(engine.parts.networks, cluster, id);
+  const local = await findLocal(engine.modules.networks, cluster, id);
   if (local) {
-    await engine.parts.networks.remove(local.id, (record) => engine.membership.members(record.id).length > 0);
+    await engine.modules.networks.remove(
+      local.id,
+      (record) => engine.membership.members(record.id).length > 0,
+    );
     return emptyReply();
   }
   const shared = await findShared(cluster, id);
@@ -187,7 +190,7 @@ async function membershipBody(request: ApiRequest): Promise<MembershipBody> {
 async function connect({ engine, cluster }: NetworkModules, request: ApiRequest): Promise<Reply> {
   const id = request.params['id'] as string;
   const { Container = '', EndpointConfig: config = null } = await membershipBody(request);
-  const local = await findLocal(engine.parts.networks, cluster, id);
+  const local = await findLocal(engine.modules.networks, cluster, id);
   if (local) await engine.membership.connect(local, Container, config);
   else await engine.membership.connectToCluster(id, Container, config);
   return emptyReply(200);
@@ -196,10 +199,10 @@ async function connect({ engine, cluster }: NetworkModules, request: ApiRequest)
 async function disconnect({ engine, cluster }: NetworkModules, request: ApiRequest): Promise<Reply> {
   const id = request.params['id'] as string;
   const { Container = '' } = await membershipBody(request);
-  const local = await findLocal(engine.parts.networks, cluster, id);
+  const local = await findLocal(engine.modules.networks, cluster, id);
   const known = local ?? clusterNetworkOf(engine.containers.find(Container), id);
   const network = known ?? (await findShared(cluster, id).then(sharedNetwork));
-  await engine.membership.disconnect(network ?? engine.parts.networks.find(id), Container);
+  await engine.membership.disconnect(network ?? engine.modules.networks.find(id), Container);
   return emptyReply(200);
 }
 
@@ -209,12 +212,12 @@ function sharedNetwork(view: NetworkView | undefined) {
 
 async function prune({ engine, cluster }: NetworkModules, { query }: ApiRequest): Promise<Reply> {
   const filters = parseFilters(query, ['label', 'label!', 'until']);
-  const { networks, clock } = engine.parts;
+  const { networks, clock } = engine.modules;
   const [until] = filters.get('until') ?? [];
   const before = until === undefined ? Number.POSITIVE_INFINITY : parseMoment(until, clock.wallMs());
   const deleted: string[] = [];
   for (const { id, name, labels, createdAt } of networks.list()) {
-    const used = engine.parts.containers.all().some(({ spec }) => name in spec.endpoints);
+    const used = engine.modules.containers.all().some(({ spec }) => name in spec.endpoints);
     if (networks.isBuiltIn(name) || networks.isReserved(name) || used || Date.parse(createdAt) >= before)
       continue;
     if (!matchesLabels(filters, labels) || !lacksLabels(filters, labels)) continue;

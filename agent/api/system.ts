@@ -45,7 +45,7 @@ function ping({ swarm }: SystemModules, body: string): Reply {
 
 const ARCH: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' };
 
-function versionView({ parts: { machine } }: Engine): Record<string, unknown> {
+function versionView({ modules: { machine } }: Engine): Record<string, unknown> {
   const api = { ApiVersion: `1.${API_MINOR_MAX}`, MinAPIVersion: `1.${API_MINOR_MIN}` };
   const build = { GitCommit: `shoal-${SHOAL_VERSION}`, GoVersion: `node-${process.version}`, BuildTime: '' };
   const Arch = ARCH[machine.architecture] ?? machine.architecture;
@@ -100,22 +100,22 @@ async function df({ engine, images }: SystemModules, { query, version }: ApiRequ
   });
 }
 
-function containerUsage({ containers, parts }: Engine): Promise<Record<string, unknown>[]> {
-  const nowMs = parts.clock.wallMs();
+function containerUsage({ containers, modules }: Engine): Promise<Record<string, unknown>[]> {
+  const nowMs = modules.clock.wallMs();
   return Promise.all(
     containers.all().map(async (container) => {
       const { id, imageId } = container.spec;
       return {
         ...listView(container, nowMs),
-        SizeRw: await parts.rootfs.changedBytes(id),
-        SizeRootFs: await parts.rootfs.totalBytes(id, imageId),
+        SizeRw: await modules.rootfs.changedBytes(id),
+        SizeRootFs: await modules.rootfs.totalBytes(id, imageId),
       };
     }),
   );
 }
 
 function volumeUsage(engine: Engine): Promise<Record<string, unknown>[]> {
-  const { volumes } = engine.parts;
+  const { volumes } = engine.modules;
   return Promise.all(
     volumes.list().map(async (record) => ({
       ...volumeView(engine, record),

@@ -15,7 +15,7 @@ import { VOLUME } from './containers/container-shape.ts';
 
 /** Routes for the volumes of this machine. */
 export function volumeRoutes({ engine }: { engine: Engine }): Route[] {
-  const { volumes } = engine.parts;
+  const { volumes } = engine.modules;
   return [
     { method: 'GET', path: '/volumes', handle: ({ query }) => list(engine, query) },
     { method: 'POST', path: '/volumes/create', handle: (request) => create(engine, request) },
@@ -36,7 +36,7 @@ export function volumeRoutes({ engine }: { engine: Engine }): Route[] {
   ];
 }
 
-export function volumeView({ parts: { volumes } }: Engine, record: VolumeRecord): Record<string, unknown> {
+export function volumeView({ modules: { volumes } }: Engine, record: VolumeRecord): Record<string, unknown> {
   return {
     CreatedAt: record.createdAt,
     Driver: 'local',
@@ -50,11 +50,11 @@ export function volumeView({ parts: { volumes } }: Engine, record: VolumeRecord)
 
 function list(engine: Engine, query: URLSearchParams): Reply {
   const filters = parseFilters(query, ['dangling', 'driver', 'label', 'name']);
-  const chosen = engine.parts.volumes.list().filter((record) => isChosen(engine, record, filters));
+  const chosen = engine.modules.volumes.list().filter((record) => isChosen(engine, record, filters));
   return json({ Volumes: chosen.map((record) => volumeView(engine, record)), Warnings: null });
 }
 
-function isChosen({ parts: { volumes } }: Engine, record: VolumeRecord, filters: Filters): boolean {
+function isChosen({ modules: { volumes } }: Engine, record: VolumeRecord, filters: Filters): boolean {
   const dangling = flagFilter(filters, 'dangling');
   return (
     matchesFilter(filters, 'name', (value) => record.name.includes(value)) &&
@@ -73,7 +73,7 @@ interface CreateBody {
 
 async function create(engine: Engine, request: ApiRequest): Promise<Reply> {
   const body = hasBody(request.headers) ? checkedBody(await request.json<CreateBody>(), VOLUME) : {};
-  const record = engine.parts.volumes.create({
+  const record = engine.modules.volumes.create({
     name: body.Name ?? '',
     driver: body.Driver ?? '',
     options: body.DriverOpts ?? null,
@@ -85,7 +85,7 @@ async function create(engine: Engine, request: ApiRequest): Promise<Reply> {
 /** Since API 1.42 only anonymous volumes are removed, unless the filter `all` is set. */
 async function prune(engine: Engine, { query, version }: ApiRequest): Promise<Reply> {
   const filters = parseFilters(query, ['all', 'label', 'label!']);
-  const { volumes } = engine.parts;
+  const { volumes } = engine.modules;
   const all = version.minor < 42 || (flagFilter(filters, 'all') ?? false);
   const { names, bytes } = await volumes.prune(
     (record) =>

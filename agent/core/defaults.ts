@@ -3,10 +3,10 @@ import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
+import type { EngineOpts } from './core-modules.ts';
 import { checkLogOptions, LOG_DRIVERS, logOptions } from './logs/options.ts';
 import { checkBridge, checkIpamRanges } from './networks/network-record.ts';
 import { formatAddress, parseAddress, parseSubnet, type Subnet, subnetsIn } from './networks/subnet.ts';
-import type { EngineOpts } from './parts.ts';
 
 /** Engine-wide defaults for settings that a container or a network leaves out. */
 export interface EngineDefaults {

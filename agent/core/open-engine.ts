@@ -16,6 +16,7 @@ import { Remover } from './containers/remover.ts';
 import { Starter } from './containers/starter.ts';
 import { StepRuns } from './containers/step-runs.ts';
 import { Updater } from './containers/updater.ts';
+import type { CoreModules, EngineOpts } from './core-modules.ts';
 import { checkDefaults, engineGroup } from './defaults.ts';
 import { type AttachableNetworks, NO_ATTACHABLE_NETWORKS } from './engine.ts';
 import { EventBus } from './events.ts';
@@ -51,7 +52,6 @@ import { randomId } from './names.ts';
 import { updateLinkedHosts } from './networks/links.ts';
 import { NetworkMembership } from './networks/network-membership.ts';
 import { LocalNetworks } from './networks/networks.ts';
-import type { EngineOpts, EngineParts } from './parts.ts';
 import { clearAfterBoot, recover } from './recovery.ts';
 import { EngineState, type EngineStateModules } from './state.ts';
 
@@ -69,7 +69,7 @@ export interface EngineModules extends EngineStateModules {
 export interface Engine extends AsyncDisposable {
   /** Random id, created at the first start and stored. */
   readonly id: string;
-  readonly parts: EngineParts;
+  readonly modules: CoreModules;
   readonly containers: ContainerEngine;
   readonly execs: Execs;
   readonly membership: NetworkMembership;
@@ -92,49 +92,49 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   mkdirSync(opts.dataRoot, { recursive: true, mode: 0o711 });
   const describes = ['containers', 'volumes'].map((name) => join(opts.dataRoot, name));
   const state = stack.use(new EngineState({ folder: join(opts.dataRoot, 'engine'), describes }, modules));
-  const newParts = makeParts(opts, modules, state, stack);
+  const newModules = makeModules(opts, modules, state, stack);
   const userNamespace = await maybeOpenUserNamespace(opts, stack);
-  const parts = userNamespace ? { ...newParts, userNamespace } : newParts;
-  const bundles = new BundleWriter(parts);
-  const starter = stack.use(new Starter(parts, { bundles }));
-  const execs = new Execs(parts, { hostnameOf: ({ spec }) => bundles.hostnameOf(spec) });
-  const remover = stack.use(new Remover(parts, { execs, starter }));
+  const core = userNamespace ? { ...newModules, userNamespace } : newModules;
+  const bundles = new BundleWriter(core);
+  const starter = stack.use(new Starter(core, { bundles }));
+  const execs = new Execs(core, { hostnameOf: ({ spec }) => bundles.hostnameOf(spec) });
+  const remover = stack.use(new Remover(core, { execs, starter }));
   const logs = stack.use(
     new LogRotator({
       clock: modules.clock,
       log: modules.log,
-      pathOf: (id) => parts.rootfs.logPath(id),
-      reopen: (id) => void parts.runtime.reopenLog(id),
+      pathOf: (id) => core.rootfs.logPath(id),
+      reopen: (id) => void core.runtime.reopenLog(id),
     }),
   );
   const onStarted = (container: Container): void => {
     logs.watch(container);
-    updateLinkedHosts(container, { containers: parts.containers, bundles });
-    container.stopHealth = watchHealth(container, { ...parts, execs });
-    watchOom(container, parts);
+    updateLinkedHosts(container, { containers: core.containers, bundles });
+    container.stopHealth = watchHealth(container, { ...core, execs });
+    watchOom(container, core);
   };
   const exits = stack.use(
-    new ExitHandler(parts, {
+    new ExitHandler(core, {
       starter,
       onStarted,
       onEnded: (container) => logs.finish(container),
       remove: (container) => remover.removeLocked(container, true),
     }),
   );
-  const creator = new Creator(parts);
-  await recover(parts, { creator, starter, exits, remover, onStarted });
-  watchExits(parts, exits, stack);
-  stack.defer(() => finishOperations(parts));
-  const containers = new ContainerEngine(parts, { creator, starter, exits, remover, execs, onStarted });
-  const membership = new NetworkMembership(parts, { bundles });
-  const updater = new Updater(parts, { starter });
-  const steps = new StepRuns(parts, { creator });
-  const files = new ContainerFiles(parts);
+  const creator = new Creator(core);
+  await recover(core, { creator, starter, exits, remover, onStarted });
+  watchExits(core, exits, stack);
+  stack.defer(() => finishOperations(core));
+  const containers = new ContainerEngine(core, { creator, starter, exits, remover, execs, onStarted });
+  const membership = new NetworkMembership(core, { bundles });
+  const updater = new Updater(core, { starter });
+  const steps = new StepRuns(core, { creator });
+  const files = new ContainerFiles(core);
   const running = stack.move();
   const dispose = (): Promise<void> => running.disposeAsync();
   return {
-    id: engineId(parts),
-    parts,
+    id: engineId(core),
+    modules: core,
     containers,
     execs,
     membership,
@@ -145,12 +145,12 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   };
 }
 
-function makeParts(
+function makeModules(
   opts: EngineOpts,
   { clock, random, log, images, net, attachable = NO_ATTACHABLE_NETWORKS }: EngineModules,
   state: EngineState,
   stack: AsyncDisposableStack,
-): EngineParts {
+): CoreModules {
   requireOpenat2();
   fixHybridCgroups();
   const cgroups = readCgroupLayout();
@@ -204,7 +204,7 @@ function openRuntime(
   layout: CgroupLayout,
   modules: Pick<EngineModules, 'clock' | 'log'>,
   stack: AsyncDisposableStack,
-): Pick<EngineParts, 'spawner' | 'runtime'> {
+): Pick<CoreModules, 'spawner' | 'runtime'> {
   const supervisors = stack.use(new SupervisorGroup({ layout, engineGroup: engineGroup(opts) }, modules));
   const spawning = {
     workers: opts.spawnWorkers ?? WORKERS,
@@ -238,7 +238,7 @@ function openVolumes(
     state,
     containers,
     ...modules
-  }: Pick<EngineParts, 'state' | 'containers' | 'events' | 'clock' | 'random' | 'log' | 'helpers'>,
+  }: Pick<CoreModules, 'state' | 'containers' | 'events' | 'clock' | 'random' | 'log' | 'helpers'>,
 ): LocalVolumes {
   const usedBy = (name: string): string[] => volumeUsers(containers, name);
   return new LocalVolumes(
@@ -272,7 +272,7 @@ function closeRuntime(opts: EngineOpts, runtime: Runtime, containers: ContainerS
 }
 
 /** Removes the engine's control groups unless they still contain processes. */
-function removeGroups(opts: EngineOpts, cgroups: EngineParts['cgroups']): void {
+function removeGroups(opts: EngineOpts, cgroups: CoreModules['cgroups']): void {
   const group = engineGroup(opts);
   removeGroupIfEmpty(cgroups, group);
   removeGroupIfEmpty(cgroups, dirname(group));
@@ -280,39 +280,39 @@ function removeGroups(opts: EngineOpts, cgroups: EngineParts['cgroups']): void {
 }
 
 /** Watches for ended containers. The first scan finds those that ended between recovery and this call. */
-function watchExits(parts: EngineParts, exits: ExitHandler, stack: AsyncDisposableStack): void {
+function watchExits(core: CoreModules, exits: ExitHandler, stack: AsyncDisposableStack): void {
   const onExit = (id: string): void => {
     exits.onExit(id).catch((error: unknown) => {
-      parts.log.error('cannot handle the exit of a container', { container: id, err: error });
+      core.log.error('cannot handle the exit of a container', { container: id, err: error });
     });
   };
-  const watch = new ExitWatch({ folder: parts.runtime.exitFolder }, { clock: parts.clock, onExit });
+  const watch = new ExitWatch({ folder: core.runtime.exitFolder }, { clock: core.clock, onExit });
   stack.use(watch);
   watch.scan();
   exits.watchSupervisors();
 }
 
 /** Records out-of-memory kills: the kernel may kill one process of a container while the others continue. */
-function watchOom(container: Container, parts: EngineParts): void {
+function watchOom(container: Container, core: CoreModules): void {
   if (!container.spec.hostConfig.Memory) return;
   const onOom = (): void => {
     try {
       container.noteRun({ oomKilled: true });
     } catch (err) {
       // If the disk is full, the kernel's count is recorded again when the container ends.
-      parts.log.warn('cannot record an out-of-memory kill', { container: container.id, err });
+      core.log.warn('cannot record an out-of-memory kill', { container: container.id, err });
     }
-    emitContainer(parts.events, container, 'oom');
+    emitContainer(core.events, container, 'oom');
   };
-  const group = cgroupOf(parts, container);
+  const group = cgroupOf(core, container);
   container.stopOomWatch =
     group.layout.version === 2
       ? watchOomKills(group, container.run.oomKilled ? group.oomKills() : 0, onOom)
-      : parts.runtime.watchOom(container.id, onOom);
+      : core.runtime.watchOom(container.id, onOom);
 }
 
 /** Stops timers and streams of all containers and waits for their running operations. */
-async function finishOperations({ containers }: EngineParts): Promise<void> {
+async function finishOperations({ containers }: CoreModules): Promise<void> {
   for (const container of containers.all()) {
     container.stopHealth?.();
     container.stopOomWatch?.[Symbol.dispose]();
@@ -322,7 +322,7 @@ async function finishOperations({ containers }: EngineParts): Promise<void> {
   await Promise.all(containers.all().map((container) => container.lock.run(async () => undefined)));
 }
 
-function engineId({ state, random }: EngineParts): string {
+function engineId({ state, random }: CoreModules): string {
   const known = state.facts.get('id');
   if (typeof known === 'string') return known;
   const id = randomId(random);

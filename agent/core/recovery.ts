@@ -9,13 +9,13 @@ import { imagesOf } from './containers/record.ts';
 import type { Remover } from './containers/remover.ts';
 import { startsWithEngine } from './containers/restart.ts';
 import type { Starter } from './containers/starter.ts';
+import type { CoreModules } from './core-modules.ts';
 import { engineGroup } from './defaults.ts';
 import { Cgroup, groupsUnder } from './linux/cgroups/cgroup.ts';
 import { createNamespace, isNamespace, removeNamespace } from './linux/net/netns.ts';
 import { forgetExecs } from './linux/processes/exec-process.ts';
 import { readExit } from './linux/processes/exit-watch.ts';
 import { isAlive, signalPid, signalProcess } from './linux/processes/process.ts';
-import type { EngineParts } from './parts.ts';
 
 const SIGKILL = 9;
 
@@ -48,15 +48,15 @@ function readIfThere(path: string): string | undefined {
  * Restores the state after an earlier engine stopped at any point: adopts running containers, records the exits of
  * those that ended meanwhile, completes interrupted operations and deletes leftovers.
  */
-export async function recover(parts: EngineParts, modules: Modules): Promise<void> {
+export async function recover(core: CoreModules, modules: Modules): Promise<void> {
   // This must come first: a container does not end before all processes of its execs have ended.
-  forgetExecs(join(parts.opts.execRoot, 'x'));
-  const containers = parts.state.containers().map(({ spec, run }) => modules.creator.restore(spec, run));
-  holdImages(containers, parts);
+  forgetExecs(join(core.opts.execRoot, 'x'));
+  const containers = core.state.containers().map(({ spec, run }) => modules.creator.restore(spec, run));
+  holdImages(containers, core);
   const running = containers.filter(({ hasProcess }) => hasProcess);
-  for (const container of running) maybeBindNamespace(container, parts);
-  await parts.net.recover(running.flatMap(({ run }) => (run.sandbox ? [run.sandbox] : [])));
-  await ensureNetworks(parts, running);
+  for (const container of running) maybeBindNamespace(container, core);
+  await core.net.recover(running.flatMap(({ run }) => (run.sandbox ? [run.sandbox] : [])));
+  await ensureNetworks(core, running);
   // A container that fails to recover must not delay the others.
   const each = async (
     list: readonly Container[],
@@ -64,12 +64,12 @@ export async function recover(parts: EngineParts, modules: Modules): Promise<voi
   ): Promise<void> => {
     for (const container of list)
       await act(container).catch((error: unknown) =>
-        parts.log.error('cannot recover container', { container: container.id, err: error }),
+        core.log.error('cannot recover container', { container: container.id, err: error }),
       );
   };
-  await each(running, (container) => adopt(container, parts, modules));
-  await each(containers, (container) => cleanUp(container, parts, modules));
-  await removeLeftovers(parts);
+  await each(running, (container) => adopt(container, core, modules));
+  await each(containers, (container) => cleanUp(container, core, modules));
+  await removeLeftovers(core);
 }
 
 /**
@@ -78,7 +78,7 @@ export async function recover(parts: EngineParts, modules: Modules): Promise<voi
  */
 export function holdImages(
   containers: readonly Pick<Container, 'spec'>[],
-  { images, log }: Pick<EngineParts, 'images' | 'log'>,
+  { images, log }: Pick<CoreModules, 'images' | 'log'>,
 ): void {
   for (const { spec } of containers)
     for (const image of imagesOf(spec))
@@ -89,35 +89,35 @@ export function holdImages(
       }
 }
 
-async function ensureNetworks(parts: EngineParts, running: readonly Container[]): Promise<void> {
+async function ensureNetworks(core: CoreModules, running: readonly Container[]): Promise<void> {
   const ids = new Set(
     running.flatMap(({ run }) => (run.sandbox?.attachments ?? []).map(({ networkId }) => networkId)),
   );
-  for (const record of parts.networks.list()) {
+  for (const record of core.networks.list()) {
     if (!ids.has(record.id)) continue;
     // If a network's device is missing, only the containers on that network are affected.
-    await parts.networks.ensure(record).catch((error: unknown) => {
-      parts.log.error('cannot create the bridge of a network', { network: record.name, err: error });
+    await core.networks.ensure(record).catch((error: unknown) => {
+      core.log.error('cannot create the bridge of a network', { network: record.name, err: error });
     });
   }
 }
 
-async function adopt(container: Container, parts: EngineParts, modules: Modules): Promise<void> {
-  const { runtime, volumes, clock } = parts;
+async function adopt(container: Container, core: CoreModules, modules: Modules): Promise<void> {
+  const { runtime, volumes, clock } = core;
   const { init, conmon } = container.run;
   volumes.adopt(container.spec.mounts, container.id);
   const exit = readExit(runtime.exitFolder, container.id);
   const lives = init !== undefined && isAlive(init);
-  if (exit || !lives || (conmon && !isAlive(conmon)) || isStranded(container, parts)) {
+  if (exit || !lives || (conmon && !isAlive(conmon)) || isStranded(container, core)) {
     if (!exit && lives && init) signalProcess(init, SIGKILL);
     return modules.exits.handleExit(container, exit ?? { code: 137, atMs: clock.wallMs() });
   }
-  if (runtime.startIfWaiting(container.id)) emitContainer(parts.events, container, 'start');
+  if (runtime.startIfWaiting(container.id)) emitContainer(core.events, container, 'start');
   modules.onStarted(container);
 }
 
 /** Gives the network namespace of a container its file again, which may have been deleted while no daemon ran. */
-function maybeBindNamespace({ id, run: { init, sandbox } }: Container, { log }: EngineParts): void {
+function maybeBindNamespace({ id, run: { init, sandbox } }: Container, { log }: CoreModules): void {
   if (sandbox === undefined || isNamespace(sandbox.netnsPath) || init === undefined || !isAlive(init)) return;
   try {
     removeNamespace(sandbox.netnsPath);
@@ -131,18 +131,18 @@ function maybeBindNamespace({ id, run: { init, sandbox } }: Container, { log }: 
  * Whether a container has lost its bundle or its network, as it does when a daemon with another data root has used this
  * exec root. It would count as running, although no request reaches it and its end is not reported.
  */
-function isStranded({ id, run: { sandbox } }: Container, parts: EngineParts): boolean {
-  if (hasBundle(parts, id) && (sandbox === undefined || isNamespace(sandbox.netnsPath))) return false;
-  parts.log.warn('a container has lost its files in the exec root, ending it', { container: id });
+function isStranded({ id, run: { sandbox } }: Container, core: CoreModules): boolean {
+  if (hasBundle(core, id) && (sandbox === undefined || isNamespace(sandbox.netnsPath))) return false;
+  core.log.warn('a container has lost its files in the exec root, ending it', { container: id });
   return true;
 }
 
 /** Cleans up a container without a process and completes interrupted operations: removal (`--rm`) or restart. */
-async function cleanUp(container: Container, parts: EngineParts, modules: Modules): Promise<void> {
+async function cleanUp(container: Container, core: CoreModules, modules: Modules): Promise<void> {
   if (container.hasProcess) return;
   const { status } = container.run;
-  if (hasBundle(parts, container.id)) {
-    const init = parts.runtime.initOf(container.id);
+  if (hasBundle(core, container.id)) {
+    const init = core.runtime.initOf(container.id);
     if (init) signalProcess(init, SIGKILL);
     await modules.starter.releaseResources(container);
   }
@@ -152,11 +152,11 @@ async function cleanUp(container: Container, parts: EngineParts, modules: Module
   const wanted =
     status === 'restarting' ||
     startsWithEngine(spec.hostConfig.RestartPolicy, { ...run, everStarted: status === 'exited' });
-  if (wanted && !parts.containers.isShuttingDown && container.cancelRestart === undefined)
-    startSoon(container, parts, modules);
+  if (wanted && !core.containers.isShuttingDown && container.cancelRestart === undefined)
+    startSoon(container, core, modules);
 }
 
-function startSoon(container: Container, parts: EngineParts, modules: Modules): void {
+function startSoon(container: Container, core: CoreModules, modules: Modules): void {
   void container.lock
     .run(async () => {
       if (container.hasProcess) return;
@@ -170,27 +170,27 @@ function startSoon(container: Container, parts: EngineParts, modules: Modules): 
       modules.onStarted(container);
     })
     .catch((error: unknown) => {
-      parts.log.warn('cannot restart container after a daemon restart', {
+      core.log.warn('cannot restart container after a daemon restart', {
         container: container.id,
         err: error,
       });
     });
 }
 
-function hasBundle(parts: EngineParts, id: string): boolean {
-  return namesIn(join(parts.opts.execRoot, 'c')).includes(id);
+function hasBundle(core: CoreModules, id: string): boolean {
+  return namesIn(join(core.opts.execRoot, 'c')).includes(id);
 }
 
 /**
  * Removes bundles, folders and control groups without a stored container. They belong to interrupted creations or
  * build steps.
  */
-async function removeLeftovers(parts: EngineParts): Promise<void> {
-  const { opts, runtime, containers, rootfs, cgroups } = parts;
+async function removeLeftovers(core: CoreModules): Promise<void> {
+  const { opts, runtime, containers, rootfs, cgroups } = core;
   const isStray = (id: string): boolean => containers.get(id) === undefined;
   const groups = groupsUnder(cgroups, engineGroup(opts));
   const bundles = namesIn(join(opts.execRoot, 'c'));
-  for (const id of new Set([...groups, ...bundles])) if (isStray(id)) await removeLeftover(id, parts);
+  for (const id of new Set([...groups, ...bundles])) if (isStray(id)) await removeLeftover(id, core);
   for (const id of namesIn(runtime.exitFolder))
     if (isStray(id)) rmSync(join(runtime.exitFolder, id), { force: true });
   for (const id of namesIn(join(opts.dataRoot, 'containers')))
@@ -201,7 +201,7 @@ async function removeLeftovers(parts: EngineParts): Promise<void> {
 
 async function removeLeftover(
   id: string,
-  { opts, cgroups, clock, runtime, log }: EngineParts,
+  { opts, cgroups, clock, runtime, log }: CoreModules,
 ): Promise<void> {
   const group = new Cgroup({ layout: cgroups, path: `${engineGroup(opts)}/${id}` }, { clock });
   for (const pid of group.processes()) signalPid(pid, SIGKILL);

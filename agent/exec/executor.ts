@@ -1,11 +1,11 @@
 import type {
-  AssignedFile,
+  AssignedSecretOrConfig,
   AssignedTask,
   NetworkInfo,
   NetworkState,
   NodeSelf,
 } from '#proto/types/assignments.ts';
-import type { FileId } from '#proto/types/ids.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ConnectionCounts } from '#proto/types/load.ts';
 import type { NodeDescription, Revision, TaskStatus } from '#proto/types/objects.ts';
 
@@ -71,7 +71,7 @@ export interface Executor {
   describe(): Promise<NodeDescription>;
   controller(context: TaskContext): TaskController;
   /** Replaces the secrets and configs that tasks can get. They are kept in memory only. */
-  provideFiles(files: ReadonlyMap<FileId, AssignedFile>): void;
+  provideSecretsAndConfigs(secretsAndConfigs: ReadonlyMap<SecretOrConfigId, AssignedSecretOrConfig>): void;
   /** Removes the containers of all tasks that are not in `keep`. Tries all of them before it throws a failure. */
   sweep(keep: ReadonlySet<TaskKey>, signal: AbortSignal): Promise<void>;
   /** Returns what the running tasks have used. Called every 10 s. */

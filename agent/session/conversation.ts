@@ -161,14 +161,14 @@ export class ManagerStream {
   /** The state that this node already has, so that the manager sends only changes. */
   #known(): EncodableMessage<AgentMessageKnown> | null {
     const known = this.#modules.assigned();
-    const { version, revisions, files } = known;
+    const { version, revisions, secretsAndConfigs } = known;
     if (version === 0) return null;
     return {
       epoch: this.#modules.epoch(),
       version,
       networks: networksOf(known),
       revisions: [...revisions.values()].map(({ serviceId, specVersion }) => ({ serviceId, specVersion })),
-      files: [...files.keys()],
+      files: [...secretsAndConfigs.keys()],
     };
   }
 

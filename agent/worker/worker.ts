@@ -65,7 +65,7 @@ export class Worker implements AsyncDisposable {
 
   /** Applies new assignments: starts new tasks, updates changed ones and removes the others. */
   assign(assigned: NodeAssignments): void {
-    this.#modules.executor.provideFiles(assigned.files);
+    this.#modules.executor.provideSecretsAndConfigs(assigned.secretsAndConfigs);
     for (const task of assigned.tasks.values()) this.#put(task, assigned);
     for (const taskId of this.#entries.keys()) {
       if (!assigned.tasks.has(taskId)) this.#remove(taskId);

@@ -2,7 +2,6 @@ import { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { completionCommand } from './completion/completion.ts';
 import { doctorCommand } from './doctor/doctor.ts';
-import { fileCommand } from './file.ts';
 import { importDockerCommand } from './import-docker/import-docker.ts';
 import { importSwarmCommand } from './import-swarm/import-swarm.ts';
 import { localCommands } from './local.ts';
@@ -11,6 +10,7 @@ import { networkCommand } from './network/network.ts';
 import { nodeCommand } from './node.ts';
 import { stackCommand, whatIfCommand } from './plan/plan.ts';
 import { raftCommand } from './raft.ts';
+import { secretOrConfigCommand } from './secret-or-config.ts';
 import { serviceCommand } from './service.ts';
 import { swarmCommand } from './swarm.ts';
 import { upgradeCommand } from './upgrade/upgrade.ts';
@@ -32,8 +32,8 @@ export function clientCommand(): Command {
     stackCommand(),
     whatIfCommand(),
     networkCommand(),
-    fileCommand('secret'),
-    fileCommand('config'),
+    secretOrConfigCommand('secret'),
+    secretOrConfigCommand('config'),
     raftCommand(),
     ...machineCommands(),
     doctorCommand(),

@@ -3,7 +3,7 @@ import { clientFor, collectValues } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { parseBytes, parseCpus, parseWhole } from './option-values.ts';
 import { followProgress } from './progress.ts';
-import { type CreateOpts, type FileIds, specOf } from './service-spec.ts';
+import { type CreateOpts, type SecretOrConfigIds, specOf } from './service-spec.ts';
 
 const MODES = ['replicated', 'global', 'replicated-job', 'global-job'];
 
@@ -67,7 +67,7 @@ async function createService(
   client: EngineClient,
   { image, args, opts }: { image: string; args: string[]; opts: CreateOpts & { detach: boolean } },
 ): Promise<void> {
-  const body = specOf(image, args, opts, await fileIds(client, opts));
+  const body = specOf(image, args, opts, await secretAndConfigIds(client, opts));
   const { ID, Warnings } = await client.call<{ ID: string; Warnings: string[] | null }>(
     'POST',
     '/services/create',
@@ -79,12 +79,15 @@ async function createService(
 }
 
 /** Services refer to secrets and configs by id and name. */
-async function fileIds(client: EngineClient, opts: Pick<CreateOpts, 'secret' | 'config'>): Promise<FileIds> {
+async function secretAndConfigIds(
+  client: EngineClient,
+  opts: Pick<CreateOpts, 'secret' | 'config'>,
+): Promise<SecretOrConfigIds> {
   const ids = new Map<string, string>();
   for (const kind of ['secret', 'config'] as const) {
     if (opts[kind].length === 0) continue;
-    const files = await client.call<{ ID: string; Spec: { Name: string } }[]>('GET', `/${kind}s`);
-    for (const { ID, Spec } of files) ids.set(`${kind} ${Spec.Name}`, ID);
+    const objects = await client.call<{ ID: string; Spec: { Name: string } }[]>('GET', `/${kind}s`);
+    for (const { ID, Spec } of objects) ids.set(`${kind} ${Spec.Name}`, ID);
   }
   return (kind, name) => {
     const id = ids.get(`${kind} ${name}`);

@@ -39,7 +39,7 @@ export interface CreateOpts extends BalancingOpts {
 }
 
 /** Returns the id of the secret or config with this name. */
-export type FileIds = (kind: 'secret' | 'config', name: string) => string;
+export type SecretOrConfigIds = (kind: 'secret' | 'config', name: string) => string;
 
 /** Returns the labels with the changes that the options ask for. An empty value removes a label. */
 export function withBalancing(
@@ -60,7 +60,12 @@ export function withBalancing(
 }
 
 /** Converts the options to a service spec of the Engine API. */
-export function specOf(image: string, args: readonly string[], opts: CreateOpts, idOf: FileIds): object {
+export function specOf(
+  image: string,
+  args: readonly string[],
+  opts: CreateOpts,
+  idOf: SecretOrConfigIds,
+): object {
   return {
     Name: opts.name,
     Labels: withBalancing(parseKeyValues(opts.label), opts),
@@ -70,8 +75,8 @@ export function specOf(image: string, args: readonly string[], opts: CreateOpts,
         Args: args,
         Env: opts.env,
         Mounts: opts.mount.map(mountOf),
-        Secrets: opts.secret.map((value) => fileOf('secret', value, idOf)),
-        Configs: opts.config.map((value) => fileOf('config', value, idOf)),
+        Secrets: opts.secret.map((value) => referenceOf('secret', value, idOf)),
+        Configs: opts.config.map((value) => referenceOf('config', value, idOf)),
         Privileged: opts.privileged,
         Devices: opts.device.map(deviceOf),
         ShmSize: opts.shmSize,
@@ -125,7 +130,7 @@ function portOf(text: string): object {
 const FILE_MODE = 0o444;
 
 /** For example `source=key,target=/etc/key,uid=33,mode=0400`, or just the name. */
-function fileOf(kind: 'secret' | 'config', text: string, idOf: FileIds): object {
+function referenceOf(kind: 'secret' | 'config', text: string, idOf: SecretOrConfigIds): object {
   const fields = new Map(text.includes('=') ? parseFields(text) : [['source', text]]);
   const { source, target, uid, gid, mode, ...others } = Object.fromEntries(fields);
   const [unknown] = Object.keys(others);

@@ -68,7 +68,7 @@ export function nodeRoutes({ machine, swarm, builder, buildkit }: NodeApiModules
     ...imageRoutes({ images, registries }),
     ...buildRoutes(builder, buildkit),
     ...distributionRoutes({ images, registries }),
-    ...connectionRoutes(engine.parts.net),
+    ...connectionRoutes(engine.modules.net),
     ...networkRoutes({ engine, cluster: () => swarm.networks() }),
     ...swarm.routes(),
   ];

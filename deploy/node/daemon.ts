@@ -123,7 +123,7 @@ async function startNode(
     reload: (next) => {
       applyReload(opts, next);
       log.setLevel(opts.logLevel);
-      machine.engine.parts.events.emit('daemon', 'reload', machine.engine.id, reloadAttributes(opts));
+      machine.engine.modules.events.emit('daemon', 'reload', machine.engine.id, reloadAttributes(opts));
     },
     stopContainers: () => stopForShutdown(machine),
     countRunning: () =>
@@ -133,8 +133,8 @@ async function startNode(
 }
 
 /** Returns the address that `host-gateway` stands for; undefined without a default bridge. */
-function hostGatewayOf({ engine: { parts } }: Machine): string | undefined {
-  return parts.opts.defaults?.hostGateway ?? parts.networks.find('bridge').gateway;
+function hostGatewayOf({ engine: { modules } }: Machine): string | undefined {
+  return modules.opts.defaults?.hostGateway ?? modules.networks.find('bridge').gateway;
 }
 
 /** Metrics are loaded and counted from the first request for them, to save memory. */
@@ -166,7 +166,7 @@ async function maybeServeDashboard(
   const { observeConditions } = await import('./metrics.ts');
   stack.defer(observeConditions(registry, machine.conditions));
   const feed = () => swarm.node?.manager?.feed;
-  const connections = (serviceId: string) => connectionsOf(machine.engine.parts.net, serviceId);
+  const connections = (serviceId: string) => connectionsOf(machine.engine.modules.net, serviceId);
   const modules = { metrics: () => registry.scrape(), feed, hostname: opts.hostname, connections };
   stack.use(await serveDashboard(where, modules));
 }

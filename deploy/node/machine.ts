@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { InfoOpts } from '#agent/api/info.ts';
+import type { EngineOpts } from '#agent/core/core-modules.ts';
 import { type AttachableNetworks, type ContentPeers, NO_ATTACHABLE_NETWORKS } from '#agent/core/engine.ts';
 import { imagesForContainers } from '#agent/core/image/image-source.ts';
 import { ImageStore } from '#agent/core/image/image-store.ts';
 import { Images } from '#agent/core/image/images.ts';
 import { droppedImages, maybeRepairIndex } from '#agent/core/image/repair-index.ts';
 import { type Engine, openEngine } from '#agent/core/open-engine.ts';
-import type { EngineOpts } from '#agent/core/parts.ts';
 import { Registries } from '#agent/core/registry/registries.ts';
 import { caLocations } from '#agent/core/registry/trust-store.ts';
 import type { NodeNetwork } from '#agent/net/node-network.ts';
@@ -63,7 +63,7 @@ const CERTIFICATE_FOLDERS = ['/etc/docker/certs.d', '/etc/shoal/certs.d'];
 
 /** Returns the addresses of the machine on its container bridges: other nodes can't reach it there. */
 export function bridgeAddresses({ engine }: Pick<Machine, 'engine'>): ReadonlySet<string> {
-  return new Set(engine.parts.networks.list().flatMap(({ gateway }) => gateway ?? []));
+  return new Set(engine.modules.networks.list().flatMap(({ gateway }) => gateway ?? []));
 }
 
 /** Opens the container core and adopts containers that an earlier daemon left running. */
@@ -85,9 +85,9 @@ export async function openMachine(
       { ...modules, ...{ conditions }, log: log.child('network'), socketStore: serviceSocketStore(log) },
     ),
   );
-  let parts: Engine['parts'] | undefined;
+  let core: Engine['modules'] | undefined;
   const imageStore = stack.use(
-    await openImageStore(join(opts.dataRoot, 'image'), { clock, log, damage }, () => parts),
+    await openImageStore(join(opts.dataRoot, 'image'), { clock, log, damage }, () => core),
   );
   const registries = stack.use(openRegistries(opts, clock));
   const images = new Images({
@@ -106,9 +106,9 @@ export async function openMachine(
       },
     }),
   );
-  parts = engine.parts;
+  core = engine.modules;
   await imageStore.collect();
-  for (const note of missingFolders(opts.dataRoot, parts)) damage.add(note);
+  for (const note of missingFolders(opts.dataRoot, core)) damage.add(note);
   const dataRoot = stack.use(new DataRootWatch(opts.dataRoot, { clock, conditions, reserve, damage }));
   const running = stack.move();
   return {
@@ -150,7 +150,7 @@ export function openStoppedMachine(
 async function openImageStore(
   root: string,
   { clock, log, damage }: Pick<MachineModules, 'clock' | 'log'> & { readonly damage: DamageNotes },
-  parts: () => Engine['parts'] | undefined,
+  core: () => Engine['modules'] | undefined,
 ): Promise<ImageStore> {
   const lost = await maybeRepairIndex(root);
   if (lost !== undefined) damage.add(lost);
@@ -159,8 +159,8 @@ async function openImageStore(
     {
       clock,
       log: log.child('images'),
-      onEvent: ({ action, id, attributes }) => parts()?.events.emit('image', action, id, attributes),
-      isRunning: (id) => parts()?.containers.get(id)?.isRunning ?? true,
+      onEvent: ({ action, id, attributes }) => core()?.events.emit('image', action, id, attributes),
+      isRunning: (id) => core()?.containers.get(id)?.isRunning ?? true,
     },
   );
   for (const note of await droppedImages(store)) damage.add(note);

@@ -52,7 +52,7 @@ async function removeContainers(opts: DaemonOpts): Promise<void> {
   {
     await using machine = await openStoppedMachine(opts, modules);
     const { containers } = machine.engine;
-    const ids = machine.engine.parts.containers.all().map(({ id }) => id);
+    const ids = machine.engine.modules.containers.all().map(({ id }) => id);
     while (ids.length > 0) {
       const some = ids.splice(0, REMOVED_AT_ONCE);
       await Promise.all(some.map((id) => containers.remove(id, { force: true, volumes: true })));

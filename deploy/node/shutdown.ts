@@ -20,7 +20,7 @@ const POLL_MS = 50;
 export async function stopForShutdown({ engine, conditions }: Machine): Promise<void> {
   conditions.set(ConditionKind.ShuttingDown, 'the machine shuts down, and its containers are being stopped');
   await engine.containers.stopAll();
-  await engine.parts.clock.sleep(REPORT_MS);
+  await engine.modules.clock.sleep(REPORT_MS);
 }
 
 /**

@@ -8,7 +8,7 @@ import { findNetwork } from '../control/lookup.ts';
 import { networkInfo } from '../dispatcher/rows.ts';
 import { freshView, type Handlers } from './handlers.ts';
 import { changeOnLeader } from './leader-change.ts';
-import { type ClusterApiModules, type ManagerParts, requireManager } from './manager.ts';
+import { type ClusterApiModules, type ManagerApiModules, requireManager } from './manager.ts';
 
 /*
  * Nodes attach containers outside services to the cluster's networks through any manager, which forwards the request
@@ -33,7 +33,7 @@ export function attachmentService(
     async detach({ ids }, call) {
       const body: Detachment = { ids: ids as AttachmentId[], nodeId: callerOf(call) };
       const change = { method: 'POST', target: '/attachments/delete', body };
-      await changeOnLeader(modules, change, (parts) => detach(parts, body));
+      await changeOnLeader(modules, change, (manager) => detach(manager, body));
       return {};
     },
     async find({ network: ref }, { signal }) {
@@ -60,15 +60,15 @@ export function attachmentCallRoutes({ writes }: Handlers): Route[] {
     {
       method: 'POST',
       path: '/attachments/delete',
-      handle: writes(async (parts, request) => {
-        await detach(parts, await request.json<Detachment>());
+      handle: writes(async (manager, request) => {
+        await detach(manager, await request.json<Detachment>());
         return emptyReply();
       }),
     },
   ];
 }
 
-function detach({ control }: ManagerParts, { nodeId, ids }: Detachment): Promise<void> {
+function detach({ control }: ManagerApiModules, { nodeId, ids }: Detachment): Promise<void> {
   return control.attachments.detach(nodeId, ids);
 }
 

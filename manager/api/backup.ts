@@ -36,7 +36,7 @@ export interface BackupHeader {
   readonly Secrets?: 'included' | 'left out';
 }
 
-export interface BackupParts {
+export interface BackupModules {
   readonly nodeId: NodeId;
   readonly store: Pick<Store, 'view' | 'readBarrier'>;
   readonly consensus: Pick<Consensus, 'status' | 'leadership'>;
@@ -50,20 +50,20 @@ export interface BackupParts {
  * `?secrets=0` it leaves the data of secrets out.
  */
 export async function backup(
-  parts: BackupParts,
+  modules: BackupModules,
   { query, signal }: ApiRequest,
   nowMs: number,
 ): Promise<Reply> {
-  const leaderless = () => parts.leadWatch.leaderless();
-  if (!boolQuery(query, 'stale')) await freshView({ ...parts, leaderless }, signal);
-  const { term, members } = await parts.consensus.status();
+  const leaderless = () => modules.leadWatch.leaderless();
+  if (!boolQuery(query, 'stale')) await freshView({ ...modules, leaderless }, signal);
+  const { term, members } = await modules.consensus.status();
   const nextRaftId = Math.max(0, ...members.map(({ member }) => member.raftId)) + 1;
   const withSecrets = !query.has('secrets') || boolQuery(query, 'secrets');
-  return streamReply(BACKUP_TYPE, backupOf(parts, { term, nextRaftId, nowMs, withSecrets }));
+  return streamReply(BACKUP_TYPE, backupOf(modules, { term, nextRaftId, nowMs, withSecrets }));
 }
 
 async function* backupOf(
-  { nodeId, store, machine }: BackupParts,
+  { nodeId, store, machine }: BackupModules,
   {
     term,
     nextRaftId,

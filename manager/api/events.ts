@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import type { Network, Node, Service, StoredFile } from '#proto/types/objects.ts';
+import type { Network, Node, SecretOrConfig, Service } from '#proto/types/objects.ts';
 import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '../leader/bootstrap.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
@@ -89,7 +89,7 @@ function clusterEventOf(event: StoreEvent): ClusterEvent | undefined {
           );
     case 'secret':
     case 'config':
-      return told<StoredFile>(
+      return told<SecretOrConfig>(
         event.table,
         event,
         nameAndChanges(
@@ -120,7 +120,7 @@ function isPredefined({ row, previous }: Rows<Network>): boolean {
  * Converts a row change into an event. An object that becomes pendingDelete is reported as removed; its later deletion
  * emits no event.
  */
-function told<Row extends { readonly pendingDelete?: boolean } | Node | StoredFile>(
+function told<Row extends { readonly pendingDelete?: boolean } | Node | SecretOrConfig>(
   type: ClusterEvent['type'],
   { id, row, previous }: Rows<Row>,
   attributes: Readonly<Record<string, string>>,
@@ -132,7 +132,7 @@ function told<Row extends { readonly pendingDelete?: boolean } | Node | StoredFi
   return { type, action, id, attributes };
 }
 
-function isVisible(row: { readonly pendingDelete?: boolean } | Node | StoredFile | undefined): boolean {
+function isVisible(row: { readonly pendingDelete?: boolean } | Node | SecretOrConfig | undefined): boolean {
   return row !== undefined && !('pendingDelete' in row && row.pendingDelete);
 }
 

@@ -8,7 +8,7 @@ import type { ApiRequest, Reply } from '#proto/http/types.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 import type { Member } from '../consensus/consensus.ts';
-import type { ManagerParts } from './manager.ts';
+import type { ManagerApiModules } from './manager.ts';
 
 /*
  * Only the leader changes the cluster. Other managers forward the complete HTTP request to it and return its reply.
@@ -35,7 +35,7 @@ export function noLeaderError(): ShoalError {
   return new ShoalError('UNAVAILABLE', NO_LEADER);
 }
 
-type LeaderParts = Pick<ManagerParts, 'consensus' | 'dialer' | 'leaderless'>;
+type ForwardModules = Pick<ManagerApiModules, 'consensus' | 'dialer' | 'leaderless'>;
 type Timing = Pick<Clock, 'timer' | 'monotonicMs'>;
 
 /** Attempts to run a request locally if this manager loses leadership before anything was changed. */
@@ -45,18 +45,18 @@ const TRIES_MAX = 3;
  * Handles a request locally if this manager is the leader, else forwards it. Throws UNAVAILABLE if there is no leader.
  */
 export async function handleOnLeader(
-  parts: LeaderParts,
+  manager: ForwardModules,
   clock: Timing,
   request: ApiRequest,
   handle: (request: ApiRequest) => Promise<Reply> | Reply,
 ): Promise<Reply> {
   if (request.headers[FORWARDED_HEADER] !== undefined) {
-    if (!parts.consensus.leadership().leading) throw noLeaderError();
+    if (!manager.consensus.leadership().leading) throw noLeaderError();
     return handle(request);
   }
   const call = await callOf(request);
   const local = async (): Promise<Reply> => handle(replayable(request, call.body));
-  return runOnLeader(parts, clock, { call, signal: request.signal, local, remote: replyOf });
+  return runOnLeader(manager, clock, { call, signal: request.signal, local, remote: replyOf });
 }
 
 /** A request to run on the leader: `local` runs it on this manager, `remote` converts another manager's reply. */
@@ -72,17 +72,17 @@ export interface LeaderCall<T> {
  * on the new leader. Throws UNAVAILABLE if there is no leader.
  */
 export async function runOnLeader<T>(
-  parts: LeaderParts,
+  manager: ForwardModules,
   clock: Timing,
   { call, signal, local, remote }: LeaderCall<T>,
 ): Promise<T> {
   for (let tries = 1; ; tries++) {
-    const answer = await callLeader(parts, clock, call, signal);
+    const answer = await callLeader(manager, clock, call, signal);
     if (answer !== 'local') return remote(answer);
     try {
       return await local();
     } catch (error) {
-      const isLost = codeOf(error) === 'UNAVAILABLE' && !parts.consensus.leadership().leading;
+      const isLost = codeOf(error) === 'UNAVAILABLE' && !manager.consensus.leadership().leading;
       if (!isLost || tries === TRIES_MAX) throw error;
     }
   }
@@ -93,7 +93,7 @@ export async function runOnLeader<T>(
  * leader.
  */
 async function callLeader(
-  { consensus, dialer, leaderless }: LeaderParts,
+  { consensus, dialer, leaderless }: ForwardModules,
   clock: Timing,
   call: Call,
   signal: AbortSignal,
@@ -132,7 +132,7 @@ async function callOf({ method, target, headers, body }: ApiRequest): Promise<Ca
 
 /** Returns the manager's reply, or undefined if it is not the leader. */
 async function callManager(
-  dialer: ManagerParts['dialer'],
+  dialer: ManagerApiModules['dialer'],
   { controlAddr }: Member,
   { method, target, headers, body }: Call,
   signal: AbortSignal,
@@ -163,7 +163,7 @@ function replayable(request: ApiRequest, bytes: Uint8Array): ApiRequest {
 
 const UNAVAILABLE = FAILURES.UNAVAILABLE.http;
 
-export interface ControlServiceModules extends Pick<ManagerParts, 'store' | 'consensus'> {
+export interface ControlServiceModules extends Pick<ManagerApiModules, 'store' | 'consensus'> {
   /** Handles the request with this manager's routes. */
   readonly run: (call: Call, signal: AbortSignal) => Promise<CallResult>;
 }

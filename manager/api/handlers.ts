@@ -4,7 +4,7 @@ import { type ApiHandler, type ApiRequest, boolQuery, type Reply } from '#proto/
 import type { Consensus } from '../consensus/consensus.ts';
 import type { StoreView } from '../store/view.ts';
 import { handleOnLeader, noLeaderError } from './forward.ts';
-import { type ClusterApiModules, DISK_FULL, type ManagerParts, requireManager } from './manager.ts';
+import { type ClusterApiModules, DISK_FULL, type ManagerApiModules, requireManager } from './manager.ts';
 import { withQuorumReason } from './quorum.ts';
 
 /** Wrappers for the handlers of cluster requests. */
@@ -14,33 +14,33 @@ export interface Handlers {
    * `?stale=1` it answers from its own state without a quorum and marks the reply as stale.
    */
   reads(
-    handle: (view: StoreView, request: ApiRequest, parts: ManagerParts) => Promise<Reply> | Reply,
+    handle: (view: StoreView, request: ApiRequest, manager: ManagerApiModules) => Promise<Reply> | Reply,
   ): ApiHandler;
   /** For requests that change the cluster. Runs on the leader. */
-  writes(handle: (parts: ManagerParts, request: ApiRequest) => Promise<Reply>): ApiHandler;
+  writes(handle: (manager: ManagerApiModules, request: ApiRequest) => Promise<Reply>): ApiHandler;
 }
 
 export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>): Handlers {
   return {
     reads: (handle) => async (request) => {
-      const parts = requireManager(modules);
+      const manager = requireManager(modules);
       if (boolQuery(request.query, 'stale'))
-        return markedStale(await handle(parts.store.view(), request, parts));
+        return markedStale(await handle(manager.store.view(), request, manager));
       const { clock } = modules;
-      const view = await freshView({ ...parts, clock }, request.signal).catch(async (error: unknown) => {
-        throw await withQuorumReason(error, parts);
+      const view = await freshView({ ...manager, clock }, request.signal).catch(async (error: unknown) => {
+        throw await withQuorumReason(error, manager);
       });
-      return handle(view, request, parts);
+      return handle(view, request, manager);
     },
     writes: (handle) => async (request) => {
-      const parts = requireManager(modules);
-      const reply = handleOnLeader(parts, modules.clock, request, async (own) => {
+      const manager = requireManager(modules);
+      const reply = handleOnLeader(manager, modules.clock, request, async (own) => {
         // A new leader may not have applied all committed entries yet.
-        await freshView({ ...parts, clock: modules.clock }, own.signal);
-        return handle(parts, own);
+        await freshView({ ...manager, clock: modules.clock }, own.signal);
+        return handle(manager, own);
       });
       return reply.catch(async (error: unknown) => {
-        throw withDockerText(await withQuorumReason(error, parts));
+        throw withDockerText(await withQuorumReason(error, manager));
       });
     },
   };
@@ -59,8 +59,8 @@ const LEADERLESS_MS_MAX = 5_000;
 /** Interval at which a waiting read checks whether it can still succeed. */
 const CHECK_EVERY_MS = 500;
 
-interface FreshParts extends Pick<ManagerParts, 'leaderless' | 'diskFull'> {
-  readonly store: Pick<ManagerParts['store'], 'view' | 'readBarrier'>;
+interface FreshViewModules extends Pick<ManagerApiModules, 'leaderless' | 'diskFull'> {
+  readonly store: Pick<ManagerApiModules['store'], 'view' | 'readBarrier'>;
   readonly consensus: Pick<Consensus, 'leadership'>;
   /** Without a clock, a read waits until the store's own timeout. */
   readonly clock?: Pick<Clock, 'timer'>;
@@ -71,7 +71,7 @@ interface FreshParts extends Pick<ManagerParts, 'leaderless' | 'diskFull'> {
  * this manager cannot catch up because its disk is full.
  */
 export async function freshView(
-  { store, consensus, leaderless, diskFull, clock }: FreshParts,
+  { store, consensus, leaderless, diskFull, clock }: FreshViewModules,
   signal?: AbortSignal,
 ): Promise<StoreView> {
   const isLeaderless = (): boolean => (leaderless?.()?.forMs ?? 0) > LEADERLESS_MS_MAX;

@@ -2,7 +2,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import { clusterView } from './convert/swarm-spec.ts';
 import { noLeaderError } from './forward.ts';
 import type { LocalSwarmInfo } from './lifecycle.ts';
-import { type ClusterApiModules, DISK_FULL, type ManagerParts } from './manager.ts';
+import { type ClusterApiModules, DISK_FULL, type ManagerApiModules } from './manager.ts';
 import { managerViews } from './nodes.ts';
 import { withQuorumReason } from './quorum.ts';
 
@@ -20,9 +20,9 @@ export function swarmInfo(modules: Pick<ClusterApiModules, 'manager' | 'lifecycl
   readonly header: string;
 } {
   const local = modules.lifecycle.info();
-  const manager = modules.manager();
-  const parts = typeof manager === 'string' ? undefined : manager;
-  return { info: infoOf(local, parts), header: headerOf(local, parts !== undefined) };
+  const found = modules.manager();
+  const manager = typeof found === 'string' ? undefined : found;
+  return { info: infoOf(local, manager), header: headerOf(local, manager !== undefined) };
 }
 
 function headerOf({ state }: LocalSwarmInfo, isManager: boolean): string {
@@ -31,32 +31,32 @@ function headerOf({ state }: LocalSwarmInfo, isManager: boolean): string {
 
 async function infoOf(
   local: LocalSwarmInfo,
-  parts: ManagerParts | undefined,
+  manager: ManagerApiModules | undefined,
 ): Promise<Record<string, unknown>> {
   const own = {
     NodeID: local.nodeId ?? '',
     NodeAddr: local.nodeAddr ?? '',
     LocalNodeState: local.state,
-    ControlAvailable: parts !== undefined,
+    ControlAvailable: manager !== undefined,
     Error: local.error ?? '',
     RemoteManagers: remoteManagers(local.managers),
   };
-  if (parts === undefined) return own;
+  if (manager === undefined) return own;
   try {
-    return { ...own, ...(await ofManager(parts)) };
+    return { ...own, ...(await ofManager(manager)) };
   } catch (error) {
     return { ...own, Error: messageOf(error) };
   }
 }
 
-async function ofManager(parts: ManagerParts): Promise<Record<string, unknown>> {
-  const { nodes, cluster } = parts.store.view();
-  const managers = await managerViews(parts);
+async function ofManager(manager: ManagerApiModules): Promise<Record<string, unknown>> {
+  const { nodes, cluster } = manager.store.view();
+  const managers = await managerViews(manager);
   const remote = [...managers].map(([nodeId, { addr }]) => ({ nodeId, addr }));
   return {
-    ...(parts.diskFull?.() && { Error: DISK_FULL }),
-    ...(parts.consensus.leadership().leader === undefined && {
-      Error: messageOf(await withQuorumReason(noLeaderError(), parts)),
+    ...(manager.diskFull?.() && { Error: DISK_FULL }),
+    ...(manager.consensus.leadership().leader === undefined && {
+      Error: messageOf(await withQuorumReason(noLeaderError(), manager)),
     }),
     RemoteManagers: remoteManagers(remote),
     Nodes: nodes.size,

@@ -1,7 +1,7 @@
 import { FAILURES, type FailureCode, ShoalError } from '#proto/base/errors.ts';
 import { type LeaderResponse, runOnLeader } from './forward.ts';
 import { freshView } from './handlers.ts';
-import { type ClusterApiModules, type ManagerParts, requireManager } from './manager.ts';
+import { type ClusterApiModules, type ManagerApiModules, requireManager } from './manager.ts';
 import { withQuorumReason } from './quorum.ts';
 
 /** A change as a request to the leader; see `leaderRoutes`. */
@@ -15,27 +15,27 @@ export interface LeaderChange {
 export async function changeOnLeader<T>(
   modules: Pick<ClusterApiModules, 'manager' | 'clock'>,
   { method, target, body }: LeaderChange,
-  local: (parts: ManagerParts) => Promise<T>,
+  local: (manager: ManagerApiModules) => Promise<T>,
 ): Promise<T> {
-  const parts = requireManager(modules);
+  const manager = requireManager(modules);
   const bytes = Buffer.from(body === undefined ? '' : JSON.stringify(body));
   const headers = body === undefined ? {} : { 'content-type': 'application/json' };
-  const change = runOnLeader<T>(parts, modules.clock, {
+  const change = runOnLeader<T>(manager, modules.clock, {
     call: { method, target, headers, body: bytes },
     signal: new AbortController().signal,
     local: async () => {
-      await freshView({ ...parts, clock: modules.clock });
-      return local(parts);
+      await freshView({ ...manager, clock: modules.clock });
+      return local(manager);
     },
     remote: resultOf,
   });
-  return withQuorumLoss(parts, change);
+  return withQuorumLoss(manager, change);
 }
 
 /** Adds the reason to an error that there is no leader, if it is known. */
-export function withQuorumLoss<T>(parts: ManagerParts, call: Promise<T>): Promise<T> {
+export function withQuorumLoss<T>(manager: ManagerApiModules, call: Promise<T>): Promise<T> {
   return call.catch(async (error: unknown) => {
-    throw await withQuorumReason(error, parts);
+    throw await withQuorumReason(error, manager);
   });
 }
 

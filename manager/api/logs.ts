@@ -5,7 +5,7 @@ import { encodeLogs } from '../logs/frames.ts';
 import type { LogOpts, LogSelector } from '../logs/records.ts';
 import type { StoreView } from '../store/view.ts';
 import { type Handlers, pathParam } from './handlers.ts';
-import type { ManagerParts } from './manager.ts';
+import type { ManagerApiModules } from './manager.ts';
 
 export function logRoutes({ reads }: Handlers): Route[] {
   return [
@@ -14,17 +14,17 @@ export function logRoutes({ reads }: Handlers): Route[] {
   ];
 }
 
-function ofService(view: StoreView, request: ApiRequest, parts: ManagerParts): Reply {
+function ofService(view: StoreView, request: ApiRequest, manager: ManagerApiModules): Reply {
   const opts = optsOf(request);
   const { id, spec } = findService(view, pathParam(request, 'id'));
-  return answer({ serviceId: id }, opts, request, parts, spec.task.container.tty ?? false);
+  return answer({ serviceId: id }, opts, request, manager, spec.task.container.tty ?? false);
 }
 
-function ofTask(view: StoreView, request: ApiRequest, parts: ManagerParts): Reply {
+function ofTask(view: StoreView, request: ApiRequest, manager: ManagerApiModules): Reply {
   const opts = optsOf(request);
   const { id, serviceId, specVersion } = findTask(view, pathParam(request, 'id'));
   const tty = view.revision(serviceId, specVersion)?.task.container.tty ?? false;
-  return answer({ taskId: id }, opts, request, parts, tty);
+  return answer({ taskId: id }, opts, request, manager, tty);
 }
 
 const RAW_STREAM = 'application/vnd.docker.raw-stream';
@@ -36,7 +36,7 @@ function answer(
   selector: LogSelector,
   opts: LogOpts,
   { query, version, signal }: ApiRequest,
-  { logs }: ManagerParts,
+  { logs }: ManagerApiModules,
   tty: boolean,
 ): Reply {
   const type = tty || version.minor < MULTIPLEXED_SINCE_MINOR ? RAW_STREAM : MULTIPLEXED_STREAM;

@@ -13,8 +13,8 @@ import type { StoreCopy } from '../store/store-copy.ts';
 import type { Store } from '../store/view.ts';
 import type { SwarmLifecycle } from './lifecycle.ts';
 
-/** The parts of a running manager that the API uses. */
-export interface ManagerParts {
+/** The modules of a running manager that the API uses. */
+export interface ManagerApiModules {
   readonly nodeId: NodeId;
   readonly store: Pick<Store, 'view' | 'readBarrier' | 'copy'>;
   readonly consensus: Pick<Consensus, 'leadership' | 'onLeadership' | 'members' | 'status'>;
@@ -48,7 +48,7 @@ export type NoManager = 'inactive' | 'worker' | 'starting' | 'locked' | 'expired
 
 export interface ClusterApiModules {
   /** Called for each request, because a node's role can change. */
-  readonly manager: () => ManagerParts | NoManager;
+  readonly manager: () => ManagerApiModules | NoManager;
   readonly lifecycle: SwarmLifecycle;
   readonly clock: Clock;
   readonly log: Log;
@@ -67,7 +67,7 @@ const REFUSALS: Readonly<Record<NoManager, string>> = {
 };
 
 /** Returns this node's manager. Throws NOT_MANAGER with Docker's message if there is none. */
-export function requireManager({ manager }: Pick<ClusterApiModules, 'manager'>): ManagerParts {
+export function requireManager({ manager }: Pick<ClusterApiModules, 'manager'>): ManagerApiModules {
   const found = manager();
   if (typeof found === 'string') throw refusalOf(found);
   return found;

@@ -7,7 +7,7 @@ import { PREDEFINED_LABEL } from '../leader/bootstrap.ts';
 import { type ClusterNetworkView, networkRequest, networkView } from './convert/network.ts';
 import { freshView, type Handlers, pathParam } from './handlers.ts';
 import { changeOnLeader, withQuorumLoss } from './leader-change.ts';
-import { type ClusterApiModules, type ManagerParts, requireManager } from './manager.ts';
+import { type ClusterApiModules, type ManagerApiModules, requireManager } from './manager.ts';
 
 /** The cluster's networks, for the network routes of the node, which also serve its local networks. */
 export interface ClusterNetworkProvider {
@@ -26,8 +26,8 @@ type Modules = Pick<ClusterApiModules, 'manager' | 'clock'>;
 /** Returns the provider. Its methods throw NOT_MANAGER on a worker; changes are forwarded to the leader. */
 export function clusterNetworks(modules: Modules): ClusterNetworkProvider {
   const view = (): ReturnType<typeof freshView> => {
-    const parts = requireManager(modules);
-    return withQuorumLoss(parts, freshView({ ...parts, clock: modules.clock }));
+    const manager = requireManager(modules);
+    return withQuorumLoss(manager, freshView({ ...manager, clock: modules.clock }));
   };
   return {
     async list() {
@@ -43,17 +43,17 @@ export function clusterNetworks(modules: Modules): ClusterNetworkProvider {
       }
     },
     create: (body) =>
-      changeOnLeader(modules, { method: 'POST', target: '/networks/create', body }, (parts) =>
-        create(parts, body),
+      changeOnLeader(modules, { method: 'POST', target: '/networks/create', body }, (manager) =>
+        create(manager, body),
       ),
     async remove(ref) {
       const call = { method: 'DELETE', target: `/networks/${encodeURIComponent(ref)}`, body: undefined };
-      await changeOnLeader(modules, call, (parts) => parts.control.networks.remove(ref));
+      await changeOnLeader(modules, call, (manager) => manager.control.networks.remove(ref));
     },
     async prune(query) {
       const call = { method: 'POST', target: `/networks/prune?${query}`, body: undefined };
-      const { NetworksDeleted: names } = await changeOnLeader(modules, call, (parts) =>
-        prune(modules, parts, query),
+      const { NetworksDeleted: names } = await changeOnLeader(modules, call, (manager) =>
+        prune(modules, manager, query),
       );
       return names ?? [];
     },
@@ -70,14 +70,14 @@ function isShown({ spec, pendingDelete }: Network): boolean {
  */
 export function networkCallRoutes({ writes }: Handlers, modules: Modules): Route[] {
   const handle = {
-    create: async (parts: ManagerParts, request: ApiRequest): Promise<Reply> =>
-      json(await create(parts, await request.json<unknown>()), 201),
-    remove: async ({ control }: ManagerParts, request: ApiRequest): Promise<Reply> => {
+    create: async (manager: ManagerApiModules, request: ApiRequest): Promise<Reply> =>
+      json(await create(manager, await request.json<unknown>()), 201),
+    remove: async ({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> => {
       await control.networks.remove(pathParam(request, 'id'));
       return emptyReply();
     },
-    prune: async (parts: ManagerParts, { query }: ApiRequest): Promise<Reply> =>
-      json(await prune(modules, parts, query)),
+    prune: async (manager: ManagerApiModules, { query }: ApiRequest): Promise<Reply> =>
+      json(await prune(modules, manager, query)),
   };
   return [
     { method: 'POST', path: '/networks/create', handle: writes(handle.create) },
@@ -95,7 +95,7 @@ export function networkKeyRoutes({ writes }: Handlers): Route[] {
 }
 
 async function create(
-  { control }: ManagerParts,
+  { control }: ManagerApiModules,
   body: unknown,
 ): Promise<{ readonly Id: string; readonly Warning: string }> {
   return { Id: await control.networks.create(networkRequest(body)), Warning: '' };
@@ -103,7 +103,7 @@ async function create(
 
 async function prune(
   { clock }: Modules,
-  { control }: ManagerParts,
+  { control }: ManagerApiModules,
   query: URLSearchParams,
 ): Promise<{ readonly NetworksDeleted: readonly string[] | null }> {
   const filters = parseFilters(query, ['label', 'label!', 'until']);

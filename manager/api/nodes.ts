@@ -8,7 +8,7 @@ import type { StoreView } from '../store/view.ts';
 import { type ManagerView, nodeRequest, nodeView, withConditionsInVersion } from './convert/node.ts';
 import { NO_TLS, nodeTls, type TlsInfo } from './convert/tls-info.ts';
 import { type Handlers, pathParam, versionQuery } from './handlers.ts';
-import type { ManagerParts } from './manager.ts';
+import type { ManagerApiModules } from './manager.ts';
 
 export function nodeRoutes({ reads, writes }: Handlers): Route[] {
   return [
@@ -21,11 +21,11 @@ export function nodeRoutes({ reads, writes }: Handlers): Route[] {
 
 const KEYS = ['id', 'label', 'membership', 'name', 'node.label', 'role'];
 
-async function list(view: StoreView, { query }: ApiRequest, parts: ManagerParts): Promise<Reply> {
+async function list(view: StoreView, { query }: ApiRequest, manager: ManagerApiModules): Promise<Reply> {
   const filters = parseFilters(query, KEYS);
   checkWords(filters, 'role', ['worker', 'manager']);
   checkWords(filters, 'membership', ['accepted', 'pending']);
-  const managers = await managerViews(parts);
+  const managers = await managerViews(manager);
   const chosen = [...view.nodes.all()].filter((node) => isChosen(node, filters));
   return json(
     chosen.map((node) => nodeView(withConditionsInVersion(node), tlsOf(node, view), managers.get(node.id))),
@@ -49,9 +49,9 @@ function isChosen({ id, role, spec, description }: Node, filters: Filters): bool
   );
 }
 
-async function inspect(view: StoreView, request: ApiRequest, parts: ManagerParts): Promise<Reply> {
-  const node = findNodeOrSelf(view, pathParam(request, 'id'), parts.nodeId);
-  const managers = await managerViews(parts);
+async function inspect(view: StoreView, request: ApiRequest, manager: ManagerApiModules): Promise<Reply> {
+  const node = findNodeOrSelf(view, pathParam(request, 'id'), manager.nodeId);
+  const managers = await managerViews(manager);
   return json(nodeView(node, tlsOf(node, view), managers.get(node.id)));
 }
 
@@ -64,13 +64,13 @@ function findNodeOrSelf(view: StoreView, ref: string, self: NodeId): Node {
   }
 }
 
-async function update({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
+async function update({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const version = versionQuery(request, 'node');
   await control.nodes.update(pathParam(request, 'id'), version, nodeRequest(await request.json<unknown>()));
   return emptyReply(200);
 }
 
-async function remove({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
+async function remove({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   await control.nodes.remove(pathParam(request, 'id'), boolQuery(request.query, 'force'));
   return emptyReply(200);
 }
@@ -83,7 +83,7 @@ function tlsOf(node: Node, { cluster }: StoreView): TlsInfo {
 export async function managerViews({
   consensus,
   nodeId,
-}: Pick<ManagerParts, 'consensus' | 'nodeId'>): Promise<ReadonlyMap<NodeId, ManagerView>> {
+}: Pick<ManagerApiModules, 'consensus' | 'nodeId'>): Promise<ReadonlyMap<NodeId, ManagerView>> {
   const { leader } = consensus.leadership();
   const { members } = await consensus.status();
   return new Map(

@@ -1,28 +1,28 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
-import { BACKUP_TYPE, type BackupParts, backup } from './backup.ts';
+import { BACKUP_TYPE, type BackupModules, backup } from './backup.ts';
 import { booleanField, decodeBody, objectField } from './convert/fields.ts';
 import { raftView } from './convert/raft-view.ts';
 import { restoreRequest } from './convert/swarm-requests.ts';
 import type { OperatorLifecycle } from './lifecycle.ts';
 import { type NoManager, refusalOf } from './manager.ts';
-import { collectRaftReport, type RaftStatusParts } from './raft-status.ts';
+import { collectRaftReport, type RaftStatusModules } from './raft-status.ts';
 import { recoveryPlan } from './recovery-plan.ts';
 
 /*
  * Shoal's own API for operators under /shoal/. Documented in docs/operating.md.
  */
 
-export interface OperatorParts extends RaftStatusParts, BackupParts {
-  readonly store: BackupParts['store'];
-  readonly consensus: BackupParts['consensus'];
-  readonly leadWatch: BackupParts['leadWatch'];
+export interface OperatorModules extends RaftStatusModules, BackupModules {
+  readonly store: BackupModules['store'];
+  readonly consensus: BackupModules['consensus'];
+  readonly leadWatch: BackupModules['leadWatch'];
 }
 
 export interface OperatorApiModules {
   /** Called for each request, because a node's role can change. */
-  readonly manager: () => OperatorParts | NoManager;
+  readonly manager: () => OperatorModules | NoManager;
   readonly lifecycle: OperatorLifecycle;
   readonly clock: Pick<Clock, 'wallMs'>;
 }
@@ -33,7 +33,7 @@ export function operatorRoutes(modules: OperatorApiModules): Route[] {
     {
       method: 'GET',
       path: '/shoal/backup',
-      handle: (request) => backup(partsOf(modules), request, modules.clock.wallMs()),
+      handle: (request) => backup(modulesOf(modules), request, modules.clock.wallMs()),
     },
     { method: 'POST', path: '/shoal/restore', handle: (request) => restore(modules, request) },
     { method: 'POST', path: '/shoal/rotate-key', handle: () => rotateKey(modules) },
@@ -42,12 +42,12 @@ export function operatorRoutes(modules: OperatorApiModules): Route[] {
 }
 
 async function raft(modules: OperatorApiModules, { signal }: ApiRequest): Promise<Reply> {
-  return json(raftView(await collectRaftReport(partsOf(modules), signal)));
+  return json(raftView(await collectRaftReport(modulesOf(modules), signal)));
 }
 
 /** Replaces the encryption key of this manager's disk state. Every manager has its own key. */
 async function rotateKey(modules: OperatorApiModules): Promise<Reply> {
-  const { nodeId } = partsOf(modules);
+  const { nodeId } = modulesOf(modules);
   await modules.lifecycle.rotateKey();
   return json({ NodeID: nodeId });
 }
@@ -78,13 +78,13 @@ const recoverRequest = objectField<RecoverRequest>({
 /** Returns the steps taken. Throws FAILED_PRECONDITION with the reason if recovery is not advisable. */
 async function recover(modules: OperatorApiModules, request: ApiRequest): Promise<Reply> {
   const { force = false, dryRun = false } = decodeBody(recoverRequest, await request.json<unknown>());
-  const { refusals, steps } = recoveryPlan(await collectRaftReport(partsOf(modules), request.signal));
+  const { refusals, steps } = recoveryPlan(await collectRaftReport(modulesOf(modules), request.signal));
   if (dryRun) return json({ Refusals: refusals, Steps: steps });
   if (refusals.length > 0 && !force) throw new ShoalError('FAILED_PRECONDITION', refusals.join(' '));
   return json({ NodeID: await modules.lifecycle.recover(), Refusals: refusals, Steps: steps });
 }
 
-function partsOf({ manager }: OperatorApiModules): OperatorParts {
+function modulesOf({ manager }: OperatorApiModules): OperatorModules {
   const found = manager();
   if (typeof found === 'string') throw refusalOf(found);
   return found;

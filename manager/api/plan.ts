@@ -25,7 +25,7 @@ import {
   textListField,
 } from './convert/fields.ts';
 import type { Handlers } from './handlers.ts';
-import type { ClusterApiModules, ManagerParts } from './manager.ts';
+import type { ClusterApiModules, ManagerApiModules } from './manager.ts';
 import { managerViews } from './nodes.ts';
 import { hasQuorum, type Quorum, quorumOf } from './quorum.ts';
 
@@ -95,8 +95,8 @@ export function planRoutes(
     {
       method: 'POST',
       path: '/shoal/plan',
-      handle: reads((_view, request, parts) =>
-        mutex.run(() => plan(request, parts, (copied) => routesOf({ ...modules, manager: () => copied }))),
+      handle: reads((_view, request, manager) =>
+        mutex.run(() => plan(request, manager, (copied) => routesOf({ ...modules, manager: () => copied }))),
       ),
     },
   ];
@@ -104,22 +104,22 @@ export function planRoutes(
 
 async function plan(
   request: ApiRequest,
-  parts: ManagerParts,
-  routesOn: (parts: ManagerParts) => Route[],
+  manager: ManagerApiModules,
+  routesOn: (manager: ManagerApiModules) => Route[],
 ): Promise<Reply> {
   const {
     requests = [],
     nodesDown = [],
     repliesOnly = false,
   } = decodeBody(planRequest, await request.json<unknown>());
-  const copy = parts.store.copy();
+  const copy = manager.store.copy();
   const before = copy.view();
   const touched = touchedServices(copy);
-  const router = new Router(routesOn(partsOn(parts, copy)));
+  const router = new Router(routesOn(managerOn(manager, copy)));
   const replies: string[] = [];
   const lost = nodesDown.map((ref) => findNode(before, ref).id);
   const fail = (): void => void copy.write(lost.map((id) => nodeDown(id, copy.nowMs)));
-  const quorumIn = await quorumWithout(lost, parts);
+  const quorumIn = await quorumWithout(lost, manager);
   if (!hasQuorum(quorumIn(before))) {
     fail();
     return json(planWithoutQuorum(before, copy.view(), quorumIn(before)));
@@ -139,7 +139,7 @@ async function plan(
     Objects: objectDifferences(before, after),
     Services: serviceDifferences(before, after, touched),
     Complete: isComplete,
-    Warnings: toleranceWarnings((await quorumWithout([], parts))(before), quorumIn(after)),
+    Warnings: toleranceWarnings((await quorumWithout([], manager))(before), quorumIn(after)),
   } satisfies PlanView);
 }
 
@@ -151,13 +151,13 @@ function serviceDifferences(before: StoreView, after: StoreView, ids: Iterable<S
 /** Returns a function that counts the managers of a view, with the lost ones as unreachable. Demoted ones leave the group. */
 async function quorumWithout(
   lost: readonly NodeId[],
-  parts: ManagerParts,
+  manager: ManagerApiModules,
 ): Promise<(view: StoreView) => Quorum> {
-  const managers = await managerViews(parts);
+  const managers = await managerViews(manager);
   const isReachable = (id: NodeId): boolean =>
     !lost.includes(id) && managers.get(id)?.reachability === 'reachable';
   return (view) => {
-    const staying = parts.consensus
+    const staying = manager.consensus
       .members()
       .filter(({ nodeId }) => view.nodes.get(nodeId)?.spec.role !== 'worker');
     return quorumOf(staying, isReachable, view);
@@ -186,13 +186,13 @@ function toleranceWarnings(before: Quorum, { reachable, voters, needed }: Quorum
   ];
 }
 
-/** The manager's parts with the copy instead of the store. The copy accepts writes on every manager. */
-function partsOn(parts: ManagerParts, copy: StoreCopy): ManagerParts {
-  const { consensus } = parts;
+/** The manager's modules with the copy instead of the store. The copy accepts writes on every manager. */
+function managerOn(manager: ManagerApiModules, copy: StoreCopy): ManagerApiModules {
+  const { consensus } = manager;
   return {
-    ...parts,
+    ...manager,
     store: copy,
-    control: parts.controlOf(copy, seededRandom(copy.view().version)),
+    control: manager.controlOf(copy, seededRandom(copy.view().version)),
     consensus: {
       leadership: () => ({ ...consensus.leadership(), leading: true }),
       onLeadership: () => () => undefined,

@@ -4,7 +4,7 @@ import type { Member } from '../consensus/consensus.ts';
 import type { StoreView } from '../store/view.ts';
 import { timestamp } from './convert/time.ts';
 import { noLeaderError } from './forward.ts';
-import type { ManagerParts } from './manager.ts';
+import type { ManagerApiModules } from './manager.ts';
 
 /** The number of voting managers, how many are needed for a quorum, and how many are reachable. */
 export interface Quorum {
@@ -63,32 +63,32 @@ export function cutFromLeaderText(leader: Member, follower: Member, view: Pick<S
   );
 }
 
-type Knowing = Pick<ManagerParts, 'consensus' | 'store' | 'nodeId' | 'leaderless' | 'clockOff'>;
+type Knowing = Pick<ManagerApiModules, 'consensus' | 'store' | 'nodeId' | 'leaderless' | 'clockOff'>;
 
 /** Returns the message if another manager has a leader or the quorum is lost, else undefined. */
-async function noLeaderCause(parts: Knowing): Promise<string | undefined> {
-  const { members } = await parts.consensus.status();
+async function noLeaderCause(manager: Knowing): Promise<string | undefined> {
+  const { members } = await manager.consensus.status();
   for (const { member, follows } of members) {
     const leader = members.find((other) => other.member.raftId === follows)?.member;
-    if (leader !== undefined && leader.nodeId !== parts.nodeId)
-      return cutFromLeaderText(leader, member, parts.store.view());
+    if (leader !== undefined && leader.nodeId !== manager.nodeId)
+      return cutFromLeaderText(leader, member, manager.store.view());
   }
   const reached = new Set(members.filter(({ reachable }) => reachable).map(({ member }) => member.nodeId));
   const quorum = quorumOf(
     members.map(({ member }) => member),
-    (nodeId) => nodeId === parts.nodeId || reached.has(nodeId),
-    parts.store.view(),
+    (nodeId) => nodeId === manager.nodeId || reached.has(nodeId),
+    manager.store.view(),
   );
   return hasQuorum(quorum)
     ? undefined
-    : quorumText(quorum, parts.leaderless?.()?.sinceMs, parts.clockOff?.());
+    : quorumText(quorum, manager.leaderless?.()?.sinceMs, manager.clockOff?.());
 }
 
 /** Adds the cause to Docker's "no leader" error if it is known; returns other errors unchanged. */
-export async function withQuorumReason(error: unknown, parts: Knowing): Promise<unknown> {
+export async function withQuorumReason(error: unknown, manager: Knowing): Promise<unknown> {
   const noLeaderText = noLeaderError().message;
   if (codeOf(error) !== 'UNAVAILABLE' || messageOf(error) !== noLeaderText) return error;
-  const trouble = await noLeaderCause(parts).catch(() => undefined);
+  const trouble = await noLeaderCause(manager).catch(() => undefined);
   return trouble === undefined
     ? error
     : new ShoalError('UNAVAILABLE', `${noLeaderText} ${trouble}`, { cause: error });

@@ -17,7 +17,7 @@ export interface RaftStatusSources {
   readonly leadWatch: Pick<LeaderlessTimer, 'leaderless'>;
 }
 
-export interface RaftStatusParts extends RaftStatusSources {
+export interface RaftStatusModules extends RaftStatusSources {
   readonly dialer: Pick<RpcDialer, 'client'>;
   /** See ManagerParts. */
   readonly clockOff?: () => string | undefined;
@@ -29,8 +29,8 @@ const ANSWER_MS_MAX = 3_000;
 type Standing = RaftStandingReply;
 
 /** Returns this manager's Raft status from local state. */
-async function standingOf(parts: RaftStatusSources): Promise<Standing> {
-  const { nodeId, store, consensus, health, leadWatch } = parts;
+async function standingOf(modules: RaftStatusSources): Promise<Standing> {
+  const { nodeId, store, consensus, health, leadWatch } = modules;
   const [{ term, commitIndex, appliedIndex, snapshotIndex }, diskBytes] = await Promise.all([
     consensus.status(),
     health.diskBytes(),
@@ -48,8 +48,8 @@ async function standingOf(parts: RaftStatusSources): Promise<Standing> {
 }
 
 /** The RPC service that reports this manager's Raft status to the others. */
-export function raftReportService(parts: RaftStatusSources): Implementation<'RaftReport'> {
-  return { standing: () => standingOf(parts) };
+export function raftReportService(modules: RaftStatusSources): Implementation<'RaftReport'> {
+  return { standing: () => standingOf(modules) };
 }
 
 /** A member of the Raft group with its status, or the reason why that is unknown. */
@@ -73,14 +73,17 @@ export interface RaftReport {
 }
 
 /** Collects the status of all members. Works without a quorum; members that do not answer are marked. */
-export async function collectRaftReport(parts: RaftStatusParts, signal: AbortSignal): Promise<RaftReport> {
-  const { consensus, store, nodeId, leadWatch } = parts;
+export async function collectRaftReport(
+  modules: RaftStatusModules,
+  signal: AbortSignal,
+): Promise<RaftReport> {
+  const { consensus, store, nodeId, leadWatch } = modules;
   const { members } = await consensus.status();
   const view = store.view();
   const reports = await Promise.all(
     members.map(async ({ member }): Promise<MemberReport> => {
       const hostname = view.nodes.get(member.nodeId)?.description?.hostname ?? '';
-      return { member, hostname, ...(await ask(parts, member, signal)) };
+      return { member, hostname, ...(await ask(modules, member, signal)) };
     }),
   );
   const answeringNodes = new Set(
@@ -97,7 +100,7 @@ export async function collectRaftReport(parts: RaftStatusParts, signal: AbortSig
       view,
     ),
     members: reports,
-    clockOff: parts.clockOff?.(),
+    clockOff: modules.clockOff?.(),
     ...(leader !== undefined && { leader }),
     ...(leaderlessSinceMs !== undefined && { leaderlessSinceMs }),
   };
@@ -109,13 +112,13 @@ export function hasQuorumAndLeader({ quorum, leader }: Pick<RaftReport, 'quorum'
 }
 
 async function ask(
-  parts: RaftStatusParts,
+  modules: RaftStatusModules,
   { nodeId, controlAddr }: Member,
   signal: AbortSignal,
 ): Promise<Pick<MemberReport, 'standing' | 'error'>> {
   try {
-    if (nodeId === parts.nodeId) return { standing: await standingOf(parts) };
-    const client = parts.dialer.client('RaftReport', controlAddr, 'manager');
+    if (nodeId === modules.nodeId) return { standing: await standingOf(modules) };
+    const client = modules.dialer.client('RaftReport', controlAddr, 'manager');
     const standing = await client.standing({}, { signal, timeoutMs: ANSWER_MS_MAX });
     if (standing.nodeId === nodeId) return { standing };
     return { error: `manager ${standing.nodeId} answers at ${controlAddr}` };

@@ -1,7 +1,6 @@
 import type { Route } from '#proto/http/types.ts';
 import { attachmentCallRoutes } from './attachments.ts';
 import { explainRoutes } from './explain.ts';
-import { fileRoutes } from './files.ts';
 import { type Handlers, handlersOf } from './handlers.ts';
 import { loadRoutes } from './load.ts';
 import { logRoutes } from './logs.ts';
@@ -10,6 +9,7 @@ import { networkCallRoutes, networkKeyRoutes } from './networks.ts';
 import { nodeRoutes } from './nodes.ts';
 import { planRoutes } from './plan.ts';
 import { revisionRoutes } from './revisions/revisions.ts';
+import { secretAndConfigRoutes } from './secrets-and-configs.ts';
 import { serviceRoutes } from './services.ts';
 import { swarmRoutes } from './swarm.ts';
 import { taskRoutes } from './tasks.ts';
@@ -40,7 +40,7 @@ function plannedRoutes(modules: ClusterApiModules): Route[] {
   const handlers = handlersOf(modules);
   return [
     ...serviceRoutes(handlers),
-    ...fileRoutes(handlers),
+    ...secretAndConfigRoutes(handlers),
     ...nodeRoutes(handlers),
     ...networkCallRoutes(handlers, modules),
   ];
@@ -53,7 +53,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...serviceRoutes(handlers),
     ...taskRoutes(handlers),
     ...logRoutes(handlers),
-    ...fileRoutes(handlers),
+    ...secretAndConfigRoutes(handlers),
     ...networkKeyRoutes(handlers),
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),

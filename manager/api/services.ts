@@ -17,7 +17,7 @@ import { serviceSpec } from './convert/service-spec.ts';
 import { type ServiceViewOpts, serviceView } from './convert/service-view.ts';
 import { FORWARDED_HEADER } from './forward.ts';
 import { type Handlers, pathParam, versionQuery } from './handlers.ts';
-import type { ManagerParts } from './manager.ts';
+import type { ManagerApiModules } from './manager.ts';
 import { taskCounts } from './task-counts.ts';
 
 export function serviceRoutes({ reads, writes }: Handlers): Route[] {
@@ -82,12 +82,12 @@ function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): Retur
   });
 }
 
-async function create({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
+async function create({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const { id, warnings } = await control.services.create(await specOf(request), askedBy(request));
   return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
 }
 
-async function update({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
+async function update({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const id = pathParam(request, 'id');
   const version = versionQuery(request, 'service');
   const authFrom = authFromQuery(request.query.get('registryAuthFrom') ?? '');
@@ -100,12 +100,12 @@ async function update({ control }: ManagerParts, request: ApiRequest): Promise<R
   return json({ Warnings: shownWarnings(warnings) });
 }
 
-async function remove({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
+async function remove({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   await control.services.remove(pathParam(request, 'id'));
   return emptyReply(200);
 }
 
-async function rebalance({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
+async function rebalance({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   await control.services.rebalance(pathParam(request, 'id'));
   return emptyReply(200);
 }

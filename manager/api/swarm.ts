@@ -7,7 +7,7 @@ import { decodeBody, objectField, textField } from './convert/fields.ts';
 import { initRequest, joinRequest } from './convert/swarm-requests.ts';
 import { swarmUpdateRequest, swarmView } from './convert/swarm-spec.ts';
 import { type Handlers, versionQuery } from './handlers.ts';
-import { type ClusterApiModules, type ManagerParts, requireManager } from './manager.ts';
+import { type ClusterApiModules, type ManagerApiModules, requireManager } from './manager.ts';
 
 export function swarmRoutes({ reads, writes }: Handlers, modules: ClusterApiModules): Route[] {
   return [
@@ -41,7 +41,7 @@ async function leave({ lifecycle }: ClusterApiModules, { query }: ApiRequest): P
   return emptyReply(200);
 }
 
-async function update({ control }: ManagerParts, request: ApiRequest): Promise<Reply> {
+async function update({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const { query } = request;
   const version = versionQuery(request, 'swarm');
   const tokens: NodeRole[] = [

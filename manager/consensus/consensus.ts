@@ -133,10 +133,10 @@ export interface StorageControl {
 }
 
 /**
- * Raft on this manager, with one part for each kind of caller. Raft, its disk and its connections run in a worker
+ * Raft on this manager, with one module for each kind of caller. Raft, its disk and its connections run in a worker
  * thread; disposing stops it.
  */
-export interface ConsensusParts extends AsyncDisposable {
+export interface RaftModules extends AsyncDisposable {
   readonly consensus: Consensus;
   readonly raftLog: RaftLog;
   readonly membership: Membership;

@@ -5,7 +5,7 @@ import type { Metrics } from '#proto/base/metrics.ts';
 import type { IdentitySource } from '#proto/rpc/types.ts';
 import { throttleApply } from './client/apply-throttle.ts';
 import { ConsensusClient } from './client/consensus-client.ts';
-import type { ConsensusParts, StateMachine } from './consensus.ts';
+import type { RaftModules, StateMachine } from './consensus.ts';
 import { type ConsensusLimits, DEFAULT_LIMITS, type SelfOpts, type StartOpts } from './opts.ts';
 import type { ClientPort } from './protocol.ts';
 import type { FromWorker, ListenOpts, ToWorker, WorkerStart } from './worker-protocol.ts';
@@ -51,10 +51,7 @@ export interface ConsensusModules {
  * Throws FAILED_PRECONDITION if the state is damaged or belongs to another manager, CONFLICT if a new manager finds
  * existing state, NOT_FOUND if a restart finds none, UNAVAILABLE if it can't listen.
  */
-export async function startConsensus(
-  opts: ConsensusOpts,
-  modules: ConsensusModules,
-): Promise<ConsensusParts> {
+export async function startConsensus(opts: ConsensusOpts, modules: ConsensusModules): Promise<RaftModules> {
   const { port1: ours, port2: theirs } = new MessageChannel();
   const worker = startWorker(opts, modules, theirs);
   const stop = (): Promise<void> => stopWorker(worker, ours);

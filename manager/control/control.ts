@@ -6,10 +6,10 @@ import type { IdentitySource } from '#proto/rpc/types.ts';
 import type { Store } from '../store/view.ts';
 import { Attachments } from './attachments.ts';
 import { ClusterSettings } from './cluster.ts';
-import { SecretsAndConfigs } from './files.ts';
 import type { ImageResolver } from './image-pin.ts';
 import { Networks } from './networks.ts';
 import { Nodes, type NodesModules } from './nodes.ts';
+import { SecretsAndConfigs } from './secrets-and-configs.ts';
 import { Services, type ServicesOpts } from './services.ts';
 
 export interface ControlModules {

@@ -1,6 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import type { FileId, NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
-import type { Network, Node, Service, StoredFile, Task } from '#proto/types/objects.ts';
+import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '#proto/types/ids.ts';
+import type { Network, Node, SecretOrConfig, Service, Task } from '#proto/types/objects.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*
@@ -20,9 +20,11 @@ export function findNetwork({ networks }: StoreView, ref: string): Network {
   return networks.byName(ref) ?? onlyOne('network', ref, byPrefix(present(networks.all()), ref));
 }
 
-export function findFile(view: StoreView, kind: 'secret' | 'config', ref: string): StoredFile {
-  const files = view[`${kind}s`];
-  return files.get(ref as FileId) ?? files.byName(ref) ?? onlyOne(kind, ref, byPrefix(files.all(), ref));
+export function findSecretOrConfig(view: StoreView, kind: 'secret' | 'config', ref: string): SecretOrConfig {
+  const table = view[`${kind}s`];
+  return (
+    table.get(ref as SecretOrConfigId) ?? table.byName(ref) ?? onlyOne(kind, ref, byPrefix(table.all(), ref))
+  );
 }
 
 export function findNode({ nodes }: StoreView, ref: string): Node {

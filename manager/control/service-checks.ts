@@ -26,9 +26,9 @@ import { checkDependencies, DEPENDS_LABEL } from '../orchestrator/dependencies/s
 import { parseSchedule } from '../orchestrator/schedules/settings.ts';
 import { checkBalancingLabels } from './balancing-labels.ts';
 import { checkHostSettings, checkMountOptions, checkSwap } from './container-checks.ts';
-import { checkFileReferences } from './files.ts';
 import { parseImageName } from './image-name.ts';
 import { checkName } from './names.ts';
+import { checkSecretAndConfigReferences } from './secrets-and-configs.ts';
 import { labelsFrom } from './service-labels.ts';
 
 const MIB = 1024 * 1024;
@@ -80,7 +80,7 @@ function checkTask({ resources, restart, placement, container, logDriver }: Task
   checkRestart(restart);
   checkConstraintKeys(parseConstraints(placement?.constraints ?? []));
   checkContainer(container);
-  checkFileReferences(container);
+  checkSecretAndConfigReferences(container);
   if (logDriver?.name === '') throw invalid('driver name: if driver is specified name is required');
 }
 

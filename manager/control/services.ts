@@ -6,7 +6,12 @@ import type { Random } from '#proto/base/random.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import { newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { filesOf, networkIdsOf, type RegistryAuth, type ServiceSpec } from '#proto/types/specs.ts';
+import {
+  networkIdsOf,
+  type RegistryAuth,
+  type ServiceSpec,
+  secretsAndConfigsOf,
+} from '#proto/types/specs.ts';
 import { rebalancingRefusal } from '#scheduler/placement-labels.ts';
 import { checkPublishedPorts } from '../allocator/ports.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
@@ -18,11 +23,11 @@ import { requestedRollback, stableVersionOf, withStable } from '../orchestrator/
 import type { Change, Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
-import { fileExpectations } from './files.ts';
 import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinImage } from './image-pin.ts';
 import { findService } from './lookup.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
 import type { RestoredSpec } from './revisions.ts';
+import { secretAndConfigExpectations } from './secrets-and-configs.ts';
 import { checkReplicas, checkServiceSpec } from './service-checks.ts';
 import { findIngress, withNetworkIds } from './service-networks.ts';
 
@@ -198,7 +203,7 @@ export class Services {
         return [
           { table: 'service', id, version },
           ...networkExpectations(after, spec),
-          ...fileExpectations(after, spec),
+          ...secretAndConfigExpectations(after, spec),
         ];
       });
       return store.update({ expects, changes });
@@ -238,7 +243,7 @@ export class Services {
     const attempt = (): Promise<number> => {
       const view = store.view();
       checkClusterState(view, spec, before?.id);
-      return write([...networkExpectations(view, spec), ...fileExpectations(view, spec)]);
+      return write([...networkExpectations(view, spec), ...secretAndConfigExpectations(view, spec)]);
     };
     await mutex.run(() => retryOnConflict(attempt));
   }
@@ -267,11 +272,11 @@ function isScaledOnly(before: ServiceSpec, after: ServiceSpec): boolean {
   return !sameValue(before.mode, after.mode) && sameValue({ ...before, mode: after.mode }, after);
 }
 
-/** Returns whether networks, files, ports and dependencies are unchanged, so that no other object must be checked. */
+/** Returns whether networks, secrets, configs, ports and dependencies are unchanged, so that no other object must be checked. */
 function usesSameResources(before: ServiceSpec, after: ServiceSpec): boolean {
   return (
     sameValue(before.task.networks, after.task.networks) &&
-    sameValue(filesOf(before.task.container), filesOf(after.task.container)) &&
+    sameValue(secretsAndConfigsOf(before.task.container), secretsAndConfigsOf(after.task.container)) &&
     sameValue(before.endpoint, after.endpoint) &&
     before.labels?.[DEPENDS_LABEL] === after.labels?.[DEPENDS_LABEL]
   );
@@ -297,7 +302,7 @@ function networkExpectations({ networks }: StoreView, spec: ServiceSpec): Expect
 /** Checks the spec against other objects: networks, secrets, configs, ports and the total number of replicas. */
 function checkClusterState(view: StoreView, spec: ServiceSpec, id?: ServiceId): void {
   withNetworkIds(view, spec);
-  fileExpectations(view, spec);
+  secretAndConfigExpectations(view, spec);
   refuseCycle(view.services, spec);
   checkReplicas(view.services.all(), spec, id);
   const ports = spec.endpoint?.ports ?? [];

@@ -8,10 +8,10 @@ import {
   revisionKey,
 } from '#proto/types/assignments.ts';
 import {
-  type FileId,
   isAttachmentId,
   type NetworkId,
   type NodeId,
+  type SecretOrConfigId,
   type ServiceId,
   type TaskId,
 } from '#proto/types/ids.ts';
@@ -19,13 +19,12 @@ import type { Revision, Service, Task } from '#proto/types/objects.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../store/view.ts';
 import {
-  assignedFile,
+  assignedSecretOrConfig,
   assignedTask,
   attachedEndpoint,
   attachmentsOfNode,
   drainOf,
   endpointInfo,
-  filesOfRevisions,
   isAssigned,
   isIngress,
   networkInfo,
@@ -34,6 +33,7 @@ import {
   networksOfService,
   nodeSelfOf,
   revisionForNodes,
+  secretAndConfigIdsOf,
   serviceInfo,
 } from './rows.ts';
 
@@ -49,7 +49,7 @@ export interface SentState {
   readonly version: number;
   readonly networks: ReadonlySet<NetworkId>;
   readonly revisions: ReadonlyMap<string, RevisionKey>;
-  readonly files: ReadonlySet<FileId>;
+  readonly secretsAndConfigs: ReadonlySet<SecretOrConfigId>;
 }
 
 /** Ids of the rows that may have changed since they were sent to the node. */
@@ -67,7 +67,12 @@ export function completeAssignments(
   view: StoreView,
   nodeId: NodeId,
 ): { diff: AssignmentDiff; sent: SentState } {
-  const nothing: SentState = { version: 0, networks: new Set(), revisions: new Map(), files: new Set() };
+  const nothing: SentState = {
+    version: 0,
+    networks: new Set(),
+    revisions: new Map(),
+    secretsAndConfigs: new Set(),
+  };
   const ingress = [...view.services.all()].filter(isIngress).map(({ id }) => id);
   const { diff, sent } = changedAssignments(view, nodeId, nothing, {
     self: true,
@@ -101,7 +106,7 @@ export function changedAssignments(
   dirty: DirtyRowIds,
 ): { diff: AssignmentDiff; sent: SentState } {
   const tasks = ownTasks(view, nodeId, dirty);
-  const { networks, revisions, files } = neededAfter(view, nodeId, sent, tasks, dirty);
+  const { networks, revisions, secretsAndConfigs } = neededAfter(view, nodeId, sent, tasks, dirty);
   const moved = movedWith(view, sent.networks, networks);
   const network = networkDiff(view, nodeId, networks, {
     ...dirty,
@@ -114,16 +119,16 @@ export function changedAssignments(
     version: view.version,
     ...tasks,
     ...revisionDiff(view, sent.revisions, revisions),
-    ...fileRows(view, sent.files, files),
+    ...secretAndConfigRows(view, sent.secretsAndConfigs, secretsAndConfigs),
     ...networkRows(view, sent.networks, networks, dirty.networks),
     ...network,
   };
-  return { diff, sent: { version: view.version, networks, revisions, files } };
+  return { diff, sent: { version: view.version, networks, revisions, secretsAndConfigs } };
 }
 
 type Needs = Omit<SentState, 'version'>;
 
-/** Returns the networks, revisions and files that a node needs. Reads all its tasks only if it may need less than before. */
+/** Returns the networks, revisions, secrets and configs that a node needs. Reads all its tasks only if it may need less than before. */
 function neededAfter(
   view: StoreView,
   nodeId: NodeId,
@@ -140,10 +145,14 @@ function neededAfter(
   const added = neededBy(view, nodeId, putTasks);
   const revisions = new Map(sent.revisions);
   for (const [name, key] of added.revisions) revisions.set(name, key);
-  return { networks: sent.networks.union(added.networks), revisions, files: sent.files.union(added.files) };
+  return {
+    networks: sent.networks.union(added.networks),
+    revisions,
+    secretsAndConfigs: sent.secretsAndConfigs.union(added.secretsAndConfigs),
+  };
 }
 
-/** Returns the networks, revisions and files that all containers of a node need. */
+/** Returns the networks, revisions, secrets and configs that all containers of a node need. */
 export function neededByNode(view: StoreView, nodeId: NodeId): Needs {
   return neededBy(view, nodeId, view.tasks.byNode(nodeId).filter(isAssigned).map(assignedTask));
 }
@@ -155,7 +164,10 @@ function neededBy(view: StoreView, nodeId: NodeId, tasks: readonly AssignedTask[
   return {
     networks: networksOfNode(view, nodeId, active),
     revisions,
-    files: filesOfRevisions(view, (active.length < tasks.length ? revisionsOf(active) : revisions).values()),
+    secretsAndConfigs: secretAndConfigIdsOf(
+      view,
+      (active.length < tasks.length ? revisionsOf(active) : revisions).values(),
+    ),
   };
 }
 
@@ -212,12 +224,14 @@ function revisionDiff(
 }
 
 /** The data of a secret or config never changes, so a node gets it once. */
-function fileRows(
+function secretAndConfigRows(
   view: StoreView,
-  was: ReadonlySet<FileId>,
-  is: ReadonlySet<FileId>,
+  was: ReadonlySet<SecretOrConfigId>,
+  is: ReadonlySet<SecretOrConfigId>,
 ): Pick<AssignmentDiff, 'putFiles' | 'removeFiles'> {
-  const [put, remove] = parted(differing(was, is), (id) => (is.has(id) ? assignedFile(view, id) : undefined));
+  const [put, remove] = parted(differing(was, is), (id) =>
+    is.has(id) ? assignedSecretOrConfig(view, id) : undefined,
+  );
   return { putFiles: put, removeFiles: remove };
 }
 

@@ -17,10 +17,10 @@ import type {
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import {
-  type FileId,
   type NetworkId,
   type NodeId,
   newId,
+  type SecretOrConfigId,
   type ServiceId,
   type TaskId,
 } from '#proto/types/ids.ts';
@@ -322,7 +322,7 @@ function knownFromWire({ epoch, version, networks, revisions, files }: AgentMess
     version,
     networks: networks as NetworkId[],
     revisions: revisions.map((key) => ({ ...key, serviceId: key.serviceId as ServiceId })),
-    files: files as FileId[],
+    secretsAndConfigs: files as SecretOrConfigId[],
   };
 }
 

@@ -30,7 +30,7 @@ export interface DispatcherPartsModules {
 }
 
 /** The parts of a manager that serve agents and collect their reports. */
-export interface DispatcherParts extends AsyncDisposable {
+export interface RunningDispatcher extends AsyncDisposable {
   /** RPC service for all nodes. */
   readonly dispatcher: Implementation<'Dispatcher'>;
   /** RPC service for managers. */
@@ -45,7 +45,7 @@ export interface DispatcherParts extends AsyncDisposable {
 const MS_NS = 1_000_000;
 
 /** Creates and starts the parts. Disposing the result stops them in reverse order. */
-export function openDispatcher(modules: DispatcherPartsModules): DispatcherParts {
+export function openDispatcher(modules: DispatcherPartsModules): RunningDispatcher {
   const stack = new AsyncDisposableStack();
   const livenessClock = stack.use(new LivenessClock(modules.clock));
   const sessions = new Sessions();

@@ -1,4 +1,4 @@
-import { type AssignedFile, type AssignmentDiff, NO_CHANGES } from '#proto/types/assignments.ts';
+import { type AssignedSecretOrConfig, type AssignmentDiff, NO_CHANGES } from '#proto/types/assignments.ts';
 
 /** Rows in one message. Far below the size limit of a message, so that large assignments do not delay other streams. */
 const ROWS_MAX = 2_000;
@@ -58,7 +58,7 @@ function totalWeight(diff: AssignmentDiff): number {
 
 function weightOf(name: (typeof LISTS)[number], row: unknown): number {
   if (name === 'putRevisions') return REVISION_ROWS;
-  return name === 'putFiles' ? 1 + Math.ceil((row as AssignedFile).data.length / BYTES_PER_ROW) : 1;
+  return name === 'putFiles' ? 1 + Math.ceil((row as AssignedSecretOrConfig).data.length / BYTES_PER_ROW) : 1;
 }
 
 function emptyPart({ complete, appliesTo, version, self }: AssignmentDiff, first: boolean): Rows {

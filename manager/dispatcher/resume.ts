@@ -1,5 +1,5 @@
 import { type RevisionKey, revisionKey } from '#proto/types/assignments.ts';
-import type { FileId, NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NetworkId, NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { EventBatch, Store, StoreView } from '../store/view.ts';
 import { type DirtyRowIds, neededByNode, type SentState } from './assignments.ts';
 import { DirtyRows } from './dirty-rows.ts';
@@ -18,7 +18,7 @@ export interface AgentState {
   readonly version: number;
   readonly networks: readonly NetworkId[];
   readonly revisions: readonly RevisionKey[];
-  readonly files: readonly FileId[];
+  readonly secretsAndConfigs: readonly SecretOrConfigId[];
 }
 
 /** The state that an agent received from another manager, and the rows that may have changed since. */
@@ -85,7 +85,7 @@ function sentStateOf(known: AgentState): SentState {
         { serviceId, specVersion },
       ]),
     ),
-    files: new Set(known.files),
+    secretsAndConfigs: new Set(known.secretsAndConfigs),
   };
 }
 

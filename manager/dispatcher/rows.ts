@@ -1,5 +1,5 @@
 import type {
-  AssignedFile,
+  AssignedSecretOrConfig,
   AssignedTask,
   EndpointInfo,
   NetworkInfo,
@@ -10,7 +10,7 @@ import type {
 } from '#proto/types/assignments.ts';
 import { balancingOf } from '#proto/types/balancing.ts';
 import { ipv6SubnetOf } from '#proto/types/dual-stack.ts';
-import type { FileId, NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NetworkId, NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type {
   Cluster,
   ContainerAttachment,
@@ -20,7 +20,7 @@ import type {
   Service,
   Task,
 } from '#proto/types/objects.ts';
-import { type ClusterSpec, filesOf, networkIdsOf, withPinnedImage } from '#proto/types/specs.ts';
+import { type ClusterSpec, networkIdsOf, secretsAndConfigsOf, withPinnedImage } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
 import { isPeer } from '../store/row-tables.ts';
@@ -76,16 +76,22 @@ export function revisionForNodes(
 }
 
 /** Returns the secrets and configs of these revisions. */
-export function filesOfRevisions(view: StoreView, keys: Iterable<RevisionKey>): ReadonlySet<FileId> {
+export function secretAndConfigIdsOf(
+  view: StoreView,
+  keys: Iterable<RevisionKey>,
+): ReadonlySet<SecretOrConfigId> {
   const revisions = [...keys].flatMap(
     ({ serviceId, specVersion }) => view.revision(serviceId, specVersion) ?? [],
   );
-  return new Set(revisions.flatMap(({ task }) => filesOf(task.container).map(({ id }) => id)));
+  return new Set(revisions.flatMap(({ task }) => secretsAndConfigsOf(task.container).map(({ id }) => id)));
 }
 
-export function assignedFile({ secrets, configs }: StoreView, id: FileId): AssignedFile | undefined {
-  const file = secrets.get(id) ?? configs.get(id);
-  return file && { id, data: file.spec.data, template: file.spec.templating !== undefined };
+export function assignedSecretOrConfig(
+  { secrets, configs }: StoreView,
+  id: SecretOrConfigId,
+): AssignedSecretOrConfig | undefined {
+  const object = secrets.get(id) ?? configs.get(id);
+  return object && { id, data: object.spec.data, template: object.spec.templating !== undefined };
 }
 
 export function nodeSelfOf(node: Node, cluster: Cluster | undefined): NodeSelf {

@@ -10,8 +10,8 @@ import type {
   Node,
   NodeDescription,
   NodeStatus,
+  SecretOrConfig,
   Service,
-  StoredFile,
   Task,
   TaskStatus,
   UpdateStatus,
@@ -59,8 +59,8 @@ export type Change =
       readonly service: Pick<Service, 'id' | 'spec'> & Partial<Pick<Service, 'pendingDelete'>>;
     }
   | { readonly kind: 'putNetwork'; readonly network: Unstored<Network> }
-  | { readonly kind: 'putSecret'; readonly secret: Unstored<StoredFile> }
-  | { readonly kind: 'putConfig'; readonly config: Unstored<StoredFile> }
+  | { readonly kind: 'putSecret'; readonly secret: Unstored<SecretOrConfig> }
+  | { readonly kind: 'putConfig'; readonly config: Unstored<SecretOrConfig> }
   | { readonly kind: 'putAttachment'; readonly attachment: Unstored<ContainerAttachment> }
   /** `address`: CIDR. */
   | { readonly kind: 'allocateAttachment'; readonly attachmentId: AttachmentId; readonly address: string }

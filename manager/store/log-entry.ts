@@ -1,7 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { unstoredAttachment } from '#proto/convert/attachment.ts';
 import { REVISIONS, unstoredCluster } from '#proto/convert/cluster.ts';
-import { unstoredFile } from '#proto/convert/file.ts';
 import { ipamConfigs, unstoredNetwork } from '#proto/convert/network.ts';
 import {
   managerStatus,
@@ -11,6 +10,7 @@ import {
   nodeStatus,
   unstoredNode,
 } from '#proto/convert/node.ts';
+import { unstoredSecretOrConfig } from '#proto/convert/secret-or-config.ts';
 import {
   endpoint,
   jobSchedule,
@@ -101,8 +101,8 @@ const bodies: { readonly [K in Kind]: Converter<Body<K>, WireBody<K>> } = {
   putNode: wrapped('node', unstoredNode),
   putService: wrapped('service', putService),
   putNetwork: wrapped('network', unstoredNetwork),
-  putSecret: wrapped('secret', unstoredFile),
-  putConfig: wrapped('config', unstoredFile),
+  putSecret: wrapped('secret', unstoredSecretOrConfig),
+  putConfig: wrapped('config', unstoredSecretOrConfig),
   putAttachment: wrapped('attachment', unstoredAttachment),
   allocateAttachment: messageConverter<Body<'allocateAttachment'>, wire.ChangeAllocateAttachment>(
     'allocate attachment',

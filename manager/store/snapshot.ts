@@ -3,9 +3,9 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { cluster } from '#proto/convert/cluster.ts';
-import { storedFile } from '#proto/convert/file.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
+import { secretOrConfig } from '#proto/convert/secret-or-config.ts';
 import { revision, service } from '#proto/convert/service.ts';
 import { type Converter, newestNeed } from '#proto/convert/shape.ts';
 import { task } from '#proto/convert/task.ts';
@@ -57,8 +57,8 @@ const converters: {
   network,
   revision,
   task,
-  secret: storedFile,
-  config: storedFile,
+  secret: secretOrConfig,
+  config: secretOrConfig,
   attachment: containerAttachment,
 };
 

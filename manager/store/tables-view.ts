@@ -1,7 +1,7 @@
 import { revision as revisionConverter } from '#proto/convert/service.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
-import type { ClusterId, FileId, NetworkId, ServiceId } from '#proto/types/ids.ts';
-import type { Cluster, Network, Revision, StoredFile } from '#proto/types/objects.ts';
+import type { ClusterId, NetworkId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
+import type { Cluster, Network, Revision, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
 import { applyTransaction } from './apply/transaction.ts';
 import type { Change } from './changes.ts';
@@ -49,11 +49,11 @@ export class TablesView implements StoreView {
     return this.tables.networks;
   }
 
-  get secrets(): NamedTable<FileId, StoredFile> {
+  get secrets(): NamedTable<SecretOrConfigId, SecretOrConfig> {
     return this.tables.secrets;
   }
 
-  get configs(): NamedTable<FileId, StoredFile> {
+  get configs(): NamedTable<SecretOrConfigId, SecretOrConfig> {
     return this.tables.configs;
   }
 

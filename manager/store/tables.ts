@@ -1,14 +1,14 @@
 import type { TaskPage } from '#proto/gen/shoal.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
-import type { ClusterId, FileId, NetworkId, ServiceId } from '#proto/types/ids.ts';
+import type { ClusterId, NetworkId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type {
   Cluster,
   ContainerAttachment,
   Network,
   Node,
   Revision,
+  SecretOrConfig,
   Service,
-  StoredFile,
   Task,
 } from '#proto/types/objects.ts';
 import type { TableName } from './changes.ts';
@@ -26,8 +26,8 @@ export interface TableRows {
   readonly network: Network;
   readonly revision: Revision;
   readonly task: Task;
-  readonly secret: StoredFile;
-  readonly config: StoredFile;
+  readonly secret: SecretOrConfig;
+  readonly config: SecretOrConfig;
   readonly attachment: ContainerAttachment;
 }
 
@@ -64,8 +64,8 @@ interface AllTables {
   readonly network: NamedRows<NetworkId, Network>;
   readonly revision: RevisionRows;
   readonly task: TaskRows;
-  readonly secret: NamedRows<FileId, StoredFile>;
-  readonly config: NamedRows<FileId, StoredFile>;
+  readonly secret: NamedRows<SecretOrConfigId, SecretOrConfig>;
+  readonly config: NamedRows<SecretOrConfigId, SecretOrConfig>;
   readonly attachment: AttachmentRows;
 }
 
@@ -133,11 +133,11 @@ export class Tables {
     return this.#tables.network;
   }
 
-  get secrets(): NamedTable<FileId, StoredFile> {
+  get secrets(): NamedTable<SecretOrConfigId, SecretOrConfig> {
     return this.#tables.secret;
   }
 
-  get configs(): NamedTable<FileId, StoredFile> {
+  get configs(): NamedTable<SecretOrConfigId, SecretOrConfig> {
     return this.#tables.config;
   }
 

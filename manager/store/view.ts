@@ -2,9 +2,9 @@ import type { Edition } from '#proto/types/edition.ts';
 import type {
   AttachmentId,
   ClusterId,
-  FileId,
   NetworkId,
   NodeId,
+  SecretOrConfigId,
   ServiceId,
   TaskId,
 } from '#proto/types/ids.ts';
@@ -15,8 +15,8 @@ import type {
   Network,
   Node,
   Revision,
+  SecretOrConfig,
   Service,
-  StoredFile,
   Task,
 } from '#proto/types/objects.ts';
 import type { TaskState } from '#proto/types/states.ts';
@@ -124,8 +124,8 @@ export interface StoreView {
   readonly nodes: NodeTable;
   readonly services: ServiceTable;
   readonly networks: NamedTable<NetworkId, Network>;
-  readonly secrets: NamedTable<FileId, StoredFile>;
-  readonly configs: NamedTable<FileId, StoredFile>;
+  readonly secrets: NamedTable<SecretOrConfigId, SecretOrConfig>;
+  readonly configs: NamedTable<SecretOrConfigId, SecretOrConfig>;
   readonly attachments: AttachmentTable;
   readonly tasks: TaskTable;
   revision(serviceId: ServiceId, specVersion: number): Revision | undefined;
@@ -163,8 +163,8 @@ export type StoreEvent =
   | RowEvent<'network', Network>
   | RowEvent<'revision', Revision>
   | RowEvent<'task', Task>
-  | RowEvent<'secret', StoredFile>
-  | RowEvent<'config', StoredFile>
+  | RowEvent<'secret', SecretOrConfig>
+  | RowEvent<'config', SecretOrConfig>
   | RowEvent<'attachment', ContainerAttachment>;
 
 export interface RowEvent<Table extends TableName, Row> {

@@ -11,9 +11,9 @@ import type {
   ServiceInfo,
 } from '../types/assignments.ts';
 import type { ProxyVersion } from '../types/balancing.ts';
-import type { FileId, NetworkId, NodeId, ServiceId, TaskId } from '../types/ids.ts';
-import { assignedFile } from './file.ts';
+import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
 import { networkEncryption } from './network.ts';
+import { assignedSecretOrConfig } from './secret-or-config.ts';
 import { revision, endpoint as serviceEndpoint } from './service.ts';
 import {
   type Converter,
@@ -115,8 +115,8 @@ export const assignments: Converter<AssignmentDiff, wire.Assignments> = messageC
   removeTasks: list(id<TaskId>()),
   putRevisions: list(remembered(revision)),
   removeRevisions: list(revisionKey),
-  putFiles: list(assignedFile),
-  removeFiles: list(id<FileId>()),
+  putFiles: list(assignedSecretOrConfig),
+  removeFiles: list(id<SecretOrConfigId>()),
   putPeers: list(peer),
   removePeers: list(id<NodeId>()),
   putNetworks: list(assignedNetwork),

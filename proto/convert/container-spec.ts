@@ -12,7 +12,7 @@ import type {
   Ulimit,
 } from '../types/specs.ts';
 import type { Need } from '../types/version.ts';
-import { FILES, fileReferences } from './file.ts';
+import { SECRETS_AND_CONFIGS, secretOrConfigReferences } from './secret-or-config.ts';
 import {
   flag,
   int64,
@@ -176,6 +176,6 @@ export const containerSpec = messageConverter<ContainerSpec, wire.ContainerSpec>
   securityOpt: optional(since(ADDED, optionalTextList)),
   cgroupnsMode: optional(since(ADDED, text)),
   registryAuth: optional(registryAuth),
-  secrets: optional(since(FILES, fileReferences)),
-  configs: optional(since(FILES, fileReferences)),
+  secrets: optional(since(SECRETS_AND_CONFIGS, secretOrConfigReferences)),
+  configs: optional(since(SECRETS_AND_CONFIGS, secretOrConfigReferences)),
 });

@@ -1,6 +1,6 @@
 import type { ProxyVersion } from './balancing.ts';
 import type { NetworkEncryption } from './encryption.ts';
-import type { AttachmentId, FileId, NetworkId, NodeId, ServiceId, TaskId } from './ids.ts';
+import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
 import type { LabelMap } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
@@ -108,8 +108,8 @@ export interface EndpointInfo {
 }
 
 /** The content of a secret or config that tasks of the node use. Kept in memory only. */
-export interface AssignedFile {
-  readonly id: FileId;
+export interface AssignedSecretOrConfig {
+  readonly id: SecretOrConfigId;
   readonly data: Uint8Array;
   /** The data is a template. */
   readonly template: boolean;
@@ -130,7 +130,7 @@ export interface NodeAssignments extends NetworkState {
   readonly tasks: ReadonlyMap<TaskId, AssignedTask>;
   /** Keyed by revisionKey(). */
   readonly revisions: ReadonlyMap<string, Revision>;
-  readonly files: ReadonlyMap<FileId, AssignedFile>;
+  readonly secretsAndConfigs: ReadonlyMap<SecretOrConfigId, AssignedSecretOrConfig>;
 }
 
 /**
@@ -149,8 +149,8 @@ export interface AssignmentDiff {
   readonly removeTasks: readonly TaskId[];
   readonly putRevisions: readonly Revision[];
   readonly removeRevisions: readonly RevisionKey[];
-  readonly putFiles: readonly AssignedFile[];
-  readonly removeFiles: readonly FileId[];
+  readonly putFiles: readonly AssignedSecretOrConfig[];
+  readonly removeFiles: readonly SecretOrConfigId[];
   readonly putPeers: readonly NetworkPeer[];
   readonly removePeers: readonly NodeId[];
   readonly putNetworks: readonly NetworkInfo[];

@@ -11,7 +11,7 @@ export type ServiceId = Id<'service'>;
 export type TaskId = Id<'task'>;
 export type NetworkId = Id<'network'>;
 /** The id of a secret or config. */
-export type FileId = Id<'file'>;
+export type SecretOrConfigId = Id<'secret or config'>;
 /** The id of a container's attachment to a network: `CONTAINER_ID/NETWORK_ID`. */
 export type AttachmentId = Id<'attachment'>;
 

@@ -1,15 +1,23 @@
 import type { NetworkEncryption } from './encryption.ts';
-import type { AttachmentId, ClusterId, FileId, NetworkId, NodeId, ServiceId, TaskId } from './ids.ts';
+import type {
+  AttachmentId,
+  ClusterId,
+  NetworkId,
+  NodeId,
+  SecretOrConfigId,
+  ServiceId,
+  TaskId,
+} from './ids.ts';
 import type {
   ClusterSpec,
   EndpointMode,
-  FileSpec,
   GenericResource,
   IpamConfig,
   LabelMap,
   NetworkSpec,
   NodeSpec,
   PortConfig,
+  SecretOrConfigSpec,
   ServiceSpec,
   TaskSpec,
 } from './specs.ts';
@@ -325,9 +333,9 @@ export interface Network extends Stored {
 }
 
 /** A secret or config: named data that tasks receive as a file. */
-export interface StoredFile extends Stored {
-  readonly id: FileId;
-  readonly spec: FileSpec;
+export interface SecretOrConfig extends Stored {
+  readonly id: SecretOrConfigId;
+  readonly spec: SecretOrConfigSpec;
 }
 
 /** A container outside services (`docker run`) on an attachable network. */

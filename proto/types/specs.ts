@@ -1,4 +1,4 @@
-import type { FileId, NetworkId } from './ids.ts';
+import type { NetworkId, SecretOrConfigId } from './ids.ts';
 import type { NodeAvailability, NodeRole } from './states.ts';
 
 /*
@@ -172,8 +172,8 @@ export interface ContainerSpec {
   readonly securityOpt?: readonly string[];
   /** `host` or `private`. */
   readonly cgroupnsMode?: string;
-  readonly secrets?: readonly FileReference[];
-  readonly configs?: readonly FileReference[];
+  readonly secrets?: readonly SecretOrConfigReference[];
+  readonly configs?: readonly SecretOrConfigReference[];
   /** Credentials with which nodes pull the image. Not returned by the API. Changing them does not restart tasks. */
   readonly registryAuth?: RegistryAuth;
 }
@@ -188,8 +188,8 @@ export interface DeviceMapping {
 }
 
 /** A secret or config of a container. */
-export interface FileReference {
-  readonly id: FileId;
+export interface SecretOrConfigReference {
+  readonly id: SecretOrConfigId;
   readonly name: string;
   /** Where the container sees it. Absent for a config that only the runtime reads. */
   readonly target?: {
@@ -204,7 +204,7 @@ export interface FileReference {
 }
 
 /** A secret or config. Only its labels can change. */
-export interface FileSpec extends Annotations {
+export interface SecretOrConfigSpec extends Annotations {
   readonly data: Uint8Array;
   /** With the driver `golang`, the data is a template that nodes expand for each task. */
   readonly templating?: { readonly name: string; readonly options?: LabelMap };
@@ -377,7 +377,10 @@ export function withPinnedImage({ pinned, ...task }: TaskSpec): TaskSpec {
 }
 
 /** Returns the secrets and configs of a container. */
-export function filesOf({ secrets = [], configs = [] }: ContainerSpec): readonly FileReference[] {
+export function secretsAndConfigsOf({
+  secrets = [],
+  configs = [],
+}: ContainerSpec): readonly SecretOrConfigReference[] {
   return [...secrets, ...configs];
 }
 

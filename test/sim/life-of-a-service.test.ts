@@ -9,7 +9,7 @@ import {
 } from '#agent/exec/container/container-executor.ts';
 import { Worker } from '#agent/worker/worker.ts';
 import { handlersOf } from '#manager/api/handlers.ts';
-import type { ManagerParts } from '#manager/api/manager.ts';
+import type { ManagerApiModules } from '#manager/api/manager.ts';
 import { serviceRoutes } from '#manager/api/services.ts';
 import { openControl } from '#manager/control/control.ts';
 import { LEADER_LOOP_OPTS, LeaderLoop } from '#manager/leader/loop.ts';
@@ -78,12 +78,12 @@ function watchedController(controller: Controller): Controller {
 
 /** Runs the leader's controllers until the result is disposed of. */
 function startLeader(store: Store, [manager]: TestCluster['managers']): AsyncDisposable {
-  const { parts } = manager!;
+  const dispatching = manager!.running;
   const controllers = LEADER_LOOP_OPTS.controllers.map(watchedController);
   const network = {
-    versions: () => parts.appliedVersions,
+    versions: () => dispatching.appliedVersions,
     silentMachines: () => new Set<NodeId>(),
-    subscribe: (changed: () => void) => parts.onAppliedVersions(changed),
+    subscribe: (changed: () => void) => dispatching.onAppliedVersions(changed),
   };
   const stop = new AbortController();
   const running = new LeaderLoop({ ...LEADER_LOOP_OPTS, controllers }, { ...shared, store, network }).run(
@@ -148,8 +148,8 @@ async function createService({ at }: TestCluster): Promise<number> {
   };
   const control = openControl({ pinImages: false }, modules);
   const services = watched('control.services', control.services, ['create']);
-  const parts = { store, consensus: at.log, control: { ...control, services } } as unknown as ManagerParts;
-  const routes = serviceRoutes(handlersOf({ ...shared, manager: () => parts }));
+  const api = { store, consensus: at.log, control: { ...control, services } } as unknown as ManagerApiModules;
+  const routes = serviceRoutes(handlersOf({ ...shared, manager: () => api }));
   const template = { ContainerSpec: { Image: 'web:1' }, Placement: { Constraints: ['node.role==worker'] } };
   const body = Buffer.from(JSON.stringify({ Name: 'web', TaskTemplate: template }));
   const headers = { 'content-type': 'application/json', 'content-length': `${body.length}` };

@@ -18,8 +18,8 @@ async function removeOther(operations: number): Promise<string | undefined> {
   await group.form();
   const leader = group.leader();
   const other = group.managers.find((manager) => manager !== leader);
-  if (leader?.life === undefined || other?.life?.parts === undefined) return 'the group does not form';
-  other.life.parts.membership.onRemoved(() => other.end(false));
+  if (leader?.life === undefined || other?.life?.raftModules === undefined) return 'the group does not form';
+  other.life.raftModules.membership.onRemoved(() => other.end(false));
   leader.life.disk.operationsLeft = operations;
   let isAnswered = false;
   void group.changes.remove(other).then(() => {

@@ -9,7 +9,7 @@ import type { Session } from '#agent/session/session.ts';
 import { CaService } from '#manager/ca/service.ts';
 import { joinToken } from '#manager/ca/tokens.ts';
 import type { Consensus, Member } from '#manager/consensus/consensus.ts';
-import { type DispatcherParts, openDispatcher } from '#manager/dispatcher/open.ts';
+import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
@@ -33,7 +33,7 @@ export interface TestManager extends AsyncDisposable {
   readonly addr: string;
   readonly identity: HeldIdentity;
   readonly dialer: RpcDialer;
-  readonly parts: DispatcherParts;
+  readonly running: RunningDispatcher;
 }
 
 export interface TestCluster extends AsyncDisposable {
@@ -127,10 +127,10 @@ async function openManager(ca: TestCa, at: TestStore, leader: TestManager | unde
     random: systemRandom,
     metrics: nullMetrics,
   };
-  const parts = stack.use(openDispatcher(modules));
+  const running = stack.use(openDispatcher(modules));
   server.add('Ca', 'anyone', new CaService(modules));
-  server.add('Dispatcher', 'node', parts.dispatcher);
-  server.add('LeaderReports', 'manager', parts.leaderReports);
+  server.add('Dispatcher', 'node', running.dispatcher);
+  server.add('LeaderReports', 'manager', running.leaderReports);
   await at.store.update({
     changes: [
       {
@@ -147,7 +147,7 @@ async function openManager(ca: TestCa, at: TestStore, leader: TestManager | unde
   });
   const stop = stack.move();
   const { nodeId, identity } = node;
-  return { nodeId, addr, identity, dialer, parts, [Symbol.asyncDispose]: () => stop.disposeAsync() };
+  return { nodeId, addr, identity, dialer, running, [Symbol.asyncDispose]: () => stop.disposeAsync() };
 }
 
 /** Returns the consensus state of a manager that does not lead. */

@@ -33,7 +33,7 @@ async function commitContainer({ engine, store }: CommitModules, request: ApiReq
   const { spec } = container;
   const opts = {
     base: store.find(spec.imageId),
-    upper: engine.parts.rootfs.upper(spec.id),
+    upper: engine.modules.rootfs.upper(spec.id),
     run,
     author: query.get('author') ?? '',
     comment: query.get('comment') ?? '',
@@ -42,11 +42,11 @@ async function commitContainer({ engine, store }: CommitModules, request: ApiReq
   };
   // The files of suspended processes form a consistent image.
   const suspends = boolQuery(query, 'pause', true) && container.hasProcess;
-  using _suspension = suspends ? await suspend(container, cgroupOf(engine.parts, container)) : undefined;
+  using _suspension = suspends ? await suspend(container, cgroupOf(engine.modules, container)) : undefined;
   const { id } = await commit(store, opts, signal);
   if (reference) await store.tag(id, reference);
   const imageRef = reference ? { imageRef: familiarName(reference) } : {};
-  emitContainer(engine.parts.events, container, 'commit', {
+  emitContainer(engine.modules.events, container, 'commit', {
     comment: opts.comment,
     imageID: id,
     ...imageRef,

@@ -46,8 +46,8 @@ export async function listContainers(
     .filter((container) => (all || container.isRunning) && isChosen(container, filters, engine))
     .sort((a, b) => b.spec.createdAt.localeCompare(a.spec.createdAt));
   const shown = limit > 0 ? chosen.slice(0, limit) : chosen;
-  const nowMs = engine.parts.clock.wallMs();
-  const linkNames = linkNamesById(engine.parts.containers);
+  const nowMs = engine.modules.clock.wallMs();
+  const linkNames = linkNamesById(engine.modules.containers);
   const views = shown.map((container) => listView(container, nowMs, linkNames.get(container.id)));
   return boolQuery(query, 'size') ? withSizes(engine, shown, views) : views;
 }
@@ -58,7 +58,7 @@ function checkWords(filters: Filters, key: string, known: readonly string[]): vo
 }
 
 async function withSizes(
-  { parts: { rootfs } }: Engine,
+  { modules: { rootfs } }: Engine,
   containers: readonly Container[],
   views: readonly Record<string, unknown>[],
 ): Promise<Record<string, unknown>[]> {

@@ -19,12 +19,12 @@ export async function stats(engine: Engine, { params, query, signal }: ApiReques
   const first = sample(engine, container);
   if (boolQuery(query, 'one-shot') || first.usage === undefined)
     return json(statsView(engine, container, first, undefined));
-  await engine.parts.clock.sleep(EVERY_MS, signal);
+  await engine.modules.clock.sleep(EVERY_MS, signal);
   return json(statsView(engine, container, sample(engine, container), first));
 }
 
 async function* samples(engine: Engine, container: Container, signal: AbortSignal): AsyncGenerator<string> {
-  const { containers, clock } = engine.parts;
+  const { containers, clock } = engine.modules;
   let before: Sample | undefined;
   while (!signal.aborted && containers.get(container.id)) {
     const now = sample(engine, container);
@@ -34,13 +34,13 @@ async function* samples(engine: Engine, container: Container, signal: AbortSigna
   }
 }
 
-function sample({ parts }: Engine, container: Container): Sample {
-  const usage = usageOf(parts, container);
-  return { read: usage ? timestamp(parts.clock.wallMs()) : ZERO_TIME, usage };
+function sample({ modules }: Engine, container: Container): Sample {
+  const usage = usageOf(modules, container);
+  return { read: usage ? timestamp(modules.clock.wallMs()) : ZERO_TIME, usage };
 }
 
 function statsView(
-  { parts: { machine } }: Engine,
+  { modules: { machine } }: Engine,
   { id, name }: Container,
   now: Sample,
   before: Sample | undefined,

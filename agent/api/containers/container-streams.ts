@@ -161,7 +161,7 @@ async function feed(
   const sink = { write: (data: Uint8Array) => attachment.write(data), end: () => attachment.endInput() };
   const how = await pumpInput(client, sink, detachKeys);
   if (how === 'ended') return;
-  emitContainer(engine.parts.events, container, 'detach');
+  emitContainer(engine.modules.events, container, 'detach');
   attachment.close();
 }
 

@@ -75,7 +75,7 @@ const ALIASES_AS_GIVEN_MINOR = 45;
 /** Returns the body of GET /containers/{id}/json for API 1.`minor`, without sizes. */
 export function inspectView(engine: Engine, container: Container, minor: number): Record<string, unknown> {
   const { spec, run } = container;
-  const folder = engine.parts.runtime.bundle(spec.id);
+  const folder = engine.modules.runtime.bundle(spec.id);
   return {
     Id: spec.id,
     Created: spec.createdAt,
@@ -117,7 +117,7 @@ export function portBindingsView({ PortBindings }: HostConfig): Record<string, u
 }
 
 /** Returns links as `/db:/web/alias`; omits those to removed containers. */
-function linksView({ parts: { containers } }: Engine, { spec }: Container): string[] | null {
+function linksView({ modules: { containers } }: Engine, { spec }: Container): string[] | null {
   const links = (spec.links ?? []).flatMap(({ containerId, alias }) => {
     const other = containers.get(containerId);
     return other ? [`/${other.name}:/${spec.name}/${alias}`] : [];
@@ -131,7 +131,7 @@ function definedOf(config: HostConfig): Record<string, unknown> {
   );
 }
 
-function layersView({ parts: { rootfs, runtime } }: Engine, { spec }: Container): Record<string, string> {
+function layersView({ modules: { rootfs, runtime } }: Engine, { spec }: Container): Record<string, string> {
   return {
     ID: spec.id,
     LowerDir: rootfs.layers(spec.imageId).join(':'),

@@ -116,7 +116,7 @@ async function inspect(engine: Engine, { params, query, version }: ApiRequest): 
   const container = engine.containers.find(params['id'] as string);
   const view = inspectView(engine, container, version.minor);
   if (!boolQuery(query, 'size')) return json(view);
-  const { rootfs } = engine.parts;
+  const { rootfs } = engine.modules;
   const { id, imageId } = container.spec;
   return json({
     ...view,
@@ -135,9 +135,9 @@ function stopOpts({ query }: ApiRequest): { signal?: string; graceMs?: number } 
   };
 }
 
-async function remove({ containers, parts }: Engine, { params, query }: ApiRequest): Promise<Reply> {
+async function remove({ containers, modules }: Engine, { params, query }: ApiRequest): Promise<Reply> {
   if (boolQuery(query, 'link')) {
-    removeLink(parts.containers, params['id'] as string);
+    removeLink(modules.containers, params['id'] as string);
     return emptyReply();
   }
   await containers.remove(params['id'] as string, {
@@ -195,26 +195,28 @@ async function update({ updater }: Engine, request: ApiRequest): Promise<Reply> 
 async function top(engine: Engine, { params, query }: ApiRequest): Promise<Reply> {
   const container = engine.containers.find(params['id'] as string);
   if (!container.hasProcess) throw new ShoalError('CONFLICT', `container ${container.id} is not running`);
-  emitContainer(engine.parts.events, container, 'top');
-  return json(await processTable(cgroupOf(engine.parts, container).processes(), query.get('ps_args') ?? ''));
+  emitContainer(engine.modules.events, container, 'top');
+  return json(
+    await processTable(cgroupOf(engine.modules, container).processes(), query.get('ps_args') ?? ''),
+  );
 }
 
 const PRUNE_KEYS = ['label', 'label!', 'until'];
 
-async function prune({ containers, parts }: Engine, { query }: ApiRequest): Promise<Reply> {
+async function prune({ containers, modules }: Engine, { query }: ApiRequest): Promise<Reply> {
   const filters = parseFilters(query, PRUNE_KEYS);
   const [until] = filters.get('until') ?? [];
-  const before = until === undefined ? Number.POSITIVE_INFINITY : parseMoment(until, parts.clock.wallMs());
+  const before = until === undefined ? Number.POSITIVE_INFINITY : parseMoment(until, modules.clock.wallMs());
   const deleted: string[] = [];
   let bytes = 0;
   for (const { id, spec, isRunning } of containers.all()) {
     if (isRunning || !matchesLabels(filters, spec.config.Labels) || !lacksLabels(filters, spec.config.Labels))
       continue;
     if (Date.parse(spec.createdAt) >= before) continue;
-    bytes += await parts.rootfs.changedBytes(id);
+    bytes += await modules.rootfs.changedBytes(id);
     await containers.remove(id);
     deleted.push(id);
   }
-  parts.events.emit('container', 'prune', '', { reclaimed: String(bytes) });
+  modules.events.emit('container', 'prune', '', { reclaimed: String(bytes) });
   return json({ ContainersDeleted: deleted.length > 0 ? deleted : null, SpaceReclaimed: bytes });
 }

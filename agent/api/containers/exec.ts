@@ -131,7 +131,7 @@ async function feed(
     end: () => (terminal ? undefined : void wanted?.end()),
   };
   if ((await pumpInput(client, sink, keys)) === 'ended') return;
-  emitContainer(engine.parts.events, exec.container, 'exec_detach', { execID: exec.id });
+  emitContainer(engine.modules.events, exec.container, 'exec_detach', { execID: exec.id });
   client.end();
 }
 

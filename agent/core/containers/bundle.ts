@@ -10,6 +10,7 @@ import {
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
+import type { CoreModules, EngineOpts } from '../core-modules.ts';
 import { engineGroup, resolverOf } from '../defaults.ts';
 import { accountsIn } from '../files/accounts.ts';
 import type { MountSource } from '../files/mount-sources.ts';
@@ -27,12 +28,11 @@ import { accessOption, bindMount, sharedMemory, tmpfsMount } from '../oci/mounts
 import { appArmorProfile, seccompChoice } from '../oci/security.ts';
 import type { OciConfig, OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
-import type { EngineOpts, EngineParts } from '../parts.ts';
 import { containerToJoin, namespacesOf, userNamespaceOf } from './namespaces.ts';
 import type { ContainerSpec, MountPoint } from './record.ts';
 
-type Parts = Pick<
-  EngineParts,
+type Modules = Pick<
+  CoreModules,
   'opts' | 'log' | 'machine' | 'containers' | 'networks' | 'seccomp' | 'runtime' | 'userNamespace'
 >;
 
@@ -65,20 +65,20 @@ export function cgroupPath(
 
 /** Writes the files that crun needs to create a container whose root file system is already mounted in its bundle. */
 export class BundleWriter {
-  readonly #parts: Parts;
+  readonly #modules: Modules;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(modules: Modules) {
+    this.#modules = modules;
   }
 
   async write(spec: ContainerSpec, prepared: Prepared): Promise<void> {
     const config = this.#config(spec, prepared, await this.#seccomp(spec));
-    writeFileSync(join(this.#parts.runtime.bundle(spec.id), 'config.json'), JSON.stringify(config));
+    writeFileSync(join(this.#modules.runtime.bundle(spec.id), 'config.json'), JSON.stringify(config));
   }
 
   /** Returns the container's compiled seccomp filter in base64; undefined for an unconfined container. */
   async #seccomp(spec: ContainerSpec): Promise<string | undefined> {
-    const { machine, seccomp } = this.#parts;
+    const { machine, seccomp } = this.#modules;
     const wanted = requestedCapabilities(spec.hostConfig);
     const choice = machine.seccomp ? seccompChoice(spec.hostConfig, wanted) : 'unconfined';
     if (choice === 'unconfined') return undefined;
@@ -90,12 +90,12 @@ export class BundleWriter {
     { sandbox, sources, mounts }: Prepared,
     filter: string | undefined,
   ): OciConfig {
-    const { opts, machine, containers } = this.#parts;
+    const { opts, machine, containers } = this.#modules;
     const { config, hostConfig } = spec;
     const withInit = hostConfig.Init ?? false;
     const command = [spec.path, ...spec.args];
     const propagation = rootPropagation(spec.mounts);
-    const users = userNamespaceOf(spec, this.#parts);
+    const users = userNamespaceOf(spec, this.#modules);
     const fromLinks = linkVariables(spec.name, requireRunningLinks(spec, containers));
     const named = hasAppArmor() ? appArmorProfile(hostConfig) : undefined;
     const profile = named === undefined ? undefined : applicableProfile(named);
@@ -107,7 +107,7 @@ export class BundleWriter {
       user: resolveUser(
         config.User ?? '',
         hostConfig.GroupAdd ?? [],
-        accountsIn(join(this.#parts.runtime.bundle(spec.id), 'rootfs')),
+        accountsIn(join(this.#modules.runtime.bundle(spec.id), 'rootfs')),
       ),
       namespaces: namespacesOf(spec, sandbox, containers, users),
       mounts: [
@@ -132,14 +132,14 @@ export class BundleWriter {
 
   /** A container in another one's network namespace has the hostname of that container. */
   hostnameOf({ config, hostConfig }: ContainerSpec): string {
-    const { machine, containers } = this.#parts;
+    const { machine, containers } = this.#modules;
     const other = containerToJoin(hostConfig.NetworkMode, containers);
     return config.Hostname || (other ? this.hostnameOf(other.spec) : machine.hostname);
   }
 
   #sharedMemory(spec: ContainerSpec): OciMount[] {
     const { IpcMode = 'private', ShmSize = 0 } = spec.hostConfig;
-    const { containers, runtime } = this.#parts;
+    const { containers, runtime } = this.#modules;
     const other = containerToJoin(IpcMode, containers);
     const options = ['rbind', 'rw', 'nosuid', 'noexec', 'nodev'];
     if (IpcMode === 'none') return [];
@@ -148,14 +148,14 @@ export class BundleWriter {
     if (IpcMode !== 'shareable') return [sharedMemory(ShmSize)];
     const folder = join(runtime.bundle(spec.id), 'shm');
     mkdirSync(folder);
-    const owner = userNamespaceOf(spec, this.#parts)?.root ?? { uid: 0, gid: 0 };
+    const owner = userNamespaceOf(spec, this.#modules)?.root ?? { uid: 0, gid: 0 };
     const data = `mode=1777,size=${ShmSize},uid=${owner.uid},gid=${owner.gid}`;
     mount('shm', folder, 'tmpfs', MS.NOSUID | MS.NODEV | MS.NOEXEC, data);
     return [bindMount(folder, '/dev/shm', options)];
   }
 
   #etcFiles(spec: ContainerSpec, sandbox: Sandbox | undefined): OciMount[] {
-    const { containers, runtime } = this.#parts;
+    const { containers, runtime } = this.#modules;
     const other = containerToJoin(spec.hostConfig.NetworkMode, containers);
     const folder = runtime.bundle(other?.id ?? spec.id);
     if (!other) this.writeEtcFiles(spec, sandbox);
@@ -170,25 +170,25 @@ export class BundleWriter {
    * network.
    */
   writeEtcFiles(spec: ContainerSpec, sandbox: Sandbox | undefined): void {
-    const folder = this.#parts.runtime.bundle(spec.id);
-    const { defaults } = this.#parts.opts;
-    const hostGateway = defaults?.hostGateway ?? this.#parts.networks.find('bridge').gateway;
+    const folder = this.#modules.runtime.bundle(spec.id);
+    const { defaults } = this.#modules.opts;
+    const hostGateway = defaults?.hostGateway ?? this.#modules.networks.find('bridge').gateway;
     const network: NetworkFacts = {
       host: spec.hostConfig.NetworkMode === 'host',
       addresses: (sandbox?.attachments ?? []).flatMap(addressesOf),
       ...(hostGateway === undefined ? {} : { hostGateway }),
-      links: linkedHosts(runningLinks(spec, this.#parts.containers)),
+      links: linkedHosts(runningLinks(spec, this.#modules.containers)),
       ...(sandbox?.nameserver === undefined ? {} : { nameserver: sandbox.nameserver }),
       ...(sandbox?.forwarder === undefined ? {} : { forwarder: sandbox.forwarder }),
     };
     const hostConfig = { ...spec.hostConfig, ...resolverOf(spec.hostConfig, defaults) };
     const machine = network.host ? machineFile(RESOLV_CONF) : machineResolvConf();
     const resolv = resolvFile({ hostConfig }, network, machine);
-    const owner = userNamespaceOf(spec, this.#parts)?.root;
+    const owner = userNamespaceOf(spec, this.#modules)?.root;
     const write = (name: string, text: string): void => {
       const fd = openWithoutWaiting(join(folder, name), REWRITE);
       if (fd === undefined)
-        return this.#parts.log.warn('cannot update a file of a container that holds a lease on it', {
+        return this.#modules.log.warn('cannot update a file of a container that holds a lease on it', {
           container: spec.id,
           file: `/etc/${name}`,
         });

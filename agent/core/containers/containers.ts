@@ -1,4 +1,5 @@
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { CoreModules } from '../core-modules.ts';
 import type {
   ContainerCounters,
   ContainerExit,
@@ -18,7 +19,6 @@ import { firstOutput } from '../logs/first-output.ts';
 import { logOptions } from '../logs/options.ts';
 import { readLog } from '../logs/reader.ts';
 import { checkedContainerName } from '../names.ts';
-import type { EngineParts } from '../parts.ts';
 import { type Container, notRunning } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import type { CreateRequest } from './container-types.ts';
@@ -45,20 +45,20 @@ interface Modules {
 
 /** The operations of `docker container`, except for commands in running containers (execs). */
 export class ContainerEngine implements Containers {
-  readonly #parts: EngineParts;
+  readonly #core: CoreModules;
   readonly #modules: Modules;
 
-  constructor(parts: EngineParts, modules: Modules) {
-    this.#parts = parts;
+  constructor(core: CoreModules, modules: Modules) {
+    this.#core = core;
     this.#modules = modules;
   }
 
   find(idOrName: string): Container {
-    return this.#parts.containers.find(idOrName);
+    return this.#core.containers.find(idOrName);
   }
 
   all(): Container[] {
-    return this.#parts.containers.all();
+    return this.#core.containers.all();
   }
 
   create(
@@ -73,7 +73,7 @@ export class ContainerEngine implements Containers {
     const container = this.find(idOrName);
     await container.lock.run(async () => {
       const { status } = container.run;
-      if (this.#parts.containers.isShuttingDown)
+      if (this.#core.containers.isShuttingDown)
         throw new ShoalError('UNAVAILABLE', 'cannot start a container while the machine shuts down');
       if (status === 'paused')
         throw new ShoalError('CONFLICT', 'cannot start a paused container, try unpause instead');
@@ -107,7 +107,7 @@ export class ContainerEngine implements Containers {
     const defaults = stopDefaults(container.spec.config);
     const signal = signalNumber(opts.signal || defaults.signal);
     await this.#stop(container, signal, opts.graceMs ?? defaults.graceMs);
-    emitContainer(this.#parts.events, container, 'stop');
+    emitContainer(this.#core.events, container, 'stop');
   }
 
   /**
@@ -115,7 +115,7 @@ export class ContainerEngine implements Containers {
    * as a stop by the user, so restart policies apply when the next engine opens.
    */
   async stopAll(): Promise<void> {
-    const { containers, log } = this.#parts;
+    const { containers, log } = this.#core;
     containers.isShuttingDown = true;
     const stops = containers.all().map((container) =>
       this.#stopForShutdown(container).catch((err: unknown) => {
@@ -132,7 +132,7 @@ export class ContainerEngine implements Containers {
     container.setRun({ ...container.run, error: STOPPED_FOR_SHUTDOWN });
     const { signal, graceMs } = stopDefaults(container.spec.config);
     await this.#end(container, signalNumber(signal), graceMs);
-    emitContainer(this.#parts.events, container, 'stop');
+    emitContainer(this.#core.events, container, 'stop');
   }
 
   async #stop(container: Container, signal: number, graceMs: number): Promise<void> {
@@ -176,7 +176,7 @@ export class ContainerEngine implements Containers {
 
   async #endsWithin(container: Container, ms: number): Promise<boolean> {
     if (!container.isRunning) return true;
-    const { clock } = this.#parts;
+    const { clock } = this.#core;
     const giveUp = new AbortController();
     const cancel = ms < 0 ? undefined : clock.timer(ms, () => giveUp.abort());
     return container
@@ -191,7 +191,7 @@ export class ContainerEngine implements Containers {
   #send(container: Container, signal: number): void {
     const { init, status } = container.run;
     if (init === undefined) return;
-    emitContainer(this.#parts.events, container, 'kill', { signal: String(signal) });
+    emitContainer(this.#core.events, container, 'kill', { signal: String(signal) });
     if (signal === SIGKILL) container.io.dropSlowClients();
     signalProcess(init, signal);
     if (status === 'paused') this.#modules.starter.cgroup(container.spec).thaw();
@@ -225,11 +225,11 @@ export class ContainerEngine implements Containers {
         signalNumber(opts.signal || defaults.signal),
         opts.graceMs ?? defaults.graceMs,
       );
-      emitContainer(this.#parts.events, container, 'stop');
+      emitContainer(this.#core.events, container, 'stop');
       if (goes) container.updateSpec({ hostConfig: { ...container.spec.hostConfig, AutoRemove: true } });
     }
     await this.start(container.id);
-    emitContainer(this.#parts.events, container, 'restart');
+    emitContainer(this.#core.events, container, 'restart');
   }
 
   async remove(idOrName: string, opts: { force?: boolean; volumes?: boolean } = {}): Promise<void> {
@@ -257,7 +257,7 @@ export class ContainerEngine implements Containers {
       container.requireRunning();
       if (!(await this.#modules.starter.cgroup(container.spec).freeze())) throw notRunning(container.id);
       container.noteRun({ status: 'paused' });
-      emitContainer(this.#parts.events, container, 'pause');
+      emitContainer(this.#core.events, container, 'pause');
     });
   }
 
@@ -268,7 +268,7 @@ export class ContainerEngine implements Containers {
         throw new ShoalError('INTERNAL', `Container ${container.id} is not paused`);
       if (container.suspensions === 0) this.#modules.starter.cgroup(container.spec).thaw();
       container.noteRun({ status: 'running' });
-      emitContainer(this.#parts.events, container, 'unpause');
+      emitContainer(this.#core.events, container, 'unpause');
     });
   }
 
@@ -279,10 +279,10 @@ export class ContainerEngine implements Containers {
     await container.lock.run(async () => {
       const old = container.name;
       if (name === old) throw invalid('Renaming a container with the same name as its current name');
-      allocating(() => this.#parts.containers.reserve(checkedContainerName(name), container.id));
+      allocating(() => this.#core.containers.reserve(checkedContainerName(name), container.id));
       container.updateSpec({ name });
-      this.#parts.containers.releaseName(old);
-      emitContainer(this.#parts.events, container, 'rename', { oldName: `/${old}` });
+      this.#core.containers.releaseName(old);
+      emitContainer(this.#core.events, container, 'rename', { oldName: `/${old}` });
     });
   }
 
@@ -314,8 +314,8 @@ export class ContainerEngine implements Containers {
   }
 
   counters(id: string): ContainerCounters | undefined {
-    const container = this.#parts.containers.get(id);
-    return container && countersOf(this.#parts, container);
+    const container = this.#core.containers.get(id);
+    return container && countersOf(this.#core, container);
   }
 
   withLabel(label: string, value?: string): ContainerSummary[] {
@@ -339,18 +339,18 @@ export class ContainerEngine implements Containers {
   async *logs(idOrName: string, opts: LogOpts, signal?: AbortSignal): AsyncGenerator<LogRecord> {
     const container = this.findWithLogs(idOrName);
     using ended = exitSignalOf(container);
-    const path = this.#parts.rootfs.logPath(container.id);
+    const path = this.#core.rootfs.logPath(container.id);
     const clientSignal = signal ?? new AbortController().signal;
     if (!opts.follow && container.hasProcess) {
       const endSignal = AbortSignal.any([ended.signal, clientSignal]);
-      await firstOutput(path, Date.parse(container.run.startedAt), endSignal, this.#parts.clock);
+      await firstOutput(path, Date.parse(container.run.startedAt), endSignal, this.#core.clock);
     }
     yield* readLog(path, opts, ended.signal, clientSignal);
   }
 
   logPath(container: Container): string {
     const keeps = logOptions(container.spec.hostConfig).driver !== 'none';
-    return keeps ? this.#parts.rootfs.logPath(container.id) : '';
+    return keeps ? this.#core.rootfs.logPath(container.id) : '';
   }
 
   /** Connects to the container's streams. If it is not running, output begins at its next start. */
@@ -368,15 +368,15 @@ export class ContainerEngine implements Containers {
         `container ${container.id} is restarting, wait until the container is running`,
       );
     const attachable = status === 'running' && conmon !== undefined && isAlive(conmon);
-    emitContainer(this.#parts.events, container, 'attach');
-    return container.io.attach(attachable ? this.#parts.runtime.attachPath(container.id) : undefined);
+    emitContainer(this.#core.events, container, 'attach');
+    return container.io.attach(attachable ? this.#core.runtime.attachPath(container.id) : undefined);
   }
 
   resize(idOrName: string, rows: number, columns: number): void {
     const container = this.find(idOrName);
     container.requireRunning();
-    if (!this.#parts.runtime.resize(container.id, rows, columns)) return;
-    emitContainer(this.#parts.events, container, 'resize', { height: String(rows), width: String(columns) });
+    if (!this.#core.runtime.resize(container.id, rows, columns)) return;
+    emitContainer(this.#core.events, container, 'resize', { height: String(rows), width: String(columns) });
   }
 }
 

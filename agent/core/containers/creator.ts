@@ -2,6 +2,7 @@ import { lstatSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
+import type { CoreModules } from '../core-modules.ts';
 import { storedCgroupParent } from '../defaults.ts';
 import type { TaskExtras } from '../engine.ts';
 import { ContainerIo } from '../execs/io.ts';
@@ -22,7 +23,6 @@ import { resolveLinks } from '../networks/links.ts';
 import { publishedPorts } from '../networks/ports.ts';
 import { missingLimitWarnings } from '../oci/missing-limits.ts';
 import { appArmorWarnings } from '../oci/security.ts';
-import type { EngineParts } from '../parts.ts';
 import { checkConflicts, checkUserNamespace } from './conflicts.ts';
 import { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
@@ -40,8 +40,8 @@ import {
 import { checkConfig, commandLine, completedHostConfig, mergedConfig, warningsOf } from './settings.ts';
 import { checkSupported } from './unsupported.ts';
 
-type Parts = Pick<
-  EngineParts,
+type Modules = Pick<
+  CoreModules,
   | 'opts'
   | 'clock'
   | 'random'
@@ -59,10 +59,10 @@ type Parts = Pick<
 
 /** Creates containers without starting them. */
 export class Creator {
-  readonly #parts: Parts;
+  readonly #modules: Modules;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(modules: Modules) {
+    this.#modules = modules;
   }
 
   async create(
@@ -70,14 +70,14 @@ export class Creator {
     request: CreateRequest,
     extras?: TaskExtras,
   ): Promise<{ id: string; warnings: string[] }> {
-    const { containers, random, events, machine } = this.#parts;
+    const { containers, random, events, machine } = this.#modules;
     const isTaken = (word: string): boolean => containers.hasName(word);
     const bare = name ? checkedContainerName(name) : randomName(random, isTaken);
     const id = randomId(random);
     containers.reserve(bare, id);
     try {
       const spec = await this.#spec(id, bare, request, extras);
-      const { platform } = await this.#parts.images.resolve(request.config.Image ?? '');
+      const { platform } = await this.#modules.images.resolve(request.config.Image ?? '');
       const container = await this.#make(spec);
       emitContainer(events, container, 'create');
       const warnings = [
@@ -94,7 +94,7 @@ export class Creator {
 
   /** Loads a stored container. */
   restore(spec: ContainerSpec, run: ContainerRun): Container {
-    const { state, containers } = this.#parts;
+    const { state, containers } = this.#modules;
     const container = new Container(
       { spec, run },
       {
@@ -119,12 +119,12 @@ export class Creator {
     request: CreateRequest,
     extras: TaskExtras | undefined,
   ): Promise<ContainerSpec> {
-    const { machine, clock, opts } = this.#parts;
+    const { machine, clock, opts } = this.#modules;
     const { config: requestedConfig, hostConfig: requestedHostConfig, endpoints } = request;
     checkConfig(requestedConfig, requestedHostConfig, machine);
     checkSupported(request);
     checkConflicts(request);
-    if (userNamespaceOf(request, this.#parts)) checkUserNamespace(requestedHostConfig);
+    if (userNamespaceOf(request, this.#modules)) checkUserNamespace(requestedHostConfig);
     const image = await this.#image(request);
     const merged = mergedConfig(requestedConfig, image.config);
     const hostConfig = completedHostConfig(requestedHostConfig, machine, opts.defaults);
@@ -143,7 +143,7 @@ export class Creator {
       ...commandLine(config),
       mounts: [],
       ...(requestedHostConfig.Links?.length
-        ? { links: resolveLinks(hostConfig, this.#parts.containers) }
+        ? { links: resolveLinks(hostConfig, this.#modules.containers) }
         : {}),
       endpoints: this.#endpoints(hostConfig.NetworkMode ?? 'bridge', endpoints, extras),
       cgroupParent: storedCgroupParent(opts),
@@ -153,7 +153,7 @@ export class Creator {
 
   async #image({ config: { Image }, platform }: CreateRequest): Promise<ImageForContainers> {
     if (!Image) throw invalid('config cannot be empty in order to create a container');
-    const image = await this.#parts.images.resolve(Image);
+    const image = await this.#modules.images.resolve(Image);
     checkPlatform(Image, image.platform, platform);
     return image;
   }
@@ -168,7 +168,11 @@ export class Creator {
     const byName = new Map<string, EndpointRecord>();
     const add = (name: string, config: EndpointConfig | null): void => {
       if (ofCluster.has(name)) return;
-      const [key, endpoint] = endpointOn(name === 'default' ? 'bridge' : name, config, this.#parts.networks);
+      const [key, endpoint] = endpointOn(
+        name === 'default' ? 'bridge' : name,
+        config,
+        this.#modules.networks,
+      );
       byName.set(key, endpoint);
     };
     if (mode.startsWith('container:')) return {};
@@ -181,7 +185,7 @@ export class Creator {
 
   /** Creates the container on disk. A failure leaves nothing behind except new volumes, which Docker keeps too. */
   async #make(planned: ContainerSpec): Promise<Container> {
-    const { rootfs, state } = this.#parts;
+    const { rootfs, state } = this.#modules;
     const mounts = await this.#mounts(planned);
     await this.#findBindSources(mounts);
     const spec = { ...planned, mounts: mounts.map(({ mount }) => mount) };
@@ -199,7 +203,7 @@ export class Creator {
   }
 
   async #mounts({ config, hostConfig }: ContainerSpec): Promise<PlannedMount[]> {
-    const { volumes, containers, images } = this.#parts;
+    const { volumes, containers, images } = this.#modules;
     const ids = new Map<string, string>();
     for (const { Type, Source } of hostConfig.Mounts ?? [])
       if (Type === 'image' && Source) ids.set(Source, (await images.resolve(Source)).id);
@@ -218,14 +222,15 @@ export class Creator {
     for (const { mount, ifMissing } of planned) {
       if (ifMissing === undefined) continue;
       const args = { path: mount.source, create: ifMissing === 'create' };
-      if ((await this.#parts.helpers.probe(subjectOf(mount), args)) === 'missing') throw missingSource(mount);
+      if ((await this.#modules.helpers.probe(subjectOf(mount), args)) === 'missing')
+        throw missingSource(mount);
     }
   }
 
   /** Fills new volumes with the image's files at their mount points. */
   async #copyUp(spec: ContainerSpec, planned: readonly PlannedMount[]): Promise<void> {
     const mounts = planned.filter(({ copyUp }) => copyUp).map(({ mount }) => mount);
-    const { volumes } = this.#parts;
+    const { volumes } = this.#modules;
     try {
       // A volume with options, such as a bind mount or NFS, shows its content only while it is mounted.
       await volumes.use(mounts, spec.id);
@@ -240,7 +245,7 @@ export class Creator {
   }
 
   async #maybeFill(spec: ContainerSpec, mount: MountPoint): Promise<void> {
-    const { rootfs, helpers, volumes, opts } = this.#parts;
+    const { rootfs, helpers, volumes, opts } = this.#modules;
     const { name = '', source, destination } = mount;
     if (isLocalPath(source) && !isEmptyFolder(source)) return;
     const views = join(opts.execRoot, 'v');

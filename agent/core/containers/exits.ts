@@ -1,6 +1,6 @@
+import type { CoreModules } from '../core-modules.ts';
 import { readExit } from '../linux/processes/exit-watch.ts';
 import { isAlive, signalProcess } from '../linux/processes/process.ts';
-import type { EngineParts } from '../parts.ts';
 import { settleBoth } from '../settle-both.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
@@ -8,7 +8,7 @@ import { type ContainerRun, endedAtMs, timestamp } from './record.ts';
 import { restartDelayMs, STOPPED_FOR_SHUTDOWN, shouldRestart } from './restart.ts';
 import type { Starter } from './starter.ts';
 
-type Parts = Pick<EngineParts, 'clock' | 'containers' | 'events' | 'log' | 'runtime'>;
+type UsedCoreModules = Pick<CoreModules, 'clock' | 'containers' | 'events' | 'log' | 'runtime'>;
 
 interface Modules {
   readonly starter: Starter;
@@ -27,26 +27,26 @@ const CHECK_EVERY_MS = 30_000;
 
 /** Handles the end of a container's process: state, cleanup, restart policy and `--rm`. */
 export class ExitHandler implements Disposable {
-  readonly #parts: Parts;
+  readonly #core: UsedCoreModules;
   readonly #modules: Modules;
   #cancelCheck: () => void = () => undefined;
 
-  constructor(parts: Parts, modules: Modules) {
-    this.#parts = parts;
+  constructor(core: UsedCoreModules, modules: Modules) {
+    this.#core = core;
     this.#modules = modules;
   }
 
   /** Periodically checks for containers whose conmon was killed, because no exit file will report their end. */
   watchSupervisors(): void {
-    this.#cancelCheck = this.#parts.clock.timer(CHECK_EVERY_MS, () => {
-      for (const container of this.#parts.containers.all()) this.#checkSupervisor(container);
+    this.#cancelCheck = this.#core.clock.timer(CHECK_EVERY_MS, () => {
+      for (const container of this.#core.containers.all()) this.#checkSupervisor(container);
       this.watchSupervisors();
     });
   }
 
   [Symbol.dispose](): void {
     this.#cancelCheck();
-    for (const container of this.#parts.containers.all()) container.cancelRestart?.();
+    for (const container of this.#core.containers.all()) container.cancelRestart?.();
   }
 
   #checkSupervisor(container: Container): void {
@@ -54,26 +54,26 @@ export class ExitHandler implements Disposable {
     if (!container.hasProcess || conmon === undefined || isAlive(conmon)) return;
     const ending = container.lock.run(async () => {
       if (!container.hasProcess || this.#exitOf(container.id)) return;
-      this.#parts.log.warn('conmon of a container was killed, ending the container', {
+      this.#core.log.warn('conmon of a container was killed, ending the container', {
         container: container.id,
       });
       if (init) signalProcess(init, SIGKILL);
-      await this.handleExit(container, { code: UNKNOWN_EXIT, atMs: this.#parts.clock.wallMs() });
+      await this.handleExit(container, { code: UNKNOWN_EXIT, atMs: this.#core.clock.wallMs() });
     });
     ending.catch((error: unknown) => this.#logFailure(container, error));
   }
 
   #logFailure({ id }: Container, error: unknown): void {
-    this.#parts.log.error('cannot handle the exit of a container', { container: id, err: error });
+    this.#core.log.error('cannot handle the exit of a container', { container: id, err: error });
   }
 
   #exitOf(id: string): { code: number; atMs: number } | undefined {
-    return readExit(this.#parts.runtime.exitFolder, id);
+    return readExit(this.#core.runtime.exitFolder, id);
   }
 
   /** Handles the exit file that conmon wrote for a container. May be called more than once for the same exit. */
   async onExit(id: string): Promise<void> {
-    const container = this.#parts.containers.get(id);
+    const container = this.#core.containers.get(id);
     if (container === undefined) return;
     await container.lock.run(async () => {
       const exit = container.hasProcess ? this.#exitOf(id) : undefined;
@@ -86,7 +86,7 @@ export class ExitHandler implements Disposable {
    * requested. The caller holds the lock.
    */
   async handleExit(container: Container, exit: { code: number; atMs: number }): Promise<void> {
-    const { runtime, events } = this.#parts;
+    const { runtime, events } = this.#core;
     const { starter } = this.#modules;
     container.stopHealth?.();
     container.stopHealth = undefined;
@@ -136,7 +136,7 @@ export class ExitHandler implements Disposable {
     } catch (err) {
       // The container has ended, also if its disk is full or read-only.
       container.setRun(run);
-      this.#parts.log.error('cannot store the exit of a container', { container: container.id, err });
+      this.#core.log.error('cannot store the exit of a container', { container: container.id, err });
     }
   }
 
@@ -149,7 +149,7 @@ export class ExitHandler implements Disposable {
   #scheduleRestart(container: Container, ranMs: number): void {
     const delayMs = restartDelayMs(container.lastRestartDelayMs, ranMs);
     container.lastRestartDelayMs = delayMs;
-    container.cancelRestart = this.#parts.clock.timer(delayMs, () => {
+    container.cancelRestart = this.#core.clock.timer(delayMs, () => {
       container.cancelRestart = undefined;
       container.lock
         .run(() => this.#restart(container))
@@ -158,13 +158,13 @@ export class ExitHandler implements Disposable {
   }
 
   async #restart(container: Container): Promise<void> {
-    if (container.run.status !== 'restarting' || this.#parts.containers.isShuttingDown) return;
+    if (container.run.status !== 'restarting' || this.#core.containers.isShuttingDown) return;
     try {
       container.updateRun({ restartCount: container.run.restartCount + 1 });
       await this.#modules.starter.start(container);
       this.#modules.onStarted(container);
     } catch (error) {
-      this.#parts.log.warn('cannot restart container, retrying', { container: container.id, err: error });
+      this.#core.log.warn('cannot restart container, retrying', { container: container.id, err: error });
       this.startLater(container);
     }
   }

@@ -2,12 +2,12 @@ import { renameSync, rmSync } from 'node:fs';
 import { messageOf } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import type { RunStep } from '../build/steps/step-runner.ts';
-import type { EngineParts } from '../parts.ts';
+import type { CoreModules } from '../core-modules.ts';
 import type { Container } from './container.ts';
 import type { Creator } from './creator.ts';
 import { type ContainerRun, type ContainerSpec, NEW_RUN, timestamp } from './record.ts';
 
-type Parts = Pick<EngineParts, 'clock' | 'containers' | 'log' | 'random' | 'rootfs' | 'state'>;
+type Modules = Pick<CoreModules, 'clock' | 'containers' | 'log' | 'random' | 'rootfs' | 'state'>;
 
 /**
  * Keeps the container of a failed build step, with the step's files, so that users can inspect it (`docker ps -a`,
@@ -18,10 +18,10 @@ export async function keepFailedStep(
   { spec, run }: Container,
   { image, args, upper }: RunStep,
   exitCode: number,
-  { parts, creator }: { readonly parts: Parts; readonly creator: Pick<Creator, 'restore'> },
+  { core, creator }: { readonly core: Modules; readonly creator: Pick<Creator, 'restore'> },
 ): Promise<void> {
   if (image === undefined) return;
-  const { clock, containers, log, random, rootfs, state } = parts;
+  const { clock, containers, log, random, rootfs, state } = core;
   const name = randomName(random, (word) => containers.hasName(word));
   const config = { ...image.config, ...spec.config, Image: image.id, Cmd: args, Entrypoint: null };
   const keptSpec: ContainerSpec = { ...spec, name, imageId: image.id, config };

@@ -1,9 +1,9 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Sandbox } from '../../net/node-network.ts';
+import type { CoreModules } from '../core-modules.ts';
 import { namespaceFile } from '../linux/processes/process.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
 import type { Namespaces } from '../oci/config.ts';
-import type { EngineParts } from '../parts.ts';
 import type { Container } from './container.ts';
 import type { ContainerSet } from './container-set.ts';
 import type { ContainerSpec } from './record.ts';
@@ -17,7 +17,7 @@ export function containerToJoin(mode: string | undefined, containers: ContainerS
 /** Returns the user namespace of a container; undefined if it uses the host's. */
 export function userNamespaceOf(
   { hostConfig }: Pick<ContainerSpec, 'hostConfig'>,
-  { userNamespace }: Pick<EngineParts, 'userNamespace'>,
+  { userNamespace }: Pick<CoreModules, 'userNamespace'>,
 ): UserNamespace | undefined {
   return hostConfig.UsernsMode === 'host' ? undefined : userNamespace;
 }

@@ -1,12 +1,12 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import type { CoreModules } from '../core-modules.ts';
 import type { Execs } from '../execs/execs.ts';
-import type { EngineParts } from '../parts.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import { imagesOf } from './record.ts';
 import type { Starter } from './starter.ts';
 
-type Parts = Pick<EngineParts, 'containers' | 'events' | 'log' | 'rootfs' | 'state' | 'volumes'>;
+type Modules = Pick<CoreModules, 'containers' | 'events' | 'log' | 'rootfs' | 'state' | 'volumes'>;
 
 interface RemoverModules {
   readonly execs: Pick<Execs, 'forget'>;
@@ -15,19 +15,19 @@ interface RemoverModules {
 
 /** Removes stopped containers with their files and anonymous volumes. */
 export class Remover implements AsyncDisposable {
-  readonly #parts: Parts;
+  readonly #core: Modules;
   readonly #underway = new Set<Promise<void>>();
   readonly #modules: RemoverModules;
 
-  constructor(parts: Parts, modules: RemoverModules) {
-    this.#parts = parts;
+  constructor(core: Modules, modules: RemoverModules) {
+    this.#core = core;
     this.#modules = modules;
   }
 
   /** Removes a container. Does nothing if `--rm` has removed it in the meantime. */
   async remove(container: Container, volumes: boolean): Promise<void> {
     await container.lock.run(async () => {
-      if (this.#parts.containers.get(container.id) !== container) return;
+      if (this.#core.containers.get(container.id) !== container) return;
       if (container.isRunning)
         throw new ShoalError(
           'CONFLICT',
@@ -39,7 +39,7 @@ export class Remover implements AsyncDisposable {
 
   /** Like `remove`, for callers that hold the container's lock. */
   async removeLocked(container: Container, volumes: boolean): Promise<void> {
-    const { containers, events, rootfs, state } = this.#parts;
+    const { containers, events, rootfs, state } = this.#core;
     const { id, mounts } = container.spec;
     container.setRun({ ...container.run, status: 'removing' });
     this.#modules.execs.forget(container);
@@ -59,7 +59,7 @@ export class Remover implements AsyncDisposable {
   #inBackground(work: Promise<void>): void {
     const noted = work
       .catch((error: unknown) =>
-        this.#parts.log.error('cannot delete the files of a removed container', { err: error }),
+        this.#core.log.error('cannot delete the files of a removed container', { err: error }),
       )
       .finally(() => this.#underway.delete(noted));
     this.#underway.add(noted);
@@ -71,7 +71,7 @@ export class Remover implements AsyncDisposable {
 
   /** Keeps the volume if another container uses it too (`--volumes-from`). */
   async #removeVolume(name: string): Promise<void> {
-    const { volumes, log } = this.#parts;
+    const { volumes, log } = this.#core;
     try {
       if (volumes.users(name).length === 0) await volumes.remove(name, true);
     } catch (error) {

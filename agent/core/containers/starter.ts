@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type FailureCode, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Sandbox, SandboxRequest } from '../../net/node-network.ts';
+import type { CoreModules } from '../core-modules.ts';
 import { resolverOf, storedCgroupParent } from '../defaults.ts';
 import type { ClusterAttachment } from '../engine.ts';
 import { STARTING } from '../execs/health-state.ts';
@@ -27,7 +28,6 @@ import { publishedPorts } from '../networks/ports.ts';
 import { setsNdots } from '../networks/resolv-conf.ts';
 import { SandboxCloser } from '../networks/sandbox-closer.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
-import type { EngineParts } from '../parts.ts';
 import { settleBoth } from '../settle-both.ts';
 import type { BundleWriter } from './bundle.ts';
 import { cgroupPath } from './bundle.ts';
@@ -42,8 +42,8 @@ const SIGKILL = 9;
 const OTHER = 128;
 const END_WAIT_MS_MAX = 10_000;
 
-export type StarterParts = Pick<
-  EngineParts,
+export type StarterModules = Pick<
+  CoreModules,
   | 'opts'
   | 'clock'
   | 'log'
@@ -58,18 +58,18 @@ export type StarterParts = Pick<
   | 'spawner'
   | 'userNamespace'
   | 'volumes'
-> & { readonly rootfs: Pick<EngineParts['rootfs'], 'mount' | 'mountImage' | 'logPath'> };
+> & { readonly rootfs: Pick<CoreModules['rootfs'], 'mount' | 'mountImage' | 'logPath'> };
 
 /** Starts containers, and releases their resources after they have ended. */
 export class Starter implements AsyncDisposable {
-  readonly #parts: StarterParts;
+  readonly #core: StarterModules;
   readonly #bundles: BundleWriter;
   readonly #closer: SandboxCloser;
 
-  constructor(parts: StarterParts, modules: { bundles: BundleWriter }) {
-    this.#parts = parts;
+  constructor(core: StarterModules, modules: { bundles: BundleWriter }) {
+    this.#core = core;
     this.#bundles = modules.bundles;
-    this.#closer = new SandboxCloser(parts);
+    this.#closer = new SandboxCloser(core);
   }
 
   /** Waits for networks that are still being removed. */
@@ -96,14 +96,14 @@ export class Starter implements AsyncDisposable {
   }
 
   async #startOrThrow(container: Container, files: readonly MemoryFile[]): Promise<void> {
-    const { runtime, rootfs, cgroupMoves, networks, helpers, volumes } = this.#parts;
+    const { runtime, rootfs, cgroupMoves, networks, helpers, volumes } = this.#core;
     cgroupMoves.prepareMove();
     const attachments = await this.#resolveSettings(container);
     const { spec } = container;
     const bundle = runtime.bundle(spec.id);
     if (existsSync(bundle)) runtime.forget(spec.id);
     mkdirSync(join(bundle, 'rootfs'), { recursive: true, mode: 0o700 });
-    const users = userNamespaceOf(spec, this.#parts);
+    const users = userNamespaceOf(spec, this.#core);
     if (users) allowTraversal(bundle, users.root.gid);
     await volumes.use(spec.mounts, spec.id);
     const sources = await prepareSources(spec.mounts, runtime.mountsFolder(spec.id), {
@@ -126,7 +126,7 @@ export class Starter implements AsyncDisposable {
   }
 
   async #startProcess(container: Container): Promise<void> {
-    const { runtime, events } = this.#parts;
+    const { runtime, events } = this.#core;
     runtime.start(container.id);
     emitContainer(events, container, 'start');
     // The container's mount namespace keeps its file systems. Unmounting them on the host keeps the mount table short;
@@ -141,7 +141,7 @@ export class Starter implements AsyncDisposable {
    * engine. Returns the container's addresses on networks of the cluster.
    */
   async #resolveSettings(container: Container): Promise<readonly ClusterAttachment[]> {
-    const { networks, attachable, opts } = this.#parts;
+    const { networks, attachable, opts } = this.#core;
     const { id, endpoints: before, cgroupParent = '' } = container.spec;
     const resolved = await resolveEndpoints(container.spec, networks, async (request) => {
       await this.#closer.closed(id);
@@ -152,7 +152,7 @@ export class Starter implements AsyncDisposable {
     return resolved.attachments;
   }
 
-  #supervision(spec: ContainerSpec): Parameters<EngineParts['runtime']['create']>[0] {
+  #supervision(spec: ContainerSpec): Parameters<CoreModules['runtime']['create']>[0] {
     const { id, path, config, hostConfig } = spec;
     const keepsLog = logOptions(hostConfig).driver !== 'none';
     return {
@@ -161,8 +161,8 @@ export class Starter implements AsyncDisposable {
       terminal: config.Tty ?? false,
       stdin: config.OpenStdin ?? false,
       leaveStdinOpen: !config.StdinOnce,
-      mapped: userNamespaceOf(spec, this.#parts) !== undefined,
-      ...(keepsLog ? { logPath: this.#parts.rootfs.logPath(id) } : {}),
+      mapped: userNamespaceOf(spec, this.#core) !== undefined,
+      ...(keepsLog ? { logPath: this.#core.rootfs.logPath(id) } : {}),
     };
   }
 
@@ -184,7 +184,7 @@ export class Starter implements AsyncDisposable {
       init,
       ...(conmon ? { conmon } : {}),
       ...(sandbox ? { sandbox } : {}),
-      startedAt: timestamp(this.#parts.clock.wallMs()),
+      startedAt: timestamp(this.#core.clock.wallMs()),
       exitCode: 0,
       error: '',
       oomKilled: false,
@@ -193,21 +193,21 @@ export class Starter implements AsyncDisposable {
   }
 
   async #openSandbox(spec: ContainerSpec, attachments: readonly ClusterAttachment[]): Promise<Sandbox> {
-    const { net, networks } = this.#parts;
+    const { net, networks } = this.#core;
     await this.#closer.closed(spec.id);
     for (const { networkId } of Object.values(spec.endpoints)) {
       const network = networks.get(networkId);
       if (network !== undefined) await networks.ensure(network);
     }
-    using newNetwork = await userNamespaceOf(spec, this.#parts)?.newNetwork(this.#parts.spawner);
-    const request = sandboxRequest(spec, attachments, this.#parts);
+    using newNetwork = await userNamespaceOf(spec, this.#core)?.newNetwork(this.#core.spawner);
+    const request = sandboxRequest(spec, attachments, this.#core);
     const sandbox = await net.openSandbox(newNetwork ? { ...request, namespace: newNetwork.path } : request);
     for (const { networkId } of sandbox.attachments) this.#networkEvent('connect', networkId, spec);
     return sandbox;
   }
 
   #networkEvent(action: 'connect' | 'disconnect', networkId: string, spec: ContainerSpec): void {
-    const { networks, events } = this.#parts;
+    const { networks, events } = this.#core;
     const [name] = Object.entries(spec.endpoints).find(([, on]) => on.networkId === networkId) ?? [];
     if (name === undefined) return;
     const type = networks.get(networkId)?.driver ?? 'overlay';
@@ -220,18 +220,18 @@ export class Starter implements AsyncDisposable {
   }
 
   async #undo(container: Container): Promise<void> {
-    const init = this.#parts.runtime.initOf(container.id);
+    const init = this.#core.runtime.initOf(container.id);
     if (init) signalPid(init.pid, SIGKILL);
     container.io.finish();
     // The kernel writes the whole file system of the writable layer to its disk. The next step reports a failure.
-    await unmountIfMountedAsync(join(this.#parts.runtime.bundle(container.id), 'rootfs')).catch(
+    await unmountIfMountedAsync(join(this.#core.runtime.bundle(container.id), 'rootfs')).catch(
       () => undefined,
     );
     await this.releaseResources(container);
   }
 
   cgroup(spec: ContainerSpec): Cgroup {
-    const { opts, cgroups, clock } = this.#parts;
+    const { opts, cgroups, clock } = this.#core;
     return new Cgroup({ layout: cgroups, path: cgroupPath(opts, spec) }, { clock });
   }
 
@@ -241,7 +241,7 @@ export class Starter implements AsyncDisposable {
    */
   async releaseResources(container: Container, sandbox = container.run.sandbox): Promise<void> {
     const { spec } = container;
-    const { runtime, volumes, log } = this.#parts;
+    const { runtime, volumes, log } = this.#core;
     const steps: readonly [string, () => Promise<void> | void][] = [
       ['processes', () => this.#killAll(spec)],
       ['control group', () => this.cgroup(spec).remove()],
@@ -265,7 +265,7 @@ export class Starter implements AsyncDisposable {
 
   /** Kills the remaining processes of the control group and waits until conmon has ended. */
   async #killAll(spec: ContainerSpec): Promise<void> {
-    const { runtime, clock } = this.#parts;
+    const { runtime, clock } = this.#core;
     const group = this.cgroup(spec);
     const conmon = runtime.conmonOf(spec.id);
     const deadline = clock.monotonicMs() + END_WAIT_MS_MAX;
@@ -289,7 +289,7 @@ function allowTraversal(bundle: string, gid: number): void {
 function sandboxRequest(
   spec: ContainerSpec,
   attached: readonly ClusterAttachment[],
-  { networks, opts }: { networks: Pick<LocalNetworks, 'get'>; opts: Pick<EngineParts['opts'], 'defaults'> },
+  { networks, opts }: { networks: Pick<LocalNetworks, 'get'>; opts: Pick<CoreModules['opts'], 'defaults'> },
 ): SandboxRequest {
   const { config, hostConfig, endpoints, extras } = spec;
   const { Dns: dns, DnsOptions: dnsOptions } = resolverOf(hostConfig, opts.defaults);

@@ -1,12 +1,12 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { RunStep, StepResult, StepRunner } from '../build/steps/step-runner.ts';
+import type { CoreModules } from '../core-modules.ts';
 import { EventBus } from '../events.ts';
 import { ContainerIo } from '../execs/io.ts';
 import { mappedLayers, mountOverlayAsync } from '../linux/files/overlay.ts';
 import { readExit } from '../linux/processes/exit-watch.ts';
 import { signalProcess } from '../linux/processes/process.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
-import type { EngineParts } from '../parts.ts';
 import { BundleWriter } from './bundle.ts';
 import { checkUserNamespace } from './conflicts.ts';
 import { Container, type ContainerStorage } from './container.ts';
@@ -30,11 +30,11 @@ const FORGETFUL: ContainerStorage = {
 
 /** Runs build steps as unlisted containers that are not stored. Only those of failed steps are kept. */
 export class StepRuns implements StepRunner {
-  readonly #parts: EngineParts;
+  readonly #core: CoreModules;
   readonly #creator: Pick<Creator, 'restore'>;
 
-  constructor(parts: EngineParts, modules: { creator: Pick<Creator, 'restore'> }) {
-    this.#parts = parts;
+  constructor(core: CoreModules, modules: { creator: Pick<Creator, 'restore'> }) {
+    this.#core = core;
     this.#creator = modules.creator;
   }
 
@@ -43,7 +43,7 @@ export class StepRuns implements StepRunner {
     const container = this.#container(step);
     const result = await this.#run(step, container);
     if (result.exitCode !== 0)
-      await keepFailedStep(container, step, result.exitCode, { parts: this.#parts, creator: this.#creator });
+      await keepFailedStep(container, step, result.exitCode, { core: this.#core, creator: this.#creator });
     return result;
   }
 
@@ -70,7 +70,7 @@ export class StepRuns implements StepRunner {
   }
 
   async #exitCode(id: string): Promise<number> {
-    const { runtime, clock } = this.#parts;
+    const { runtime, clock } = this.#core;
     for (let tries = 0; tries < EXIT_CODE_TRIES_MAX; tries += 1) {
       const exit = readExit(runtime.exitFolder, id);
       if (exit) return exit.code;
@@ -88,11 +88,11 @@ export class StepRuns implements StepRunner {
   }
 
   #spec(step: RunStep): ContainerSpec {
-    const { machine, clock, networks } = this.#parts;
+    const { machine, clock, networks } = this.#core;
     const [path = '', ...args] = step.args;
     const NetworkMode = step.network === '' || step.network === 'default' ? 'bridge' : step.network;
     const LogConfig = { Type: 'none' };
-    if (this.#parts.userNamespace) checkUserNamespace({ NetworkMode });
+    if (this.#core.userNamespace) checkUserNamespace({ NetworkMode });
     const record = /^container:/.test(NetworkMode) ? undefined : networks.find(NetworkMode);
     return {
       id: step.id,
@@ -116,14 +116,14 @@ export class StepRuns implements StepRunner {
 
   /** Returns a starter that uses the step's folders as root file system and emits no events. */
   #starter({ lowers, upper, work }: RunStep): Starter {
-    const layers = { lowers: [...lowers, this.#parts.rootfs.mountPoints], writable: { upper, work } };
+    const layers = { lowers: [...lowers, this.#core.rootfs.mountPoints], writable: { upper, work } };
     const rootfs = {
       mount: (_id: string, _image: string, target: string, users?: UserNamespace) =>
         mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target),
       mountImage: () => undefined,
       logPath: () => '',
     };
-    const parts = { ...this.#parts, rootfs, events: new EventBus(this.#parts) };
-    return new Starter(parts, { bundles: new BundleWriter(parts) });
+    const core = { ...this.#core, rootfs, events: new EventBus(this.#core) };
+    return new Starter(core, { bundles: new BundleWriter(core) });
   }
 }

@@ -1,9 +1,9 @@
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
+import type { CoreModules } from '../core-modules.ts';
 import { changeLimits, type LimitChanges } from '../linux/cgroups/cgroup-update.ts';
 import type { Machine } from '../linux/machine.ts';
 import { missingLimitWarnings, withoutMissingLimits } from '../oci/missing-limits.ts';
 import { cpuBandwidth } from '../oci/resources.ts';
-import type { EngineParts } from '../parts.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import type { HostConfig } from './container-types.ts';
@@ -29,21 +29,21 @@ export type HostConfigChanges = Pick<
 
 /** Changes limits and restart policies of containers, running or not. */
 export class Updater {
-  readonly #parts: Pick<EngineParts, 'containers' | 'events' | 'machine'>;
+  readonly #core: Pick<CoreModules, 'containers' | 'events' | 'machine'>;
   readonly #starter: Pick<Starter, 'cgroup'>;
 
   constructor(
-    parts: Pick<EngineParts, 'containers' | 'events' | 'machine'>,
+    core: Pick<CoreModules, 'containers' | 'events' | 'machine'>,
     modules: { starter: Pick<Starter, 'cgroup'> },
   ) {
-    this.#parts = parts;
+    this.#core = core;
     this.#starter = modules.starter;
   }
 
   /** Applies the changes. Returns warnings about settings that this machine does not support. */
   async update(idOrName: string, requested: HostConfigChanges): Promise<string[]> {
-    const container = this.#parts.containers.find(idOrName);
-    const { machine } = this.#parts;
+    const container = this.#core.containers.find(idOrName);
+    const { machine } = this.#core;
     const changes = withoutUnset(withoutMissingLimits(requested, machine), machine);
     await container.lock.run(async () => {
       const before = container.spec.hostConfig;
@@ -52,7 +52,7 @@ export class Updater {
       if (container.hasProcess)
         changeLimits(this.#starter.cgroup(container.spec), limitsOf(changes, machine));
       container.updateSpec({ hostConfig });
-      emitContainer(this.#parts.events, container, 'update');
+      emitContainer(this.#core.events, container, 'update');
     });
     return [
       ...missingLimitWarnings(requested, machine),
@@ -83,7 +83,7 @@ export class Updater {
       );
     const conflict = bandwidthConflict(before, changes);
     if (conflict) throw cannotUpdate(id, conflict);
-    checkResources(after, this.#parts.machine);
+    checkResources(after, this.#core.machine);
   }
 }
 

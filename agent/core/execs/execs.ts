@@ -5,6 +5,7 @@ import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import { userNamespaceOf } from '../containers/namespaces.ts';
+import type { CoreModules } from '../core-modules.ts';
 import { localAccountsOf } from '../files/accounts.ts';
 import { type ExecProcess, startExec } from '../linux/processes/exec-process.ts';
 import { rootOf, signalProcess } from '../linux/processes/process.ts';
@@ -19,7 +20,6 @@ import { capabilitySets, hasNoNewPrivileges, mergeEnv, ociUser, processEnv } fro
 import { rlimitsOf } from '../oci/resources.ts';
 import type { OciProcess } from '../oci/types.ts';
 import { type Accounts, resolveUser } from '../oci/user.ts';
-import type { EngineParts } from '../parts.ts';
 import { cgroupOf } from './usage.ts';
 
 /** The settings of a command to run in a container (POST /containers/{id}/exec). */
@@ -59,8 +59,8 @@ const KILL_WAIT_MS = 1_000;
 /** Number of ended commands that the engine still knows. Docker forgets them after some minutes instead. */
 const ENDED_KEPT = 256;
 
-type Parts = Pick<
-  EngineParts,
+type Modules = Pick<
+  CoreModules,
   | 'opts'
   | 'machine'
   | 'cgroups'
@@ -77,24 +77,24 @@ type Parts = Pick<
 
 /** Creates and runs commands in running containers. */
 export class Execs {
-  readonly #parts: Parts;
+  readonly #core: Modules;
   readonly #byId = new Map<string, Exec>();
   readonly #ended: string[] = [];
   readonly #hostnameOf: (container: Container) => string;
 
-  constructor(parts: Parts, modules: { hostnameOf: (container: Container) => string }) {
-    this.#parts = parts;
+  constructor(core: Modules, modules: { hostnameOf: (container: Container) => string }) {
+    this.#core = core;
     this.#hostnameOf = modules.hostnameOf;
   }
 
   create(idOrName: string, config: ExecConfig): Exec {
-    const container = this.#parts.containers.find(idOrName);
+    const container = this.#core.containers.find(idOrName);
     checkAcceptsExec(container);
     if (config.cmd.length === 0) throw invalid('No exec command specified');
-    const exec: Exec = { id: randomId(this.#parts.random), container, config, started: false };
+    const exec: Exec = { id: randomId(this.#core.random), container, config, started: false };
     this.#byId.set(exec.id, exec);
     // The start of the command will move a process into the container's control group.
-    this.#parts.cgroupMoves.prepareMove();
+    this.#core.cgroupMoves.prepareMove();
     container.execs.add(exec.id);
     this.#emit(exec, `exec_create: ${config.cmd.join(' ')}`);
     return exec;
@@ -157,8 +157,8 @@ export class Execs {
     outputBytesMax: number,
     signal: AbortSignal,
   ): Promise<{ exitCode: number; output: string }> {
-    const { clock, random } = this.#parts;
-    const family = new ProcessFamily({ group: cgroupOf(this.#parts, container), clock, random });
+    const { clock, random } = this.#core;
+    const family = new ProcessFamily({ group: cgroupOf(this.#core, container), clock, random });
     const exec = this.create(container.id, {
       cmd,
       attachStdout: true,
@@ -183,14 +183,14 @@ export class Execs {
     await family.killAll();
     // The command may have changed its mark.
     if (process.process) signalProcess(process.process, SIGKILL);
-    const cancel = this.#parts.clock.timer(KILL_WAIT_MS, () => {
+    const cancel = this.#core.clock.timer(KILL_WAIT_MS, () => {
       for (const stream of [process.stdout, process.stderr]) stream?.destroy();
     });
     await output.finally(cancel);
   }
 
   async #run(exec: Exec, signal: AbortSignal | undefined): Promise<ExecProcess> {
-    const { runtime, spawner, clock, opts } = this.#parts;
+    const { runtime, spawner, clock, opts } = this.#core;
     const { attachStdin, attachStdout, attachStderr } = exec.config;
     const process = this.#process(exec, await this.#accountsOf(exec.container));
     // The engine may have stopped meanwhile.
@@ -207,19 +207,19 @@ export class Execs {
         stdout: attachStdout ?? false,
         stderr: attachStderr ?? false,
       },
-      { runtime, spawner, clock, group: cgroupOf(this.#parts, exec.container) },
+      { runtime, spawner, clock, group: cgroupOf(this.#core, exec.container) },
     );
   }
 
   async #accountsOf({ name, run }: Container): Promise<Accounts> {
     const pid = run.init?.pid ?? 0;
     const subject = `/etc/passwd or /etc/group in container ${name}`;
-    return localAccountsOf(pid) ?? (await this.#parts.helpers.run(subject, 'accounts', rootOf(pid)));
+    return localAccountsOf(pid) ?? (await this.#core.helpers.run(subject, 'accounts', rootOf(pid)));
   }
 
   /** Returns the host uid and gid of a process in a user namespace; undefined without one. */
   #ownerOf({ user }: OciProcess, { spec }: Container): { uid: number; gid: number } | undefined {
-    const maps = userNamespaceOf(spec, this.#parts)?.maps;
+    const maps = userNamespaceOf(spec, this.#core)?.maps;
     const uid = maps && toHostId(maps.users, user.uid);
     const gid = maps && toHostId(maps.groups, user.gid);
     return uid === undefined || gid === undefined ? undefined : { uid, gid };
@@ -227,9 +227,9 @@ export class Execs {
 
   #process({ container, config: execConfig }: Exec, accounts: Accounts): OciProcess {
     const { config, hostConfig } = container.spec;
-    const { machine } = this.#parts;
+    const { machine } = this.#core;
     const user = resolveUser(execConfig.user || config.User || '', hostConfig.GroupAdd ?? [], accounts);
-    const fromLinks = linkVariables(container.name, runningLinks(container.spec, this.#parts.containers));
+    const fromLinks = linkVariables(container.name, runningLinks(container.spec, this.#core.containers));
     const env = new Map(
       processEnv(
         { ...config, Env: [...fromLinks, ...(config.Env ?? [])] },
@@ -243,7 +243,7 @@ export class Execs {
       ? CAPABILITIES.map((name) => `CAP_${name}`)
       : requestedCapabilities(hostConfig);
     const [height = 0, width = 0] = execConfig.consoleSize ?? [];
-    const mapped = userNamespaceOf(container.spec, this.#parts) !== undefined;
+    const mapped = userNamespaceOf(container.spec, this.#core) !== undefined;
     const Ulimits = withMark(hostConfig.Ulimits ?? [], execConfig.mark);
     const rlimits = rlimitsOf({ Ulimits }, machine, { mapped });
     return {
@@ -260,7 +260,7 @@ export class Execs {
   }
 
   #emit(exec: Exec, action: string, extra: Readonly<Record<string, string>> = {}): void {
-    emitContainer(this.#parts.events, exec.container, action, { ...extra, execID: exec.id });
+    emitContainer(this.#core.events, exec.container, action, { ...extra, execID: exec.id });
   }
 }
 

@@ -1,5 +1,6 @@
 import { cgroupPath } from '../containers/bundle.ts';
 import type { Container } from '../containers/container.ts';
+import type { CoreModules } from '../core-modules.ts';
 import type { ContainerCounters } from '../engine.ts';
 import { Cgroup } from '../linux/cgroups/cgroup.ts';
 import { type CgroupStats, readCgroupStats } from '../linux/cgroups/cgroup-stats.ts';
@@ -9,7 +10,6 @@ import {
   readConnections,
   readInterfaceStats,
 } from '../linux/net/net-stats.ts';
-import type { EngineParts } from '../parts.ts';
 
 /** Resource usage of a running container since its start. */
 export interface ContainerUsage {
@@ -20,7 +20,7 @@ export interface ContainerUsage {
 }
 
 export function cgroupOf(
-  { opts, cgroups, clock }: Pick<EngineParts, 'opts' | 'cgroups' | 'clock'>,
+  { opts, cgroups, clock }: Pick<CoreModules, 'opts' | 'cgroups' | 'clock'>,
   { spec }: Container,
 ): Cgroup {
   return new Cgroup({ layout: cgroups, path: cgroupPath(opts, spec) }, { clock });
@@ -28,13 +28,13 @@ export function cgroupOf(
 
 /** Returns undefined if the container has no process. */
 export function usageOf(
-  parts: Pick<EngineParts, 'opts' | 'cgroups' | 'clock'>,
+  modules: Pick<CoreModules, 'opts' | 'cgroups' | 'clock'>,
   container: Container,
 ): ContainerUsage | undefined {
   const { init } = container.run;
   if (!container.hasProcess || init === undefined) return undefined;
   return {
-    group: readCgroupStats(cgroupOf(parts, container)),
+    group: readCgroupStats(cgroupOf(modules, container)),
     interfaces: readInterfaceStats(init.pid),
     machineCpuNs: machineCpuNs(),
   };
@@ -42,12 +42,12 @@ export function usageOf(
 
 /** Returns undefined if the container has no process. */
 export function countersOf(
-  parts: Pick<EngineParts, 'opts' | 'cgroups' | 'clock'>,
+  modules: Pick<CoreModules, 'opts' | 'cgroups' | 'clock'>,
   container: Container,
 ): ContainerCounters | undefined {
   const { init } = container.run;
   if (!container.hasProcess || init === undefined) return undefined;
-  const { cpu, memory } = readCgroupStats(cgroupOf(parts, container));
+  const { cpu, memory } = readCgroupStats(cgroupOf(modules, container));
   const droppable = memory.stats['total_inactive_file'] ?? memory.stats['inactive_file'] ?? 0;
   const connections =
     container.spec.hostConfig.NetworkMode === 'host' ? undefined : readConnections(init.pid);

@@ -6,18 +6,18 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
 import { userNamespaceOf } from '../containers/namespaces.ts';
+import type { CoreModules } from '../core-modules.ts';
 import { chunksOf } from '../image/blobs.ts';
 import { removeMountFolder, unmountIfMountedAsync } from '../linux/files/mounts.ts';
 import { freeingBuffers } from '../linux/memory.ts';
 import { randomId } from '../names.ts';
-import type { EngineParts } from '../parts.ts';
 import type { PathStat } from './archive-entries.ts';
 import type { ContainerView, ENDED } from './helpers/container-view.ts';
 import type { FileChange } from './helpers/copy-jobs.ts';
 import { wholeSources } from './mount-sources.ts';
 
-type Parts = Pick<
-  EngineParts,
+type Modules = Pick<
+  CoreModules,
   'opts' | 'containers' | 'events' | 'helpers' | 'random' | 'rootfs' | 'userNamespace' | 'volumes'
 >;
 
@@ -29,21 +29,21 @@ const END_MS_MAX = 60_000;
 
 /** Copies files into and out of containers, and lists their changes. Helper processes do the work. */
 export class ContainerFiles {
-  readonly #parts: Parts;
+  readonly #modules: Modules;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(modules: Modules) {
+    this.#modules = modules;
   }
 
   async changes(idOrName: string): Promise<FileChange[]> {
-    const { containers, helpers, rootfs } = this.#parts;
+    const { containers, helpers, rootfs } = this.#modules;
     const { spec } = containers.find(idOrName);
     const layers = { upper: rootfs.upper(spec.id), lowers: rootfs.layers(spec.imageId) };
     return await helpers.run(`changes of container ${idOrName}`, 'changes', layers);
   }
 
   async stat(idOrName: string, path: string): Promise<PathStat> {
-    const { containers, helpers } = this.#parts;
+    const { containers, helpers } = this.#modules;
     const container = containers.find(idOrName);
     return await this.#inView(container, idOrName, path, (subject, args) =>
       helpers.run(subject, 'stat', args),
@@ -52,7 +52,7 @@ export class ContainerFiles {
 
   /** Returns the tar archive of a path and the metadata of the path. */
   async read(idOrName: string, path: string): Promise<{ stat: PathStat; archive: AsyncIterable<Buffer> }> {
-    const { containers, events, helpers } = this.#parts;
+    const { containers, events, helpers } = this.#modules;
     const container = containers.find(idOrName);
     const { result: stat, archive } = await this.#throughFile((file) =>
       this.#inView(container, idOrName, path, (subject, args) =>
@@ -65,7 +65,7 @@ export class ContainerFiles {
 
   /** Returns the tar archive of a container's root file system, without its mounts. */
   async export(idOrName: string): Promise<AsyncIterable<Buffer>> {
-    const { containers, events, helpers, rootfs } = this.#parts;
+    const { containers, events, helpers, rootfs } = this.#modules;
     const container = containers.find(idOrName);
     const { id, imageId } = container.spec;
     const { archive } = await this.#throughFile((file) =>
@@ -87,10 +87,10 @@ export class ContainerFiles {
     archive: AsyncIterable<Uint8Array>,
     { keepKinds, toUser = false }: { keepKinds: boolean; toUser?: boolean },
   ): Promise<void> {
-    const { containers, events, helpers } = this.#parts;
+    const { containers, events, helpers } = this.#modules;
     const container = containers.find(idOrName);
     const { config, hostConfig, mounts } = container.spec;
-    const users = userNamespaceOf(container.spec, this.#parts);
+    const users = userNamespaceOf(container.spec, this.#modules);
     const opts = {
       file: this.#temporary(),
       keepKinds,
@@ -124,19 +124,19 @@ export class ContainerFiles {
   }
 
   #temporary(): string {
-    const folder = join(this.#parts.opts.dataRoot, 'tmp');
+    const folder = join(this.#modules.opts.dataRoot, 'tmp');
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    return join(folder, randomId(this.#parts.random));
+    return join(folder, randomId(this.#modules.random));
   }
 
   #view(): string {
-    return join(this.#parts.opts.execRoot, 'v', randomId(this.#parts.random).slice(0, 16));
+    return join(this.#modules.opts.execRoot, 'v', randomId(this.#modules.random).slice(0, 16));
   }
 
   /** Runs a job on the container's file system as its processes see it. `name`: as the client called it. */
   async #inView<T>(container: Container, name: string, path: string, job: ViewJob<T>): Promise<T> {
     const { init } = container.run;
-    const idMaps = userNamespaceOf(container.spec, this.#parts)?.maps;
+    const idMaps = userNamespaceOf(container.spec, this.#modules)?.maps;
     const run = (files: ContainerView['files']): Promise<T | typeof ENDED> =>
       job(`${path} in container ${name}`, { view: { container: name, idMaps, files }, path });
     const result =
@@ -157,8 +157,8 @@ export class ContainerFiles {
     { spec }: Container,
     work: (files: ContainerView['files']) => Promise<T>,
   ): Promise<T> {
-    const { rootfs, volumes } = this.#parts;
-    const users = userNamespaceOf(spec, this.#parts);
+    const { rootfs, volumes } = this.#modules;
+    const users = userNamespaceOf(spec, this.#modules);
     const folder = this.#view();
     const target = join(folder, 'rootfs');
     mkdirSync(target, { recursive: true });

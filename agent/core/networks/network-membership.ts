@@ -3,8 +3,8 @@ import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
 import type { BundleWriter } from '../containers/bundle.ts';
 import type { Container } from '../containers/container.ts';
 import type { EndpointConfig } from '../containers/container-types.ts';
+import type { CoreModules } from '../core-modules.ts';
 import type { ClusterNetworkRequest } from '../engine.ts';
-import type { EngineParts } from '../parts.ts';
 import {
   clusterRequest,
   type RequestedAddresses,
@@ -14,7 +14,7 @@ import {
 import { linkNames } from './links.ts';
 import type { NetworkRecord } from './network-record.ts';
 
-type Parts = Pick<EngineParts, 'attachable' | 'containers' | 'events' | 'net' | 'networks'>;
+type Modules = Pick<CoreModules, 'attachable' | 'containers' | 'events' | 'net' | 'networks'>;
 
 /** The driver of the cluster's networks. */
 const OVERLAY = 'overlay';
@@ -32,17 +32,17 @@ export interface AttachedContainer {
 
 /** Connects containers to networks and disconnects them. */
 export class NetworkMembership {
-  readonly #parts: Parts;
+  readonly #core: Modules;
   readonly #bundles: Pick<BundleWriter, 'writeEtcFiles'>;
 
-  constructor(parts: Parts, modules: { bundles: Pick<BundleWriter, 'writeEtcFiles'> }) {
-    this.#parts = parts;
+  constructor(core: Modules, modules: { bundles: Pick<BundleWriter, 'writeEtcFiles'> }) {
+    this.#core = core;
     this.#bundles = modules.bundles;
   }
 
   /** Returns the containers that currently have an address on a network. */
   members(networkId: string): { container: Container; attachment: AttachmentInfo }[] {
-    return this.#parts.containers.all().flatMap((container) => {
+    return this.#core.containers.all().flatMap((container) => {
       const attachments = container.run.sandbox?.attachments ?? [];
       return attachments
         .filter((attachment) => attachment.networkId === networkId)
@@ -52,7 +52,7 @@ export class NetworkMembership {
 
   /** Returns the running containers outside services on networks of the cluster. */
   attachedToCluster(): AttachedContainer[] {
-    return this.#parts.containers.all().flatMap(clusterAttachments);
+    return this.#core.containers.all().flatMap(clusterAttachments);
   }
 
   /**
@@ -60,7 +60,7 @@ export class NetworkMembership {
    * or be removed meanwhile. Throws the first failure after all containers were tried.
    */
   async leaveCluster(): Promise<void> {
-    const attached = this.#parts.containers.all().filter((one) => clusterAttachments(one).length > 0);
+    const attached = this.#core.containers.all().filter((one) => clusterAttachments(one).length > 0);
     const results = await Promise.allSettled(
       attached.map((container) => container.lock.run(() => this.#detachFromCluster(container))),
     );
@@ -69,14 +69,14 @@ export class NetworkMembership {
 
   async #detachFromCluster(container: Container): Promise<void> {
     for (const { networkId } of clusterAttachments(container))
-      this.#store(container, await this.#parts.net.detach(container.id, networkId));
+      this.#store(container, await this.#core.net.detach(container.id, networkId));
   }
 
   async connect(network: NetworkRecord, idOrName: string, config: EndpointConfig | null): Promise<void> {
     await this.#change(idOrName, async (container) => {
       checkCanConnect(container, network);
       if (container.hasProcess) {
-        await this.#parts.networks.ensure(network);
+        await this.#core.networks.ensure(network);
         await this.#attach(container, network, config, requestedAddresses(network, config));
       }
       this.#addEndpoint(container, network, config);
@@ -85,7 +85,7 @@ export class NetworkMembership {
 
   /** Connects a container to a network of the cluster. `network`: name, id or start of the id. */
   async connectToCluster(network: string, idOrName: string, config: EndpointConfig | null): Promise<void> {
-    const { attachable } = this.#parts;
+    const { attachable } = this.#core;
     await this.#change(idOrName, async (container) => {
       const known = clusterNetworkOf(container, network) ?? { id: network, name: network, driver: OVERLAY };
       checkCanConnect(container, known);
@@ -105,7 +105,7 @@ export class NetworkMembership {
   }
 
   async disconnect(network: Network, idOrName: string): Promise<void> {
-    const { net, attachable, events } = this.#parts;
+    const { net, attachable, events } = this.#core;
     await this.#change(idOrName, async (container) => {
       checkNetworksCanChange(container, network, 'disconnect from');
       const { [network.name]: left, ...endpoints } = container.spec.endpoints;
@@ -122,7 +122,7 @@ export class NetworkMembership {
   }
 
   async #change(idOrName: string, change: (container: Container) => Promise<void>): Promise<void> {
-    const container = this.#parts.containers.find(idOrName);
+    const container = this.#core.containers.find(idOrName);
     await container.lock.run(() => change(container));
   }
 
@@ -132,7 +132,7 @@ export class NetworkMembership {
     config: EndpointConfig | null,
     addresses: RequestedAddresses,
   ): Promise<void> {
-    const sandbox = await this.#parts.net.attach(container.id, {
+    const sandbox = await this.#core.net.attach(container.id, {
       networkId: network.id,
       aliases: config?.Aliases ?? [],
       links: linkNames(config?.Links),
@@ -152,7 +152,7 @@ export class NetworkMembership {
     const { id: networkId, name, driver } = network;
     const endpoint = { networkId, config, ...(driver === OVERLAY ? { ofCluster: true as const } : {}) };
     container.updateSpec({ endpoints: { ...container.spec.endpoints, [name]: endpoint } });
-    emit(this.#parts.events, 'connect', network, container);
+    emit(this.#core.events, 'connect', network, container);
   }
 }
 
@@ -165,7 +165,7 @@ function clusterAttachments({ spec, run }: Pick<Container, 'spec' | 'run'>): Att
   });
 }
 
-function emit(events: Parts['events'], action: string, network: Network, container: Container): void {
+function emit(events: Modules['events'], action: string, network: Network, container: Container): void {
   const { id, name, driver } = network;
   events.emit('network', action, id, { container: container.id, name, type: driver });
 }

@@ -1,6 +1,6 @@
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import type { AssignedFile, NetworkState } from '#proto/types/assignments.ts';
-import type { FileId } from '#proto/types/ids.ts';
+import type { AssignedSecretOrConfig, NetworkState } from '#proto/types/assignments.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
 import type { Executor, TaskContext, TaskController, TaskKey, TaskUsage } from '../executor.ts';
@@ -48,8 +48,8 @@ export class ContainerExecutor implements Executor {
     });
   }
 
-  provideFiles(files: ReadonlyMap<FileId, AssignedFile>): void {
-    this.#files.provide(files);
+  provideSecretsAndConfigs(secretsAndConfigs: ReadonlyMap<SecretOrConfigId, AssignedSecretOrConfig>): void {
+    this.#files.provide(secretsAndConfigs);
   }
 
   async sweep(keep: ReadonlySet<TaskKey>, signal: AbortSignal): Promise<void> {

@@ -1,8 +1,8 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import type { AssignedFile } from '#proto/types/assignments.ts';
+import type { AssignedSecretOrConfig } from '#proto/types/assignments.ts';
 import { executeTemplate, type TemplateFunctions } from '#proto/types/go-template.ts';
-import type { FileId } from '#proto/types/ids.ts';
-import type { ContainerSpec, FileReference } from '#proto/types/specs.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import type { ContainerSpec, SecretOrConfigReference } from '#proto/types/specs.ts';
 import { templateData } from '#proto/types/task-template.ts';
 import type { MemoryFile } from '../../core/containers/memory-files.ts';
 import { type TaskContext, TemporaryError } from '../executor.ts';
@@ -11,16 +11,16 @@ import { templateFactsOf } from './spec.ts';
 /** Folder of secrets whose target is a relative path. Configs are relative to the root. */
 const SECRETS_FOLDER = '/run/secrets';
 
-/** The secrets and configs of this node's tasks. */
+/** Turns the secrets and configs of this node's tasks into the files of their containers. */
 export class TaskFiles {
-  #files: ReadonlyMap<FileId, AssignedFile> = new Map();
+  #secretsAndConfigs: ReadonlyMap<SecretOrConfigId, AssignedSecretOrConfig> = new Map();
 
-  provide(files: ReadonlyMap<FileId, AssignedFile>): void {
-    this.#files = files;
+  provide(secretsAndConfigs: ReadonlyMap<SecretOrConfigId, AssignedSecretOrConfig>): void {
+    this.#secretsAndConfigs = secretsAndConfigs;
   }
 
   /**
-   * Returns the files of a task's container. Throws a TemporaryError while a file has not arrived: after a restart the
+   * Returns the files of a task's container. Throws a TemporaryError while a secret or config has not arrived: after a restart the
    * node has none until a manager sends them.
    */
   of(context: TaskContext): MemoryFile[] {
@@ -31,7 +31,7 @@ export class TaskFiles {
     ];
   }
 
-  #fileOf(reference: FileReference, context: TaskContext, folder: string): MemoryFile[] {
+  #fileOf(reference: SecretOrConfigReference, context: TaskContext, folder: string): MemoryFile[] {
     const { target, name } = reference;
     if (target === undefined) return [];
     return [
@@ -45,7 +45,7 @@ export class TaskFiles {
     ];
   }
 
-  #dataOf(reference: FileReference, context: TaskContext): Uint8Array {
+  #dataOf(reference: SecretOrConfigReference, context: TaskContext): Uint8Array {
     const { data, template } = this.#get(reference);
     if (!template) return data;
     const functions = this.#functions(context.revision.task.container);
@@ -59,26 +59,27 @@ export class TaskFiles {
     }
   }
 
-  #get({ id, name }: FileReference): AssignedFile {
-    const file = this.#files.get(id);
-    if (file === undefined)
+  #get({ id, name }: SecretOrConfigReference): AssignedSecretOrConfig {
+    const object = this.#secretsAndConfigs.get(id);
+    if (object === undefined)
       throw new TemporaryError(`${name} has not arrived at this node yet: a manager must be reachable`);
     // Managers refuse empty secrets. Only a backup without secrets contains them.
-    if (file.data.length === 0)
+    if (object.data.length === 0)
       throw new ShoalError(
         'FAILED_PRECONDITION',
         `secret ${name} is empty, because the cluster was restored from a backup without secrets: run shoal secret rotate ${name} FILE`,
       );
-    return file;
+    return object;
   }
 
   /** The functions of Docker Swarm in secrets and configs. The names are those of the files in the container. */
   #functions({ env = [], secrets = [], configs = [] }: ContainerSpec): TemplateFunctions {
-    const contentOf = (kind: string, references: readonly FileReference[]) => (wanted?: unknown) => {
-      const found = references.find(({ target }) => target?.name === wanted);
-      if (found !== undefined) return textOf(this.#get(found).data, found);
-      throw invalid(`${kind} target ${String(wanted)} not found`);
-    };
+    const contentOf =
+      (kind: string, references: readonly SecretOrConfigReference[]) => (wanted?: unknown) => {
+        const found = references.find(({ target }) => target?.name === wanted);
+        if (found !== undefined) return textOf(this.#get(found).data, found);
+        throw invalid(`${kind} target ${String(wanted)} not found`);
+      };
     return {
       env: (name = '') => env.find((entry) => entry.startsWith(`${name}=`))?.slice(`${name}=`.length) ?? '',
       secret: contentOf('secret', secrets),
@@ -87,7 +88,7 @@ export class TaskFiles {
   }
 }
 
-function textOf(data: Uint8Array, { name }: FileReference): string {
+function textOf(data: Uint8Array, { name }: SecretOrConfigReference): string {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(data);
   } catch {

@@ -62,7 +62,7 @@ export class MockExecutor implements Executor {
     }
   }
 
-  provideFiles(): void {}
+  provideSecretsAndConfigs(): void {}
 
   async sweep(keep: ReadonlySet<TaskKey>): Promise<void> {
     for (const taskId of this.#tasks.keys()) if (!keep.has(taskId)) this.#tasks.delete(taskId);

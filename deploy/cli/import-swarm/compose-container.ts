@@ -1,5 +1,5 @@
 import { isEmptyJson } from '#manager/api/convert/fields.ts';
-import type { ContainerSpec, FileReference, Healthcheck } from '#proto/types/specs.ts';
+import type { ContainerSpec, Healthcheck, SecretOrConfigReference } from '#proto/types/specs.ts';
 import { composeMount } from './compose-mount.ts';
 import { type Compose, durationOf, filled, given, type Report } from './compose-values.ts';
 import { type Keys, ownLabels, type StackKeys } from './stack-names.ts';
@@ -50,8 +50,8 @@ export function composeContainer(container: ContainerSpec, keys: StackKeys, repo
       Object.fromEntries(container.ulimits.map(({ name, soft, hard }) => [name, { soft, hard }])),
     oom_score_adj: container.oomScoreAdj,
     volumes: filled((container.mounts ?? []).flatMap((mount) => composeMount(mount, keys.volumes, report))),
-    secrets: container.secrets?.map((file) => fileOf(file, keys.secrets)),
-    configs: container.configs?.map((file) => fileOf(file, keys.configs)),
+    secrets: container.secrets?.map((reference) => referenceEntry(reference, keys.secrets)),
+    configs: container.configs?.map((reference) => referenceEntry(reference, keys.configs)),
   };
 }
 
@@ -89,7 +89,7 @@ function healthcheckOf(check: Healthcheck | undefined): Compose | undefined {
 }
 
 /** Returns the short form, the key alone, where all else has its default. */
-function fileOf({ name, target }: FileReference, keys: Keys): string | Compose {
+function referenceEntry({ name, target }: SecretOrConfigReference, keys: Keys): string | Compose {
   const source = keys.get(name) ?? name;
   const { name: path = source, uid = '0', gid = '0', mode = FILE_MODE } = target ?? {};
   if (path === source && uid === '0' && gid === '0' && mode === FILE_MODE) return source;

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import type { EngineParts } from '#agent/core/parts.ts';
+import type { CoreModules } from '#agent/core/core-modules.ts';
 import { entryNames } from '../config/own-files.ts';
 
 /** The engine's fact that the node has had a session in a swarm, and has not left it since. */
@@ -16,7 +16,7 @@ export function missingImages(dataRoot: string): string[] {
 /** Returns a note for each folder that the engine's state needs and that does not exist. A lost swarm is noted once. */
 export function missingFolders(
   dataRoot: string,
-  { state, volumes, containers, rootfs }: EngineParts,
+  { state, volumes, containers, rootfs }: CoreModules,
 ): string[] {
   const swarm = join(dataRoot, 'swarm');
   const hasLostSwarm = !existsSync(swarm) && state.facts.get(IN_SWARM) !== undefined;

@@ -177,7 +177,7 @@ export async function clearTasks(
   await executor.sweep(new Set(), signal).catch((error: unknown) => {
     log.warn('cannot remove every container of the swarm, leaving it anyway', { err: error });
   });
-  machine.engine.parts.state.facts.delete(IN_SWARM);
+  machine.engine.modules.state.facts.delete(IN_SWARM);
   await disconnectContainers({ machine, log });
   await machine.network.applyCluster(undefined);
 }
@@ -198,7 +198,7 @@ export async function disconnectContainers({
 }
 
 function noteMembership({ machine, log }: AgentModules): void {
-  const { facts } = machine.engine.parts.state;
+  const { facts } = machine.engine.modules.state;
   try {
     if (facts.get(IN_SWARM) === undefined) facts.put(IN_SWARM, true);
   } catch (err) {
@@ -213,7 +213,7 @@ function refusalOf({ dataRoot, conditions }: Machine): string | undefined {
 }
 
 function recordsIn({ engine }: Pick<Machine, 'engine'>): TaskRecords {
-  const { tasks } = engine.parts.state;
+  const { tasks } = engine.modules.state;
   return {
     all: () => tasks.all() as TaskRecord[],
     put: (record) => tasks.put(record.task.id, record),

@@ -2,9 +2,9 @@ import { clockOffIn } from '#agent/session/clock-offset.ts';
 import { attachmentService } from '#manager/api/attachments.ts';
 import { controlService } from '#manager/api/forward.ts';
 import { swarmInfo } from '#manager/api/info.ts';
-import type { ClusterApiModules, ManagerParts, NoManager } from '#manager/api/manager.ts';
+import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/api/manager.ts';
 import { type ClusterNetworkProvider, clusterNetworks } from '#manager/api/networks.ts';
-import { type OperatorParts, operatorRoutes } from '#manager/api/operator.ts';
+import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes, leaderRoutes } from '#manager/api/routes.ts';
 import { type Control, type ControlModules, openControl } from '#manager/control/control.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -24,11 +24,11 @@ export interface ApiModules {
   readonly log: Log;
 }
 
-/** The parts of a running manager that the API uses, for users and for operators. */
+/** The modules of a running manager that the API uses, for users and for operators. */
 interface OfferedManager {
   readonly of: ManagerPart;
-  readonly parts: ManagerParts;
-  readonly operator: OperatorParts;
+  readonly api: ManagerApiModules;
+  readonly operator: OperatorModules;
 }
 
 /** The cluster part of this node's Engine API. */
@@ -51,7 +51,7 @@ export class ClusterApi {
     const clockOff = (): string | undefined => clockOffIn(machine.conditions.list());
     this.#manager = {
       of: manager,
-      parts: {
+      api: {
         ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs, loads: manager.loads },
         control: controlOf(store, random),
         clockOff,
@@ -92,12 +92,12 @@ export class ClusterApi {
   #cluster(): ClusterApiModules {
     const { clock, log } = this.#modules;
     const lifecycle = this.#swarm as SwarmNode;
-    return { manager: () => this.#offered('parts'), lifecycle, clock, log };
+    return { manager: () => this.#offered('api'), lifecycle, clock, log };
   }
 
-  #offered<Part extends 'parts' | 'operator'>(part: Part): OfferedManager[Part] | NoManager {
+  #offered<Key extends 'api' | 'operator'>(key: Key): OfferedManager[Key] | NoManager {
     const found = this.#managerNow();
-    return typeof found === 'string' ? found : found[part];
+    return typeof found === 'string' ? found : found[key];
   }
 
   #managerNow(): OfferedManager | NoManager {

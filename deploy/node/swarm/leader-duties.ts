@@ -1,5 +1,5 @@
 import type { Consensus, Leadership, Membership } from '#manager/consensus/consensus.ts';
-import type { DispatcherParts } from '#manager/dispatcher/open.ts';
+import type { RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { ClockSteps } from '#manager/leader/clock-steps.ts';
 import { type DataPlanes, LEADER_LOOP_OPTS, LeaderLoop } from '#manager/leader/loop.ts';
 import { keepNetworkKeys } from '#manager/leader/network-keys.ts';
@@ -11,11 +11,11 @@ import type { ReplicatedStore } from '#manager/store/store.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 
-export interface LeaderParts {
+export interface LeaderDutyModules {
   readonly store: ReplicatedStore;
   readonly consensus: Consensus;
   readonly membership: Membership;
-  readonly dispatcher: DispatcherParts;
+  readonly dispatcher: RunningDispatcher;
 }
 
 export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
@@ -25,7 +25,7 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
 
 /** Runs the leader's work whenever this manager leads. */
 export function leadWhenElected(
-  { store, consensus, membership, dispatcher }: LeaderParts,
+  { store, consensus, membership, dispatcher }: LeaderDutyModules,
   given: LeaderModules,
 ): AsyncDisposable {
   const modules = { ...given, clock: store.clock };
@@ -72,7 +72,7 @@ export function leadWhenElected(
 }
 
 /** Joins what agents report of their data planes with what the leader finds out about machines. */
-function dataPlanes(dispatcher: DispatcherParts, machines: SilentMachines): DataPlanes {
+function dataPlanes(dispatcher: RunningDispatcher, machines: SilentMachines): DataPlanes {
   return {
     versions: () => dispatcher.appliedVersions,
     silentMachines: () => machines.nodes,

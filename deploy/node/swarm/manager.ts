@@ -4,13 +4,13 @@ import { mayBeMember } from '#manager/ca/role.ts';
 import { CaService } from '#manager/ca/service.ts';
 import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
 import { RaftHealth } from '#manager/consensus/client/raft-health.ts';
-import type { Consensus, ConsensusParts, Leadership } from '#manager/consensus/consensus.ts';
+import type { Consensus, Leadership, RaftModules } from '#manager/consensus/consensus.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import { MembershipService } from '#manager/consensus/peers/membership-service.ts';
 import { startConsensus } from '#manager/consensus/start-consensus.ts';
 import { observeCluster } from '#manager/dashboard/cluster-metrics.ts';
 import { Feed } from '#manager/dashboard/feed.ts';
-import { type DispatcherParts, openDispatcher } from '#manager/dispatcher/open.ts';
+import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { LogBroker } from '#manager/logs/broker.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
@@ -27,7 +27,7 @@ import type { IdentitySource, Implementation, RpcDialer, RpcServer } from '#prot
 import type { NodeId } from '#proto/types/ids.ts';
 import { takePrecedence } from '../precedence.ts';
 import { type HostPort, textOf } from './addresses.ts';
-import { type LeaderParts, leadWhenElected } from './leader-duties.ts';
+import { type LeaderDutyModules, leadWhenElected } from './leader-duties.ts';
 import { followLeaderGrace } from './leader-grace.ts';
 import { followSnapshotPolicy } from './snapshot-policy.ts';
 
@@ -70,13 +70,13 @@ export interface ManagerModules {
 }
 
 /** A running manager: replicated store, dispatcher, and the leader's work while it is elected. */
-export interface ManagerPart extends Omit<ConsensusParts, 'raftLog'> {
+export interface ManagerPart extends Omit<RaftModules, 'raftLog'> {
   readonly nodeId: NodeId;
   readonly store: ReplicatedStore;
   readonly health: RaftHealth;
   readonly leadWatch: LeaderlessTimer;
   readonly logs: LogBroker;
-  readonly loads: DispatcherParts['loads'];
+  readonly loads: RunningDispatcher['loads'];
   readonly feed: Feed;
   readonly machine: StoreMachine;
   readonly ca: CaService;
@@ -106,8 +106,8 @@ export async function startManager(
   takePrecedence(log);
   const machine = new StoreMachine(opts.release === undefined ? {} : { release: opts.release });
   const health = new RaftHealth(opts.stateDir, modules);
-  const parts = stack.use(await openConsensus(opts, machine, { ...modules, metrics: health.metrics }));
-  const { consensus, raftLog, membership, storage } = parts;
+  const raft = stack.use(await openConsensus(opts, machine, { ...modules, metrics: health.metrics }));
+  const { consensus, raftLog, membership, storage } = raft;
   const leadWatch = stack.use(new LeaderlessTimer({ consensus, clock }));
   const store = stack.use(
     new ReplicatedStore(PROPOSER_OPTS, { machine, consensus, raftLog, clock, random, metrics }),
@@ -161,7 +161,7 @@ function openConsensus(
   opts: ManagerOpts,
   machine: StoreMachine,
   modules: ManagerModules,
-): Promise<ConsensusParts> {
+): Promise<RaftModules> {
   const { nodeId, stateDir, beginning, advertiseHost, raftPort, listen, lock } = opts;
   const raftAddr = textOf({ host: advertiseHost, port: raftPort });
   return startConsensus(
@@ -185,7 +185,7 @@ function openConsensus(
 
 async function writeFirst(
   { firstChanges }: ManagerStart,
-  { store, consensus }: Pick<LeaderParts, 'store' | 'consensus'>,
+  { store, consensus }: Pick<LeaderDutyModules, 'store' | 'consensus'>,
   signal: AbortSignal,
 ): Promise<void> {
   if (firstChanges === undefined) return;
@@ -197,9 +197,9 @@ async function writeFirst(
 async function serveManager(
   opts: ManagerOpts,
   modules: ManagerModules,
-  parts: LeaderParts & { readonly ca: Implementation<'Ca'> },
+  duties: LeaderDutyModules & { readonly ca: Implementation<'Ca'> },
 ): Promise<RpcServer> {
-  const { store, consensus, membership, dispatcher, ca } = parts;
+  const { store, consensus, membership, dispatcher, ca } = duties;
   const knows = (nodeId: NodeId): boolean => store.view().nodes.get(nodeId) !== undefined;
   const server = await listenRpc(opts.listen, { ...modules, accepts: ({ nodeId }) => knows(nodeId) });
   const membershipService: Implementation<'Membership'> = new MembershipService({

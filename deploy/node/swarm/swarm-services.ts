@@ -84,7 +84,7 @@ export async function startSwarmServices(
   peers.add('NodeLogs', 'manager', taskLogs(machine.engine.containers));
   const dialer = stack.use(openDialer({}, modules));
   const onEvent = ({ type, action, id, attributes }: ClusterEvent): void =>
-    machine.engine.parts.events.emit(type, action, id, attributes, 'swarm');
+    machine.engine.modules.events.emit(type, action, id, attributes, 'swarm');
   const manager = stack.use(
     new ManagerSwitch(settings, {
       ...modules,
@@ -117,7 +117,7 @@ export async function startSwarmServices(
       },
     ),
   );
-  stack.use(keepGatewayNetwork(machine.engine.parts.networks));
+  stack.use(keepGatewayNetwork(machine.engine.modules.networks));
   manager.followRole();
   stack.use(offerPeers(agent, leases, modules));
   const running = stack.move();

@@ -1,10 +1,10 @@
-import type { FileId } from '#proto/types/ids.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
-  FileReference,
   Healthcheck,
   Privileges,
+  SecretOrConfigReference,
   SelinuxContext,
   Ulimit,
 } from '#proto/types/specs.ts';
@@ -70,11 +70,11 @@ const healthcheck = objectField<Healthcheck>({
 });
 
 /** Converts a reference to a secret or config, whose ids and names have different keys. */
-function fileReference(kind: 'Secret' | 'Config'): Field<FileReference> {
-  return objectField<FileReference>({
+function referenceField(kind: 'Secret' | 'Config'): Field<SecretOrConfigReference> {
+  return objectField<SecretOrConfigReference>({
     target: [
       'File',
-      objectField<NonNullable<FileReference['target']>>({
+      objectField<NonNullable<SecretOrConfigReference['target']>>({
         name: ['Name', withDefault(textField, '')],
         uid: ['UID', withDefault(textField, '')],
         gid: ['GID', withDefault(textField, '')],
@@ -82,7 +82,7 @@ function fileReference(kind: 'Secret' | 'Config'): Field<FileReference> {
       }),
     ],
     runtime: ['Runtime', flagObject],
-    id: [`${kind}ID`, withDefault(textField as Field<FileId>, '' as FileId)],
+    id: [`${kind}ID`, withDefault(textField as Field<SecretOrConfigId>, '' as SecretOrConfigId)],
     name: [`${kind}Name`, withDefault(textField, '')],
   });
 }
@@ -160,8 +160,8 @@ export const containerSpec = objectField<Omit<ContainerSpec, 'registryAuth'>>(
     ipcMode: ['IpcMode', textField],
     securityOpt: ['SecurityOpt', textListField],
     cgroupnsMode: ['CgroupnsMode', textField],
-    secrets: ['Secrets', listField(fileReference('Secret'))],
-    configs: ['Configs', listField(fileReference('Config'))],
+    secrets: ['Secrets', listField(referenceField('Secret'))],
+    configs: ['Configs', listField(referenceField('Config'))],
   },
   {
     refused: {

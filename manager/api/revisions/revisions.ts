@@ -13,7 +13,7 @@ import {
 import { serviceSpec } from '../convert/service-spec.ts';
 import { timestamp } from '../convert/time.ts';
 import { type Handlers, pathParam } from '../handlers.ts';
-import type { ManagerParts } from '../manager.ts';
+import type { ManagerApiModules } from '../manager.ts';
 
 /** One spec that a service had or has; part of the reply of GET /shoal/services/{id}/revisions. */
 export interface RevisionView {
@@ -86,20 +86,20 @@ function deploymentView({ number, endedAtMs, changed }: Deployment): DeploymentV
   };
 }
 
-async function rollBackService(parts: ManagerParts, request: ApiRequest): Promise<Reply> {
-  const view = parts.store.view();
+async function rollBackService(manager: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+  const view = manager.store.view();
   const service = findService(view, pathParam(request, 'id'));
   const number = numberQuery(request, 'revision');
   if (number === undefined) throw invalid('revision is missing: expected its number, such as revision=3');
-  return restore(parts, [{ service, spec: specOfRevision(view, service, number) }]);
+  return restore(manager, [{ service, spec: specOfRevision(view, service, number) }]);
 }
 
-async function rollBackStack(parts: ManagerParts, request: ApiRequest): Promise<Reply> {
+async function rollBackStack(manager: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const number = numberQuery(request, 'deployment');
-  return restore(parts, specsOfDeployment(parts.store.view(), pathParam(request, 'name'), number));
+  return restore(manager, specsOfDeployment(manager.store.view(), pathParam(request, 'name'), number));
 }
 
-async function restore({ control }: ManagerParts, specs: readonly RestoredSpec[]): Promise<Reply> {
+async function restore({ control }: ManagerApiModules, specs: readonly RestoredSpec[]): Promise<Reply> {
   await control.services.restore(specs);
   return json({ Services: specs.map(({ service }) => service.id) } satisfies RestoredView);
 }

@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { ConsensusParts, StateMachine } from '../consensus.ts';
+import type { RaftModules, StateMachine } from '../consensus.ts';
 import { type ClientPort, errorOf, type OrderedToClient, type ToClient } from '../protocol.ts';
 import { GroupClient } from './group-client.ts';
 import { MembershipClient } from './membership-client.ts';
@@ -21,7 +21,7 @@ export interface ConsensusClientModules {
  * The main thread's access to the Raft thread: one part for each kind of caller. Passes each message to its part, and
  * ends all parts together.
  */
-export class ConsensusClient implements ConsensusParts {
+export class ConsensusClient implements RaftModules {
   readonly consensus: GroupClient;
   readonly raftLog: RaftLogClient;
   readonly membership: MembershipClient;

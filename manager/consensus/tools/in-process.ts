@@ -1,5 +1,5 @@
 import { ConsensusClient } from '../client/consensus-client.ts';
-import type { ConsensusParts, StateMachine } from '../consensus.ts';
+import type { RaftModules, StateMachine } from '../consensus.ts';
 import { ConsensusServer } from '../consensus-server.ts';
 import type { ServerModules, ServerOpts } from '../opts.ts';
 import { failureOf, inProcessPorts } from '../protocol.ts';
@@ -16,7 +16,7 @@ export interface InProcessModules extends ServerModules {
 export async function openInProcessConsensus(
   opts: ServerOpts,
   modules: InProcessModules,
-): Promise<ConsensusParts> {
+): Promise<RaftModules> {
   const { core, host } = inProcessPorts();
   let running: ConsensusServer | undefined;
   const close = async (): Promise<void> => running?.[Symbol.asyncDispose]();

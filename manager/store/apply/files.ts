@@ -2,7 +2,11 @@ import { refuseTakenName } from './unique-names.ts';
 import type { NewRow, Writer } from './writer.ts';
 
 /** Creates a secret or config, or replaces its row. */
-export function putFile(writer: Writer, table: 'secret' | 'config', file: NewRow<'secret'>): void {
-  refuseTakenName(writer, table, file.id, file.spec.name);
-  writer.put(table, file);
+export function putSecretOrConfig(
+  writer: Writer,
+  table: 'secret' | 'config',
+  object: NewRow<'secret'>,
+): void {
+  refuseTakenName(writer, table, object.id, object.spec.name);
+  writer.put(table, object);
 }

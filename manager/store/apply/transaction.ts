@@ -4,7 +4,7 @@ import type { Change, ChangeOf, Expectation, Transaction } from '../changes.ts';
 import type { Tables } from '../tables.ts';
 import type { StoreEvent } from '../view.ts';
 import { allocateAttachment } from './attachments.ts';
-import { putFile } from './files.ts';
+import { putSecretOrConfig } from './files.ts';
 import { setJobSchedule } from './job-schedules.ts';
 import { allocateNetwork, putNetwork } from './networks.ts';
 import { allocateNode, putNode, setManagerStatus, setNodeRole, setNodeSpec, setNodeStatus } from './nodes.ts';
@@ -64,8 +64,8 @@ const APPLY: { readonly [Kind in Change['kind']]: (writer: Writer, change: Chang
   putNode,
   putService,
   putNetwork,
-  putSecret: (writer, { secret }) => putFile(writer, 'secret', secret),
-  putConfig: (writer, { config }) => putFile(writer, 'config', config),
+  putSecret: (writer, { secret }) => putSecretOrConfig(writer, 'secret', secret),
+  putConfig: (writer, { config }) => putSecretOrConfig(writer, 'config', config),
   putAttachment: (writer, { attachment }) => writer.put('attachment', attachment),
   allocateAttachment,
   createTask,

@@ -1,5 +1,5 @@
 import { takePrecedence } from '#deploy/node/precedence.ts';
-import type { CommittedEntry, ConsensusParts, StateMachine } from '#manager/consensus/consensus.ts';
+import type { CommittedEntry, RaftModules, StateMachine } from '#manager/consensus/consensus.ts';
 import { startConsensus } from '#manager/consensus/start-consensus.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS } from '#manager/store/proposer.ts';
@@ -44,7 +44,7 @@ class Pairs implements StateMachine {
   }
 }
 
-let parts: ConsensusParts;
+let raftModules: RaftModules;
 let store: ReplicatedStore | undefined;
 
 async function carryOut(message: ToMember): Promise<void> {
@@ -53,11 +53,11 @@ async function carryOut(message: ToMember): Promise<void> {
       await start(message);
       return say({ say: 'started' });
     case 'add': {
-      const { raftId } = await parts.membership.addMember(message.member);
-      return say({ say: 'added', raftId, members: parts.consensus.members() });
+      const { raftId } = await raftModules.membership.addMember(message.member);
+      return say({ say: 'added', raftId, members: raftModules.consensus.members() });
     }
     case 'status': {
-      const { term, commitIndex, appliedIndex } = await parts.consensus.status();
+      const { term, commitIndex, appliedIndex } = await raftModules.consensus.status();
       return say({ say: 'status', term, commitIndex, appliedIndex });
     }
     case 'load':
@@ -68,7 +68,7 @@ async function carryOut(message: ToMember): Promise<void> {
 async function start({ opts, identity, machine, clientPort }: ToMember & { do: 'start' }): Promise<void> {
   takePrecedence(nullLog);
   const storeMachine = machine === 'store' ? new StoreMachine() : undefined;
-  parts = await startConsensus(opts, {
+  raftModules = await startConsensus(opts, {
     identity: new HeldIdentity(identity),
     stateMachine: storeMachine ?? new Pairs(),
     log: nullLog,
@@ -76,7 +76,7 @@ async function start({ opts, identity, machine, clientPort }: ToMember & { do: '
     onFailure: (error) => say({ say: 'failed', message: error.message }),
   });
   const base = { clock: systemClock, random: systemRandom, metrics: nullMetrics };
-  const { consensus, raftLog } = parts;
+  const { consensus, raftLog } = raftModules;
   if (storeMachine !== undefined)
     store = new ReplicatedStore(PROPOSER_OPTS, { ...base, machine: storeMachine, consensus, raftLog });
   await serveKv(clientPort, (put) => raftLog.propose(put));
@@ -86,7 +86,7 @@ async function start({ opts, identity, machine, clientPort }: ToMember & { do: '
 }
 
 function tellLeadership(): void {
-  const { consensus } = parts;
+  const { consensus } = raftModules;
   const voters = consensus.members().filter(({ learner }) => !learner).length;
   say({ say: 'leads', leading: consensus.leadership().leading, voters });
 }
@@ -99,7 +99,7 @@ async function load(writers: number, bytes: number, ms: number): Promise<Load> {
   let count = 0;
   return closedLoop(writers, ms, () => {
     count += 1;
-    return parts.raftLog.propose(puts[count % KEYS] as Buffer);
+    return raftModules.raftLog.propose(puts[count % KEYS] as Buffer);
   });
 }
 

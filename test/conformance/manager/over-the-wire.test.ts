@@ -42,7 +42,7 @@ async function wire(): Promise<Wire> {
 test('a request that is handed to the leader over the wire comes back whole', async (t) => {
   await using net = await wire();
   await using leader = await ApiLab.open();
-  const { store, consensus } = leader.parts;
+  const { store, consensus } = leader.manager;
   const run: Parameters<typeof controlService>[0]['run'] = (call, signal) =>
     callApi(leader.router, call, signal);
   net.server.add('Control', 'manager', controlService({ store, consensus, run }));

@@ -3,10 +3,10 @@ import {
   type AttachmentId,
   type ClusterId,
   deriveTaskId,
-  type FileId,
   type Id,
   type NetworkId,
   type NodeId,
+  type SecretOrConfigId,
   type ServiceId,
 } from '#proto/types/ids.ts';
 import type { JobSchedule } from '#proto/types/objects.ts';
@@ -27,7 +27,7 @@ import {
   anyNodeDescription,
   anyNodeSpec,
   anyNodeStatus,
-  anyStoredFile,
+  anySecretOrConfig,
   anyTaskStatus,
   anyUpdateStatus,
 } from './objects.ts';
@@ -51,7 +51,7 @@ function fewIds<Kind extends string>(kind: Kind): fc.Arbitrary<Id<Kind>> {
 const serviceId = fc.constantFrom(...SERVICES).map((id) => id as Id<'service'>);
 const nodeId = fewIds('node');
 const networkId = fewIds('network');
-const fileId = fewIds('file');
+const fileId = fewIds('secret or config');
 const attachmentId = fewIds('attachment');
 const taskId = fc
   .tuple(serviceId, fc.constantFrom(...EPOCHS), fc.nat({ max: TASKS_EACH - 1 }))
@@ -104,7 +104,7 @@ const puts: fc.Arbitrary<Change>[] = [
     kind: 'putNetwork',
     network: { ...unstored(network), id, spec: { ...network.spec, name: as } },
   })),
-  fc.tuple(anyStoredFile, fileId, name, flag).map(([file, id, as, isSecret]): Change => {
+  fc.tuple(anySecretOrConfig, fileId, name, flag).map(([file, id, as, isSecret]): Change => {
     const row = { ...unstored(file), id, spec: { ...file.spec, name: as } };
     return isSecret ? { kind: 'putSecret', secret: row } : { kind: 'putConfig', config: row };
   }),
@@ -200,7 +200,7 @@ const otherChanges: fc.Arbitrary<Change>[] = [
       fc.tuple(fc.constant('service'), serviceId),
       fc.tuple(fc.constant('node'), nodeId),
       fc.tuple(fc.constant('network'), networkId as fc.Arbitrary<NetworkId>),
-      fc.tuple(fc.constantFrom('secret', 'config'), fileId as fc.Arbitrary<FileId>),
+      fc.tuple(fc.constantFrom('secret', 'config'), fileId as fc.Arbitrary<SecretOrConfigId>),
       fc.tuple(fc.constant('attachment'), attachmentId as fc.Arbitrary<AttachmentId>),
     )
     .map(([table, id]) => ({ kind: 'delete', table: table as 'task', id })),

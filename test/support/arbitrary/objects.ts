@@ -1,5 +1,5 @@
 import type {
-  AssignedFile,
+  AssignedSecretOrConfig,
   AssignedTask,
   AssignmentDiff,
   EndpointInfo,
@@ -24,8 +24,8 @@ import type {
   Revision,
   RootCa,
   RootRotation,
+  SecretOrConfig,
   Service,
-  StoredFile,
   Task,
   TaskStatus,
   UpdateStatus,
@@ -359,13 +359,16 @@ const networkInfo = object<NetworkInfo>(
   { options: textMap, labels: textMap, encryption: networkEncryption, subnet6: text },
 );
 
-export const anyStoredFile = object<StoredFile>(
+export const anySecretOrConfig = object<SecretOrConfig>(
   {
-    id: anyId<'file'>(),
+    id: anyId<'secret or config'>(),
     version: count,
     createdAtMs: count,
     updatedAtMs: count,
-    spec: object<specs.FileSpec>({ name: text, data: bytes }, { labels: textMap, templating: driver }),
+    spec: object<specs.SecretOrConfigSpec>(
+      { name: text, data: bytes },
+      { labels: textMap, templating: driver },
+    ),
   },
   {},
 );
@@ -404,8 +407,10 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
     removeTasks: shortList(anyId<'task'>()),
     putRevisions: fc.array(anyRevision, { maxLength: 1 }),
     removeRevisions: shortList(object({ serviceId: anyId<'service'>(), specVersion: count }, {})),
-    putFiles: shortList(object<AssignedFile>({ id: anyId<'file'>(), data: bytes, template: flag }, {})),
-    removeFiles: shortList(anyId<'file'>()),
+    putFiles: shortList(
+      object<AssignedSecretOrConfig>({ id: anyId<'secret or config'>(), data: bytes, template: flag }, {}),
+    ),
+    removeFiles: shortList(anyId<'secret or config'>()),
     putPeers: shortList(peer),
     removePeers: shortList(anyId<'node'>()),
     putNetworks: shortList(networkInfo),

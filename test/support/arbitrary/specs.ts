@@ -122,9 +122,9 @@ const healthcheck = object<specs.Healthcheck>(
 
 export const bytes = fc.uint8Array({ maxLength: 20 });
 
-const fileReferences = shortList(
-  object<specs.FileReference>(
-    { id: anyId<'file'>(), name: text },
+const secretOrConfigReferences = shortList(
+  object<specs.SecretOrConfigReference>(
+    { id: anyId<'secret or config'>(), name: text },
     { target: object({ name: text, uid: text, gid: text, mode: uint32 }, {}), runtime: flag },
   ),
 );
@@ -167,8 +167,8 @@ export const anyContainerSpec = object<specs.ContainerSpec>(
     ipcMode: text,
     securityOpt: texts,
     cgroupnsMode: text,
-    secrets: fileReferences,
-    configs: fileReferences,
+    secrets: secretOrConfigReferences,
+    configs: secretOrConfigReferences,
     registryAuth: object(
       {},
       { username: text, password: text, identitytoken: text, registrytoken: text, serveraddress: text },

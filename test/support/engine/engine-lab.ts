@@ -11,12 +11,12 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerConfig, HostConfig } from '#agent/core/containers/container-types.ts';
+import type { EngineOpts } from '#agent/core/core-modules.ts';
 import type { ImageSource } from '#agent/core/files/rootfs.ts';
 import { HOST_PLATFORM } from '#agent/core/image/platform.ts';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readMounts, unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { type Engine, openEngine } from '#agent/core/open-engine.ts';
-import type { EngineOpts } from '#agent/core/parts.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';

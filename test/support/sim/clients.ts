@@ -95,7 +95,7 @@ export class Clients {
    */
   #chooseManager(kind: PlannedOperation<unknown>['kind']): SimManager | undefined {
     const { random, managers } = this.#modules;
-    const all = managers().filter(({ life }) => life?.parts !== undefined);
+    const all = managers().filter(({ life }) => life?.raftModules !== undefined);
     const leaders = all.filter(({ leading }) => leading).sort((a, b) => b.term - a.term);
     const dice = random.next();
     if (leaders.length > 1 && dice < 0.8) return kind === 'read' ? leaders.at(-1) : leaders[0];

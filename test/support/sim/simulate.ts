@@ -187,7 +187,7 @@ class History {
       RECOVERS_WITHIN_MS,
     );
     for (const { life, name } of managers)
-      if (life?.parts !== undefined) checker.hash(name, life.machine.version, life.machine.hash());
+      if (life?.raftModules !== undefined) checker.hash(name, life.machine.version, life.machine.hash());
     if (checker.violation === undefined && this.#group.strangers.length > 0) await this.#stayQuiet();
     if (checker.violation !== undefined) return;
     const dice = this.#random.next();
@@ -202,7 +202,7 @@ class History {
     if (leader === undefined || group.voters().length < 2) return;
     await group.ended(leader.stop());
     const followed = group.managers.some(({ life }) => {
-      const next = life?.parts?.consensus.leadership().leader;
+      const next = life?.raftModules?.consensus.leadership().leader;
       return next !== undefined && next.raftId !== leader.raftId;
     });
     if (!followed) group.checker.violate(`handover: ${leader.name} stopped, and nobody leads in its place`);

@@ -71,7 +71,7 @@ test.serial(
   async (t) => {
     const silent = join(lab.folder, 'silent');
     using _server = mountSilentServer(silent);
-    const { volumes } = lab.engine.parts;
+    const { volumes } = lab.engine.modules;
     volumes.create({ name: 'unmountable', options: { type: 'none', o: 'bind', device: `${silent}/export` } });
     volumes.create({ name: 'mountable', options: { type: 'none', o: 'bind', device: silent } });
     // More than Node has threads for file operations.
@@ -121,7 +121,7 @@ test.serial('silent server: file operations on a container that has it fail with
       message: /^true did not start within 4 s: check that the servers/,
     }),
   ]);
-  const group = cgroupOf(lab.engine.parts, containers.find(other));
+  const group = cgroupOf(lab.engine.modules, containers.find(other));
   await waitFor('the waiting process is killed', () => group.processes().length === 1);
   t.is((await files.stat('app', '/bin')).name, 'bin');
   t.deepEqual(readdirSync(join(lab.folder, 'data/tmp')), []);

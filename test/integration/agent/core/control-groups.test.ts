@@ -38,7 +38,7 @@ test.after.always(async (t) => {
 });
 
 function groupOf(id: string): Cgroup {
-  return cgroupOf(lab.engine.parts, lab.engine.containers.find(id));
+  return cgroupOf(lab.engine.modules, lab.engine.containers.find(id));
 }
 
 /** The version 2 file of each limit, then controller and file of version 1. */
@@ -170,7 +170,7 @@ test('update: changes the limits of a running container at once, those of a stop
 test('update: sets the block I/O weight if the machine supports weights', async (t) => {
   const id = await lab.run(ENDLESS, { BlkioWeight: 500 });
   const warnings = await lab.engine.updater.update(id, { BlkioWeight: 100 });
-  if (!lab.engine.parts.machine.blockWeight) return void t.regex(warnings.join(), /Weight discarded/);
+  if (!lab.engine.modules.machine.blockWeight) return void t.regex(warnings.join(), /Weight discarded/);
   const group = groupOf(id);
   const weight = group.read('blkio', 'blkio.weight') ?? group.read('', 'io.weight');
   t.is(weight, isV2 ? 'default 910' : '100');
@@ -179,9 +179,9 @@ test('update: sets the block I/O weight if the machine supports weights', async 
 test('usage: counts memory, processes and CPU time of this container only', async (t) => {
   const id = await lab.run(ENDLESS, { Memory: 64 * MIB, PidsLimit: 33 });
   const container = lab.engine.containers.find(id);
-  const before = usageOf(lab.engine.parts, container);
+  const before = usageOf(lab.engine.modules, container);
   await inside(id, 'head -c 20000000 /dev/zero >/dev/shm/full; for n in $(seq 20000); do :; done');
-  const after = usageOf(lab.engine.parts, container);
+  const after = usageOf(lab.engine.modules, container);
   t.is(after?.group.memory.limit, 64 * MIB);
   t.true((after?.group.memory.usage ?? 0) - (before?.group.memory.usage ?? 0) > 15 * MIB);
   t.deepEqual(after?.group.pids, { current: 1, limit: 33 });

@@ -87,7 +87,7 @@ test('stopped container: reading its files does not unmount what is mounted belo
     mount('', folder, '', MS.SHARED);
   }
   const options = { type: 'none', o: 'rbind', device: shared };
-  lab.engine.parts.volumes.create({ name: 'tree', options });
+  lab.engine.modules.volumes.create({ name: 'tree', options });
   const id = await lab.create({ Cmd: ['true'] }, { Binds: [`${shared}:/bind`, 'tree:/volume'] });
   for (const path of ['/bind/below', '/volume/below'])
     t.deepEqual(await namesIn((await lab.engine.files.read(id, path)).archive), ['below/']);

@@ -21,7 +21,7 @@ const TRAP = ['sh', '-c', 'trap "echo got; exit 3" TERM; echo up; while :; do sl
 /** Returns a list to which all later event actions of a container are added. */
 function watched(id: string): string[] {
   const actions: string[] = [];
-  lab.engine.parts.events.on((event: EngineEvent) => {
+  lab.engine.modules.events.on((event: EngineEvent) => {
     if (event.id === id) actions.push(event.action);
   });
   return actions;
@@ -108,7 +108,7 @@ test('restart policy always: restarts an ended container, but not one that a use
 });
 
 test('remove: refuses a running container; with force, removes it and its anonymous volumes', async (t) => {
-  const { containers, parts } = lab.engine;
+  const { containers, modules } = lab.engine;
   const id = await lab.run({ Cmd: ['sleep', '1000'], Volumes: { '/own': {} } }, { Binds: ['named:/named'] });
   const own = containers.find(id).spec.mounts.find(({ anonymous }) => anonymous)?.name as string;
   await t.throwsAsync(containers.remove(id), {
@@ -116,19 +116,19 @@ test('remove: refuses a running container; with force, removes it and its anonym
   });
   await containers.remove(id, { force: true, volumes: true });
   t.throws(() => containers.find(id), { message: `No such container: ${id}` });
-  t.throws(() => parts.volumes.find(own));
-  t.notThrows(() => parts.volumes.find('named'));
+  t.throws(() => modules.volumes.find(own));
+  t.notThrows(() => modules.volumes.find('named'));
 });
 
 test('auto-remove: waiting for the removal returns the exit code, and all files are deleted', async (t) => {
-  const { containers, parts } = lab.engine;
+  const { containers, modules } = lab.engine;
   const id = await lab.create({ Cmd: ['sh', '-c', 'exit 7'] }, { AutoRemove: true });
   const removal = containers.wait(id, 'removed');
   await containers.start(id);
   t.is((await removal).exitCode, 7);
   t.throws(() => containers.find(id));
-  t.false(existsSync(parts.runtime.bundle(id)));
-  t.false(readdirSync(parts.runtime.exitFolder).includes(id));
+  t.false(existsSync(modules.runtime.bundle(id)));
+  t.false(readdirSync(modules.runtime.exitFolder).includes(id));
 });
 
 test('auto-remove: a forced removal succeeds even if the container is removed automatically meanwhile', async (t) => {
@@ -139,9 +139,9 @@ test('auto-remove: a forced removal succeeds even if the container is removed au
 });
 
 test('memory: an out-of-memory kill emits an event at once, and the container continues', async (t) => {
-  const { containers, parts } = lab.engine;
+  const { containers, modules } = lab.engine;
   const oomEvent = new Promise<string>((resolve) => {
-    const stop = parts.events.on(({ action, id }) => {
+    const stop = modules.events.on(({ action, id }) => {
       if (action !== 'oom') return;
       stop();
       resolve(id);
@@ -279,16 +279,16 @@ test('health: a check ends before its children, they are killed unless they have
 });
 
 test('networks: a container joins the requested network and can be connected to others later', async (t) => {
-  const { containers, membership, parts } = lab.engine;
+  const { containers, membership, modules } = lab.engine;
   const request = { internal: false, attachable: false, options: {}, labels: {}, driver: 'bridge' };
-  const first = await parts.networks.create({ ...request, name: 'first', subnet: '10.200.1.0/24' });
-  const second = await parts.networks.create({ ...request, name: 'second' });
+  const first = await modules.networks.create({ ...request, name: 'first', subnet: '10.200.1.0/24' });
+  const second = await modules.networks.create({ ...request, name: 'second' });
   const id = await lab.run({ Cmd: ['sleep', '1000'] }, { NetworkMode: 'first' });
   t.is(membership.members(first.id).length, 1);
   await membership.connect(second, id, { Aliases: ['more'] });
   t.is(membership.members(second.id)[0]?.container.id, id);
   await t.throwsAsync(
-    parts.networks.remove('second', ({ id: network }) => membership.members(network).length > 0),
+    modules.networks.remove('second', ({ id: network }) => membership.members(network).length > 0),
     { message: /has active endpoints/ },
   );
   await membership.disconnect(second, id);

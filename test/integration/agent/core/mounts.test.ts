@@ -127,7 +127,7 @@ test.serial('bind mount: a missing source is refused, or created if the mount as
 test.serial(
   'volume: the runtime gets the part that was checked, even if a link replaces it afterwards',
   async (t) => {
-    const { parts, containers } = lab.engine;
+    const { modules, containers } = lab.engine;
     await lab.shell('mkdir /v/part; echo inside > /v/part/file', {}, { Binds: ['swapped:/v'] });
     const mountOf = (Subpath: string) => ({
       Type: 'volume',
@@ -138,8 +138,8 @@ test.serial(
     t.is((await lab.shell('cat /m', {}, { Mounts: [mountOf('part/file')] })).out, 'inside\n');
     const { mounts } = containers.find(await lab.create({}, { Mounts: [mountOf('part')] })).spec;
     const folder = join(lab.folder, 'sources');
-    const [prepared] = await prepareSources(mounts, folder, { ...parts, users: undefined });
-    const part = join(parts.volumes.path('swapped'), 'part');
+    const [prepared] = await prepareSources(mounts, folder, { ...modules, users: undefined });
+    const part = join(modules.volumes.path('swapped'), 'part');
     renameSync(part, `${part}-moved`);
     symlinkSync(lab.folder, part);
     t.true(existsSync(join(prepared?.source ?? '', 'file')));
@@ -160,12 +160,12 @@ test.serial(
       execFileSync('sh', ['-c', "stat -c '%N %A %u:%g %Y %h' . * d/f; stat -c '%s %b' sparse"], {
         cwd,
       }).toString();
-    t.is(list(lab.engine.parts.volumes.path('filled')), list(from));
+    t.is(list(lab.engine.modules.volumes.path('filled')), list(from));
   },
 );
 
 test.serial('volume options: the words of mount(8) take effect, also for a bind', async (t) => {
-  const { volumes } = lab.engine.parts;
+  const { volumes } = lab.engine.modules;
   const optionsOf = async (name: string, options: Record<string, string>): Promise<string> => {
     volumes.create({ name, options });
     return (await lab.shell("grep ' /v ' /proc/mounts | cut -d' ' -f4", {}, { Binds: [`${name}:/v`] })).out;
@@ -185,7 +185,7 @@ test.serial('volume options: the words of mount(8) take effect, also for a bind'
 });
 
 test.serial('volume: removal deletes no file of a file system that is mounted in its folder', async (t) => {
-  const { volumes } = lab.engine.parts;
+  const { volumes } = lab.engine.modules;
   const device = join(lab.folder, 'export');
   mkdirSync(device);
   writeFileSync(join(device, 'data'), 'kept');

@@ -122,7 +122,7 @@ test('engine restart: a container whose bundle was removed by another daemon is 
   const lab = await EngineLab.open('recovery');
   try {
     const id = await lab.run({ Cmd: ['sleep', '1000'] });
-    const { runtime } = lab.engine.parts;
+    const { runtime } = lab.engine.modules;
     await lab.engine[Symbol.asyncDispose]();
     runtime.forget(id);
     const engine = await lab.openEngine();
@@ -210,7 +210,7 @@ test('engine killed right after a start: the next one finds the container runnin
   const lab = await EngineLab.open('recovery');
   try {
     const id = await lab.run({ Cmd: ['sleep', '1000'] });
-    const { stateRoot } = lab.engine.parts.runtime;
+    const { stateRoot } = lab.engine.modules.runtime;
     await lab.engine[Symbol.asyncDispose]();
     execFileSync('mkfifo', [join(stateRoot, id, 'exec.fifo')]);
     const engine = await lab.openEngine();

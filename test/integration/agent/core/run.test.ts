@@ -160,7 +160,7 @@ test('start: an unknown user is named in the error, and nothing is left behind',
   const id = await lab.create({ Cmd: ['true'], User: 'nosuch' });
   await t.throwsAsync(lab.engine.containers.start(id), { message: /unable to find user nosuch/ });
   t.is(lab.engine.containers.summary(id).state.Status, 'created');
-  t.false(existsSync(lab.engine.parts.runtime.bundle(id)));
+  t.false(existsSync(lab.engine.modules.runtime.bundle(id)));
 });
 
 test('create: refuses a missing image, a missing command and a name in use', async (t) => {

@@ -108,7 +108,7 @@ test('applied versions: the leader receives them from nodes with and without cha
   const leaving = await cluster.at.store.update({
     changes: [{ kind: 'setDesired', taskId: task, desired: TaskState.Shutdown }],
   });
-  const leader = cluster.managers[0]?.parts;
+  const leader = cluster.managers[0]?.running;
   for (const agent of [busy, idle]) {
     await until(
       'the leader knows it is ready',
@@ -161,7 +161,7 @@ test('heartbeats: an agent that sends them stays ready', async (t) => {
   });
   await Promise.all(agents.map((agent) => ready(cluster, agent)));
   let beats = 0;
-  const count = cluster.managers[0]?.parts.onAppliedVersions(() => beats++);
+  const count = cluster.managers[0]?.running.onAppliedVersions(() => beats++);
   await until('the follower has spoken for many periods', () => beats > 150);
   count?.();
   t.deepEqual(down, []);

@@ -3,12 +3,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import type {
-  CommittedEntry,
-  Consensus,
-  ConsensusParts,
-  StateMachine,
-} from '#manager/consensus/consensus.ts';
+import type { CommittedEntry, Consensus, RaftModules, StateMachine } from '#manager/consensus/consensus.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import { startConsensus } from '#manager/consensus/start-consensus.ts';
@@ -56,7 +51,7 @@ class Host implements AsyncDisposable {
   readonly node: TestNode;
   readonly directory: string;
   readonly port: number;
-  parts!: ConsensusParts;
+  raftModules!: RaftModules;
 
   private constructor(node: TestNode, port: number) {
     this.node = node;
@@ -79,7 +74,7 @@ class Host implements AsyncDisposable {
     limits: object = LIMITS,
   ): Promise<void> {
     this.machine = new Lines();
-    this.parts = await startConsensus(
+    this.raftModules = await startConsensus(
       {
         stateDir: this.directory,
         self: this.self,
@@ -102,21 +97,21 @@ class Host implements AsyncDisposable {
 
   async bootstrap(limits?: object): Promise<void> {
     await this.start({ kind: 'bootstrap' }, {}, limits);
-    await leads(this.parts.consensus);
+    await leads(this.raftModules.consensus);
   }
 
   async write(count: number): Promise<string[]> {
     const texts = Array.from({ length: count }, (_, at) => `${this.machine.lines.length + at}`);
-    await Promise.all(texts.map((text) => this.parts.raftLog.propose(Buffer.from(text))));
+    await Promise.all(texts.map((text) => this.raftModules.raftLog.propose(Buffer.from(text))));
     return texts;
   }
 
   async stop(): Promise<void> {
-    await this.parts[Symbol.asyncDispose]();
+    await this.raftModules[Symbol.asyncDispose]();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.parts?.[Symbol.asyncDispose]();
+    await this.raftModules?.[Symbol.asyncDispose]();
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
@@ -146,18 +141,18 @@ test('join: a manager that joins over mTLS receives snapshot and log, and become
   await using second = await Host.make(ca);
   await first.bootstrap();
   await first.write(120);
-  const member = await first.parts.membership.addMember(second.self);
-  const members = first.parts.consensus.members();
+  const member = await first.raftModules.membership.addMember(second.self);
+  const members = first.raftModules.consensus.members();
   await second.start({ kind: 'join', raftId: member.raftId, members });
   const votes = () =>
-    first.parts.consensus.members().some(({ raftId, learner }) => raftId === member.raftId && !learner);
-  await told(votes, (changed) => first.parts.consensus.onMembers(changed));
+    first.raftModules.consensus.members().some(({ raftId, learner }) => raftId === member.raftId && !learner);
+  await told(votes, (changed) => first.raftModules.consensus.onMembers(changed));
   await first.write(10);
-  await second.parts.raftLog.readBarrier();
+  await second.raftModules.raftLog.readBarrier();
   t.deepEqual(second.machine.lines, first.machine.lines);
   t.is(second.machine.lines.length, 130);
   t.is(second.machine.restores, 1);
-  const { members: standing } = await first.parts.consensus.status();
+  const { members: standing } = await first.raftModules.consensus.status();
   t.deepEqual(
     standing.map(({ reachable }) => reachable),
     [true, true],
@@ -175,7 +170,7 @@ test('restart: a stopped manager continues with its state, which tools can read 
   const kinds = new Set([...dumpState(machineDisk, host.directory)].map((line) => line.kind));
   t.true(kinds.has('identity') && kinds.has('entry'));
   await host.start({ kind: 'restart' });
-  await leads(host.parts.consensus);
+  await leads(host.raftModules.consensus);
   const after = await host.write(5);
   t.deepEqual(host.machine.lines, [...before, ...after]);
 });
@@ -185,14 +180,14 @@ test('stall: a main thread that is blocked for long causes no election', async (
   await using first = await Host.make(ca);
   await using second = await Host.make(ca);
   await first.bootstrap(PATIENT);
-  const { raftId } = await first.parts.membership.addMember(second.self);
-  await second.start({ kind: 'join', raftId, members: first.parts.consensus.members() }, {}, PATIENT);
-  const votes = () => first.parts.consensus.members().every(({ learner }) => !learner);
-  await told(votes, (changed) => first.parts.consensus.onMembers(changed));
-  const { term } = await first.parts.consensus.status();
+  const { raftId } = await first.raftModules.membership.addMember(second.self);
+  await second.start({ kind: 'join', raftId, members: first.raftModules.consensus.members() }, {}, PATIENT);
+  const votes = () => first.raftModules.consensus.members().every(({ learner }) => !learner);
+  await told(votes, (changed) => first.raftModules.consensus.onMembers(changed));
+  const { term } = await first.raftModules.consensus.status();
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, HELD_UP_MS);
   await first.write(1);
-  t.is((await second.parts.consensus.status()).term, term);
+  t.is((await second.raftModules.consensus.status()).term, term);
 });
 
 test('start: damaged state is refused with recovery advice, and no thread stays', async (t) => {
@@ -236,7 +231,7 @@ test('telemetry: log lines and metrics of the Raft thread arrive on the main thr
     onScrape: () => () => undefined,
   };
   await host.start({ kind: 'bootstrap' }, { log, metrics });
-  await leads(host.parts.consensus);
+  await leads(host.raftModules.consensus);
   await host.write(3);
   await host.stop();
   t.true(lines.includes('raft: role-changed'));

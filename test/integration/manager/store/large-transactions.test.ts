@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import type { Consensus, ConsensusParts } from '#manager/consensus/consensus.ts';
+import type { Consensus, RaftModules } from '#manager/consensus/consensus.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import { startConsensus } from '#manager/consensus/start-consensus.ts';
 import type { Change } from '#manager/store/changes.ts';
@@ -28,7 +28,7 @@ class StoreHost implements AsyncDisposable {
   readonly #port: number;
   readonly #directory = mkdtempSync(join(tmpdir(), 'shoal-large-transactions-'));
   machine = new StoreMachine();
-  parts: ConsensusParts | undefined;
+  raftModules: RaftModules | undefined;
 
   constructor(node: TestNode, port: number) {
     this.#node = node;
@@ -40,10 +40,10 @@ class StoreHost implements AsyncDisposable {
     return { nodeId: this.#node.nodeId, raftAddr: addr, controlAddr: addr };
   }
 
-  async start(start: StartOpts): Promise<ConsensusParts> {
+  async start(start: StartOpts): Promise<RaftModules> {
     this.machine = new StoreMachine();
     const listen = { host: '127.0.0.1', port: this.#port };
-    const parts = await startConsensus(
+    const raftModules = await startConsensus(
       { stateDir: this.#directory, self: this.self, listen, start, limits: LIMITS },
       {
         identity: this.#node.identity,
@@ -55,11 +55,11 @@ class StoreHost implements AsyncDisposable {
         },
       },
     );
-    this.parts = parts;
-    return parts;
+    this.raftModules = raftModules;
+    return raftModules;
   }
 
-  storeOf({ consensus, raftLog }: ConsensusParts): ReplicatedStore {
+  storeOf({ consensus, raftLog }: RaftModules): ReplicatedStore {
     const base = { clock: systemClock, random: systemRandom, metrics: nullMetrics };
     return new ReplicatedStore(PROPOSER_OPTS, { ...base, machine: this.machine, consensus, raftLog });
   }
@@ -75,8 +75,8 @@ class StoreHost implements AsyncDisposable {
   }
 
   async stop(): Promise<void> {
-    await this.parts?.[Symbol.asyncDispose]();
-    this.parts = undefined;
+    await this.raftModules?.[Symbol.asyncDispose]();
+    this.raftModules = undefined;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -116,12 +116,12 @@ test('large transaction: written in many entries together with a small one, and 
   const ca = await testCa();
   await using first = new StoreHost(await ca.node('manager'), await freePort());
   await using second = new StoreHost(await ca.node('manager'), await freePort());
-  const parts = await first.start({ kind: 'bootstrap' });
-  const { consensus, membership } = parts;
+  const raftModules = await first.start({ kind: 'bootstrap' });
+  const { consensus, membership } = raftModules;
   await leads(consensus);
   const member = await membership.addMember(second.self);
   await second.start({ kind: 'join', raftId: member.raftId, members: consensus.members() });
-  const store = first.storeOf(parts);
+  const store = first.storeOf(raftModules);
   const begun = first.machine.version;
   const large = store.update({ changes: services() });
   await first.applied(begun + 1);

@@ -67,7 +67,7 @@ function executorFor(node: SimNode, owner: Owner): Executor {
   const { executor } = node;
   return {
     describe: () => executor.describe(),
-    provideFiles: () => executor.provideFiles(),
+    provideSecretsAndConfigs: () => executor.provideSecretsAndConfigs(),
     measure: () => executor.measure(),
     sweep: (keep) => whileAlive(owner, executor.sweep(keep)),
     controller: (context) => controllerFor(executor.controller(context), owner),

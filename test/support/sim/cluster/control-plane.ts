@@ -1,5 +1,5 @@
 import { leadWhenElected } from '#deploy/node/swarm/leader-duties.ts';
-import type { ConsensusParts } from '#manager/consensus/consensus.ts';
+import type { RaftModules } from '#manager/consensus/consensus.ts';
 import { type Control, openControl } from '#manager/control/control.ts';
 import { openDispatcher } from '#manager/dispatcher/open.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
@@ -31,7 +31,7 @@ export function startControlPlane(
   process: CallProcess & { readonly owner: ProcessState },
   { calls, random, log, answers }: ControlPlaneModules,
 ): ControlPlane {
-  const { consensus, membership } = process.owner.parts as ConsensusParts;
+  const { consensus, membership } = process.owner.raftModules as RaftModules;
   const store = process.owner.store as ReplicatedStore;
   const shared = { clock: store.clock, storeClock: store.clock, random, log, store, consensus, membership };
   const { nodeId } = process.peer;

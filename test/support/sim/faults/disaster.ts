@@ -47,7 +47,7 @@ export class Disaster {
       if (survival === undefined) break;
       this.#group.checker.goOnAlone(survivor.raftId, survival);
       await this.#startAlone(survivor, attempt < STARTS_MAX && this.#random.next() < CUT_SHORT_CHANCE);
-      if (survivor.life?.parts !== undefined) return survival;
+      if (survivor.life?.raftModules !== undefined) return survival;
     }
     this.#group.checker.violate(`alone: ${survivor.name} does not go on with what it has`);
     return undefined;

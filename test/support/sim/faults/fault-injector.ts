@@ -300,7 +300,7 @@ export class FaultInjector {
 
   #transfer(manager: SimManager): void {
     this.#group.note(`fault: ${manager.name} hands over`);
-    manager.ask((life) => life.parts?.membership.transferLeadership(), 1).catch(() => undefined);
+    manager.ask((life) => life.raftModules?.membership.transferLeadership(), 1).catch(() => undefined);
   }
 
   #breakLine(manager: SimManager): void {

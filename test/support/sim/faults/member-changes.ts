@@ -164,9 +164,9 @@ export class MemberChanges {
 
   async #admitted(leader: SimManager, manager: SimManager) {
     const added = await leader.ask(
-      async ({ parts }) => ({
-        member: await parts?.membership.addMember(manager.identity),
-        members: parts?.consensus.members() ?? [],
+      async ({ raftModules }) => ({
+        member: await raftModules?.membership.addMember(manager.identity),
+        members: raftModules?.consensus.members() ?? [],
       }),
       1,
     );
@@ -203,12 +203,12 @@ export class MemberChanges {
 const NAMES = ['voter', 'no more', 'the same', 'learner'] as const;
 
 function takeOut(leader: SimManager, { raftId }: SimManager): Promise<true | undefined> {
-  return leader.ask(async ({ parts }) => {
-    await parts?.membership.removeMember(raftId);
+  return leader.ask(async ({ raftModules }) => {
+    await raftModules?.membership.removeMember(raftId);
     return true as const;
   }, 1);
 }
 
 function asBefore(leader: SimManager, raftId: number): StartOpts {
-  return { kind: 'join', raftId, members: leader.life?.parts?.consensus.members() ?? [] };
+  return { kind: 'join', raftId, members: leader.life?.raftModules?.consensus.members() ?? [] };
 }

@@ -92,7 +92,7 @@ export class SimGroup {
 
   /** Returns the members known to the leader. */
   members(): readonly Member[] {
-    return this.leader()?.life?.parts?.consensus.members() ?? [];
+    return this.leader()?.life?.raftModules?.consensus.members() ?? [];
   }
 
   voters(): Member[] {

@@ -1,5 +1,5 @@
 import { ConsensusClient } from '#manager/consensus/client/consensus-client.ts';
-import type { ConsensusParts, Member, RaftLog, StateMachine } from '#manager/consensus/consensus.ts';
+import type { Member, RaftLog, RaftModules, StateMachine } from '#manager/consensus/consensus.ts';
 import { ConsensusServer } from '#manager/consensus/consensus-server.ts';
 import type { ServerOpts, StartOpts } from '#manager/consensus/opts.ts';
 import type { StartTransport, Transport, TransportEvents } from '#manager/consensus/peers/transport.ts';
@@ -35,7 +35,7 @@ export interface Bug {
   readonly beforeRestart?: (disk: SimDisk, stateDir: string) => void;
   readonly machine?: (machine: StoreMachine, isRestart: boolean) => StateMachine;
   readonly port?: (port: ServerPort) => ServerPort;
-  readonly raftLog?: (parts: ConsensusParts) => RaftLog;
+  readonly raftLog?: (raftModules: RaftModules) => RaftLog;
   /** `isStranger` returns true if the manager was removed from the group. */
   readonly transport?: (
     transport: Transport,
@@ -84,7 +84,7 @@ export interface ProcessState extends Owner {
   readonly died: Promise<undefined>;
   readonly end: () => void;
   /** Set when the manager is up. */
-  parts: ConsensusParts | undefined;
+  raftModules: RaftModules | undefined;
   store: ReplicatedStore | undefined;
 }
 
@@ -129,12 +129,12 @@ export class SimManager {
   }
 
   get leading(): boolean {
-    return this.life?.parts?.consensus.leadership().leading === true;
+    return this.life?.raftModules?.consensus.leadership().leading === true;
   }
 
   /** Newest term that this manager knows. */
   get term(): number {
-    return this.life?.parts?.consensus.leadership().term ?? 0;
+    return this.life?.raftModules?.consensus.leadership().term ?? 0;
   }
 
   /**
@@ -144,14 +144,14 @@ export class SimManager {
     this.#start = start ?? this.#start;
     const life = this.#beginLife();
     try {
-      const parts = await this.#open(life, alone);
+      const raftModules = await this.#open(life, alone);
       if (life.gone) return;
       this.#start = undefined;
-      life.store = this.#openStore(life, parts);
-      const { self, term } = await parts.consensus.status();
+      life.store = this.#openStore(life, raftModules);
+      const { self, term } = await raftModules.consensus.status();
       this.raftId = self.raftId;
       this.#modules.checker.restarted(self.raftId, term);
-      life.parts = parts;
+      life.raftModules = raftModules;
       this.#modules.follower?.started(this, life);
     } catch (error) {
       if (life.gone) return;
@@ -164,8 +164,8 @@ export class SimManager {
   /** Stops the process in order: it hands over leadership, then closes everything. */
   async stop(): Promise<void> {
     const { life } = this;
-    if (life?.parts === undefined) return;
-    await Promise.race([life.parts[Symbol.asyncDispose](), life.died]);
+    if (life?.raftModules === undefined) return;
+    await Promise.race([life.raftModules[Symbol.asyncDispose](), life.died]);
     if (this.life === life) this.end(false);
   }
 
@@ -203,7 +203,7 @@ export class SimManager {
   /** Runs a function in the process; returns undefined if the process ended first. */
   ask<T>(what: (life: ProcessState) => Promise<T> | T, delayMs: number): Promise<T | undefined> {
     const { life } = this;
-    if (life?.parts === undefined) return Promise.resolve(undefined);
+    if (life?.raftModules === undefined) return Promise.resolve(undefined);
     const { time } = this.#modules;
     const answer = new Promise<T>((resolve, reject) => {
       const run = (): void => {
@@ -233,7 +233,7 @@ export class SimManager {
       machine: new StoreMachine(),
       died: died.promise,
       end: () => died.resolve(undefined),
-      parts: undefined,
+      raftModules: undefined,
       store: undefined,
     });
     if (this.life !== undefined) checker.violate(`${this.name} is started twice`);
@@ -252,7 +252,7 @@ export class SimManager {
   }
 
   /** Starts consensus with simulated parts, like openLocalConsensus. */
-  async #open(life: ProcessState, alone: boolean): Promise<ConsensusParts> {
+  async #open(life: ProcessState, alone: boolean): Promise<RaftModules> {
     const { bug, core } = this.#opts;
     const ports = inProcessPorts();
     const corePort = bug.port?.(ports.core) ?? ports.core;
@@ -310,14 +310,14 @@ export class SimManager {
     return new CheckedMachine(opts, inner, { machine: life.machine, checker });
   }
 
-  #openStore(life: ProcessState, parts: ConsensusParts): ReplicatedStore {
+  #openStore(life: ProcessState, raftModules: RaftModules): ReplicatedStore {
     const { checker, random } = this.#modules;
-    const raftLog = this.#opts.bug.raftLog?.(parts) ?? parts.raftLog;
+    const raftLog = this.#opts.bug.raftLog?.(raftModules) ?? raftModules.raftLog;
     const entries = this.raftId % 2 === 0 ? SMALL_ENTRIES : {};
     const opts = { ...PROPOSER_OPTS, ...entries, timeoutMs: WRITE_TIMEOUT_MS };
     return new ReplicatedStore(opts, {
       machine: life.machine,
-      consensus: parts.consensus,
+      consensus: raftModules.consensus,
       raftLog: checkedLog(raftLog, checker, () => life.gone),
       clock: life.clock,
       random,

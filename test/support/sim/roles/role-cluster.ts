@@ -107,13 +107,13 @@ export class RoleCluster {
   isCutOff({ raft, managers }: RoleNode): boolean {
     const known = [
       ...managers,
-      ...(raft.life?.parts?.consensus.members() ?? []).map(({ controlAddr }) => controlAddr),
+      ...(raft.life?.raftModules?.consensus.members() ?? []).map(({ controlAddr }) => controlAddr),
     ];
     const own = raft.identity.controlAddr;
     const present = new Set(
       this.group
         .leader()
-        ?.life?.parts?.consensus.members()
+        ?.life?.raftModules?.consensus.members()
         .map((one) => one.controlAddr),
     );
     return !present.has(own) && !known.some((addr) => addr !== own && present.has(addr));
@@ -122,9 +122,9 @@ export class RoleCluster {
   /** Returns which node's spec, certificate, vote and manager disagree; undefined if none. */
   disagreement(): string | undefined {
     const life = this.group.leader()?.life;
-    if (life?.store === undefined || life.parts === undefined) return 'nobody leads';
+    if (life?.store === undefined || life.raftModules === undefined) return 'nobody leads';
     const voters = new Set(
-      life.parts.consensus.members().flatMap((one) => (one.learner ? [] : [one.nodeId])),
+      life.raftModules.consensus.members().flatMap((one) => (one.learner ? [] : [one.nodeId])),
     );
     for (const { id, role, daemon } of this.nodes) {
       const row = life.store.view().nodes.get(id);
@@ -197,9 +197,9 @@ export class RoleCluster {
 
   async #call<T>(manager: SimManager | undefined, work: (manager: Callee) => Promise<T>): Promise<T> {
     await this.#delay();
-    const answer = await manager?.ask(async ({ store, parts }) => {
-      if (store === undefined || parts === undefined) return undefined;
-      const { consensus, membership } = parts;
+    const answer = await manager?.ask(async ({ store, raftModules }) => {
+      if (store === undefined || raftModules === undefined) return undefined;
+      const { consensus, membership } = raftModules;
       return { value: await work({ store, consensus, membership }) };
     }, 1);
     if (answer === undefined || this.#modules.random.next() < LOST_ANSWERS)

@@ -181,7 +181,7 @@ export class RoleDaemon implements Owner {
         await whileAlive(this, Promise.resolve());
         await whileAlive(this, raft.start(start.kind === 'restart' ? undefined : start));
         const { life } = raft;
-        if (life?.parts === undefined) throw new ShoalError('UNAVAILABLE', 'the manager ended');
+        if (life?.raftModules === undefined) throw new ShoalError('UNAVAILABLE', 'the manager ended');
         const lock = { rotateKey: async () => undefined, [Symbol.asyncDispose]: async () => undefined };
         return { manager: this.#part(life), lock };
       },
@@ -195,7 +195,7 @@ export class RoleDaemon implements Owner {
     const part = {
       nodeId: id,
       store: life.store,
-      ...life.parts,
+      ...life.raftModules,
       [Symbol.asyncDispose]: async () => {
         stop();
         await raft.stop();
@@ -210,9 +210,9 @@ export class RoleDaemon implements Owner {
   }
 }
 
-function keepRolesWhileLeading({ store, parts, clock }: ProcessState, log: Log): () => void {
-  if (store === undefined || parts === undefined) throw new Error('the manager does not run');
-  const { consensus, membership } = parts;
+function keepRolesWhileLeading({ store, raftModules, clock }: ProcessState, log: Log): () => void {
+  if (store === undefined || raftModules === undefined) throw new Error('the manager does not run');
+  const { consensus, membership } = raftModules;
   let term: AbortController | undefined;
   const follow = ({ leading }: { readonly leading: boolean }): void => {
     if (leading === (term !== undefined)) return;

@@ -103,7 +103,7 @@ test('networks: pruning keeps a reserved network', async (t) => {
 test('networks: an IPv6 subnet alone does not enable IPv6', async (t) => {
   const requests: NetworkRequest[] = [];
   const nodeEngine = engine();
-  nodeEngine.parts.networks.create = (request) => {
+  nodeEngine.modules.networks.create = (request) => {
     requests.push(request);
     return Promise.resolve(own);
   };

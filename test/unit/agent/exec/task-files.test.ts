@@ -1,22 +1,26 @@
 import test from 'ava';
 import { TaskFiles } from '#agent/exec/container/task-files.ts';
 import { type TaskContext, TemporaryError } from '#agent/exec/executor.ts';
-import type { AssignedFile } from '#proto/types/assignments.ts';
-import type { FileId } from '#proto/types/ids.ts';
-import type { ContainerSpec, FileReference } from '#proto/types/specs.ts';
+import type { AssignedSecretOrConfig } from '#proto/types/assignments.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import type { ContainerSpec, SecretOrConfigReference } from '#proto/types/specs.ts';
 
 function provided(files: Readonly<Record<string, string>>, template = true): TaskFiles {
   const known = new TaskFiles();
-  const entries = Object.entries(files).map(([id, text]): [FileId, AssignedFile] => [
-    id as FileId,
-    { id: id as FileId, data: Buffer.from(text), template },
+  const entries = Object.entries(files).map(([id, text]): [SecretOrConfigId, AssignedSecretOrConfig] => [
+    id as SecretOrConfigId,
+    { id: id as SecretOrConfigId, data: Buffer.from(text), template },
   ]);
   known.provide(new Map(entries));
   return known;
 }
 
-function reference(id: string, target: string, owner = '0'): FileReference {
-  return { id: id as FileId, name: id, target: { name: target, uid: owner, gid: '0', mode: 0o400 } };
+function reference(id: string, target: string, owner = '0'): SecretOrConfigReference {
+  return {
+    id: id as SecretOrConfigId,
+    name: id,
+    target: { name: target, uid: owner, gid: '0', mode: 0o400 },
+  };
 }
 
 function contextOf(container: Partial<ContainerSpec>): TaskContext {
@@ -65,7 +69,7 @@ test('files: a template can use the task, its environment and its other files', 
 test('files: without the template option the data stays as it is, also when it is not text', (t) => {
   const data = Uint8Array.of(0xff, 0x7b, 0x7b, 0x00);
   const files = new TaskFiles();
-  files.provide(new Map([['a' as FileId, { id: 'a' as FileId, data, template: false }]]));
+  files.provide(new Map([['a' as SecretOrConfigId, { id: 'a' as SecretOrConfigId, data, template: false }]]));
   t.deepEqual(files.of(contextOf({ secrets: [reference('a', 'a')] }))[0]?.data, data);
 });
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { BACKUP_TYPE, type BackupParts, backup, readBackup } from '#manager/api/backup.ts';
+import { BACKUP_TYPE, type BackupModules, backup, readBackup } from '#manager/api/backup.ts';
 import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -9,7 +9,7 @@ import { ApiLab, SELF } from './lab.ts';
 
 const NOW_MS = 1_800_000_000_000;
 
-function partsOf({ opened }: ApiLab): BackupParts {
+function modulesOf({ opened }: ApiLab): BackupModules {
   const { store, log, machine, clock } = opened;
   const leadWatch = new LeaderlessTimer({ consensus: log, clock });
   return { nodeId: SELF, store, consensus: log, leadWatch, machine };
@@ -19,8 +19,8 @@ function request(query = ''): ApiRequest {
   return { query: new URLSearchParams(query), signal: new AbortController().signal } as ApiRequest;
 }
 
-async function backupOf(parts: BackupParts, query = ''): Promise<Buffer> {
-  const reply = await backup(parts, request(query), NOW_MS);
+async function backupOf(modules: BackupModules, query = ''): Promise<Buffer> {
+  const reply = await backup(modules, request(query), NOW_MS);
   if (reply.kind !== 'stream') throw new Error('a stream is expected');
   const chunks: Uint8Array[] = [];
   for await (const chunk of reply.body) chunks.push(Buffer.from(chunk));
@@ -34,7 +34,7 @@ async function* inPieces(bytes: Uint8Array, size: number): AsyncGenerator<Uint8A
 test('backup: restores the same state, however the stream is cut', async (t) => {
   await using lab = await ApiLab.open();
   await lab.write(service('web'), service('db'));
-  const bytes = await backupOf(partsOf(lab));
+  const bytes = await backupOf(modulesOf(lab));
   for (const size of [1, 7, 4096, bytes.length]) {
     const { header, chunks } = await readBackup(inPieces(bytes, size));
     t.is(header.ClusterID, lab.view.cluster?.id as string as typeof header.ClusterID);
@@ -49,7 +49,7 @@ test('backup: restores the same state, however the stream is cut', async (t) => 
 
 test('backup: excludes changes made while it is written', async (t) => {
   await using lab = await ApiLab.open();
-  const reply = await backup(partsOf(lab), request(), NOW_MS);
+  const reply = await backup(modulesOf(lab), request(), NOW_MS);
   if (reply.kind !== 'stream') return t.fail();
   const bytes = reply.body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
   const first = await bytes.next();
@@ -66,7 +66,7 @@ test('backup: excludes changes made while it is written', async (t) => {
 
 test('backup: a truncated one is refused', async (t) => {
   await using lab = await ApiLab.open();
-  const bytes = await backupOf(partsOf(lab));
+  const bytes = await backupOf(modulesOf(lab));
   const { header, chunks } = await readBackup(inPieces(bytes.subarray(0, -10), 4096));
   await t.throwsAsync(new StoreMachine().restore(chunks, header.Index));
   await t.throwsAsync(readBackup(inPieces(Buffer.from('something else'), 4)), {
@@ -81,11 +81,11 @@ test('backup: a truncated one is refused', async (t) => {
 test('backup: without a leader only ?stale=1 works', async (t) => {
   await using lab = await ApiLab.open();
   lab.opened.log.loseLeadership();
-  const parts = partsOf(lab);
+  const modules = modulesOf(lab);
   const refusing = {
-    ...parts,
+    ...modules,
     store: {
-      view: () => parts.store.view(),
+      view: () => modules.store.view(),
       readBarrier: () => Promise.reject(new ShoalError('UNAVAILABLE', 'nobody leads')),
     },
   };
@@ -98,8 +98,8 @@ test('backup without secrets: contains neither their data nor parts of unfinishe
   await using lab = await ApiLab.open();
   const spec = { Name: 'db', Data: Buffer.from('planted-value').toString('base64') };
   t.is((await lab.call('POST', '/secrets/create', spec)).status, 201);
-  const complete = await backupOf(partsOf(lab));
-  const without = await backupOf(partsOf(lab), 'secrets=0');
+  const complete = await backupOf(modulesOf(lab));
+  const without = await backupOf(modulesOf(lab), 'secrets=0');
   t.true(complete.includes('planted-value'));
   t.false(without.includes('planted-value'));
   const { header, chunks } = await readBackup(inPieces(without, 4096));

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { FileId } from '#proto/types/ids.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import { ApiLab, web } from './lab.ts';
 
 interface ServiceBody {
@@ -135,7 +135,7 @@ test('secret rotation: services get the new version under the same name, and can
   t.deepEqual(await names(), ['db', 'db.1']);
   const now = await used();
   t.like(now.secret, { SecretID: ID, SecretName: 'db', File: { Name: 'password' } });
-  t.is(Buffer.from(lab.view.secrets.get(ID as FileId)?.spec.data ?? []).toString(), 'two');
+  t.is(Buffer.from(lab.view.secrets.get(ID as SecretOrConfigId)?.spec.data ?? []).toString(), 'two');
 
   const back = `/services/web/update?version=${now.version}&rollback=previous`;
   t.is((await lab.call('POST', back, web({}))).status, 200);

@@ -34,7 +34,7 @@ function dialerTo(managers: Readonly<Record<string, ApiLab>>, calls: Calls = [])
       const lab = managers[addr];
       if (lab === undefined || expect !== 'manager')
         throw new ShoalError('UNAVAILABLE', `${addr} does not answer`);
-      const { store, consensus } = lab.parts;
+      const { store, consensus } = lab.manager;
       const run = (forwarded: Parameters<typeof callApi>[1], signal: AbortSignal) =>
         callApi(lab.router, forwarded, signal);
       const info = { peerAddr: 'x', signal: new AbortController().signal };
@@ -188,7 +188,7 @@ test('forwarded request: is not forwarded again', async (t) => {
 
 test('follower: refuses forwarded requests and names the leader', async (t) => {
   await using lab = await follower(dialerTo({}), LATER);
-  const { store, consensus } = lab.parts;
+  const { store, consensus } = lab.manager;
   const service = controlService({ store, consensus, run: () => Promise.reject(new Error('was run')) });
   const info = { peerAddr: 'x', signal: new AbortController().signal };
   const call = { method: 'GET', target: '/', headers: {}, body: new Uint8Array() };
@@ -198,7 +198,7 @@ test('follower: refuses forwarded requests and names the leader', async (t) => {
 
 test("readIndex: returns the leader's version after the read barrier", async (t) => {
   await using lab = await ApiLab.open();
-  const { store, consensus } = lab.parts;
+  const { store, consensus } = lab.manager;
   const service = controlService({ store, consensus, run: () => Promise.reject(new Error('was run')) });
   const info = { peerAddr: 'x', signal: new AbortController().signal };
   t.deepEqual(await service.readIndex({}, info), { index: lab.view.version });

@@ -2,17 +2,17 @@ import test from 'ava';
 import { freshView } from '#manager/api/handlers.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
-type Parts = Parameters<typeof freshView>[0];
+type Modules = Parameters<typeof freshView>[0];
 
 /** A manager without a leader whose read barrier never resolves. */
-function alone(clock: VirtualClock): Parts {
+function alone(clock: VirtualClock): Modules {
   const readBarrier = (signal?: AbortSignal): Promise<void> =>
     new Promise((_resolve, reject) => {
       signal?.addEventListener('abort', () => reject(signal.reason as Error));
     });
   return {
-    store: { readBarrier } as unknown as Parts['store'],
-    consensus: { leadership: () => ({ leading: false, term: 1 }) } as Parts['consensus'],
+    store: { readBarrier } as unknown as Modules['store'],
+    consensus: { leadership: () => ({ leading: false, term: 1 }) } as Modules['consensus'],
     leaderless: () => ({ sinceMs: 0, forMs: clock.monotonicMs() }),
     clock,
   };
@@ -32,7 +32,7 @@ test('waiting read: fails after a long time without a leader', async (t) => {
 test("waiting read: fails with the reason if the manager's disk is full", async (t) => {
   const clock = new VirtualClock();
   const { store } = alone(clock);
-  const consensus = { leadership: () => ({ leading: false, term: 1, leader: {} }) } as Parts['consensus'];
+  const consensus = { leadership: () => ({ leading: false, term: 1, leader: {} }) } as Modules['consensus'];
   const asked = freshView({ store, consensus, clock, diskFull: () => true });
   const refused = t.throwsAsync(asked, { code: 'UNAVAILABLE', message: /^The disk of this manager is full/ });
   await clock.advance(1_000);
@@ -49,7 +49,7 @@ test('completed read: leaves no timer', async (t) => {
     },
   };
   const readBarrier = async (): Promise<void> => void t.is(timers.size, 1);
-  const store = { readBarrier, view: () => 'view' } as unknown as Parts['store'];
+  const store = { readBarrier, view: () => 'view' } as unknown as Modules['store'];
   t.is((await freshView({ ...alone(new VirtualClock()), store, clock })) as unknown, 'view');
   t.is(timers.size, 0);
 });

@@ -1,5 +1,5 @@
 import type { LocalSwarmInfo, SwarmLifecycle } from '#manager/api/lifecycle.ts';
-import type { ClusterApiModules, ManagerParts, NoManager } from '#manager/api/manager.ts';
+import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/api/manager.ts';
 import { leaderRoutes } from '#manager/api/routes.ts';
 import type { Consensus, Membership } from '#manager/consensus/consensus.ts';
 import { type Control, openControl } from '#manager/control/control.ts';
@@ -72,7 +72,7 @@ class FakeLifecycle implements SwarmLifecycle {
 }
 
 /** Parts of a manager that a test replaces. */
-export interface LabParts extends Partial<Pick<ManagerParts, 'dialer' | 'logs' | 'loads'>> {
+export interface LabModules extends Partial<Pick<ManagerApiModules, 'dialer' | 'logs' | 'loads'>> {
   readonly consensus?: Consensus;
   readonly membership?: Pick<Membership, 'removeMember' | 'transferLeadership'>;
 }
@@ -83,12 +83,12 @@ export class ApiLab implements AsyncDisposable {
   readonly images = new FakeImages();
   readonly lifecycle = new FakeLifecycle();
   readonly control: Control;
-  readonly parts: ManagerParts;
+  readonly manager: ManagerApiModules;
   readonly modules: ClusterApiModules;
   readonly router: Router;
   noManager: NoManager | undefined;
 
-  constructor(more: LabParts = {}, pinImages = true) {
+  constructor(more: LabModules = {}, pinImages = true) {
     const { store, clock, log: consensus } = this.opened;
     const random = seededRandom(7);
     const identity = rootsOnlyIdentity('');
@@ -100,7 +100,7 @@ export class ApiLab implements AsyncDisposable {
     const unused = (): never => {
       throw new Error('no other node in this test');
     };
-    this.parts = {
+    this.manager = {
       nodeId: SELF,
       store,
       consensus,
@@ -112,7 +112,7 @@ export class ApiLab implements AsyncDisposable {
       ...more,
     };
     this.modules = {
-      manager: () => this.noManager ?? this.parts,
+      manager: () => this.noManager ?? this.manager,
       lifecycle: this.lifecycle,
       clock,
       log: nullLog,

@@ -54,7 +54,7 @@ test('plan: unknown objects and requests that do more than write to the store ar
 async function threeManagers(isThirdReachable = true): Promise<ApiLab> {
   const lab = await ApiLab.open();
   Object.assign(
-    lab.parts.consensus,
+    lab.manager.consensus,
     membersOf({ id: SELF }, { id: 'm2' }, { id: 'm3', reachable: isThirdReachable }),
   );
   const asManager = { spec: { role: 'manager', availability: 'active' }, role: 'manager' } as const;

@@ -2,9 +2,9 @@ import test from 'ava';
 import { footnotes, headlines } from '#deploy/cli/swarm-status.ts';
 import { type RaftView, raftView } from '#manager/api/convert/raft-view.ts';
 import { clusterNetworks } from '#manager/api/networks.ts';
-import { type OperatorParts, operatorRoutes } from '#manager/api/operator.ts';
+import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { quorumOf, quorumText } from '#manager/api/quorum.ts';
-import { collectRaftReport, type RaftStatusParts, raftReportService } from '#manager/api/raft-status.ts';
+import { collectRaftReport, type RaftStatusModules, raftReportService } from '#manager/api/raft-status.ts';
 import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
 import type { ConsensusStatus, Member } from '#manager/consensus/consensus.ts';
 import { systemClock } from '#proto/base/clock.ts';
@@ -22,7 +22,11 @@ function member(raftId: number, id: string, learner = false): Member {
   return { raftId, nodeId: id as NodeId, raftAddr: `${host}:2378`, controlAddr: `${host}:2377`, learner };
 }
 
-function partsOf(lab: ApiLab, members: readonly Member[], dialer: Pick<RpcDialer, 'client'>): OperatorParts {
+function modulesOf(
+  lab: ApiLab,
+  members: readonly Member[],
+  dialer: Pick<RpcDialer, 'client'>,
+): OperatorModules {
   const { log, clock, store } = lab.opened;
   const status = async (): Promise<ConsensusStatus> => ({
     ...(await log.status()),
@@ -45,12 +49,12 @@ function partsOf(lab: ApiLab, members: readonly Member[], dialer: Pick<RpcDialer
 }
 
 /** Managers that are reachable at their address, with the status of `parts`. All other addresses are unreachable. */
-function dialerTo(answering: Readonly<Record<string, RaftStatusParts>>): Pick<RpcDialer, 'client'> {
+function dialerTo(answering: Readonly<Record<string, RaftStatusModules>>): Pick<RpcDialer, 'client'> {
   const client = (_service: string, addr: string): unknown => ({
     standing: async () => {
-      const parts = answering[addr];
-      if (parts === undefined) throw new ShoalError('UNAVAILABLE', `${addr} does not answer`);
-      return raftReportService(parts).standing({}, { peerAddr: 'x', signal });
+      const manager = answering[addr];
+      if (manager === undefined) throw new ShoalError('UNAVAILABLE', `${addr} does not answer`);
+      return raftReportService(manager).standing({}, { peerAddr: 'x', signal });
     },
   });
   return { client } as Pick<RpcDialer, 'client'>;
@@ -67,8 +71,11 @@ test('raft status: contains the status of every member', async (t) => {
   await using other = await ApiLab.open();
   await lab.write(node('m2', { role: 'manager' }));
   const members = [member(1, SELF), member(2, 'm2')];
-  const there = { ...partsOf(other, members, nobody), nodeId: 'm2' as NodeId };
-  const report = await collectRaftReport(partsOf(lab, members, dialerTo({ '10.0.0.2:2377': there })), signal);
+  const there = { ...modulesOf(other, members, nobody), nodeId: 'm2' as NodeId };
+  const report = await collectRaftReport(
+    modulesOf(lab, members, dialerTo({ '10.0.0.2:2377': there })),
+    signal,
+  );
   const view = raftView(report);
   t.like(view, {
     NodeID: SELF,
@@ -90,9 +97,9 @@ test('raft status: without a quorum, names the missing managers, the time and th
   await using lab = await ApiLab.open();
   await lab.write(node('m2', { role: 'manager' }));
   const members = [member(1, SELF), member(2, 'm2'), member(3, 'm3')];
-  const parts = partsOf(lab, members, nobody);
+  const manager = modulesOf(lab, members, nobody);
   lab.opened.log.loseLeadership();
-  const routes = operatorRoutes({ manager: () => parts, lifecycle, clock: lab.opened.clock });
+  const routes = operatorRoutes({ manager: () => manager, lifecycle, clock: lab.opened.clock });
   const call = { method: 'GET', target: '/v1.51/shoal/raft', headers: {}, body: new Uint8Array() };
   const { status, body } = await callApi(routes, call, signal);
   t.is(status, 200);
@@ -112,11 +119,11 @@ test('raft status: a follower that is cut from the leader only says so, and repo
   await using other = await ApiLab.open();
   await lab.write(node('m2', { role: 'manager' }), node('m3', { role: 'manager' }));
   const members = [member(1, SELF), member(2, 'm2'), member(3, 'm3')];
-  const there = { ...partsOf(other, members, nobody), nodeId: 'm2' as NodeId };
+  const there = { ...modulesOf(other, members, nobody), nodeId: 'm2' as NodeId };
   other.opened.log.loseLeadership(member(3, 'm3'));
   lab.opened.log.loseLeadership();
-  const parts = partsOf(lab, members, dialerTo({ '10.0.0.2:2377': there }));
-  const view = raftView(await collectRaftReport(parts, signal));
+  const manager = modulesOf(lab, members, dialerTo({ '10.0.0.2:2377': there }));
+  const view = raftView(await collectRaftReport(manager, signal));
   t.regex(
     view.Quorum.Message,
     /^This manager is cut off from the leader m3, which m2 follows\. .*10\.0\.0\.3:2378/,
@@ -135,7 +142,7 @@ test('follower cut from the leader only: errors name the leader', async (t) => {
   const before = await log.status();
   Object.assign(log, { status: async (): Promise<ConsensusStatus> => ({ ...before, members }) });
   log.loseLeadership();
-  Object.assign(lab.parts, { leaderless: () => ({ sinceMs: 0, forMs: 60_000 }) });
+  Object.assign(lab.manager, { leaderless: () => ({ sinceMs: 0, forMs: 60_000 }) });
   t.regex(JSON.stringify((await lab.get('/nodes')).body), /cut off from the leader m3, which m2 follows/);
 });
 
@@ -143,7 +150,7 @@ test('raft status: contains the spares, their delay and the autolock setting', a
   await using lab = await ApiLab.open();
   const labels = { 'shoal.spare-manager': '60' };
   await lab.write(node('w1', { labels }), node('w2', {}), node('m2', { role: 'manager', labels }));
-  const view = raftView(await collectRaftReport(partsOf(lab, [member(1, SELF)], nobody), signal));
+  const view = raftView(await collectRaftReport(modulesOf(lab, [member(1, SELF)], nobody), signal));
   t.deepEqual(view.Spares, [{ NodeID: 'w1', Hostname: 'w1', Ready: true, AfterSeconds: 60 }]);
   t.is(view.AutoLock, false);
   t.deepEqual(footnotes(view), ['', 'Spares for a manager that is lost: w1 (after 60 s).']);
@@ -158,9 +165,12 @@ test('raft status: a manager with a full disk is named with the consequences', a
   await using lab = await ApiLab.open();
   await lab.write(node('m2', { role: 'manager' }));
   const members = [member(1, SELF), member(2, 'm2')];
-  const health = { ...partsOf(lab, members, nobody).health, diskFull: true };
-  const there = { ...partsOf(lab, members, nobody), nodeId: 'm2' as NodeId, health };
-  const report = await collectRaftReport(partsOf(lab, members, dialerTo({ '10.0.0.2:2377': there })), signal);
+  const health = { ...modulesOf(lab, members, nobody).health, diskFull: true };
+  const there = { ...modulesOf(lab, members, nobody), nodeId: 'm2' as NodeId, health };
+  const report = await collectRaftReport(
+    modulesOf(lab, members, dialerTo({ '10.0.0.2:2377': there })),
+    signal,
+  );
   const view = raftView(report);
   t.deepEqual(
     view.Members.map(({ DiskFull }) => DiskFull),
@@ -172,9 +182,9 @@ test('raft status: a manager with a full disk is named with the consequences', a
 test('raft status: an answer from another manager at the same address is ignored', async (t) => {
   await using lab = await ApiLab.open();
   const members = [member(1, SELF), member(2, 'm2')];
-  const stranger = { ...partsOf(lab, members, nobody), nodeId: 'm9' as NodeId };
+  const stranger = { ...modulesOf(lab, members, nobody), nodeId: 'm9' as NodeId };
   const report = await collectRaftReport(
-    partsOf(lab, members, dialerTo({ '10.0.0.2:2377': stranger })),
+    modulesOf(lab, members, dialerTo({ '10.0.0.2:2377': stranger })),
     signal,
   );
   t.is(report.members[1]?.error, 'manager m9 answers at 10.0.0.2:2377');
@@ -206,7 +216,7 @@ test("lost quorum: reads and writes fail with Docker's message and the reason", 
   const status = async (): Promise<ConsensusStatus> => ({ ...before, members: statuses });
   Object.assign(log, { status });
   log.loseLeadership();
-  Object.assign(base.parts, { leaderless: () => ({ sinceMs: 0, forMs: 60_000 }) });
+  Object.assign(base.manager, { leaderless: () => ({ sinceMs: 0, forMs: 60_000 }) });
   const expected = /^The swarm does not have a leader\. .* are online\. Quorum lost since 1970-01-01.*1 of 3/;
   for (const answer of [await base.get('/nodes'), await base.call('POST', '/services/create', {})]) {
     t.is(answer.status, 503);

@@ -15,7 +15,7 @@ import { keyDigest } from '#proto/rpc/certificates.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import { identityOf } from '#proto/rpc/tls.ts';
 import type { CallInfo, Client, PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
-import type { FileId, NodeId } from '#proto/types/ids.ts';
+import type { NodeId, SecretOrConfigId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { clusterRow, type TestCa, testCa } from '../../../support/certificates.ts';
@@ -112,7 +112,7 @@ test('join: a manager whose release cannot read the state is refused, a worker i
   const ca1 = await office();
   await ca1.update({
     kind: 'putSecret',
-    secret: { id: 'f1' as FileId, spec: { name: 'password', data: Buffer.from('x') } },
+    secret: { id: 'f1' as SecretOrConfigId, spec: { name: 'password', data: Buffer.from('x') } },
   });
   const join = async (role: NodeRole): Promise<unknown> =>
     ca1.issue({ csr: await csr(), token: joinToken(ca1.cluster, role), release: '0.1.0' });

@@ -38,7 +38,7 @@ test('snapshot: a busy log causes none right after another, however many entries
 
 test('snapshot: interval and number of files can change at run time', async (t) => {
   const group = await Group.of(1, { limits: { snapshotEveryEntries: 1_000_000 } });
-  const { consensus, storage } = group.parts('m1');
+  const { consensus, storage } = group.raftModules('m1');
   await group.writeAll('w', 30);
   await group.clock.advance(1_000);
   t.is((await group.resolved(consensus.status())).snapshotIndex, 0);

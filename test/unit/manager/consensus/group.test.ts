@@ -421,7 +421,7 @@ test('disk full: the leader refuses writes and transfers leadership, and continu
 test('failure: another disk error stops the manager, and waiting calls are rejected', async (t) => {
   const group = await Group.of(1);
   const manager = group.manager('m1');
-  const { consensus, raftLog } = group.parts('m1');
+  const { consensus, raftLog } = group.raftModules('m1');
   manager.disk.failure = new Error('EIO');
   await t.throwsAsync(raftLog.propose(Buffer.from('x')), { message: 'EIO' });
   t.is(manager.failure?.message, 'EIO');

@@ -9,7 +9,7 @@ import type { SimDisk } from './support/sim-disk.ts';
 const random = seededRandom(3);
 
 function storageOf(group: Group, name: string): StorageControl {
-  return group.parts(name).storage;
+  return group.raftModules(name).storage;
 }
 
 /** Offset of the key id in the header of a file. */

@@ -78,13 +78,13 @@ export class Listener {
   resume(): boolean {
     if (!this.#lost) return true;
     this.#lost = false;
-    const { version, revisions, files } = this.known;
+    const { version, revisions, secretsAndConfigs } = this.known;
     const known = {
       epoch: this.#store.view().cluster?.epoch ?? 0,
       version,
       networks: networksOf(this.known),
       revisions: [...revisions.values()],
-      files: [...files.keys()],
+      secretsAndConfigs: [...secretsAndConfigs.keys()],
     };
     const resumption = this.#resumptions.of(this.nodeId, known);
     if (resumption === undefined) return false;

@@ -2,7 +2,7 @@ import test from 'ava';
 import { applyDiff, NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
 import { splitDiff } from '#manager/dispatcher/parts.ts';
 import { type AssignmentDiff, type NetworkPeer, NO_CHANGES } from '#proto/types/assignments.ts';
-import type { FileId, NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
 
 const EMPTY: AssignmentDiff = { ...NO_CHANGES, appliesTo: 3, version: 9 };
@@ -59,7 +59,7 @@ test('parts: a large diff is split into small parts that lead to the same state'
 
 test('parts: secrets and configs count by their size, and each of the largest matchesFilter in a part', (t) => {
   const files = Array.from({ length: 9 }, (_, i) => ({
-    id: `f${i}` as FileId,
+    id: `f${i}` as SecretOrConfigId,
     data: new Uint8Array(1_000_000),
     template: false,
   }));

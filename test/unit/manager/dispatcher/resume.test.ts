@@ -58,7 +58,7 @@ test('resume: an agent that names a network without a container of its node does
   await using _ = at;
   const { cluster, version } = at.store.view();
   const networks = ['net1' as NetworkId];
-  const known = { epoch: cluster?.epoch ?? 0, version, networks, revisions: [], files: [] };
+  const known = { epoch: cluster?.epoch ?? 0, version, networks, revisions: [], secretsAndConfigs: [] };
   const resumptions = new Resumptions(at.store, { nowMs: () => 0 });
   t.truthy(resumptions.of('n1' as NodeId, known));
   t.is(resumptions.of('n2' as NodeId, known), undefined);

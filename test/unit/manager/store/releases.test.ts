@@ -5,7 +5,7 @@ import { StoreMachine } from '#manager/store/machine.ts';
 import { assert } from '#proto/base/assert.ts';
 import { flag, since } from '#proto/convert/shape.ts';
 import { decode } from '#proto/rpc/codec.ts';
-import type { FileId, NetworkId, NodeId } from '#proto/types/ids.ts';
+import type { NetworkId, NodeId, SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { engineVersionOf, isOlder, releaseOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { openTestStore } from '../../../support/local-log.ts';
@@ -16,7 +16,7 @@ const OLD = '0.1.0';
 const HOUR_MS = 3_600_000;
 const SECRET: Change = {
   kind: 'putSecret',
-  secret: { id: 'f1' as FileId, spec: { name: 'password', data: Buffer.from('x') } },
+  secret: { id: 'f1' as SecretOrConfigId, spec: { name: 'password', data: Buffer.from('x') } },
 };
 
 interface NodeState {

@@ -31,12 +31,13 @@ class StoreGroup extends Group {
         log: this.log,
         metrics: nullMetrics,
         onFailure: (error) => {
-          if (this.machines.get(name) === machine && manager.parts !== undefined) manager.failure = error;
+          if (this.machines.get(name) === machine && manager.raftModules !== undefined)
+            manager.failure = error;
         },
       },
     );
-    manager.parts = await this.resolved(opening);
-    manager.raftId = (await this.resolved(manager.parts.consensus.status())).self.raftId;
+    manager.raftModules = await this.resolved(opening);
+    manager.raftId = (await this.resolved(manager.raftModules.consensus.status())).self.raftId;
   }
 
   machine(name: string): StoreMachine {
@@ -47,7 +48,7 @@ class StoreGroup extends Group {
 
   storeOf(name: string, opts: Partial<ProposerOpts> = {}): ReplicatedStore {
     const { clock, random } = this;
-    const { consensus, raftLog } = this.parts(name);
+    const { consensus, raftLog } = this.raftModules(name);
     return new ReplicatedStore(
       { ...PROPOSER_OPTS, ...opts },
       { machine: this.machine(name), consensus, raftLog, clock, random, metrics: nullMetrics },

@@ -2,9 +2,9 @@ import test from 'ava';
 import { assignments } from '#proto/convert/assignments.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { cluster } from '#proto/convert/cluster.ts';
-import { storedFile } from '#proto/convert/file.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
+import { secretOrConfig } from '#proto/convert/secret-or-config.ts';
 import { revision, service } from '#proto/convert/service.ts';
 import { task } from '#proto/convert/task.ts';
 import {
@@ -14,8 +14,8 @@ import {
   anyNetwork,
   anyNode,
   anyRevision,
+  anySecretOrConfig,
   anyService,
-  anyStoredFile,
   anyTask,
 } from '../../../support/arbitrary/objects.ts';
 import { assertRoundTrips } from '../../../support/arbitrary/round-trip.ts';
@@ -37,7 +37,7 @@ test('node: unchanged after encoding and decoding', (t) => {
 });
 
 test('secret and config: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('StoredFile', storedFile, anyStoredFile));
+  t.notThrows(() => assertRoundTrips('StoredFile', secretOrConfig, anySecretOrConfig));
 });
 
 test('attachment: unchanged after encoding and decoding', (t) => {

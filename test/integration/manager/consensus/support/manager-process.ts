@@ -1,9 +1,9 @@
 import { writeSync } from 'node:fs';
 import type {
   CommittedEntry,
-  ConsensusParts,
   Member,
   RaftLog,
+  RaftModules,
   StateMachine,
 } from '#manager/consensus/consensus.ts';
 import { type ConsensusOpts, startConsensus } from '#manager/consensus/start-consensus.ts';
@@ -49,7 +49,7 @@ class Words implements StateMachine {
 const FULL_PIPE_MS = 1;
 
 const words = new Words();
-let parts: ConsensusParts | undefined;
+let raftModules: RaftModules | undefined;
 
 /** Writes a whole line synchronously, even if the parent reads slowly, so that it is out before a kill. */
 function say(what: string, value: unknown): void {
@@ -69,23 +69,23 @@ function writeSome(bytes: Buffer): number {
 
 async function carryOut(command: Command): Promise<void> {
   if (command.do === 'start') return start(command.opts, command.identity);
-  if (parts === undefined) throw new Error('not started');
-  if (command.do === 'write') return write(parts.raftLog, command.prefix);
+  if (raftModules === undefined) throw new Error('not started');
+  if (command.do === 'write') return write(raftModules.raftLog, command.prefix);
   if (command.do === 'stall') return stall(command.ms);
-  if (command.do === 'add') return say('added', await parts.membership.addMember(command.member));
-  await parts.raftLog.readBarrier();
+  if (command.do === 'add') return say('added', await raftModules.membership.addMember(command.member));
+  await raftModules.raftLog.readBarrier();
   say('words', [...words.all]);
 }
 
 async function start(opts: ConsensusOpts, identity: TlsIdentity): Promise<void> {
-  parts = await startConsensus(opts, {
+  raftModules = await startConsensus(opts, {
     identity: new HeldIdentity(identity),
     stateMachine: words,
     log: nullLog,
     metrics: nullMetrics,
     onFailure: (error) => say('failed', error.message),
   });
-  const { consensus } = parts;
+  const { consensus } = raftModules;
   consensus.onLeadership((leadership) => say('leadership', leadership));
   consensus.onMembers((members) => say('members', members));
   say('members', consensus.members());

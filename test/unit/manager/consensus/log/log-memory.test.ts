@@ -66,7 +66,7 @@ test('log memory: a key rotation deletes the log that was kept for slow follower
   written.push(...(await group.writeAll('away', 50)));
   const { name, disk } = await group.awaitLeader();
   const key = addKey(disk, 'state', undefined, group.random);
-  await group.resolved(group.parts(name).storage.rotateKey(key));
+  await group.resolved(group.raftModules(name).storage.rotateKey(key));
   dropOldKeys(disk, 'state', undefined, group.random);
   group.network.heal(`node-${slow}`);
   written.push(...(await group.writeAll('back', 5)));

@@ -19,7 +19,7 @@ async function emptied(): Promise<{ group: Group; disk: SimDisk }> {
   const group = await Group.of(1, { limits: { snapshotEveryEntries: 10 } });
   await group.writeAll('w', 25);
   const { disk } = group.manager('m1');
-  const { storage } = group.parts('m1');
+  const { storage } = group.raftModules('m1');
   await group.resolved(storage.rotateKey(addKey(disk, 'state', undefined, random)));
   group.kill('m1', true);
   return { group, disk };

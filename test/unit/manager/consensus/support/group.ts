@@ -1,10 +1,10 @@
 import type {
   CommittedEntry,
   Consensus,
-  ConsensusParts,
   Member,
   Membership,
   RaftLog,
+  RaftModules,
   StateMachine,
 } from '#manager/consensus/consensus.ts';
 import type { Peer } from '#manager/consensus/log/membership.ts';
@@ -52,7 +52,7 @@ export interface Manager {
   readonly disk: SimDisk;
   journal: Journal;
   /** Undefined while the process does not run. */
-  parts: ConsensusParts | undefined;
+  raftModules: RaftModules | undefined;
   failure: Error | undefined;
   raftId: number;
 }
@@ -92,7 +92,7 @@ export class Group {
       name,
       disk: new SimDisk(),
       journal: new Journal(),
-      parts: undefined,
+      raftModules: undefined,
       failure: undefined,
       raftId: 0,
     };
@@ -100,26 +100,26 @@ export class Group {
     return manager;
   }
 
-  parts(name: string): ConsensusParts {
-    const { parts } = this.manager(name);
-    if (parts === undefined) throw new Error(`${name} does not run`);
-    return parts;
+  raftModules(name: string): RaftModules {
+    const { raftModules } = this.manager(name);
+    if (raftModules === undefined) throw new Error(`${name} does not run`);
+    return raftModules;
   }
 
   consensus(name: string): Consensus {
-    return this.parts(name).consensus;
+    return this.raftModules(name).consensus;
   }
 
   raftLog(name: string): RaftLog {
-    return this.parts(name).raftLog;
+    return this.raftModules(name).raftLog;
   }
 
   membership(name: string): Membership {
-    return this.parts(name).membership;
+    return this.raftModules(name).membership;
   }
 
   get running(): Manager[] {
-    return [...this.managers.values()].filter((manager) => manager.parts !== undefined);
+    return [...this.managers.values()].filter((manager) => manager.raftModules !== undefined);
   }
 
   async bootstrap(name: string): Promise<void> {
@@ -154,12 +154,12 @@ export class Group {
         metrics: nullMetrics,
         onFailure: (error) => {
           // Errors of a killed process are ignored.
-          if (manager.journal === journal && manager.parts !== undefined) manager.failure = error;
+          if (manager.journal === journal && manager.raftModules !== undefined) manager.failure = error;
         },
       },
     );
-    manager.parts = await this.resolved(opening);
-    manager.raftId = (await this.resolved(manager.parts.consensus.status())).self.raftId;
+    manager.raftModules = await this.resolved(opening);
+    manager.raftId = (await this.resolved(manager.raftModules.consensus.status())).self.raftId;
   }
 
   restart(name: string): Promise<void> {
@@ -169,23 +169,23 @@ export class Group {
   /** Kills the process; with `power`, the machine, so that unsynced data may be lost. */
   kill(name: string, power = false): void {
     const manager = this.manager(name);
-    const running = manager.parts;
+    const running = manager.raftModules;
     if (running === undefined) return;
-    manager.parts = undefined;
+    manager.raftModules = undefined;
     this.network.gone(this.peer(manager));
     manager.disk.crash(power ? this.random : seededRandom(1));
     void Promise.resolve(running[Symbol.asyncDispose]()).catch(() => undefined);
   }
 
   async stop(name: string): Promise<void> {
-    const running = this.parts(name);
-    this.manager(name).parts = undefined;
+    const running = this.raftModules(name);
+    this.manager(name).raftModules = undefined;
     await this.resolved(Promise.resolve(running[Symbol.asyncDispose]()));
   }
 
   leader(): Manager | undefined {
     return this.running
-      .filter((manager) => manager.parts?.consensus.leadership().leading)
+      .filter((manager) => manager.raftModules?.consensus.leadership().leading)
       .sort((a, b) => term(b) - term(a))[0];
   }
 
@@ -195,7 +195,7 @@ export class Group {
   }
 
   isVoter(raftId: number): boolean {
-    const members = this.leader()?.parts?.consensus.members() ?? [];
+    const members = this.leader()?.raftModules?.consensus.members() ?? [];
     return members.some((member) => member.raftId === raftId && !member.learner);
   }
 
@@ -256,7 +256,7 @@ export class Group {
 }
 
 function term(manager: Manager): number {
-  return manager.parts?.consensus.leadership().term ?? 0;
+  return manager.raftModules?.consensus.leadership().term ?? 0;
 }
 
 /** Checks that every running manager has exactly these entries. */

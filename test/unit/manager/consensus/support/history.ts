@@ -45,14 +45,14 @@ async function randomStep(group: Group, outcomes: Outcome[], step: number): Prom
 async function disturb(group: Group, name: string): Promise<void> {
   const { random, network } = group;
   const manager = group.manager(name);
-  if (manager.parts === undefined) return group.restart(name);
+  if (manager.raftModules === undefined) return group.restart(name);
   const what = randomInt(random, 7);
   if (what === 0) group.kill(name);
   else if (what === 1) group.kill(name, true);
   else if (what === 2) network.cutOff(`node-${name}`);
   else if (what === 3) manager.disk.roomBytes = 0;
   else if (what === 4) network.snapshotPiecesMax = randomInt(random, 3);
-  else if (what === 5) manager.parts.membership.transferLeadership().catch(() => undefined);
+  else if (what === 5) manager.raftModules.membership.transferLeadership().catch(() => undefined);
   else await group.stop(name);
 }
 
@@ -67,13 +67,13 @@ function calm(group: Group): void {
 
 /** Every manager that considers itself leader proposes a few words. */
 export function proposeSome(group: Group, outcomes: Outcome[], step: number): void {
-  for (const { name, parts } of group.running) {
-    if (parts === undefined || !parts.consensus.leadership().leading) continue;
+  for (const { name, raftModules } of group.running) {
+    if (raftModules === undefined || !raftModules.consensus.leadership().leading) continue;
     const count = 1 + randomInt(group.random, 5);
     for (let at = 0; at < count; at += 1) {
       const outcome: Outcome = { text: `${step}-${name}-${at}`, state: 'open' };
       outcomes.push(outcome);
-      parts.raftLog.propose(Buffer.from(outcome.text)).then(
+      raftModules.raftLog.propose(Buffer.from(outcome.text)).then(
         () => {
           outcome.state = 'made';
         },
@@ -87,7 +87,7 @@ export function proposeSome(group: Group, outcomes: Outcome[], step: number): vo
 
 async function recover(group: Group): Promise<void> {
   calm(group);
-  for (const name of NAMES) if (group.manager(name).parts === undefined) await group.restart(name);
+  for (const name of NAMES) if (group.manager(name).raftModules === undefined) await group.restart(name);
 }
 
 async function check(group: Group, outcomes: readonly Outcome[]): Promise<void> {

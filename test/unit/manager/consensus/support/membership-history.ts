@@ -51,7 +51,7 @@ async function randomStep(history: History, step: number): Promise<void> {
 
 /** Adds a manager, which starts with the leader's answer. Does nothing without a leader. */
 function letIn(history: History): void {
-  const leader = history.group.leader()?.parts;
+  const leader = history.group.leader()?.raftModules;
   if (leader === undefined) return;
   history.joined += 1;
   const name = `m${history.joined}`;
@@ -63,7 +63,7 @@ function letIn(history: History): void {
 }
 
 function remove(history: History, { name, raftId }: Manager): void {
-  const removal = history.group.leader()?.parts?.membership.removeMember(raftId);
+  const removal = history.group.leader()?.raftModules?.membership.removeMember(raftId);
   removal?.then(
     () => void history.removed.add(name),
     () => undefined,
@@ -72,17 +72,17 @@ function remove(history: History, { name, raftId }: Manager): void {
 
 async function killOrRestart(group: Group, manager: Manager): Promise<void> {
   if (manager.raftId === 0) return;
-  if (manager.parts === undefined) await group.restart(manager.name);
+  if (manager.raftModules === undefined) await group.restart(manager.name);
   else group.kill(manager.name, group.random.next() < 0.5);
 }
 
 async function finish({ group, outcomes }: History): Promise<void> {
-  for (const { name, parts, raftId } of group.managers.values()) {
+  for (const { name, raftModules, raftId } of group.managers.values()) {
     group.network.heal(`node-${name}`);
-    if (parts === undefined && raftId !== 0) await group.restart(name);
+    if (raftModules === undefined && raftId !== 0) await group.restart(name);
   }
   await group.write(END);
-  const members = (await group.awaitLeader()).parts?.consensus.members() ?? [];
+  const members = (await group.awaitLeader()).raftModules?.consensus.members() ?? [];
   const staying = group.running.filter(({ raftId }) => members.some((member) => member.raftId === raftId));
   for (const { name, journal } of staying)
     await group.until(() => journal.lines.includes(END), `${name} has all`);

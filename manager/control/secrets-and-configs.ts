@@ -1,27 +1,32 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
-import { type FileId, newId, type ServiceId } from '#proto/types/ids.ts';
+import { newId, type SecretOrConfigId, type ServiceId } from '#proto/types/ids.ts';
 import {
   type ContainerSpec,
-  type FileReference,
-  type FileSpec,
-  filesOf,
+  type SecretOrConfigReference,
+  type SecretOrConfigSpec,
   type ServiceSpec,
+  secretsAndConfigsOf,
 } from '#proto/types/specs.ts';
 import type { Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
-import { type FileKind, isFileNamed, planRotation, putFile } from './file-rotation.ts';
-import { findFile } from './lookup.ts';
+import { findSecretOrConfig } from './lookup.ts';
+import {
+  answersToName,
+  planRotation,
+  putSecretOrConfig,
+  type SecretOrConfigKind,
+} from './secret-rotation.ts';
 
 /** Sizes from which on data is refused: those of Docker Swarm, which fit in a log entry. */
-const BYTES_END: Readonly<Record<FileKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 };
+const BYTES_END: Readonly<Record<SecretOrConfigKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 };
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9._-]{0,62}[a-zA-Z0-9])?$/;
 /** The only template language, as in Docker. */
 const TEMPLATING = 'golang';
 
-export interface FilesModules {
+export interface SecretsAndConfigsModules {
   readonly store: Pick<Store, 'view' | 'update'>;
   readonly mutex: Mutex;
   readonly random: Random;
@@ -29,32 +34,32 @@ export interface FilesModules {
 
 /** Creates, labels and removes secrets, or configs. */
 export class SecretsAndConfigs {
-  readonly #kind: FileKind;
-  readonly #modules: FilesModules;
+  readonly #kind: SecretOrConfigKind;
+  readonly #modules: SecretsAndConfigsModules;
 
-  constructor(kind: FileKind, modules: FilesModules) {
+  constructor(kind: SecretOrConfigKind, modules: SecretsAndConfigsModules) {
     this.#kind = kind;
     this.#modules = modules;
   }
 
   /** Throws INVALID_ARGUMENT for an invalid spec, CONFLICT if the name is taken. */
-  async create(spec: FileSpec): Promise<FileId> {
+  async create(spec: SecretOrConfigSpec): Promise<SecretOrConfigId> {
     const { store, random } = this.#modules;
-    checkFileSpec(this.#kind, spec);
+    checkSpec(this.#kind, spec);
     if (store.view()[`${this.#kind}s`].byName(spec.name) !== undefined)
       throw new ShoalError(
         'CONFLICT',
         `rpc error: code = AlreadyExists desc = ${this.#kind} ${spec.name} already exists`,
       );
-    const id = newId<'file'>(random);
-    await store.update({ changes: [putFile(this.#kind, id, spec)] });
+    const id = newId<'secret or config'>(random);
+    await store.update({ changes: [putSecretOrConfig(this.#kind, id, spec)] });
     return id;
   }
 
   /** Replaces the labels. Throws INVALID_ARGUMENT for any other change: services would not notice it. */
-  async update(ref: string, version: number, requested: FileSpec): Promise<void> {
+  async update(ref: string, version: number, requested: SecretOrConfigSpec): Promise<void> {
     const { store } = this.#modules;
-    const { id, spec } = findFile(store.view(), this.#kind, ref);
+    const { id, spec } = findSecretOrConfig(store.view(), this.#kind, ref);
     const { labels: _before, ...fixed } = spec;
     const { labels, ...others } = requested;
     // Clients cannot send back the data of a secret, because they never get it.
@@ -62,7 +67,7 @@ export class SecretsAndConfigs {
     if (!sameValue({ ...others, data }, fixed)) throw invalid('only updates to Labels are allowed');
     await store.update({
       expects: [{ table: this.#kind, id, version }],
-      changes: [putFile(this.#kind, id, { ...fixed, ...(labels === undefined ? {} : { labels }) })],
+      changes: [putSecretOrConfig(this.#kind, id, { ...fixed, ...(labels === undefined ? {} : { labels }) })],
     });
   }
 
@@ -71,7 +76,7 @@ export class SecretsAndConfigs {
     const { store, mutex } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
-      const { id, spec } = findFile(view, this.#kind, ref);
+      const { id, spec } = findSecretOrConfig(view, this.#kind, ref);
       const users = usersOf(view, id);
       if (users.length > 0)
         throw invalid(
@@ -88,21 +93,21 @@ export class SecretsAndConfigs {
   rotate(
     ref: string,
     data: Uint8Array,
-  ): Promise<{ readonly id: FileId; readonly services: readonly ServiceId[] }> {
+  ): Promise<{ readonly id: SecretOrConfigId; readonly services: readonly ServiceId[] }> {
     const { store, mutex, random } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
-      const file = findFile(view, this.#kind, ref);
-      checkFileSpec(this.#kind, { ...file.spec, data });
-      const id = newId<'file'>(random);
-      const { changes, expects, services } = planRotation(view, this.#kind, file, { id, data });
+      const object = findSecretOrConfig(view, this.#kind, ref);
+      checkSpec(this.#kind, { ...object.spec, data });
+      const id = newId<'secret or config'>(random);
+      const { changes, expects, services } = planRotation(view, this.#kind, object, { id, data });
       await store.update({ expects, changes });
       return { id, services: services.map((service) => service.id) };
     });
   }
 }
 
-function checkFileSpec(kind: FileKind, { name, data, templating }: FileSpec): void {
+function checkSpec(kind: SecretOrConfigKind, { name, data, templating }: SecretOrConfigSpec): void {
   if (!NAME.test(name))
     throw invalid(
       name === ''
@@ -121,20 +126,21 @@ function checkFileSpec(kind: FileKind, { name, data, templating }: FileSpec): vo
  * Returns the names of the services that use a secret or config. As in Docker, previous specs don't count: a rollback
  * to one then fails with the name of what is missing.
  */
-function usersOf({ services }: StoreView, id: FileId): string[] {
+function usersOf({ services }: StoreView, id: SecretOrConfigId): string[] {
   const names: string[] = [];
   for (const { spec, pendingDelete } of services.all())
-    if (!pendingDelete && filesOf(spec.task.container).some((file) => file.id === id)) names.push(spec.name);
+    if (!pendingDelete && secretsAndConfigsOf(spec.task.container).some((reference) => reference.id === id))
+      names.push(spec.name);
   return names;
 }
 
 /** Checks the references of a spec by themselves, with Swarm's messages. */
-export function checkFileReferences({ secrets = [], configs = [] }: ContainerSpec): void {
+export function checkSecretAndConfigReferences({ secrets = [], configs = [] }: ContainerSpec): void {
   checkReferences('secret', secrets);
   checkReferences('config', configs);
 }
 
-function checkReferences(kind: FileKind, references: readonly FileReference[]): void {
+function checkReferences(kind: SecretOrConfigKind, references: readonly SecretOrConfigReference[]): void {
   const names = new Map<string, string>();
   for (const { id, name, target, runtime } of references) {
     if (id === '' || name === '') throw invalid(`malformed ${kind} reference`);
@@ -155,21 +161,22 @@ function checkReferences(kind: FileKind, references: readonly FileReference[]): 
  * Throws INVALID_ARGUMENT if the spec names secrets or configs that do not exist. Returns what must hold when the
  * service is written.
  */
-export function fileExpectations(view: StoreView, { task }: ServiceSpec): Expectation[] {
+export function secretAndConfigExpectations(view: StoreView, { task }: ServiceSpec): Expectation[] {
   const { secrets = [], configs = [] } = task.container;
   return [...expectationsOf(view, 'secret', secrets), ...expectationsOf(view, 'config', configs)];
 }
 
 function expectationsOf(
   view: StoreView,
-  kind: FileKind,
-  references: readonly FileReference[],
+  kind: SecretOrConfigKind,
+  references: readonly SecretOrConfigReference[],
 ): Expectation[] {
   const missing: string[] = [];
   const found: Expectation[] = [];
   for (const { id, name } of references) {
-    const file = view[`${kind}s`].get(id);
-    if (file !== undefined && isFileNamed(file, name)) found.push({ table: kind, id, version: file.version });
+    const object = view[`${kind}s`].get(id);
+    if (object !== undefined && answersToName(object, name))
+      found.push({ table: kind, id, version: object.version });
     else missing.push(name);
   }
   if (missing.length > 0)

@@ -43,8 +43,8 @@ export interface EngineOpts {
   readonly fileSilenceMsMax?: number;
 }
 
-/** The shared parts of the engine. Each class declares the few that it uses. */
-export interface EngineParts {
+/** The modules that the classes of the container core share. Each class declares the few that it uses. */
+export interface CoreModules {
   readonly opts: EngineOpts;
   readonly clock: Clock;
   readonly random: Random;

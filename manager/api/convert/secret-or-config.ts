@@ -1,6 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
-import type { StoredFile } from '#proto/types/objects.ts';
-import type { FileSpec } from '#proto/types/specs.ts';
+import type { SecretOrConfig } from '#proto/types/objects.ts';
+import type { SecretOrConfigSpec } from '#proto/types/specs.ts';
 import {
   absentEncodedAs,
   type Field,
@@ -17,7 +17,7 @@ import { metaView } from './time.ts';
  * Converts secrets and configs.
  */
 
-export type FileKind = 'secret' | 'config';
+export type SecretOrConfigKind = 'secret' | 'config';
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
@@ -33,7 +33,7 @@ const data: Field<Uint8Array> = mappedField<Uint8Array, string>(textField, {
 
 const NO_DATA = new Uint8Array();
 
-export const fileSpec = objectField<FileSpec>(
+export const secretOrConfigSpec = objectField<SecretOrConfigSpec>(
   {
     name: ['Name', withDefault(textField, '')],
     labels: ['Labels', absentEncodedAs(textMapField, {})],
@@ -44,7 +44,10 @@ export const fileSpec = objectField<FileSpec>(
 );
 
 /** Converts a secret or config for the API, which never returns the data of secrets. */
-export function fileView(kind: FileKind, file: StoredFile): Record<string, unknown> {
-  const { Data, ...spec } = fileSpec.encode(file.spec) as Record<string, unknown>;
-  return { ID: file.id, ...metaView(file), Spec: kind === 'secret' ? spec : { ...spec, Data } };
+export function secretOrConfigView(
+  kind: SecretOrConfigKind,
+  object: SecretOrConfig,
+): Record<string, unknown> {
+  const { Data, ...spec } = secretOrConfigSpec.encode(object.spec) as Record<string, unknown>;
+  return { ID: object.id, ...metaView(object), Spec: kind === 'secret' ? spec : { ...spec, Data } };
 }

@@ -6,7 +6,7 @@ import type { EngineClient } from './engine-client.ts';
 import { humanAge, printJson, printTable } from './output.ts';
 import { followProgress } from './progress.ts';
 
-interface ApiFile {
+interface ApiSecretOrConfig {
   readonly ID: string;
   readonly CreatedAt: string;
   readonly UpdatedAt: string;
@@ -16,13 +16,13 @@ interface ApiFile {
 type Kind = 'secret' | 'config';
 
 /** `shoal secret …` or `shoal config …`. */
-export function fileCommand(kind: Kind): Command {
+export function secretOrConfigCommand(kind: Kind): Command {
   const command = new Command(kind).description(`Manage ${kind}s`);
   addChanges(command, kind);
   command
     .command('ls')
     .description(`List ${kind}s`)
-    .action(async (_opts: object, own: Command) => listFiles(clientFor(own), kind));
+    .action(async (_opts: object, own: Command) => list(clientFor(own), kind));
   command
     .command(`inspect <${kind}...>`)
     .description(`Show ${kind}s as JSON`)
@@ -68,12 +68,12 @@ async function dataOf(file: string): Promise<string> {
   return data.toString('base64');
 }
 
-async function listFiles(client: EngineClient, kind: Kind): Promise<void> {
-  const files = await client.call<ApiFile[]>('GET', `/${kind}s`);
-  files.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
+async function list(client: EngineClient, kind: Kind): Promise<void> {
+  const objects = await client.call<ApiSecretOrConfig[]>('GET', `/${kind}s`);
+  objects.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
   const ago = (time: string): string => `${humanAge(Date.parse(time), Date.now())} ago`;
   printTable(
     ['ID', 'NAME', 'CREATED', 'UPDATED'],
-    files.map(({ ID, Spec, CreatedAt, UpdatedAt }) => [ID, Spec.Name, ago(CreatedAt), ago(UpdatedAt)]),
+    objects.map(({ ID, Spec, CreatedAt, UpdatedAt }) => [ID, Spec.Name, ago(CreatedAt), ago(UpdatedAt)]),
   );
 }

@@ -1,7 +1,13 @@
 import { invalid } from '#proto/base/errors.ts';
-import type { FileId } from '#proto/types/ids.ts';
-import type { Service, StoredFile } from '#proto/types/objects.ts';
-import { type ContainerSpec, type FileSpec, filesOf, isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import type { SecretOrConfig, Service } from '#proto/types/objects.ts';
+import {
+  type ContainerSpec,
+  isJob,
+  type SecretOrConfigSpec,
+  type ServiceSpec,
+  secretsAndConfigsOf,
+} from '#proto/types/specs.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 
@@ -10,7 +16,7 @@ import type { StoreView } from '../store/view.ts';
  * `NAME.2`, … while specs or tasks use it, so that services can go back to it. Pure.
  */
 
-export type FileKind = 'secret' | 'config';
+export type SecretOrConfigKind = 'secret' | 'config';
 
 /** The label of an earlier version; its value is the name that the version had. */
 const VERSION_OF = 'shoal.version-of';
@@ -22,50 +28,54 @@ export interface Rotation {
   readonly services: readonly Service[];
 }
 
-/** Whether a reference to `name` means this file, also after a rotation has renamed it. */
-export function isFileNamed(file: StoredFile | undefined, name: string): boolean {
-  return file?.spec.name === name || file?.spec.labels?.[VERSION_OF] === name;
+/** Whether a reference to `name` means this secret or config, also after a rotation has renamed it. */
+export function answersToName(object: SecretOrConfig | undefined, name: string): boolean {
+  return object?.spec.name === name || object?.spec.labels?.[VERSION_OF] === name;
 }
 
-/** Plans a new version of `file`. Jobs keep the old version, because an update would run them again. */
+/** Plans a new version of a secret or config. Jobs keep the old version, because an update would run them again. */
 export function planRotation(
   view: StoreView,
-  kind: FileKind,
-  file: StoredFile,
-  next: { readonly id: FileId; readonly data: Uint8Array },
+  kind: SecretOrConfigKind,
+  object: SecretOrConfig,
+  next: { readonly id: SecretOrConfigId; readonly data: Uint8Array },
 ): Rotation {
   const services = [...view.services.all()].filter(
-    ({ spec, pendingDelete }) => !pendingDelete && !isJob(spec.mode) && uses(spec, file.id),
+    ({ spec, pendingDelete }) => !pendingDelete && !isJob(spec.mode) && uses(spec, object.id),
   );
   return {
     services,
     expects: [
-      { table: kind, id: file.id, version: file.version },
+      { table: kind, id: object.id, version: object.version },
       ...services.map(({ id, version }): Expectation => ({ table: 'service', id, version })),
     ],
     changes: [
-      ...unusedVersions(view, kind, file).map(({ id }): Change => ({ kind: 'delete', table: kind, id })),
-      putFile(kind, file.id, archived(view, kind, file)),
-      putFile(kind, next.id, { ...file.spec, data: next.data }),
+      ...unusedVersions(view, kind, object).map(({ id }): Change => ({ kind: 'delete', table: kind, id })),
+      putSecretOrConfig(kind, object.id, archived(view, kind, object)),
+      putSecretOrConfig(kind, next.id, { ...object.spec, data: next.data }),
       ...services.map(({ id, spec }): Change => {
-        return { kind: 'putService', service: { id, spec: withFile(spec, file.id, next.id) } };
+        return { kind: 'putService', service: { id, spec: withReferenceReplaced(spec, object.id, next.id) } };
       }),
     ],
   };
 }
 
-export function putFile(kind: FileKind, id: FileId, spec: FileSpec): Change {
+export function putSecretOrConfig(
+  kind: SecretOrConfigKind,
+  id: SecretOrConfigId,
+  spec: SecretOrConfigSpec,
+): Change {
   return kind === 'secret'
     ? { kind: 'putSecret', secret: { id, spec } }
     : { kind: 'putConfig', config: { id, spec } };
 }
 
-function uses({ task }: ServiceSpec, id: FileId): boolean {
-  return filesOf(task.container).some((file) => file.id === id);
+function uses({ task }: ServiceSpec, id: SecretOrConfigId): boolean {
+  return secretsAndConfigsOf(task.container).some((reference) => reference.id === id);
 }
 
 /** Returns the spec under which the version is kept. Throws if the name has no room for a number. */
-function archived(view: StoreView, kind: FileKind, { spec }: StoredFile): FileSpec {
+function archived(view: StoreView, kind: SecretOrConfigKind, { spec }: SecretOrConfig): SecretOrConfigSpec {
   let number = 1;
   while (view[`${kind}s`].byName(`${spec.name}.${number}`) !== undefined) number++;
   const name = `${spec.name}.${number}`;
@@ -79,14 +89,18 @@ function archived(view: StoreView, kind: FileKind, { spec }: StoredFile): FileSp
 export const NAME_CHARS_MAX = 64;
 
 /** Earlier versions that neither a service's current, previous or stable spec nor a stored task uses. */
-function unusedVersions(view: StoreView, kind: FileKind, { spec: { name } }: StoredFile): StoredFile[] {
+function unusedVersions(
+  view: StoreView,
+  kind: SecretOrConfigKind,
+  { spec: { name } }: SecretOrConfig,
+): SecretOrConfig[] {
   const versions = [...view[`${kind}s`].all()].filter(({ spec }) => spec.labels?.[VERSION_OF] === name);
   if (versions.length === 0) return [];
-  const used = usedFiles(view);
+  const used = usedIds(view);
   return versions.filter(({ id }) => !used.has(id));
 }
 
-function usedFiles(view: StoreView): ReadonlySet<FileId> {
+function usedIds(view: StoreView): ReadonlySet<SecretOrConfigId> {
   const containers: ContainerSpec[] = [];
   for (const { spec, previousSpec } of view.services.all())
     containers.push(
@@ -101,17 +115,23 @@ function usedFiles(view: StoreView): ReadonlySet<FileId> {
     const revision = view.revision(serviceId, specVersion);
     if (revision !== undefined) containers.push(revision.task.container);
   }
-  return new Set(containers.flatMap(filesOf).map(({ id }) => id));
+  return new Set(containers.flatMap(secretsAndConfigsOf).map(({ id }) => id));
 }
 
-function withFile(spec: ServiceSpec, before: FileId, after: FileId): ServiceSpec {
+function withReferenceReplaced(
+  spec: ServiceSpec,
+  before: SecretOrConfigId,
+  after: SecretOrConfigId,
+): ServiceSpec {
   const { container } = spec.task;
   const replaced = Object.fromEntries(
     (['secrets', 'configs'] as const)
       .filter((key) => container[key] !== undefined)
       .map((key) => [
         key,
-        container[key]?.map((file) => (file.id === before ? { ...file, id: after } : file)),
+        container[key]?.map((reference) =>
+          reference.id === before ? { ...reference, id: after } : reference,
+        ),
       ]),
   );
   return { ...spec, task: { ...spec.task, container: { ...container, ...replaced } } };
