@@ -1,9 +1,14 @@
 import { join } from 'node:path';
 
-// Which folders run is said on the command line (package.json); this is how every one of them runs.
+/** Folders with long files. They begin first, so that short files fill the processors at the end. */
+const isLong = (file) => Number(/\/test\/(sim|e2e)\//.test(file));
+
+// test/run/main.ts names the folders of each suite; this is how every one of them runs.
 export default {
   extensions: ['ts'],
   files: ['test/**/*.test.ts', 'manager/raft/test/**/*.test.ts'],
+  require: ['./test/run/record-time.mjs'],
+  sortTestFiles: (a, b) => isLong(b) - isLong(a) || a.localeCompare(b),
   // Without news of any test: guards against hanging, on a busy machine too.
   timeout: '15m',
   workerThreads: false,

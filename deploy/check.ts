@@ -13,7 +13,7 @@ const checks: readonly { name: string; command: string; args: readonly string[] 
     command: process.execPath,
     args: ['deploy/package/manual/generate.ts', '--check'],
   },
-  { name: 'types', command: process.execPath, args: [modules('typescript/bin/tsc'), '-p', '.'] },
+  { name: 'types', command: process.execPath, args: [modules('typescript7/bin/tsc'), '-p', '.'] },
   {
     name: 'format and lint',
     command: modules(`@biomejs/cli-linux-${arch}/biome`),

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { messageOf } from '#proto/base/errors.ts';
 import { runCommand, runIgnoringErrors } from './run.ts';
 
 /** The network of a local cluster: a bridge on the host, with an address for the host itself. */
@@ -29,29 +30,43 @@ export function bridgeName(cluster: string): string {
 
 /** Creates the bridge with a /24 subnet to which this machine has no route yet. */
 export async function openLan(cluster: string): Promise<Lan> {
-  const lan = { bridge: bridgeName(cluster), prefix: await freePrefix() };
-  const commands = [
-    `link add dev ${lan.bridge} mtu ${MTU} type bridge`,
-    `addr add ${hostAddress(lan)}/24 dev ${lan.bridge}`,
-    `link set dev ${lan.bridge} up`,
-  ];
-  await runCommand(['ip', '-batch', '-'], commands.join('\n'));
-  return lan;
+  const bridge = bridgeName(cluster);
+  await runCommand(['ip', 'link', 'add', 'dev', bridge, 'mtu', String(MTU), 'up', 'type', 'bridge']);
+  try {
+    const lan = { bridge, prefix: await claimPrefix(bridge) };
+    await runCommand(['ip', 'addr', 'add', `${hostAddress(lan)}/24`, 'dev', bridge, 'noprefixroute']);
+    return lan;
+  } catch (error) {
+    await closeLan({ bridge });
+    throw error;
+  }
 }
 
 export async function closeLan(lan: Pick<Lan, 'bridge'>): Promise<void> {
   await runIgnoringErrors(['ip', 'link', 'del', 'dev', lan.bridge]);
 }
 
-async function freePrefix(): Promise<string> {
+/** Routes a free subnet to the bridge. The kernel refuses a second route, so clusters that start at once get different ones. */
+async function claimPrefix(bridge: string): Promise<string> {
   const taken = new Set(routesOf(await readFile('/proc/net/route', 'utf8')));
   for (let second = 90; second < 120; second++) {
     const prefix = `10.${second}.0`;
-    if (!taken.has(prefix)) return prefix;
+    if (!taken.has(prefix) && (await addRoute(prefix, bridge))) return prefix;
   }
   throw new Error(
     'no free network for a local cluster: 10.90.0.0/24 to 10.119.0.0/24 all have routes on this machine',
   );
+}
+
+/** Returns false if the subnet has a route already. */
+async function addRoute(prefix: string, bridge: string): Promise<boolean> {
+  try {
+    await runCommand(['ip', 'route', 'add', `${prefix}.0/24`, 'dev', bridge]);
+    return true;
+  } catch (error) {
+    if (messageOf(error).includes('File exists')) return false;
+    throw error;
+  }
 }
 
 /** Returns the first three bytes of all destinations in /proc/net/route (hexadecimal, least significant byte first). */

@@ -45,6 +45,7 @@ test('worker’s daemon killed and restarted: containers and their traffic are n
     // Creates the default bridge, which would otherwise count as left behind.
     await cluster.docker('m1', 'run', '--rm', 'web:1', 'true');
     await cluster.docker('w1', 'run', '--rm', 'web:2', 'true');
+    await untilNoContainerNamespace(cluster);
     const empty = await statesOf(cluster);
     const tasks = await serveWeb(cluster, 3, ['--constraint', 'node.role==worker']);
     const containers = await containersOfAll(cluster);
@@ -76,6 +77,15 @@ test('worker’s daemon killed and restarted: containers and their traffic are n
     t.deepEqual(await statesOf(cluster), empty);
   });
 });
+
+/** A daemon removes the network namespace of a container after it has reported the container's end. */
+async function untilNoContainerNamespace({ nodes }: E2eCluster): Promise<void> {
+  for (const node of nodes)
+    await waitFor(
+      `${node.name} has no container`,
+      async () => (await nodeState(node)).namespaces?.length === 0,
+    );
+}
 
 async function statesOf(cluster: E2eCluster): Promise<Record<string, unknown>> {
   const entries = cluster.nodes.map(async (node) => [node.name, await nodeState(node)] as const);

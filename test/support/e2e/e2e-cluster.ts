@@ -31,7 +31,7 @@ export async function withCluster(
   const name = `e${process.pid.toString(36)}`;
   using docker = new DockerCli(name);
   const local = await startLocalCluster({ name, ...opts });
-  const footprint = new Footprint(local);
+  using footprint = new Footprint(local);
   const folder = mkdtempSync(join(tmpdir(), `shoal-${name}-`));
   try {
     const cluster = new E2eCluster(local, { docker, folder });

@@ -1,4 +1,4 @@
-import { existsSync, readlinkSync, statSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, openSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readMounts } from '#agent/core/linux/files/mounts.ts';
@@ -10,15 +10,22 @@ import { namesIn, runningProcesses } from '../processes.ts';
 const NAMESPACES = '/run/netns';
 
 /** The processes, devices and files of a local cluster, recorded while it runs, to find leftovers afterwards. */
-export class Footprint {
+export class Footprint implements Disposable {
   readonly #cluster: LocalCluster;
+  /** The nodes' network namespaces stay open, because the kernel would give their inodes to those of other tests. */
+  readonly #descriptors: readonly number[];
   /** The kernel's names of the nodes' network namespaces: `net:[inode]`. */
   readonly #namespaces: ReadonlySet<string>;
 
   constructor(cluster: LocalCluster) {
     this.#cluster = cluster;
     const paths = cluster.nodes.map(({ name }) => join(NAMESPACES, namespaceOf(cluster.name, name)));
-    this.#namespaces = new Set(paths.map((path) => `net:[${statSync(path).ino}]`));
+    this.#descriptors = paths.map((path) => openSync(path, 'r'));
+    this.#namespaces = new Set(this.#descriptors.map((descriptor) => `net:[${fstatSync(descriptor).ino}]`));
+  }
+
+  [Symbol.dispose](): void {
+    for (const descriptor of this.#descriptors) closeSync(descriptor);
   }
 
   /**
