@@ -112,6 +112,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   },
   'agent/core/linux': { sees: ['proto/base', 'proto/types', 'agent/core/linux'], packages: ['koffi'] },
   'agent/net': { sees: ['proto', 'agent'], packages: ['dns-packet', 'ip-address'] },
+  'agent/net/tunnel': { sees: ['proto/base', 'agent/core/linux', 'agent/net/tunnel'], packages: ['koffi'] },
   'agent/session': { sees: ['proto', 'agent'], packages: ['@peculiar/x509', 'reflect-metadata'] },
   'agent/api': { sees: ['proto', 'agent'], packages: ['ws'] },
   agent: { sees: ['proto', 'agent'], packages: [] },

@@ -148,8 +148,8 @@ export class DetachedProcess<Config, Reply extends DetachedReply> implements Asy
   async #connect(): Promise<Reply | undefined> {
     const socket = await opened(this.#files.control);
     if (socket === undefined) return undefined;
-    const { purpose, program } = this.#opts;
-    const kill = (): void => killDetached(program, this.#files);
+    const { purpose } = this.#opts;
+    const kill = (): void => killDetached(this.#files);
     const connection = new Connection<Reply>(socket, purpose, { clock: this.#modules.clock, kill });
     this.#connection = connection;
     socket.once('close', () => {

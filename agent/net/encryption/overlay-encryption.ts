@@ -1,9 +1,9 @@
 import { messageOf } from '#proto/base/errors.ts';
-import type { TunnelConfig, TunnelReply } from '../../core/linux/tunnel/config.ts';
 import type { NamespaceFailure } from '../apply.ts';
 import { encryptedPorts, overlaysInUse, type PlanContext, planContextOf } from '../plan/context.ts';
 import { routerNamespace } from '../plan/names.ts';
 import type { PlanInput } from '../plan/plan.ts';
+import type { TunnelConfig, TunnelReply } from '../tunnel/config.ts';
 import type { KernelEncryption } from './kernel-encryption.ts';
 import { tunnelConfigOf } from './tunnel-config.ts';
 import type { TunnelProcess } from './tunnel-process.ts';

@@ -1,9 +1,9 @@
 import { type EncryptionMode, sendingKeyOf } from '#proto/types/encryption.ts';
-import type { TunnelConfig, TunnelNetwork } from '../../core/linux/tunnel/config.ts';
 import { encryptedPorts, overlaysInUse, type PlanContext } from '../plan/context.ts';
 import { routerNamespace } from '../plan/names.ts';
 import { ROUTER_DEVICE } from '../plan/node.ts';
 import type { PlanInput } from '../plan/plan.ts';
+import type { TunnelConfig, TunnelNetwork } from '../tunnel/config.ts';
 
 const MODE: EncryptionMode = 'userspace';
 

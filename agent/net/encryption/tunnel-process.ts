@@ -1,16 +1,16 @@
 import { fileURLToPath } from 'node:url';
-import type { TunnelConfig, TunnelReply } from '../../core/linux/tunnel/config.ts';
 import {
   DetachedProcess,
   type DetachedProcessModules,
   type DetachedProcessOpts,
 } from '../detached-process.ts';
+import type { TunnelConfig, TunnelReply } from '../tunnel/config.ts';
 
-/** The process that encrypts the overlay networks of this node (agent/core/linux/tunnel). */
+/** The process that encrypts the overlay networks of this node (agent/net/tunnel). */
 export type TunnelProcess = DetachedProcess<TunnelConfig, TunnelReply>;
 
 const PROGRAM = {
-  file: fileURLToPath(new URL('../../core/linux/tunnel/main.ts', import.meta.url)),
+  file: fileURLToPath(new URL('../tunnel/main.ts', import.meta.url)),
   // The process allocates nearly nothing per packet, so small heaps suffice.
   nodeFlags: ['--max-old-space-size=64', '--max-semi-space-size=1', '--single-threaded-gc'],
 };

@@ -1,7 +1,7 @@
 import { messageOf } from '#proto/base/errors.ts';
 import { changeNetwork, type NetlinkError } from '../../core/linux/net/rtnetlink.ts';
-import { createTap } from '../../core/linux/tunnel/tap.ts';
 import type { Link, NetworkCommand } from '../plan/network-command.ts';
+import { createTap } from '../tunnel/tap.ts';
 import { macBytes } from './links.ts';
 import { netlinkRequest } from './requests.ts';
 

@@ -43,9 +43,9 @@ export function startDetached(
   }
 }
 
-/** Kills the process with these files, whichever daemon started it. */
-export function killDetached({ file }: DetachedProgram, files: DetachedFiles): void {
-  const command = ['', file, files.config, files.control, ''].join('\0');
+/** Kills the process with these files. Its program is not compared, because another release may have started it. */
+export function killDetached(files: DetachedFiles): void {
+  const command = ['', files.config, files.control, ''].join('\0');
   for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
     try {
       if (readFileSync(`/proc/${pid}/cmdline`, 'utf8').endsWith(command))

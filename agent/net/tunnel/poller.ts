@@ -1,6 +1,6 @@
 import { fixedMemory, native } from './native.ts';
 
-/** A descriptor with a function that handles some of what has arrived there. */
+/** A file descriptor to poll. `serve` is called when it is readable, and need not read everything. */
 export interface Source {
   readonly descriptor: number;
   serve(): void;
@@ -10,7 +10,7 @@ const POLLIN = 1;
 /** `struct pollfd`: descriptor, wanted events, and the events that occurred. */
 const ENTRY = { events: 4, occurred: 6, bytes: 8 } as const;
 
-/** Waits for many sources with poll(2), and lets each one that is ready have its turn. */
+/** Waits for many sources with poll(2), and serves each one that is readable. */
 export class Poller {
   #memory = fixedMemory(64 * ENTRY.bytes);
   #sources: readonly Source[] = [];

@@ -3,7 +3,7 @@
  * which is several times faster than passing buffers. All prototypes of this process are in this file and in sys.ts.
  */
 import koffi from 'koffi';
-import { SyscallError } from '../sys.ts';
+import { SyscallError } from '../../core/linux/sys.ts';
 
 /** Node's own OpenSSL. Loading a second copy of the library would crash the process. */
 const program = koffi.load(null);

@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import { DerivationLimit } from '#agent/core/linux/tunnel/derivation-limit.ts';
-import { Opener } from '#agent/core/linux/tunnel/opener.ts';
-import { DATAGRAM, FRAME, labelOf, TUNNEL_BYTES } from '#agent/core/linux/tunnel/packet-format.ts';
-import { labelsInUse, ReplayMemory } from '#agent/core/linux/tunnel/replay-memory.ts';
-import { Sealer } from '#agent/core/linux/tunnel/sealer.ts';
-import { type NetworkKeys, PeerSessions, type SessionsModules } from '#agent/core/linux/tunnel/sessions.ts';
+import { DerivationLimit } from '#agent/net/tunnel/derivation-limit.ts';
+import { Opener } from '#agent/net/tunnel/opener.ts';
+import { DATAGRAM, FRAME, labelOf, TUNNEL_BYTES } from '#agent/net/tunnel/packet-format.ts';
+import { labelsInUse, ReplayMemory } from '#agent/net/tunnel/replay-memory.ts';
+import { Sealer } from '#agent/net/tunnel/sealer.ts';
+import { type NetworkKeys, PeerSessions, type SessionsModules } from '#agent/net/tunnel/sessions.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 const IP = 20;

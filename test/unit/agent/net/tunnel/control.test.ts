@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { ControlSocket } from '#agent/core/linux/tunnel/control.ts';
+import { ControlSocket } from '#agent/net/tunnel/control.ts';
 
 test('unreadable configuration: is reported to the daemon, and the next one is applied', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-test-control-'));

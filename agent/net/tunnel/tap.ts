@@ -1,6 +1,6 @@
 import { closeSync, constants as files, openSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
-import { inNetworkNamespace, ioctl, ioctlNumber, SyscallError } from '../sys.ts';
+import { inNetworkNamespace, ioctl, ioctlNumber, SyscallError } from '../../core/linux/sys.ts';
 import { FRAME } from './packet-format.ts';
 
 /* TAP devices: network devices whose packets a program reads and writes. Numbers: linux/if_tun.h, linux/sockios.h. */

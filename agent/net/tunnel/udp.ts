@@ -1,6 +1,6 @@
 import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
-import { rawSocket, SOCKET_CONSTANTS } from '../sys.ts';
+import { rawSocket, SOCKET_CONSTANTS } from '../../core/linux/sys.ts';
 import { type FixedMemory, fixedMemory, lastError, native } from './native.ts';
 
 /*

@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync, rmSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { messageOf } from '#proto/base/errors.ts';
-import { acceptOn, listenOn, rawSocket, SOCKET_CONSTANTS, unixAddress } from '../sys.ts';
+import { acceptOn, listenOn, rawSocket, SOCKET_CONSTANTS, unixAddress } from '../../core/linux/sys.ts';
 import type { TunnelReply } from './config.ts';
 import type { Source } from './poller.ts';
 

@@ -1,5 +1,5 @@
 import { hkdfSync, randomBytes } from 'node:crypto';
-import { ipBytes } from '../net/netlink.ts';
+import { ipBytes } from '../../core/linux/net/netlink.ts';
 import { AesGcm, KEY_BYTES } from './aes-gcm.ts';
 import type { DerivationLimit } from './derivation-limit.ts';
 import { labelOf } from './packet-format.ts';
