@@ -7,11 +7,13 @@ import type { Bench, Figure } from './subject.ts';
 export interface FigureLine {
   readonly bench: string;
   readonly figure: string;
+  /** Infinite, and null in JSON, if the figure was not reached. */
   readonly value: number;
   readonly unit: Figure['unit'];
   readonly peer: string;
-  readonly peerValue: number;
-  readonly ratio: number;
+  /** Absent, like the ratio, for a figure that only Shoal has. */
+  readonly peerValue?: number;
+  readonly ratio?: number;
   /** Number of values behind each median (the smaller of both sides). */
   readonly runs: number;
 }
@@ -25,13 +27,18 @@ export function linesOf(name: string, bench: Bench, { figures }: Outcome): Figur
 }
 
 function lineOf(name: string, bench: Bench, figure: Figure, { ours, theirs }: FigureValues): FigureLine {
-  const [value, peerValue] = [median(ours), median(theirs)];
-  return {
+  const value = median(ours);
+  const line = {
     bench: name,
     figure: figure.name,
     value: rounded(value),
     unit: figure.unit,
     peer: figure.peer ?? bench.peer.name,
+  };
+  if (theirs.length === 0) return { ...line, runs: ours.length };
+  const peerValue = median(theirs);
+  return {
+    ...line,
     peerValue: rounded(peerValue),
     ratio: value === peerValue ? 1 : rounded(value / peerValue),
     runs: Math.min(ours.length, theirs.length),
@@ -58,7 +65,7 @@ export function tableOf(name: string, bench: Bench, outcome: Outcome): string {
       line.unit,
       withRange(line.value, ours),
       withRange(line.peerValue, theirs),
-      `${line.ratio.toFixed(2)}x`,
+      Number.isFinite(line.ratio) ? `${line.ratio?.toFixed(2)}x` : '',
       figure.goal === undefined ? '' : `${figure.goal}x`,
       figure.meaning,
     ]);
@@ -66,7 +73,9 @@ export function tableOf(name: string, bench: Bench, outcome: Outcome): string {
   return table.toString();
 }
 
-function withRange(value: number, values: readonly number[]): string {
+function withRange(value: number | undefined, values: readonly number[]): string {
+  if (value === undefined) return '';
+  if (value === Number.POSITIVE_INFINITY) return 'not reached';
   const [least, most] = rangeOf(values).map(rounded);
   return `${value} (${least} to ${most}, ${values.length})`;
 }

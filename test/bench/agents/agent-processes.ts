@@ -1,64 +1,52 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { type AgentCounts, COUNT_EVERY_MS, type JoinQuestion, type Question } from './protocol.ts';
+import type { AgentCalls, AgentCounts, Answer, Call, JoinRequest } from './protocol.ts';
 
 /** The heap of one process cannot hold the assignments of 10,000 agents. */
-const PROCESSES = 4;
+const AGENTS_PER_PROCESS_MAX = 2_500;
+const PROCESSES_MIN = 2;
+
+type ResultOf<Name extends keyof AgentCalls> = Awaited<ReturnType<AgentCalls[Name]>>;
 
 /** Processes with simulated agents. */
 export class AgentProcesses implements AsyncDisposable {
-  readonly #counts = new Map<ChildProcess, AgentCounts>();
-  #failure: Error | undefined;
-  #size = 0;
+  readonly #children: ChildProcess[] = [];
+  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
+  #calls = 0;
+
+  get pids(): number[] {
+    return this.#children.flatMap(({ pid }) => pid ?? []);
+  }
 
   /** Resolves when managers have accepted all agents. */
-  async join(question: Omit<JoinQuestion, 'ask' | 'from'>, signal: AbortSignal): Promise<void> {
-    const agents = Math.ceil(question.agents / PROCESSES);
-    this.#size = agents * PROCESSES;
-    for (let index = 0; index < PROCESSES; index++) {
-      const child = fork(join(import.meta.dirname, 'agents.ts'), {
-        // A session of its own, which can have the priority of a manager's.
-        detached: true,
-        execArgv: ['--max-semi-space-size=16'],
-      });
-      this.#counts.set(child, { answered: 0, running: 0 });
-      child.on('message', (counts: AgentCounts) => void this.#counts.set(child, counts));
-      child.once('exit', (code) => {
-        this.#failure = new Error(`a process with simulated agents ended with code ${code}`);
-      });
-    }
-    await this.#ask((index) => ({ ...question, ask: 'join', agents, from: index * agents }), signal);
+  async join(request: Omit<JoinRequest, 'from'>): Promise<void> {
+    const length = Math.max(PROCESSES_MIN, Math.ceil(request.agents / AGENTS_PER_PROCESS_MAX));
+    const agents = Math.ceil(request.agents / length);
+    await Promise.all(
+      Array.from({ length }, (_, index) =>
+        this.#call(this.#fork(), 'join', [{ ...request, agents, from: index * agents }]),
+      ),
+    );
   }
 
-  /** Resolves with the number of agents when all have their session with this manager. */
-  async moveTo(manager: string, signal: AbortSignal): Promise<number> {
-    await this.#ask(() => ({ ask: 'move', manager }), signal);
-    return this.#size;
+  /** Returns the answer of each process. Throws if one has ended. */
+  async ask<Name extends keyof AgentCalls>(
+    name: Name,
+    ...args: Parameters<AgentCalls[Name]>
+  ): Promise<ResultOf<Name>[]> {
+    return (await Promise.all(
+      this.#children.map((child) => this.#call(child, name, args)),
+    )) as ResultOf<Name>[];
   }
 
-  /** Resolves when other managers than this one have accepted all agents. */
-  async untilWithout(manager: string, signal: AbortSignal): Promise<void> {
-    await this.#ask(() => ({ ask: 'without', manager }), signal);
-  }
-
-  async #ask(questionFor: (index: number) => Question, signal: AbortSignal): Promise<void> {
-    const before = this.#sums().answered;
-    for (const [index, child] of [...this.#counts.keys()].entries()) child.send(questionFor(index));
-    await this.until(({ answered }) => answered === before + PROCESSES, signal);
-  }
-
-  /** Resolves when the sums over all agents fulfil a condition. */
-  async until(isReached: (sums: AgentCounts) => boolean, signal: AbortSignal): Promise<void> {
-    while (!isReached(this.#sums())) {
-      if (this.#failure !== undefined) throw this.#failure;
-      await sleep(COUNT_EVERY_MS, undefined, { signal });
-    }
+  async counts(): Promise<AgentCounts> {
+    const all = await this.ask('counts');
+    return all.reduce((a, b) => ({ running: a.running + b.running, started: a.started + b.started }));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const child of this.#counts.keys()) {
+    for (const child of this.#children) {
       if (child.exitCode !== null || child.signalCode !== null) continue;
       const ended = once(child, 'exit');
       child.kill('SIGKILL');
@@ -66,11 +54,26 @@ export class AgentProcesses implements AsyncDisposable {
     }
   }
 
-  #sums(): AgentCounts {
-    const all = [...this.#counts.values()];
-    return {
-      answered: all.reduce((sum, { answered }) => sum + answered, 0),
-      running: all.reduce((sum, { running }) => sum + running, 0),
-    };
+  #fork(): ChildProcess {
+    const child = fork(join(import.meta.dirname, 'agents.ts'), {
+      // A session of its own, which can have the priority of a manager's.
+      detached: true,
+      execArgv: ['--max-semi-space-size=16'],
+    });
+    child.on('message', ({ id, result }: Answer) => this.#waiting.get(id)?.resolve(result));
+    child.once('exit', (code) => {
+      const failure = new Error(`a process with simulated agents ended with code ${code}`);
+      for (const { reject } of this.#waiting.values()) reject(failure);
+    });
+    this.#children.push(child);
+    return child;
+  }
+
+  #call(child: ChildProcess, name: Call['name'], args: Call['args']): Promise<unknown> {
+    const id = ++this.#calls;
+    const answer = Promise.withResolvers<unknown>();
+    this.#waiting.set(id, answer);
+    child.send({ id, name, args } satisfies Call, (error) => error && answer.reject(error));
+    return answer.promise.finally(() => this.#waiting.delete(id));
   }
 }

@@ -1,57 +1,43 @@
-import type { Bench, Sample, Subject } from '../subject.ts';
+import type { Bench, Figure, Subject } from '../subject.ts';
 import { ControlPlane, type ControlPlaneOpts } from './control-plane.ts';
 
-/** Joining 10,000 agents takes minutes, most of them for certificates. */
-const STEP_MS_MAX = 45 * 60_000;
+const FIGURES: readonly Figure[] = [
+  { name: 'join', unit: 'ms', meaning: 'all agents get a certificate and a session' },
+  { name: 'start', unit: 'ms', meaning: 'services are created, until all tasks run' },
+  { name: 'update', unit: 'ms', meaning: 'rolling update of a tenth of the services' },
+  { name: 'lost-node', unit: 'ms', meaning: 'from Down until agents have all successors' },
+  { name: 'lost-node-in-start', unit: 'ms', meaning: 'the same while tasks start' },
+  { name: 'failover', unit: 'ms', meaning: 'the leader is killed, until all agents have a session' },
+  { name: 'service-ls-p99', unit: 'ms', meaning: 'during start, lost nodes and update' },
+  { name: 'service-ps-p99', unit: 'ms', meaning: 'the same' },
+  { name: 'service-create-p99', unit: 'ms', meaning: 'the same' },
+  { name: 'failed-commands', unit: 'count', meaning: 'of these three' },
+  { name: 'nodes-down', unit: 'count', meaning: 'workers that are down at the end' },
+  { name: 'manager-memory', unit: 'MiB', meaning: 'peak of the largest manager' },
+  { name: 'start-cpu', unit: 'ms', meaning: 'processor time of all managers' },
+  { name: 'update-cpu', unit: 'ms', meaning: 'the same' },
+  { name: 'start-agents-cpu', unit: 'ms', meaning: 'processor time of all simulated agents' },
+  { name: 'update-agents-cpu', unit: 'ms', meaning: 'the same' },
+];
 
-const GOALS: Readonly<Record<string, readonly Sample[]>> = {
-  tasks: [{ figure: 'started-tasks', value: 50_000 }],
-  return: [{ figure: 'returned-agents', value: 1_000 }],
-  // No goal of its own: for comparison, that of the start.
-  remove: [{ figure: 'removed-tasks', value: 50_000 }],
-};
-
-/** The goals as a peer: a million tasks in 20 s, 10,000 agents heard again 10 s after their manager was lost. */
-const goal: Subject = {
-  name: 'asked',
-  async start() {},
-  async stop() {},
-  async measure(slice) {
-    return GOALS[slice] ?? [];
-  },
-};
-
-/** The whole control plane: three managers, and the sessions of simulated agents. */
-export function controlPlaneBench(opts: ControlPlaneOpts): Bench {
+/** The whole control plane: three managers and simulated agents. `goals` has upper limits by figure, which stand in for a peer. */
+export function controlPlaneBench(opts: ControlPlaneOpts, goals: Readonly<Record<string, number>>): Bench {
+  const limits: Subject = {
+    name: 'goal',
+    start: () => Promise.resolve(),
+    stop: () => Promise.resolve(),
+    measure: () => Promise.resolve(Object.entries(goals).map(([figure, value]) => ({ figure, value }))),
+  };
   return {
-    about: `three managers start ${opts.tasks} tasks on ${opts.agents} simulated agents`,
-    peer: { name: 'asked', programs: [], packages: [], needs: [] },
-    figures: [
-      {
-        name: 'started-tasks',
-        meaning: `${opts.tasks} tasks on ${opts.agents} agents, until the managers have stored that all run`,
-        unit: 'per s',
-        goal: 1,
-      },
-      {
-        name: 'returned-agents',
-        meaning: `${opts.agents} agents of a killed leader, until all have a session with another manager`,
-        unit: 'per s',
-        goal: 1,
-      },
-      {
-        name: 'removed-tasks',
-        meaning: 'all services are removed, until their tasks are deleted',
-        unit: 'per s',
-      },
-    ],
-    slices: ['tasks', 'return', 'remove'],
+    about: `three managers run ${opts.services * opts.replicas} tasks on ${opts.agents} simulated agents`,
+    peer: { name: 'goal', programs: [], packages: [], needs: [] },
+    figures: FIGURES.map((figure) => (figure.name in goals ? { ...figure, goal: 1 } : figure)),
+    // Each step needs the cluster as the one before has left it.
+    slices: ['all'],
     warmUp: 'nothing',
-    startMsMax: STEP_MS_MAX,
-    sliceMsMax: STEP_MS_MAX,
+    startMsMax: 2 * opts.startMsMax,
+    sliceMsMax: 3 * opts.startMsMax,
     runs: 1,
-    async subjects() {
-      return { ours: new ControlPlane(opts), theirs: goal };
-    },
+    subjects: () => Promise.resolve({ ours: new ControlPlane(opts), theirs: limits }),
   };
 }

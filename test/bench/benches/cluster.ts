@@ -1,0 +1,27 @@
+import { controlPlaneBench } from '../agents/bench.ts';
+import type { Bench } from '../subject.ts';
+
+/** Share of the agents, services and networks, for quick comparisons. The goals are those of the full size. */
+const size = Number(process.env['SHOAL_BENCH_SIZE'] ?? 1);
+if (!(size >= 0.02 && size <= 1))
+  throw new Error(`invalid SHOAL_BENCH_SIZE ${process.env['SHOAL_BENCH_SIZE']}: expected 0.02 to 1`);
+
+export const bench: Bench = controlPlaneBench(
+  {
+    agents: Math.round(1_000 * size),
+    services: Math.round(1_000 * size),
+    replicas: 100,
+    networks: Math.round(50 * size),
+    heartbeatMs: 5_000,
+    startMsMax: 180_000,
+  },
+  {
+    start: 120_000,
+    'lost-node': 1_000,
+    'lost-node-in-start': 1_000,
+    failover: 5_000,
+    'service-ls-p99': 250,
+    'service-ps-p99': 250,
+    'service-create-p99': 250,
+  },
+);
