@@ -28,6 +28,8 @@ const MODULES: Readonly<Record<string, Module>> = {
   'proto/base': { sees: ['proto/base'], packages: [] },
   'proto/gen': { sees: [], packages: [] },
   'proto/types': { sees: ['proto/types', 'proto/base'], packages: [], pure: true },
+  // Not pure by itself, because it remembers the labels that it has parsed.
+  'proto/types/settings/read.ts': { sees: ['proto/types'], packages: [] },
   'proto/convert': { sees: ['proto'], packages: [] },
   'proto/rpc': { sees: ['proto'], packages: ['@grpc/grpc-js', 'protobufjs/light.js'] },
   'proto/http': { sees: ['proto'], packages: [] },
@@ -106,7 +108,7 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'agent/core/build/language/lint': {
-    sees: ['agent/core/build/language', 'agent/core/image/reference.ts'],
+    sees: ['agent/core/build/language', 'agent/core/image/reference.ts', 'proto/base/text.ts'],
     packages: [],
     pure: true,
   },

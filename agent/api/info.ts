@@ -1,4 +1,5 @@
 import { conditionText, type NodeCondition } from '#proto/types/conditions.ts';
+import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
 import { ENGINE_VERSION } from '#proto/types/version.ts';
 import { timestamp } from '../core/containers/record.ts';
 import type { EngineDefaults } from '../core/defaults.ts';
@@ -56,13 +57,21 @@ const FIXED = {
   CDISpecDirs: [],
 };
 
-function warningsOf({ net, machine }: Engine['modules'], opts: InfoOpts): readonly string[] | null {
+function warningsOf({ net, machine, volumes }: Engine['modules'], opts: InfoOpts): readonly string[] | null {
+  // Docker's client shows no warnings when it creates a volume.
+  const ofVolumes = volumes
+    .list()
+    .values()
+    .flatMap(({ name, labels }) =>
+      labelWarnings('volume', labels).map((warning) => `volume ${name}: ${warning}`),
+    );
   const warnings = [
     ...(opts.conditions ?? []).map(conditionText),
     ...(opts.warnings ?? []),
     ...(net.problems?.() ?? []),
     ...machineLimitWarnings(machine),
     ...(machine.seccomp ? [] : [NO_SECCOMP]),
+    ...ofVolumes.take(LABEL_WARNINGS_MAX),
   ];
   return warnings.length === 0 ? null : warnings.map((warning) => `WARNING: ${warning}`);
 }

@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
 import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/conditions.ts';
+import { labelWarnings } from '#proto/types/settings/check.ts';
 import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { availabilityOption } from './option-values.ts';
@@ -107,6 +108,7 @@ async function update(client: EngineClient, name: string, opts: UpdateOpts): Pro
     query: { version: String(node.Version.Index) },
     body,
   });
+  for (const warning of labelWarnings('node', labels)) console.error(warning);
 }
 
 async function find(client: EngineClient, name: string): Promise<ApiNode> {

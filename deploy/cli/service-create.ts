@@ -4,6 +4,7 @@ import type { EngineClient } from './engine-client.ts';
 import { parseBytes, parseCpus, parseWhole } from './option-values.ts';
 import { followProgress } from './progress.ts';
 import { type CreateOpts, type SecretOrConfigIds, specOf } from './service-spec.ts';
+import { addSettingOptions } from './setting-options.ts';
 
 const MODES = ['replicated', 'global', 'replicated-job', 'global-job'];
 
@@ -22,7 +23,7 @@ export function addCreate(service: Command): void {
     .option('-l, --label <key=value>', 'label of the service', collectValues, [])
     .option('--constraint <expression>', 'where tasks may run', collectValues, [])
     .option('-d, --detach', 'do not wait until it has converged', false);
-  addBalancing(create);
+  addSettingOptions(create, 'service');
   addResources(create);
   addContainerSettings(create);
   create
@@ -30,15 +31,6 @@ export function addCreate(service: Command): void {
     .action((image: string, args: string[], opts: CreateOpts & { detach: boolean }, command: Command) =>
       createService(clientFor(command), { image, args, opts }),
     );
-}
-
-/** Adds the options. Managers check their values, as those of labels. */
-export function addBalancing(command: Command): Command {
-  return command
-    .option('--affinity <mode>', `client: keep each client address with one task`)
-    .option('--prefer <tasks>', `local: use the tasks of the node where a connection arrives first`)
-    .option('--drain <duration>', `how long ending tasks wait for open connections, such as 30s`)
-    .option('--proxy-protocol <version>', `v1 or v2: begin connections to published ports with this header`);
 }
 
 function addResources(create: Command): void {

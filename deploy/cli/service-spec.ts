@@ -2,17 +2,10 @@ import { InvalidArgumentError } from 'commander';
 import { parseKeyValues } from './context.ts';
 import { mountOf } from './mount-option.ts';
 import { parseFields, parseFileMode } from './option-values.ts';
-
-/** Options for labels of a service that choose its load balancing. */
-export interface BalancingOpts {
-  readonly affinity?: string;
-  readonly prefer?: string;
-  readonly drain?: string;
-  readonly proxyProtocol?: string;
-}
+import { withSettingOptions } from './setting-options.ts';
 
 /** The options of `shoal service create`. */
-export interface CreateOpts extends BalancingOpts {
+export interface CreateOpts {
   readonly name?: string;
   readonly replicas?: number;
   readonly mode: string;
@@ -41,24 +34,6 @@ export interface CreateOpts extends BalancingOpts {
 /** Returns the id of the secret or config with this name. */
 export type SecretOrConfigIds = (kind: 'secret' | 'config', name: string) => string;
 
-/** Returns the labels with the changes that the options ask for. An empty value removes a label. */
-export function withBalancing(
-  labels: Readonly<Record<string, string>>,
-  { affinity, prefer, drain, proxyProtocol }: BalancingOpts,
-): Record<string, string> {
-  const changed = { ...labels };
-  for (const [name, value] of Object.entries({
-    affinity,
-    prefer,
-    drain,
-    'proxy-protocol': proxyProtocol,
-  })) {
-    if (value === '') delete changed[`shoal.network.${name}`];
-    else if (value !== undefined) changed[`shoal.network.${name}`] = value;
-  }
-  return changed;
-}
-
 /** Converts the options to a service spec of the Engine API. */
 export function specOf(
   image: string,
@@ -68,7 +43,7 @@ export function specOf(
 ): object {
   return {
     Name: opts.name,
-    Labels: withBalancing(parseKeyValues(opts.label), opts),
+    Labels: withSettingOptions('service', parseKeyValues(opts.label), opts),
     TaskTemplate: {
       ContainerSpec: {
         Image: image,

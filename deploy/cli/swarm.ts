@@ -1,5 +1,5 @@
 import { Argument, Command, Option } from 'commander';
-import { WORKER_IMAGES_LABEL, WORKER_IMAGES_VALUES } from '#proto/types/worker-images.ts';
+import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { clientFor } from './context.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
 import { addBackup, addRestore } from './swarm-backup.ts';
@@ -126,17 +126,15 @@ interface JoinOpts {
 
 /** `shoal swarm update`: the settings that `docker swarm update` has no option for. */
 function addUpdate(swarm: Command): void {
-  const workerImages = new Option('--worker-images <policy>', 'what happens to a tag that only a worker has')
-    .choices(WORKER_IMAGES_VALUES)
-    .makeOptionMandatory();
+  const { label, option, help, type } = SWARM_SETTINGS.workerImages;
   swarm
     .command('update')
     .description('Change settings of the cluster')
-    .addOption(workerImages)
+    .addOption(new Option(option, help).choices(type.choices).makeOptionMandatory())
     .action(async (opts: { workerImages: string }, command: Command) => {
       const client = clientFor(command);
       const { Version, Spec } = await client.call<Swarm>('GET', '/swarm');
-      const body = { ...Spec, Labels: { ...Spec.Labels, [WORKER_IMAGES_LABEL]: opts.workerImages } };
+      const body = { ...Spec, Labels: { ...Spec.Labels, [label]: opts.workerImages } };
       await client.call('POST', '/swarm/update', { query: { version: String(Version.Index) }, body });
       console.log('Swarm updated.');
     });

@@ -1,4 +1,6 @@
 import { messageOf } from '#proto/base/errors.ts';
+import { LABEL_WARNINGS_MAX, labelWarnings, serviceLabelWarnings } from '#proto/types/settings/check.ts';
+import type { StoreView } from '../store/view.ts';
 import { clusterView } from './convert/swarm-spec.ts';
 import { noLeaderError } from './forward.ts';
 import type { LocalSwarmInfo } from './lifecycle.ts';
@@ -16,13 +18,19 @@ const TWO_MANAGERS =
  * it also answers when the cluster is unavailable.
  */
 export function swarmInfo(modules: Pick<ClusterApiModules, 'manager' | 'lifecycle'>): {
-  readonly info: Promise<unknown>;
+  readonly info: Promise<Record<string, unknown>>;
   readonly header: string;
 } {
   const local = modules.lifecycle.info();
   const found = modules.manager();
   const manager = typeof found === 'string' ? undefined : found;
-  return { info: infoOf(local, manager), header: headerOf(local, manager !== undefined) };
+  return {
+    // Computed on access: a ping needs only the header.
+    get info() {
+      return infoOf(local, manager);
+    },
+    header: headerOf(local, manager !== undefined),
+  };
 }
 
 function headerOf({ state }: LocalSwarmInfo, isManager: boolean): string {
@@ -50,9 +58,14 @@ async function infoOf(
 }
 
 async function ofManager(manager: ManagerApiModules): Promise<Record<string, unknown>> {
-  const { nodes, cluster } = manager.store.view();
+  const view = manager.store.view();
+  const { nodes, cluster } = view;
   const managers = await managerViews(manager);
   const remote = [...managers].map(([nodeId, { addr }]) => ({ nodeId, addr }));
+  const warnings = [
+    ...(managers.size === 2 ? [TWO_MANAGERS] : []),
+    ...ignoredLabels(view).take(LABEL_WARNINGS_MAX),
+  ];
   return {
     ...(manager.diskFull?.() && { Error: DISK_FULL }),
     ...(manager.consensus.leadership().leader === undefined && {
@@ -62,8 +75,21 @@ async function ofManager(manager: ManagerApiModules): Promise<Record<string, unk
     Nodes: nodes.size,
     Managers: managers.size,
     ...(cluster && { Cluster: clusterView(cluster) }),
-    ...(managers.size === 2 && { Warnings: [TWO_MANAGERS] }),
+    ...(warnings.length > 0 && { Warnings: warnings }),
   };
+}
+
+/** Docker's client shows no warnings when it updates a node or creates the services of a stack, so `docker info` has them. */
+function* ignoredLabels({ cluster, nodes, services }: StoreView): Generator<string, void> {
+  yield* labelWarnings('swarm', cluster?.spec.labels);
+  for (const { id, spec, description } of nodes.all())
+    for (const warning of [
+      ...labelWarnings('node', spec.labels),
+      ...labelWarnings('engine', description?.engine.labels),
+    ])
+      yield `node ${description?.hostname ?? id}: ${warning}`;
+  for (const { spec } of services.all())
+    for (const warning of serviceLabelWarnings(spec)) yield `service ${spec.name}: ${warning}`;
 }
 
 function remoteManagers(managers: LocalSwarmInfo['managers']): unknown {

@@ -1,13 +1,11 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
+import { checkSettings } from '#proto/types/settings/check.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
-import {
-  refusesWorkerImages,
-  WORKER_IMAGES_LABEL,
-  WORKER_IMAGES_VALUES,
-} from '#proto/types/worker-images.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
@@ -75,7 +73,10 @@ export class ClusterSettings {
     const { forceRotate } = cluster.spec;
     const defaults = { ...CLUSTER_DEFAULTS, ...(forceRotate !== undefined && { forceRotate }) };
     const spec = mergedSpec(defaults, requested, cluster.spec);
-    if (refusesWorkerImages({ spec }) && !refusesWorkerImages(cluster))
+    if (
+      swarmSettingsOf(spec).workerImages === 'refuse' &&
+      swarmSettingsOf(cluster.spec).workerImages !== 'refuse'
+    )
       requireEnforcingManagers(store.view());
     const joinSecrets = rotatedSecrets(cluster, rotate.tokens, random);
     const { unlockKey: _key, settingsVersion: _version, ...rest } = withoutStoredFields(cluster);
@@ -101,7 +102,7 @@ function requireEnforcingManagers({ nodes }: StoreView): void {
   if (older.length === 0) return;
   throw new ShoalError(
     'FAILED_PRECONDITION',
-    `${WORKER_IMAGES_LABEL}=refuse needs Shoal 0.4.0 on all managers: upgrade ${older.join(', ')} first`,
+    `${SWARM_SETTINGS.workerImages.label}=refuse needs Shoal 0.4.0 on all managers: upgrade ${older.join(', ')} first`,
   );
 }
 
@@ -126,11 +127,7 @@ export function mergedSpec(
   if (spec.heartbeatPeriodNs < 0) throw invalid('heartbeat time period cannot be a negative duration');
   if (spec.taskHistoryPerSlot < 0)
     throw notYet('an unlimited task history is not supported yet: set a limit');
-  const workerImages = spec.labels?.[WORKER_IMAGES_LABEL];
-  if (workerImages !== undefined && !WORKER_IMAGES_VALUES.includes(workerImages))
-    throw invalid(
-      `invalid label ${WORKER_IMAGES_LABEL}=${workerImages}: expected ${WORKER_IMAGES_VALUES.join(' or ')}`,
-    );
+  checkSettings('swarm', spec.labels, stored.labels);
   checkClusterNumbers(spec);
   checkRaftTicks(spec, stored);
   return spec;

@@ -1,6 +1,7 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Node } from '#proto/types/objects.ts';
+import { checkSettings } from '#proto/types/settings/check.ts';
 import type { NodeSpec } from '#proto/types/specs.ts';
 import type { Consensus, Member, Membership } from '../consensus/consensus.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -29,7 +30,7 @@ export class Nodes {
 
   /**
    * Throws OUT_OF_SEQUENCE if the spec has changed since `version`; other changes of the node do not matter. Throws
-   * FAILED_PRECONDITION for a demotion that would lose the quorum.
+   * FAILED_PRECONDITION for a demotion that would lose the quorum, and INVALID_ARGUMENT for an invalid setting.
    */
   update(ref: string, version: number, spec: NodeSpec): Promise<void> {
     return this.#modules.mutex.run(() => untilInSequence(() => this.#setSpec(ref, version, spec)));
@@ -41,6 +42,7 @@ export class Nodes {
     const { id: nodeId, specVersion = node.version } = node;
     if (version < specVersion || node.version < version)
       throw new ShoalError('OUT_OF_SEQUENCE', 'update out of sequence');
+    checkSettings('node', spec.labels, node.spec.labels);
     if (node.spec.role === 'manager' && spec.role === 'worker') await this.#checkDemotion(node);
     await store.update({
       expects: [{ table: 'node', id: nodeId, version: node.version }],

@@ -2,7 +2,6 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
-import { SCHEDULE_LABEL } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import {
   type ContainerSpec,
@@ -18,18 +17,12 @@ import {
   type UpdateConfig,
 } from '#proto/types/specs.ts';
 import { expandTemplates } from '#proto/types/task-template.ts';
-import { checkUpdateLabel, UPDATE_PREFIX } from '#proto/types/update-labels.ts';
 import { checkConstraintKeys, parseConstraints } from '#scheduler/constraints.ts';
-import { checkPlacementLabel, PLACEMENT_PREFIX } from '#scheduler/placement-labels.ts';
-import { AUTOSCALE_PREFIX, parseAutoscaling } from '../orchestrator/autoscale/settings.ts';
-import { checkDependencies, DEPENDS_LABEL } from '../orchestrator/dependencies/settings.ts';
-import { parseSchedule } from '../orchestrator/schedules/settings.ts';
-import { checkBalancingLabels } from './balancing-labels.ts';
 import { checkHostSettings, checkMountOptions, checkSwap } from './container-checks.ts';
 import { parseImageName } from './image-name.ts';
 import { checkName } from './names.ts';
 import { checkSecretAndConfigReferences } from './secrets-and-configs.ts';
-import { labelsFrom } from './service-labels.ts';
+import { checkServiceLabels } from './service-labels.ts';
 
 const MIB = 1024 * 1024;
 const NANO_CPUS_MIN = 1_000_000;
@@ -48,12 +41,7 @@ export function checkServiceSpec(spec: ServiceSpec): void {
   checkUpdate(spec.update);
   checkUpdate(spec.rollback);
   checkEndpoint(spec.endpoint);
-  checkBalancingLabels(spec);
-  if (labelsFrom(AUTOSCALE_PREFIX, spec).length > 0) parseAutoscaling(spec);
-  if (labelsFrom(SCHEDULE_LABEL, spec).length > 0) parseSchedule(spec);
-  if (labelsFrom(DEPENDS_LABEL, spec).length > 0) checkDependencies(spec);
-  for (const [name, value] of labelsFrom(UPDATE_PREFIX, spec)) checkUpdateLabel(spec, name, value);
-  for (const [name, value] of labelsFrom(PLACEMENT_PREFIX, spec)) checkPlacementLabel(spec, name, value);
+  checkServiceLabels(spec);
   checkTemplates(spec);
 }
 

@@ -1,17 +1,103 @@
-import { invalid } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { checkSettings, nameProblem } from '#proto/types/settings/check.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { SERVICE_SETTINGS, SETTINGS, type Setting } from '#proto/types/settings/table.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
+import { targetsOf } from '../orchestrator/autoscale/settings.ts';
+import { parseSchedule } from '../orchestrator/schedules/settings.ts';
 
 /**
- * Returns the labels of a service that start with `prefix`. Throws INVALID_ARGUMENT if its containers have such a label,
- * where it would have no effect.
+ * Unknown or misplaced labels of these features are refused, others only cause a warning. `docker stack deploy` shows no
+ * warnings for new services, and managers of release 0.3.0 refuse every update of a service with such a label.
  */
-export function labelsFrom(prefix: string, { labels, task }: ServiceSpec): [name: string, value: string][] {
-  const matching = (map: LabelMap = {}): [string, string][] =>
-    Object.entries(map).filter(([name]) => name.startsWith(prefix));
-  const [misplaced] = matching(task.container.labels);
-  if (misplaced !== undefined)
-    throw invalid(
-      `container label ${misplaced.join('=')}: must be a label of the service (--label, or deploy.labels in a stack file)`,
+const STRICT_NAMES = /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on)/;
+
+/** Throws INVALID_ARGUMENT or NOT_IMPLEMENTED for settings that are invalid, or that do not fit the rest of the spec. */
+export function checkServiceLabels(spec: ServiceSpec): void {
+  const { labels = {}, task } = spec;
+  checkNames('container', task.container.labels);
+  checkNames('service', labels);
+  if (labels[SERVICE_SETTINGS.concurrency.label] === 'allow')
+    throw new ShoalError(
+      'NOT_IMPLEMENTED',
+      `label ${SERVICE_SETTINGS.concurrency.label}=allow: not implemented, because a service has one run of its job at a time: use forbid or replace, or several services`,
     );
-  return matching(labels);
+  checkSettings('service', labels);
+  for (const setting of SETTINGS) if (setting.label in labels) checkRequirements(spec, setting);
+  checkBalancing(spec);
+  checkReferences(spec);
+  checkAutoscaling(spec);
+  parseSchedule(spec);
+}
+
+function checkNames(kind: 'service' | 'container', labels: LabelMap = {}): void {
+  for (const name of Object.keys(labels)) {
+    const problem = STRICT_NAMES.test(name) && nameProblem(kind, name);
+    if (problem) throw invalid(problem);
+  }
+}
+
+function checkRequirements(spec: ServiceSpec, setting: Setting): void {
+  const { labels = {}, mode } = spec;
+  const { modes, needs } = setting;
+  if (modes?.includes(mode.kind) === false)
+    throw refusal(
+      spec,
+      setting,
+      `needs a service of mode ${modes.join(' or ')}, and this one is ${mode.kind}`,
+    );
+  if (needs !== undefined && !(needs in labels)) throw refusal(spec, setting, `needs the label ${needs}`);
+}
+
+function checkBalancing(spec: ServiceSpec): void {
+  const settings = settingsOf(spec);
+  const { mode, ports = [] } = spec.endpoint ?? {};
+  for (const key of ['affinity', 'prefer'] as const)
+    if (mode === 'dnsrr' && settings[key] !== undefined)
+      throw refusal(
+        spec,
+        SERVICE_SETTINGS[key],
+        'needs the endpoint mode vip, because with dnsrr clients choose the task',
+      );
+  // The header is sent in a TCP stream, by a process that accepts only connections of the routing mesh.
+  const port = ports.find(({ protocol, publishMode }) => protocol !== 'tcp' || publishMode === 'host');
+  if (settings.proxyProtocol === undefined || port === undefined) return;
+  const reason =
+    port.protocol === 'tcp'
+      ? `is published in host mode, where nothing can add a header: publish it in ingress mode, with the label ${SERVICE_SETTINGS.prefer.label}=local for tasks of the same node`
+      : 'cannot have a header, because only TCP has connections: publish it with another service';
+  throw refusal(spec, SERVICE_SETTINGS.proxyProtocol, `port ${port.targetPort}/${port.protocol} ${reason}`);
+}
+
+/** A service that depends on itself is refused with other cycles (dependencies/cycles.ts). */
+function checkReferences(spec: ServiceSpec): void {
+  for (const key of ['placeWith', 'placeApartFrom'] as const) {
+    const own = settingsOf(spec)[key]?.find(({ fullNames }) => fullNames.includes(spec.name));
+    if (own === undefined) continue;
+    const remedy = '--replicas-max-per-node and --placement-pref spread its own tasks';
+    throw refusal(spec, SERVICE_SETTINGS[key], `${own.service} is the service itself; ${remedy}`);
+  }
+}
+
+function checkAutoscaling(spec: ServiceSpec): void {
+  const { replicasMin, replicasMax } = settingsOf(spec);
+  if (replicasMax === undefined) return;
+  const { replicasMin: min, replicasMax: max, cpuTarget, connectionsTarget } = SERVICE_SETTINGS;
+  if (replicasMin > replicasMax)
+    throw refusal(spec, min, `expected at most ${max.label}, which is ${replicasMax}`);
+  const targets = targetsOf(spec);
+  if (targets.length === 0)
+    throw refusal(
+      spec,
+      max,
+      `needs a target, such as ${cpuTarget.label}=70% or ${connectionsTarget.label}=100/s`,
+    );
+  const name = targets.find(({ perTask }) => perTask === 0)?.name;
+  if (name === undefined) return;
+  const reason = `is a share of what the service reserves, or of its limit: set --reserve-${name} or --limit-${name}`;
+  throw refusal(spec, SERVICE_SETTINGS[`${name}Target`], reason);
+}
+
+function refusal({ labels }: ServiceSpec, { label }: Setting, reason: string): ShoalError {
+  return invalid(`label ${label}=${labels?.[label]}: ${reason}`);
 }

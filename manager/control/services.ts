@@ -6,6 +6,8 @@ import type { Random } from '#proto/base/random.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import { newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { serviceLabelWarnings } from '#proto/types/settings/check.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import {
   networkIdsOf,
   type RegistryAuth,
@@ -16,7 +18,6 @@ import { rebalancingRefusal } from '#scheduler/placement-labels.ts';
 import { checkPublishedPorts } from '../allocator/ports.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
-import { DEPENDS_LABEL } from '../orchestrator/dependencies/settings.ts';
 import { openCanaryOf, ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
 import { requestedRollback, stableVersionOf, withStable } from '../orchestrator/updates/stable-revision.ts';
@@ -94,7 +95,7 @@ export class Services {
     await this.#write(spec, undefined, (expects) =>
       store.update({ expects, changes: [{ kind: 'putService', service: { id, spec } }] }),
     );
-    return { id, warnings: [...warnings, ...ofScale] };
+    return { id, warnings: [...serviceLabelWarnings(named), ...warnings, ...ofScale] };
   }
 
   /**
@@ -128,7 +129,7 @@ export class Services {
       const changes = changesTo(store.view(), present, allowed.spec);
       return store.update({ expects: [own, ...expects], changes });
     });
-    return [...warnings, ...ofScale];
+    return [...serviceLabelWarnings(named), ...warnings, ...ofScale];
   }
 
   /** Restores the previous spec. Throws FAILED_PRECONDITION if there is none, OUT_OF_SEQUENCE as in update(). */
@@ -278,7 +279,7 @@ function usesSameResources(before: ServiceSpec, after: ServiceSpec): boolean {
     sameValue(before.task.networks, after.task.networks) &&
     sameValue(secretsAndConfigsOf(before.task.container), secretsAndConfigsOf(after.task.container)) &&
     sameValue(before.endpoint, after.endpoint) &&
-    before.labels?.[DEPENDS_LABEL] === after.labels?.[DEPENDS_LABEL]
+    sameValue(settingsOf(before).dependsOn, settingsOf(after).dependsOn)
   );
 }
 

@@ -3,7 +3,7 @@ import type { ManagerMessage } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
-import { refusesWorkerImages } from '#proto/types/worker-images.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { certificateRole } from '../ca/role.ts';
 import { signingRoot, trustedRoots } from '../ca/roots.ts';
 import type { EventBatch, StoreView } from '../store/view.ts';
@@ -35,13 +35,16 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId, periodMs: number
     standbySpreadMs: size < LIMITS.largeClusterNodesMin ? 0 : Math.ceil((size * 1_000) / STANDBYS_PER_S),
     // A new leader marks nodes as unknown after one period.
     returnSpreadMs: Math.ceil(Math.min((size * 1_000) / RETURNS_PER_S, periodMs / 2)),
-    refusesWorkerImages: refusesWorkerImages(view.cluster),
+    refusesWorkerImages: swarmSettingsOf(view.cluster?.spec).workerImages === 'refuse',
   };
 }
 
 /** Returns the part of the cluster's row that nodes are told, for comparisons. */
 function toldOf(cluster: Cluster | undefined): string | undefined {
-  return cluster && trustedRoots(cluster) + signingRoot(cluster).digest + refusesWorkerImages(cluster);
+  return (
+    cluster &&
+    trustedRoots(cluster) + signingRoot(cluster).digest + swarmSettingsOf(cluster.spec).workerImages
+  );
 }
 
 /** Returns the nodes whose cluster info is changed by a log entry. */

@@ -8,7 +8,6 @@ import type {
   RevisionKey,
   ServiceInfo,
 } from '#proto/types/assignments.ts';
-import { balancingOf } from '#proto/types/balancing.ts';
 import { ipv6SubnetOf } from '#proto/types/dual-stack.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type {
@@ -20,6 +19,7 @@ import type {
   Service,
   Task,
 } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { type ClusterSpec, networkIdsOf, secretsAndConfigsOf, withPinnedImage } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
@@ -54,7 +54,7 @@ export function assignedTask(task: Task): AssignedTask {
 /** Returns how long a leaving task waits for open connections, as the labels of its service say now. */
 export function drainOf(view: StoreView, task: Task): Pick<AssignedTask, 'drainMs'> {
   if (!isAskedToStop(task)) return {};
-  const { drainMs } = balancingOf(view.services.get(task.serviceId)?.spec.labels);
+  const { drainMs } = settingsOf(view.services.get(task.serviceId)?.spec);
   return drainMs === undefined ? {} : { drainMs };
 }
 
@@ -149,13 +149,13 @@ export function networkInfo(network: Network): NetworkInfo {
 export function serviceInfo(service: Service): ServiceInfo | undefined {
   const { id, spec, endpoint } = service;
   if (endpoint === undefined) return undefined;
-  const { clientAffinity, preferLocal, proxyProtocol } = balancingOf(spec.labels);
+  const { affinity, prefer, proxyProtocol } = settingsOf(spec);
   return {
     id,
     name: spec.name,
     endpoint,
-    ...(clientAffinity === undefined ? {} : { clientAffinity }),
-    ...(preferLocal === undefined ? {} : { preferLocal }),
+    ...(affinity === 'client' && { clientAffinity: true }),
+    ...(prefer === 'local' && { preferLocal: true }),
     ...(proxyProtocol === undefined ? {} : { proxyProtocol }),
   };
 }

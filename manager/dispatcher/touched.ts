@@ -1,6 +1,6 @@
-import { balancingOf } from '#proto/types/balancing.ts';
 import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Cluster, ContainerAttachment, Network, Node, Service, Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { sameValue } from '../store/same.ts';
 import type { EventBatch, RowEvent, StoreEvent, StoreView } from '../store/view.ts';
@@ -143,7 +143,7 @@ function serviceTouches(event: RowEvent<'service', Service>, view: StoreView): C
 
 /** A new limit applies to tasks that wait for open connections already. */
 function drainTouches({ id, row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
-  if (balancingOf(previous?.spec.labels).drainMs === balancingOf(row?.spec.labels).drainMs) return [];
+  if (settingsOf(previous?.spec).drainMs === settingsOf(row?.spec).drainMs) return [];
   const leaving = view.tasks.byService(id as ServiceId).filter(isAskedToStop);
   return leaving.flatMap((task) =>
     ownScopes(undefined, task).map((scope) => ({ scope, topic: 'tasks', id: task.id }) as const),

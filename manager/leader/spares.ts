@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
+import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { MemberStatus } from '../consensus/consensus.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
@@ -8,14 +9,8 @@ import type { StoreView } from '../store/view.ts';
 
 /*
  * Replaces a manager that is lost by a spare node, because each lost manager reduces the number of further failures
- * that the quorum survives. Spare nodes have the label below. Its value is the number of seconds after which a manager
- * counts as lost; `true` stands for the default.
+ * that the quorum survives.
  */
-
-export const SPARE_LABEL = 'shoal.spare-manager';
-const AFTER_MS = 300_000;
-/** A shorter absence may be a restart of the machine. */
-const AFTER_MS_MIN = 30_000;
 
 /** The exchange of roles between a lost manager and a spare node. */
 export interface Replacement {
@@ -44,22 +39,13 @@ export function dueReplacement(
   const nodes = [...view.nodes.all()];
   if (isMoving(nodes, members)) return undefined;
   const spares = nodes
-    .filter((node) => spareAfterMs(node) !== undefined && mayManage(node))
+    .filter((node) => nodeSettingsOf(node.spec).spareAfterMs !== false && mayManage(node))
     .sort((a, b) => Number(isOld(a)) - Number(isOld(b)));
   for (const lost of gone) {
     const spare = spares.find((candidate) => isDue(lost, candidate, nowMs, unreachedForMs));
     if (spare !== undefined) return replacing(lost, spare);
   }
   return undefined;
-}
-
-/** How long a manager must be lost before this node replaces it; undefined if the node is not a spare. */
-export function spareAfterMs({ spec }: Pick<Node, 'spec'>): number | undefined {
-  const text = spec.labels?.[SPARE_LABEL];
-  if (text === undefined || text === 'false') return undefined;
-  const seconds = Number(text);
-  if (!Number.isFinite(seconds) || seconds <= 0) return AFTER_MS;
-  return Math.max(AFTER_MS_MIN, seconds * 1_000);
 }
 
 /** Whether a ready node with the manager role has no vote yet, or a node with the worker role still is a member. */
@@ -96,7 +82,9 @@ function mayGo({ id }: Node, members: readonly MemberStatus[]): boolean {
 function isDue(lost: Node, spare: Node, nowMs: number, unreachedForMs: (member: NodeId) => number): boolean {
   const { state, sinceMs = nowMs } = lost.status;
   const downForMs = state === 'down' ? nowMs - sinceMs : 0;
-  return Math.max(downForMs, unreachedForMs(lost.id)) >= (spareAfterMs(spare) ?? Infinity);
+  return (
+    Math.max(downForMs, unreachedForMs(lost.id)) >= (nodeSettingsOf(spare.spec).spareAfterMs || Infinity)
+  );
 }
 
 function replacing(lost: Node, spare: Node): Replacement {

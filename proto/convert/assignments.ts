@@ -7,10 +7,10 @@ import type {
   NetworkInfo,
   NetworkPeer,
   NodeSelf,
+  ProxyVersion,
   RevisionKey,
   ServiceInfo,
 } from '../types/assignments.ts';
-import type { ProxyVersion } from '../types/balancing.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
 import { networkEncryption } from './network.ts';
 import { assignedSecretOrConfig } from './secret-or-config.ts';

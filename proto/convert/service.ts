@@ -1,7 +1,6 @@
 import { invalid } from '../base/errors.ts';
 import type * as wire from '../gen/shoal.ts';
 import type { NetworkId, ServiceId } from '../types/ids.ts';
-import { SCHEDULE_LABEL } from '../types/job-schedule.ts';
 import type {
   Endpoint,
   JobResult,
@@ -15,6 +14,7 @@ import type {
   UpdateStatus,
   VirtualIp,
 } from '../types/objects.ts';
+import { SERVICE_SETTINGS } from '../types/settings/table.ts';
 import {
   type EndpointMode,
   type EndpointSpec,
@@ -26,7 +26,6 @@ import {
   type UpdateOrder,
 } from '../types/specs.ts';
 import type { UpdateState } from '../types/states.ts';
-import { CANARY } from '../types/update-labels.ts';
 import type { Need } from '../types/version.ts';
 import { STABLE_REVISIONS } from '../types/version.ts';
 import { REVISIONS } from './cluster.ts';
@@ -101,11 +100,20 @@ const endpointSpec = messageConverter<EndpointSpec, wire.EndpointSpec>('endpoint
 const SCHEDULES = { release: '0.3.0', what: 'schedules of jobs' };
 const CANARIES: Need = { release: '0.3.0', what: 'canaries of updates' };
 
-/** An older leader would run scheduled jobs at once, and replace all tasks instead of waiting for canaries. */
+const SUSPEND_WORDS: Need = { release: '0.4.0', what: 'other words than true and false in labels' };
+
+/**
+ * An older leader would run scheduled jobs at once, replace all tasks instead of waiting for canaries, and drop a schedule
+ * with `suspend=no`.
+ */
 const serviceLabels = since(
-  SCHEDULES,
-  since(CANARIES, textMap, (labels) => labels[CANARY] !== undefined),
-  (labels) => labels[SCHEDULE_LABEL] !== undefined,
+  SUSPEND_WORDS,
+  since(
+    SCHEDULES,
+    since(CANARIES, textMap, (labels) => SERVICE_SETTINGS.canaryTasks.label in labels),
+    (labels) => SERVICE_SETTINGS.schedule.label in labels,
+  ),
+  (labels) => !['true', 'false', undefined].includes(labels[SERVICE_SETTINGS.suspended.label]),
 );
 
 const settingsFields = {

@@ -1,4 +1,3 @@
-import type { ProxyVersion } from './balancing.ts';
 import type { NetworkEncryption } from './encryption.ts';
 import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
@@ -72,7 +71,10 @@ export interface NetworkInfo {
   readonly subnet6?: string;
 }
 
-/** The virtual IPs and published ports of a service, and how nodes choose its tasks (types/balancing.ts). */
+/** Version of the PROXY protocol: text or binary. */
+export type ProxyVersion = 'v1' | 'v2';
+
+/** The virtual IPs and published ports of a service, and how nodes choose its tasks (settings/table.ts). */
 export interface ServiceInfo {
   readonly id: ServiceId;
   readonly name: string;

@@ -1,12 +1,10 @@
 import type { Service } from './objects.ts';
+import { SERVICE_SETTINGS } from './settings/table.ts';
 import { isJob, type ServiceSpec } from './specs.ts';
-
-/** The label of a job with the times at which it runs. */
-export const SCHEDULE_LABEL = 'shoal.schedule';
 
 /** Whether a service is a job that runs at scheduled times, not after each update. */
 export function isScheduled({ mode, labels }: Pick<ServiceSpec, 'mode' | 'labels'>): boolean {
-  return isJob(mode) && labels?.[SCHEDULE_LABEL] !== undefined;
+  return isJob(mode) && labels?.[SERVICE_SETTINGS.schedule.label] !== undefined;
 }
 
 /** Returns the spec version of the revision that new tasks of a service run. For a job, it also identifies the run. */

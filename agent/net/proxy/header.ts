@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { Address6 } from 'ip-address';
-import type { ProxyVersion } from '#proto/types/balancing.ts';
+import type { ProxyVersion } from '#proto/types/assignments.ts';
 
 /* The header of the PROXY protocol: https://www.haproxy.org/download/3.2/doc/proxy-protocol.txt */
 

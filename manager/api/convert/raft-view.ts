@@ -1,6 +1,6 @@
 import type { RaftLatency } from '#proto/gen/shoal.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { spareAfterMs } from '../../leader/spares.ts';
+import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import { cutFromLeaderText, quorumText } from '../quorum.ts';
 import type { MemberReport, RaftReport } from '../raft-status.ts';
 import { hasQuorumAndLeader } from '../raft-status.ts';
@@ -98,8 +98,8 @@ export function raftView(report: RaftReport): RaftView {
 }
 
 function spareView(node: Node): SpareView[] {
-  const afterMs = spareAfterMs(node);
-  if (afterMs === undefined || node.spec.role === 'manager') return [];
+  const afterMs = nodeSettingsOf(node.spec).spareAfterMs;
+  if (afterMs === false || node.spec.role === 'manager') return [];
   const { id, description, status } = node;
   const Ready = status.state === 'ready';
   return [{ NodeID: id, Hostname: description?.hostname ?? '', Ready, AfterSeconds: afterMs / 1_000 }];

@@ -69,8 +69,8 @@ function neededFor(target: Target, current: number, loads: readonly TaskLoad[]):
   return Math.ceil(needed - 1e-6);
 }
 
-function valuesOf({ measured }: Target, loads: readonly TaskLoad[]): number[] {
-  return loads.flatMap((load) => measured(load) ?? []);
+function valuesOf({ measurement }: Target, loads: readonly TaskLoad[]): number[] {
+  return loads.flatMap((load) => load[measurement] ?? []);
 }
 
 function total(values: readonly number[]): number {

@@ -1,7 +1,8 @@
 import { invalid } from '#proto/base/errors.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { type ByName, findByNames } from '#proto/types/stacks.ts';
-import { DEPENDS_LABEL, dependenciesOf } from './settings.ts';
 
 interface Named {
   readonly spec: Pick<ServiceSpec, 'name' | 'labels'>;
@@ -12,8 +13,9 @@ export function refuseCycle(services: ByName<Named>, spec: Named['spec']): void 
   const byName = (name: string): Named | undefined => (name === spec.name ? { spec } : services.byName(name));
   const path = pathTo(spec.name, { byName }, spec, new Set());
   if (path === undefined) return;
+  const { label } = SERVICE_SETTINGS.dependsOn;
   throw invalid(
-    `invalid label ${DEPENDS_LABEL}=${spec.labels?.[DEPENDS_LABEL]}: ${spec.name} would wait for itself (${[spec.name, ...path].join(', ')})`,
+    `invalid label ${label}=${spec.labels?.[label]}: ${spec.name} would wait for itself (${[spec.name, ...path].join(', ')})`,
   );
 }
 
@@ -24,7 +26,7 @@ function pathTo(
   spec: Named['spec'],
   seen: Set<string>,
 ): string[] | undefined {
-  for (const dependency of dependenciesOf(spec)) {
+  for (const dependency of settingsOf(spec).dependsOn ?? []) {
     const next = findByNames(services, dependency.fullNames)?.spec;
     if (next === undefined || seen.has(next.name)) continue;
     if (next.name === name) return [name];

@@ -1,6 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { SCHEDULE_LABEL } from '#proto/types/job-schedule.ts';
 import type { JobRun, Service } from '#proto/types/objects.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { nextTime } from './next-time.ts';
 import { type ScheduleSettings, scheduleOf } from './settings.ts';
 
@@ -33,7 +33,7 @@ export function scheduleView({ id, spec, schedule }: Service, nowMs: number): Sc
   if (settings === undefined)
     throw new ShoalError(
       'FAILED_PRECONDITION',
-      `service ${spec.name} has no schedule: jobs get one from the label ${SCHEDULE_LABEL}, such as 0 3 * * *`,
+      `service ${spec.name} has no schedule: jobs get one from the label ${SERVICE_SETTINGS.schedule.label}, such as 0 3 * * *`,
     );
   const { expression, cron, timeZone, concurrency, suspended } = settings;
   const nextMs = suspended ? undefined : nextTime(cron, timeZone, Math.max(nowMs, schedule?.sinceMs ?? 0));

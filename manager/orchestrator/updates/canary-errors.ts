@@ -1,7 +1,7 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { ConnectionCounts } from '#proto/types/load.ts';
 import type { UpdateStatus } from '#proto/types/objects.ts';
-import { CANARY_ERRORS } from '#proto/types/update-labels.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import type { TaskLoads } from '../controller.ts';
 import { openCanaryOf } from '../service-state.ts';
@@ -76,7 +76,8 @@ function waitFor(
   const sinceMs = Math.max(...missing.map((task) => task.sinceMs));
   return {
     unmeasured:
-      late && `because the connections of task ${late.name} are not measured (label ${CANARY_ERRORS})`,
+      late &&
+      `because the connections of task ${late.name} are not measured (label ${SERVICE_SETTINGS.canaryErrorsMax.label})`,
     measuredAtMs: sinceMs + config.monitorNs / NS_PER_MS + MEASURED_AFTER_MS,
   };
 }

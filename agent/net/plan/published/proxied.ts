@@ -1,5 +1,4 @@
-import type { NetworkState, ServiceInfo } from '#proto/types/assignments.ts';
-import type { ProxyVersion } from '#proto/types/balancing.ts';
+import type { NetworkState, ProxyVersion, ServiceInfo } from '#proto/types/assignments.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import { addressOf, subnetOf } from '../ipv4.ts';
 import type { InstanceNames } from '../names.ts';

@@ -4,8 +4,8 @@ import type { EventBatch, StoreEvent, StoreView } from '#manager/store/view.ts';
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import { deadlineMsOf } from '#proto/types/update-labels.ts';
 import { meetsConstraints, parseConstraints } from '#scheduler/constraints.ts';
 import { isActive } from '#scheduler/slots.ts';
 
@@ -58,7 +58,7 @@ export class KeptRunning {
       return isUnsuitable(view, service, task) ? undefined : 'its task was stopped before its successor ran';
     const stopped = this.#open.get(service.id) ?? new Set();
     this.#open.set(service.id, stopped.add(task.slot));
-    const sinceMs = task.updatedAtMs - deadlineMsOf(service.spec.labels);
+    const sinceMs = task.updatedAtMs - settingsOf(service.spec).updateDeadlineMs;
     const open = [...stopped].filter((slot) =>
       isUnderWay(
         tasks.filter((other) => other.slot === slot).map((other) => beforePlacing(other, events)),

@@ -141,12 +141,12 @@ const refused: readonly (readonly [title: string, spec: ServiceSpec, message: st
     [
       'an unknown placement label',
       spec({ labels: { 'shoal.placement.near': 'db' } }),
-      'unknown label shoal.placement.near=db: allowed are shoal.placement.strategy, shoal.placement.with, shoal.placement.apart-from, shoal.placement.rebalance, shoal.placement.load, and others that do not start with shoal.placement.',
+      'unknown service label shoal.placement.near: the nearest known name is shoal.placement.load',
     ],
     [
       'a neighbour at a property that is no label',
       spec({ labels: { 'shoal.placement.with': 'db@node.hostname' } }),
-      'invalid label shoal.placement.with=db@node.hostname: expected names of services, such as db or db@node.labels.zone, separated by commas',
+      'invalid label shoal.placement.with=db@node.hostname: expected 1 to 20 services separated by commas, such as db or db@node.labels.zone',
     ],
     [
       'a service apart from itself',
@@ -154,7 +154,7 @@ const refused: readonly (readonly [title: string, spec: ServiceSpec, message: st
         name: 'shop_web',
         labels: { 'shoal.placement.apart-from': 'web', 'com.docker.stack.namespace': 'shop' },
       }),
-      'label shoal.placement.apart-from: web is the service itself; --replicas-max-per-node and --placement-pref spread its own tasks',
+      'label shoal.placement.apart-from=web: web is the service itself; --replicas-max-per-node and --placement-pref spread its own tasks',
     ],
     [
       'a device without an absolute path',

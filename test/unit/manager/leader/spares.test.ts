@@ -2,7 +2,7 @@ import test from 'ava';
 import type { MemberStatus } from '#manager/consensus/consensus.ts';
 import { UnreachableManagers } from '#manager/leader/absences.ts';
 import { roleDuties } from '#manager/leader/roles.ts';
-import { dueReplacement, type Replacement, SPARE_LABEL, spareAfterMs } from '#manager/leader/spares.ts';
+import { dueReplacement, type Replacement } from '#manager/leader/spares.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
@@ -34,7 +34,7 @@ function node(
       spec: {
         role,
         availability: 'active',
-        ...(spare !== undefined && { labels: { [SPARE_LABEL]: spare } }),
+        ...(spare !== undefined && { labels: { 'shoal.spare-manager': spare } }),
       },
       role,
       description: { ...descriptionOf(id), engine: { version: engineVersionOf(release) } },
@@ -81,16 +81,8 @@ test('spares: the time in the label has not passed, replaces no manager', async 
   t.is(await due([...MANAGERS, LOST, quick], MEMBERS, 59_000), undefined);
   t.truthy(await due([...MANAGERS, LOST, quick], MEMBERS, 60_000));
   t.is(await due([...MANAGERS, LOST, SPARE], MEMBERS, 299_000), undefined);
-  const after = (value: string) =>
-    spareAfterMs({ spec: { role: 'worker', availability: 'active', labels: { [SPARE_LABEL]: value } } });
-  t.deepEqual(['true', '', '5', '90', 'soon', 'false'].map(after), [
-    300_000,
-    300_000,
-    30_000,
-    90_000,
-    300_000,
-    undefined,
-  ]);
+  for (const spare of ['false', 'no', 'off', '0', 'soon'])
+    t.is(await due([...MANAGERS, LOST, node('s', { role: 'worker', spare })], MEMBERS, 900_000), undefined);
 });
 
 test('spares: a manager or its node is reachable, does not replace it', async (t) => {

@@ -1,9 +1,9 @@
+import { editDistance } from '#proto/base/text.ts';
 import { expandInstruction } from '../expand.ts';
 import { parseInstruction } from '../instruction-parser.ts';
 import type { Instruction } from '../instructions.ts';
 import { type DockerfileNode, parseDockerfile } from '../parser.ts';
 import { type Environment, expandWord } from '../shell-words.ts';
-import { distanceOf } from '../suggestion.ts';
 import type { LintWarning, RuleName } from './rules.ts';
 
 /** A stage as written. */
@@ -99,5 +99,5 @@ export class UsedVariables extends Map<string, string> {
 
 /** Returns the known name that differs from a missing one by up to two letters. */
 export function similarName(name: string, known: Iterable<string>): string | undefined {
-  return [...known].find((other) => distanceOf(name, other) <= Math.min(2, name.length - 1));
+  return [...known].find((other) => editDistance(name, other) <= Math.min(2, name.length - 1));
 }

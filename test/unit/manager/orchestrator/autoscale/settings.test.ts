@@ -47,8 +47,8 @@ test('autoscale labels: targets are shares of the reservation, or of the limit w
 
 test('autoscale labels: a wrong value is refused with the allowed ones, and an older release’s is ignored', (t) => {
   const wrong: readonly (readonly [Parameters<typeof spec>[0], string])[] = [
-    [{ cpu: '70' }, 'cpu=70: expected a share of the reserved processors from 1% to 1000%, such as 70%'],
-    [{ cpu: '0%' }, 'cpu=0%: expected a share of the reserved processors from 1% to 1000%, such as 70%'],
+    [{ cpu: '70' }, 'cpu=70: expected a share of the reserved processors from 1% to 1000%'],
+    [{ cpu: '0%' }, 'cpu=0%: expected a share of the reserved processors from 1% to 1000%'],
     [{ connections: '-1/s' }, 'connections=-1/s: expected new connections per second of each task from 1/s'],
     [{ min: '0' }, 'min=0: expected a number of tasks from 1 to 20000'],
     [{ max: '2.5' }, 'max=2.5: expected a number of tasks from 1 to 20000'],
@@ -57,10 +57,8 @@ test('autoscale labels: a wrong value is refused with the allowed ones, and an o
   ];
   for (const [labels, message] of wrong) {
     const all = { max: '10', cpu: '70%', ...labels };
-    t.true(
-      refusal(all).startsWith(`INVALID_ARGUMENT invalid label shoal.autoscale.${message}`),
-      refusal(all),
-    );
+    t.regex(refusal(all), /^INVALID_ARGUMENT /);
+    t.true(refusal(all).includes(`label shoal.autoscale.${message}`), refusal(all));
     t.is(autoscalingOf(spec(all)), undefined);
   }
 });
@@ -68,7 +66,7 @@ test('autoscale labels: a wrong value is refused with the allowed ones, and an o
 test('autoscale labels: unknown and missing ones are refused', (t) => {
   t.regex(
     refusal({ requests: '5/s' }),
-    /^INVALID_ARGUMENT unknown label shoal.autoscale.requests=5\/s: allowed are /,
+    /^INVALID_ARGUMENT unknown service label shoal.autoscale.requests: the nearest known name is shoal.autoscale/,
   );
   t.regex(refusal({ cpu: '70%' }), /label shoal.autoscale.cpu=70%: needs the label shoal.autoscale.max/);
   t.regex(
@@ -76,7 +74,10 @@ test('autoscale labels: unknown and missing ones are refused', (t) => {
     /label shoal.autoscale.max=9: needs a target, such as shoal.autoscale.cpu=70%/,
   );
   const task = { container: { image: 'nginx', labels: { 'shoal.autoscale.max': '9' } } };
-  t.regex(refusal({}, { task }), /container label shoal.autoscale.max=9: must be a label of the service/);
+  t.regex(
+    refusal({}, { task }),
+    /container label shoal.autoscale.max has no effect: it must be a label of the service/,
+  );
 });
 
 test('autoscale labels: a share needs a reservation or limit', (t) => {

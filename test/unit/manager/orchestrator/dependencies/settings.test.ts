@@ -1,6 +1,6 @@
 import test from 'ava';
+import { checkServiceLabels } from '#manager/control/service-labels.ts';
 import { refuseCycle } from '#manager/orchestrator/dependencies/cycles.ts';
-import { checkDependencies } from '#manager/orchestrator/dependencies/settings.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 
@@ -13,23 +13,24 @@ function messageFrom(run: () => void): string {
   }
 }
 
-const refusal = (value: string): string =>
-  messageFrom(() => checkDependencies({ name: 'web', labels: { 'shoal.depends-on': value } }));
+function refusal(value: string, name = 'shoal.depends-on'): string {
+  const task = { container: { image: 'nginx' } };
+  return messageFrom(() =>
+    checkServiceLabels({ name: 'web', labels: { [name]: value }, task, mode: { kind: 'global' } }),
+  );
+}
 
 test('depends-on: a wrong label is refused with its value and what is allowed', (t) => {
   t.is(refusal('db:healthy, migrate:completed,cache'), '');
+  const tooMany = Array.from({ length: 21 }, (_, index) => `s${index}`).join();
+  for (const value of ['', ',', tooMany, 'db:ready', 'db:healthy:3', 'my db', ':healthy'])
+    t.is(
+      refusal(value),
+      `invalid label shoal.depends-on=${value}: expected 1 to 20 services separated by commas, such as cache, cache:started, db:healthy or migrate:completed`,
+    );
   t.is(
-    refusal('db:ready'),
-    'invalid label shoal.depends-on=db:ready: db:ready: expected the condition started, healthy, completed',
-  );
-  t.is(refusal('web'), 'invalid label shoal.depends-on=web: web is the service itself');
-  for (const value of ['', ',', Array.from({ length: 21 }, (_, index) => `s${index}`).join()])
-    t.regex(refusal(value), /: expected 1 to 20 services, such as db:healthy,/);
-  for (const value of ['db:healthy:3', 'my db', ':healthy'])
-    t.regex(refusal(value), /: expected SERVICE or SERVICE:CONDITION$/);
-  t.is(
-    messageFrom(() => checkDependencies({ name: 'web', labels: { 'shoal.depends-on.db': 'healthy' } })),
-    'unknown label shoal.depends-on.db=healthy: expected shoal.depends-on',
+    refusal('healthy', 'shoal.depends-on.db'),
+    'unknown service label shoal.depends-on.db: the nearest known name is shoal.depends-on',
   );
 });
 
@@ -56,6 +57,7 @@ test('depends-on: a cycle is refused with its services', (t) => {
     cycle('db: cache', 'cache: web', 'web: db'),
     'invalid label shoal.depends-on=db: web would wait for itself (web, db, cache, web)',
   );
+  t.is(cycle('web: web'), 'invalid label shoal.depends-on=web: web would wait for itself (web, web)');
   t.is(cycle('db: cache', 'cache: db', 'web: db'), '');
   t.is(cycle('db: missing', 'web: db,other'), '');
 });

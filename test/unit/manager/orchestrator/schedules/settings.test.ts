@@ -1,5 +1,6 @@
 import test from 'ava';
-import { parseSchedule } from '#manager/orchestrator/schedules/settings.ts';
+import { checkServiceLabels } from '#manager/control/service-labels.ts';
+import { scheduleOf } from '#manager/orchestrator/schedules/settings.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { LabelMap, ServiceMode } from '#proto/types/specs.ts';
 
@@ -7,7 +8,7 @@ const DAILY = { 'shoal.schedule': '0 3 * * *' };
 
 function refusal(labels: LabelMap, mode: ServiceMode = { kind: 'global-job' }): string {
   try {
-    parseSchedule({ labels, mode });
+    checkServiceLabels({ name: 'job', labels, mode, task: { container: { image: 'job' } } });
     return '';
   } catch (error) {
     return `${codeOf(error)} ${messageOf(error)}`;
@@ -46,10 +47,10 @@ test('labels of schedules: a wrong one is refused with its value and what is all
   t.regex(refused('shoal.schedule.concurrency', 'no'), /^INVALID_ARGUMENT .*: expected forbid or replace$/);
   for (const value of ['0s', '1000h', 'soon', '-1h'])
     t.regex(refused('shoal.schedule.deadline', value), /: expected a duration from 1s to 720h/);
-  t.regex(refused('shoal.schedule.suspend', 'yes'), /: expected true or false$/);
+  t.regex(refused('shoal.schedule.suspend', 'maybe'), /: expected true or false$/);
   t.regex(
     refused('shoal.schedule.timezone', 'UTC'),
-    /^INVALID_ARGUMENT unknown label shoal.schedule.timezone=UTC: allowed are shoal.schedule, shoal.schedule.time-zone,/,
+    /^INVALID_ARGUMENT unknown service label shoal.schedule.timezone: the nearest known name is shoal.schedule.time-zone$/,
   );
 });
 
@@ -58,5 +59,12 @@ test('labels of schedules: refused where they would have no effect', (t) => {
     refusal(DAILY, { kind: 'replicated', replicas: 1 }),
     'INVALID_ARGUMENT label shoal.schedule=0 3 * * *: needs a service of mode replicated-job or global-job, and this one is replicated',
   );
-  t.regex(refusal({ 'shoal.schedule.suspend': 'true' }), /: needs the label shoal.schedule, such as 0 3/);
+  t.regex(refusal({ 'shoal.schedule.suspend': 'true' }), /: needs the label shoal.schedule$/);
+});
+
+test('labels of schedules: a job with a stored invalid value has no schedule', (t) => {
+  const mode = { kind: 'global-job' } as const;
+  t.is(scheduleOf({ mode, labels: DAILY })?.timeZone, 'UTC');
+  for (const name of ['', '.time-zone', '.concurrency', '.deadline', '.suspend'])
+    t.is(scheduleOf({ mode, labels: { ...DAILY, [`shoal.schedule${name}`]: 'wrong' } }), undefined);
 });

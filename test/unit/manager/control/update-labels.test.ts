@@ -1,8 +1,8 @@
 import test from 'ava';
 import { checkServiceSpec } from '#manager/control/service-checks.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
-import { canaryOf, deadlineMsOf } from '#proto/types/update-labels.ts';
 
 function refusal(labels: LabelMap, more: Partial<ServiceSpec> = {}): string {
   try {
@@ -22,13 +22,13 @@ function refusal(labels: LabelMap, more: Partial<ServiceSpec> = {}): string {
 test('labels for updates: valid ones are accepted and have defaults', (t) => {
   const labels = { 'shoal.update.deadline': '1m30s', 'shoal.update.canary': '15%' };
   t.is(refusal({ ...labels, 'shoal.update.canary.hold': '1h' }), '');
-  t.is(deadlineMsOf(labels), 90_000);
-  t.is(deadlineMsOf(), 600_000);
-  t.is(canaryOf(labels)?.holdMs, 300_000);
-  t.is(canaryOf(labels)?.tasksOf(10), 2);
-  t.is(canaryOf({ 'shoal.update.canary': '3' })?.tasksOf(10), 3);
-  t.is(canaryOf(), undefined);
-  t.is(canaryOf(labels)?.errorsMax, undefined);
+  t.is(settingsOf({ labels }).updateDeadlineMs, 90_000);
+  t.is(settingsOf({}).updateDeadlineMs, 600_000);
+  t.is(settingsOf({ labels }).canaryHoldMs, 300_000);
+  t.is(settingsOf({ labels }).canaryTasks?.(10), 2);
+  t.is(settingsOf({ labels: { 'shoal.update.canary': '3' } }).canaryTasks?.(10), 3);
+  t.is(settingsOf({}).canaryTasks, undefined);
+  t.is(settingsOf({ labels }).canaryErrorsMax, undefined);
   for (const [value, errorsMax] of [
     ['5%', 0.05],
     ['0.1%', 0.001],
@@ -36,7 +36,7 @@ test('labels for updates: valid ones are accepted and have defaults', (t) => {
   ] as const) {
     const all = { ...labels, 'shoal.update.canary.errors': value };
     t.is(refusal(all), '');
-    t.is(canaryOf(all)?.errorsMax, errorsMax);
+    t.is(settingsOf({ labels: all }).canaryErrorsMax, errorsMax);
   }
 });
 
@@ -61,12 +61,15 @@ test('labels for updates: a wrong value is refused with the allowed ones', (t) =
 test('labels for updates: unknown, misplaced and useless ones are refused', (t) => {
   t.regex(
     refusal({ 'shoal.update.dedline': '1m' }),
-    /^INVALID_ARGUMENT unknown label shoal\.update\.dedline=1m: allowed are shoal\.update\.deadline, /,
+    /^INVALID_ARGUMENT unknown service label shoal\.update\.dedline: the nearest known name is shoal\.update\.deadline$/,
   );
-  t.regex(refusal({ 'shoal.update.canary.hold': '1m' }), /needs the label shoal\.update\.canary /);
-  t.regex(refusal({ 'shoal.update.canary.errors': '1%' }), /needs the label shoal\.update\.canary /);
+  t.regex(refusal({ 'shoal.update.canary.hold': '1m' }), /needs the label shoal\.update\.canary$/);
+  t.regex(refusal({ 'shoal.update.canary.errors': '1%' }), /needs the label shoal\.update\.canary$/);
   const job = { mode: { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 } } as const;
-  t.regex(refusal({ 'shoal.update.deadline': '1m' }, job), /jobs have no rolling updates/);
+  t.regex(
+    refusal({ 'shoal.update.deadline': '1m' }, job),
+    /needs a service of mode replicated or global, and this one is replicated-job/,
+  );
   const task = { container: { image: 'nginx', labels: { 'shoal.update.canary': '1' } } };
   t.regex(refusal({}, { task }), /^INVALID_ARGUMENT container label .* must be a label of the service/);
 });

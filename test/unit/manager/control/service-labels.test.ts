@@ -1,11 +1,11 @@
 import test from 'ava';
-import { checkBalancingLabels } from '#manager/control/balancing-labels.ts';
+import { checkServiceLabels } from '#manager/control/service-labels.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { LabelMap, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 
 function refusal(labels: LabelMap, more: Partial<ServiceSpec> = {}): string {
   try {
-    checkBalancingLabels({
+    checkServiceLabels({
       name: 'web',
       labels,
       task: { container: { image: 'nginx' } },
@@ -38,11 +38,11 @@ test('labels for load balancing: the time to wait for connections has a limit', 
     );
 });
 
-test('labels for load balancing: an unknown label is refused with the known ones', (t) => {
+test('labels for load balancing: an unknown service label is refused with the nearest known one', (t) => {
   for (const name of ['shoal.network.sticky', 'shoal.network.', 'shoal.network.toString'])
     t.true(
       refusal({ [name]: 'yes' }).startsWith(
-        `INVALID_ARGUMENT unknown label ${name}=yes: allowed are shoal.network.affinity, shoal.network.prefer`,
+        `INVALID_ARGUMENT unknown service label ${name}: the nearest known name is shoal.network.`,
       ),
     );
   t.is(refusal({ 'shoal.other': 'yes', 'com.example.shoal.network.x': 'yes' }), '');

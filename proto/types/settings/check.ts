@@ -1,0 +1,60 @@
+import { ShoalError } from '../../base/errors.ts';
+import { editDistance } from '../../base/text.ts';
+import type { LabelMap, ServiceSpec } from '../specs.ts';
+import { INTERNAL_PREFIXES, type LabelledKind, SETTINGS } from './table.ts';
+
+/** Warnings about labels that `docker info` shows of the swarm, and of volumes. */
+export const LABEL_WARNINGS_MAX = 20;
+/** The time for comparing two names grows with their length, and no known name is longer. */
+const COMPARED_CHARS_MAX = 64;
+
+/** Throws INVALID_ARGUMENT for a setting with an invalid value, unless the object has that value already (`stored`). */
+export function checkSettings(kind: LabelledKind, labels: LabelMap = {}, stored: LabelMap = {}): void {
+  for (const [name, value] of Object.entries(labels)) {
+    const problem = value === stored[name] ? undefined : valueProblem(kind, name, value);
+    if (problem !== undefined) throw new ShoalError('INVALID_ARGUMENT', problem);
+  }
+}
+
+/** Returns a message for each `shoal.*` label that has no effect: it is unknown, on the wrong kind of object, or invalid. */
+export function labelWarnings(kind: LabelledKind, labels: LabelMap | null = null): string[] {
+  const internal = INTERNAL_PREFIXES[kind];
+  return Object.entries(labels ?? {})
+    .filter(([name]) => /^shoal\./i.test(name) && !(internal && name.startsWith(internal)))
+    .flatMap(([name, value]) => nameProblem(kind, name) ?? valueProblem(kind, name, value) ?? []);
+}
+
+/** Returns the warnings about the labels of a service, of its containers and of its volumes. */
+export function serviceLabelWarnings({ labels, task: { container } }: ServiceSpec): string[] {
+  return [
+    ...labelWarnings('service', labels),
+    ...labelWarnings('container', container.labels),
+    ...(container.mounts ?? []).flatMap(({ volume }) => labelWarnings('volume', volume?.labels)),
+  ];
+}
+
+/** Returns why a label is not a setting of this kind of object; undefined if it is one. */
+export function nameProblem(kind: LabelledKind, name: string): string | undefined {
+  const known = SETTINGS.find(({ label }) => label === name) ?? nearestSetting(name);
+  const how = known.kind === 'service' ? ' (--label, or deploy.labels in a stack file)' : '';
+  const place = known.kind === kind ? '' : `a label of the ${known.kind}${how}`;
+  if (known.label !== name)
+    return `unknown ${kind} label ${name}: the nearest known name is ${known.label}${place && `, ${place}`}`;
+  return place === '' ? undefined : `${kind} label ${name} has no effect: it must be ${place}`;
+}
+
+function valueProblem(kind: LabelledKind, name: string, value: string): string | undefined {
+  const type = SETTINGS.find((setting) => setting.kind === kind && setting.label === name)?.type;
+  if (type === undefined || type.parse(value) !== undefined) return undefined;
+  return `invalid label ${name}=${value}: expected ${type.expected}`;
+}
+
+/** Leading words of a known name may be missing: `shoal.canary` is nearest to `shoal.update.canary`. */
+function nearestSetting(name: string): (typeof SETTINGS)[number] {
+  const typed = name.slice('shoal.'.length, COMPARED_CHARS_MAX).toLowerCase();
+  const ranked = SETTINGS.map((setting) => {
+    const endings = setting.label.split('.').map((_word, at, words) => words.slice(at).join('.'));
+    return { setting, distance: Math.min(...endings.map((ending) => editDistance(typed, ending))) };
+  });
+  return ranked.reduce((best, next) => (next.distance < best.distance ? next : best)).setting;
+}

@@ -1,0 +1,44 @@
+import type { LabelMap } from '../specs.ts';
+import { NODE_SETTINGS, SERVICE_SETTINGS, type Setting, SWARM_SETTINGS } from './table.ts';
+
+type Values<Table extends Record<string, Setting>> = {
+  readonly [Key in keyof Table]: Exclude<
+    ReturnType<Table[Key]['type']['parse']>,
+    Table[Key] extends { fallback: string } ? undefined : never
+  >;
+} & {
+  /** Labels with an invalid value, which an older release may have stored. Their settings have the default. */
+  readonly invalidLabels: readonly string[];
+};
+
+export type ServiceSettings = Values<typeof SERVICE_SETTINGS>;
+
+/** Returns the settings in the labels of a service. Never throws. */
+export const settingsOf = readerOf(SERVICE_SETTINGS);
+export const nodeSettingsOf = readerOf(NODE_SETTINGS);
+export const swarmSettingsOf = readerOf(SWARM_SETTINGS);
+
+/** Labels are immutable, so each map is parsed once. Callers cannot observe the memo, so pure code may call a reader. */
+function readerOf<Table extends Record<string, Setting>>(
+  table: Table,
+): (spec: { readonly labels?: LabelMap | undefined } | undefined) => Values<Table> {
+  const parsed = new WeakMap<LabelMap, Values<Table>>();
+  const none: LabelMap = {};
+  return (spec) => {
+    const labels = spec?.labels ?? none;
+    const values = parsed.get(labels) ?? parseAll(table, labels);
+    parsed.set(labels, values);
+    return values;
+  };
+}
+
+function parseAll<Table extends Record<string, Setting>>(table: Table, labels: LabelMap): Values<Table> {
+  const invalidLabels: string[] = [];
+  const values = Object.entries(table).map(([key, { label, type, fallback }]) => {
+    const text = labels[label];
+    const value = text === undefined ? undefined : type.parse(text, labels);
+    if (text !== undefined && value === undefined) invalidLabels.push(label);
+    return [key, value ?? (fallback && type.parse(fallback))];
+  });
+  return { ...Object.fromEntries(values), invalidLabels } as Values<Table>;
+}

@@ -1,0 +1,234 @@
+import { LIMITS } from '../../base/limits.ts';
+import type { ServiceMode } from '../specs.ts';
+import * as types from './value-types.ts';
+
+/* Every `shoal.*` label that users set. Settings are labels because Docker's client drops unknown fields of a spec. */
+
+export interface Setting {
+  readonly label: string;
+  readonly type: types.ValueType<unknown>;
+  /** The default, written as a user would. */
+  readonly fallback?: string;
+  /** One sentence for the manual and for `--help`. */
+  readonly help: string;
+  /** The first release that knows the label. */
+  readonly since: string;
+  /** The option of the `shoal` command that sets the label. */
+  readonly option?: string;
+  /** The modes of services that may have the label. Default: all. */
+  readonly modes?: readonly ServiceMode['kind'][];
+  /** Another label without which this one is refused. */
+  readonly needs?: string;
+}
+
+const UPDATE = { since: '0.3.0', modes: ['replicated', 'global'] } as const;
+const CANARY = { ...UPDATE, needs: 'shoal.update.canary' } as const;
+const AUTOSCALE = { since: '0.3.0', modes: ['replicated'], needs: 'shoal.autoscale.max' } as const;
+const SCHEDULE = {
+  since: '0.3.0',
+  modes: ['replicated-job', 'global-job'],
+  needs: 'shoal.schedule',
+} as const;
+
+export const SERVICE_SETTINGS = {
+  affinity: {
+    label: 'shoal.network.affinity',
+    type: types.oneOf('client'),
+    help: 'All connections from one client address go to the same task.',
+    since: '0.3.0',
+    option: '--affinity <mode>',
+  },
+  prefer: {
+    label: 'shoal.network.prefer',
+    type: types.oneOf('local'),
+    help: 'The node that balances a connection uses its own tasks, and others only while it has none.',
+    since: '0.3.0',
+    option: '--prefer <tasks>',
+  },
+  drainMs: {
+    label: 'shoal.network.drain',
+    // Load balancers of cloud providers wait an hour at most.
+    type: types.duration('0s', '1h', '30s'),
+    help: 'An ending task waits this long for its open connections before it gets its stop signal.',
+    since: '0.3.0',
+    option: '--drain <duration>',
+  },
+  proxyProtocol: {
+    label: 'shoal.network.proxy-protocol',
+    type: types.oneOf('v1', 'v2'),
+    help: 'Connections to published ports begin with a header of the PROXY protocol, which names the client.',
+    since: '0.3.0',
+    option: '--proxy-protocol <version>',
+  },
+  strategy: {
+    label: 'shoal.placement.strategy',
+    type: types.oneOf('spread', 'binpack'),
+    fallback: 'spread',
+    help: 'New tasks are spread over the nodes, or fill one node after the other.',
+    since: '0.3.0',
+  },
+  placeWith: {
+    label: 'shoal.placement.with',
+    type: types.relations({ isApart: false }),
+    help: 'New tasks go to nodes that run these services, or that share the value of a label with such a node.',
+    since: '0.3.0',
+  },
+  placeApartFrom: {
+    label: 'shoal.placement.apart-from',
+    type: types.relations({ isApart: true }),
+    help: 'New tasks avoid the nodes of these services, whose new tasks avoid those of this service.',
+    since: '0.3.0',
+  },
+  rebalance: {
+    label: 'shoal.placement.rebalance',
+    type: types.oneOf('auto'),
+    help: 'Running tasks move to nodes with fewer of them, for example when nodes join.',
+    since: '0.3.0',
+  },
+  placementLoad: {
+    label: 'shoal.placement.load',
+    type: types.oneOf('measured'),
+    help: 'Among equally good nodes, a new task goes to the one whose tasks use the least processor time.',
+    since: '0.3.0',
+  },
+  updateDeadlineMs: {
+    label: 'shoal.update.deadline',
+    type: types.duration('1s', '24h', '10m'),
+    // As long as Kubernetes waits for progress, and longer than most images take to download.
+    fallback: '10m',
+    help: 'A new task of an update that is not healthy within this time has failed.',
+    ...UPDATE,
+  },
+  canaryTasks: {
+    label: 'shoal.update.canary',
+    type: types.TASK_SHARE,
+    help: 'An update replaces these tasks first, and is rolled back if one of them fails.',
+    ...UPDATE,
+  },
+  canaryHoldMs: {
+    label: 'shoal.update.canary.hold',
+    type: types.duration('1s', '168h', '5m'),
+    fallback: '5m',
+    help: 'The update continues when its canaries have been healthy for this time.',
+    ...CANARY,
+  },
+  canaryErrorsMax: {
+    label: 'shoal.update.canary.errors',
+    type: types.CONNECTION_SHARE,
+    help: 'The update is rolled back if a canary refuses or resets more of its TCP connections.',
+    ...CANARY,
+  },
+  replicasMax: {
+    label: 'shoal.autoscale.max',
+    type: types.amount('a number of tasks', LIMITS.replicasPerServiceMax),
+    help: 'The service follows its load, with at most this many tasks.',
+    ...AUTOSCALE,
+  },
+  replicasMin: {
+    label: 'shoal.autoscale.min',
+    type: types.amount('a number of tasks', LIMITS.replicasPerServiceMax),
+    fallback: '1',
+    help: 'The service keeps at least this many tasks.',
+    ...AUTOSCALE,
+  },
+  cpuTarget: {
+    label: 'shoal.autoscale.cpu',
+    type: types.amount('a share of the reserved processors', 1_000, '%'),
+    help: 'Each task should use this share of its reservation, or of its limit if it has none.',
+    ...AUTOSCALE,
+  },
+  memoryTarget: {
+    label: 'shoal.autoscale.memory',
+    type: types.amount('a share of the reserved memory', 1_000, '%'),
+    help: 'Each task should use this share of its reservation, or of its limit if it has none.',
+    ...AUTOSCALE,
+  },
+  connectionsTarget: {
+    label: 'shoal.autoscale.connections',
+    type: types.amount('new connections per second of each task', 1_000_000, '/s'),
+    help: 'Each task should get this many new TCP connections.',
+    ...AUTOSCALE,
+  },
+  stabilisationMs: {
+    label: 'shoal.autoscale.stabilisation',
+    type: types.duration('0s', '1h', '5m'),
+    fallback: '5m',
+    help: 'The service shrinks only to the most tasks that it needed during this time.',
+    ...AUTOSCALE,
+  },
+  schedule: {
+    label: 'shoal.schedule',
+    type: types.plainText('the five fields of crontab(5), such as 0 3 * * *, or a shortcut such as @daily'),
+    help: 'The job runs at these times instead of after each update.',
+    ...SCHEDULE,
+  },
+  timeZone: {
+    label: 'shoal.schedule.time-zone',
+    type: types.plainText('the name of a time zone, such as Europe/Berlin or UTC'),
+    fallback: 'UTC',
+    help: 'The times of the schedule are in this zone.',
+    ...SCHEDULE,
+  },
+  concurrency: {
+    label: 'shoal.schedule.concurrency',
+    type: types.oneOf('forbid', 'replace'),
+    fallback: 'forbid',
+    help: 'A scheduled time during a run is skipped, or stops that run and starts the next one.',
+    ...SCHEDULE,
+  },
+  runDeadlineMs: {
+    label: 'shoal.schedule.deadline',
+    type: types.duration('1s', '720h', '1h30m'),
+    help: 'A run that lasts longer is stopped and has failed.',
+    ...SCHEDULE,
+  },
+  suspended: {
+    label: 'shoal.schedule.suspend',
+    type: types.BOOLEAN,
+    fallback: 'false',
+    help: 'No run starts at the scheduled times.',
+    ...SCHEDULE,
+  },
+  dependsOn: {
+    label: 'shoal.depends-on',
+    type: types.DEPENDENCIES,
+    help: 'The first tasks of the service, and each run of a job, wait for these services.',
+    since: '0.3.0',
+  },
+} as const satisfies Record<string, Setting>;
+
+export const NODE_SETTINGS = {
+  spareAfterMs: {
+    label: 'shoal.spare-manager',
+    type: types.SPARE_DELAY,
+    fallback: 'false',
+    help: 'This worker replaces a manager that has been lost for this time.',
+    since: '0.1.0',
+  },
+} as const satisfies Record<string, Setting>;
+
+export const SWARM_SETTINGS = {
+  workerImages: {
+    label: 'shoal.worker-images',
+    type: types.oneOf('warn', 'refuse'),
+    fallback: 'warn',
+    help: 'A tag that only a worker has stands in for a registry with a warning, or not at all.',
+    since: '0.4.0',
+    option: '--worker-images <policy>',
+  },
+} as const satisfies Record<string, Setting>;
+
+/** The kinds of objects whose labels are checked. */
+export type LabelledKind = 'service' | 'node' | 'swarm' | 'container' | 'engine' | 'volume';
+
+export const SETTINGS: readonly (Setting & { readonly kind: LabelledKind })[] = [
+  ...Object.values(SERVICE_SETTINGS).map((setting) => ({ ...setting, kind: 'service' as const })),
+  ...Object.values(NODE_SETTINGS).map((setting) => ({ ...setting, kind: 'node' as const })),
+  ...Object.values(SWARM_SETTINGS).map((setting) => ({ ...setting, kind: 'swarm' as const })),
+];
+
+/** Prefixes of labels that are not settings: a node's conditions (../conditions.ts), and scripts for simulated tasks. */
+export const INTERNAL_PREFIXES: Partial<Record<LabelledKind, string>> = {
+  engine: 'shoal.condition.',
+  container: 'shoal.mock.',
+};
