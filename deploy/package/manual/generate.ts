@@ -3,10 +3,15 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { apiPage } from './api-page.ts';
 import { configurationPage } from './configuration.ts';
+import { labelsPage } from './labels-page.ts';
 
 const DOCS = join(import.meta.dirname, '../../../docs');
 
-for (const [name, text] of Object.entries({ 'configuration.md': configurationPage(), 'api.md': apiPage() })) {
+for (const [name, text] of Object.entries({
+  'configuration.md': configurationPage(),
+  'api.md': apiPage(),
+  'labels.md': labelsPage(),
+})) {
   const file = join(DOCS, name);
   if (!process.argv.includes('--check')) writeFileSync(file, text);
   else if (readFileSync(file, 'utf8') !== text) {

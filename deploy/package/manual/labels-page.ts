@@ -1,0 +1,37 @@
+import { SETTINGS, type Setting } from '#proto/types/settings/table.ts';
+import { code, table } from './configuration.ts';
+
+const INTRODUCTION = `<!-- Generated from proto/types/settings/table.ts by \`npm run gen\`. Do not edit. -->
+# Labels
+
+Settings that Docker's client has no option for are labels that start with \`shoal.\`. Set them with \`--label\`, \`--label-add\`, or \`deploy.labels\` in a
+stack file. [Services](services.md), [updates](updates.md), [networking](networking.md) and [operating](operating.md) describe their effects.
+
+- Durations are written as in Docker: \`90s\`, \`1h30m\`. \`yes\` and \`on\` mean \`true\`, and so does \`1\` where no number is expected; \`no\`, \`off\` and \`0\` mean \`false\`.
+- An invalid value is refused. One that an older release has stored has no effect, and switches off the autoscaling or schedule that it belongs to.
+- An unknown \`shoal.*\` label, or one on the wrong object, causes a warning with the nearest known name. \`docker service create\` and \`update\` print it.
+  \`docker info\` has it too: on a manager for services, nodes and the swarm, and on each node for its volumes.
+- On a service or its containers, such a label is refused if it starts with \`shoal.network.\`, \`shoal.placement.\`, \`shoal.update.\`,
+  \`shoal.autoscale.\`, \`shoal.schedule\` or \`shoal.depends-on\`.
+- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](nodes.md)), and \`shoal.version-of\` on rotated secrets and configs.
+`;
+
+/** Returns docs/labels.md: every label that is a setting. */
+export function labelsPage(): string {
+  const sections = [...Map.groupBy(SETTINGS, ({ kind }) => kind)].flatMap(([kind, settings]) => [
+    `## Labels of a ${kind}\n`,
+    ...table(['label', 'value', 'default', 'meaning', 'since'], settings.map(rowOf)),
+  ]);
+  return [INTRODUCTION, ...sections].join('\n');
+}
+
+function rowOf({ label, type, fallback, help, since, option, modes, needs = label }: Setting): string[] {
+  const meaning = [
+    help,
+    modes && `Modes: ${modes.join(', ')}.`,
+    needs !== label && `Needs ${code(needs)}.`,
+    option && `Option of \`shoal\`: ${code(option)}.`,
+  ];
+  const values = type.expected.replaceAll('*', '\\*');
+  return [code(label), values, fallback ? code(fallback) : '', meaning.filter(Boolean).join(' '), since];
+}
