@@ -36,11 +36,12 @@ export interface Demand {
   readonly idleFirst?: boolean;
   /** The services that the task must run near or apart from. */
   readonly relations?: readonly Relation[] | undefined;
-  /** What follows from `relations`, and from those of other services, for nodes at this moment. */
+  /** The nodes that `relations`, and the relations of other services to this one, allow during this placement. */
   readonly neighbours?: readonly Neighbour[] | undefined;
-  /** Set while better nodes are tried first: those without conditions, and those that have not rejected such a task. */
+  /** Leaves out nodes with a condition such as DiskNearlyFull. Set for the first attempt to place a task. */
   readonly avoidsConditions?: boolean;
-  readonly avoidedNodes?: ReadonlySet<NodeId> | undefined;
+  /** Leaves out these nodes, which have recently rejected a task of the revision. Not set for the last attempt. */
+  readonly avoidedNodes?: ReadonlyMap<NodeId, unknown> | undefined;
   /** The task mounts a cluster volume. */
   readonly clusterVolumes: boolean;
   /** The encrypted networks of the task. A node must be able to encrypt them in their mode. */
@@ -58,7 +59,7 @@ const NANO_CPUS = 'nano-cpus';
 const MEMORY_BYTES = 'memory-bytes';
 const GENERIC = 'generic/';
 
-/** Throws INVALID_ARGUMENT for invalid constraints. */
+/** Returns what a revision requires of a node. Throws INVALID_ARGUMENT for invalid constraints. */
 export function demandOf(revision: Revision): Demand {
   const { placement, container } = revision.task;
   return {
@@ -78,12 +79,17 @@ export function demandOf(revision: Revision): Demand {
 }
 
 /** The platforms that the spec names, or those of its image. */
-export function platformsOf({ placement, pinned }: TaskSpec): readonly Platform[] {
+function platformsOf({ placement, pinned }: TaskSpec): readonly Platform[] {
   const own = placement?.platforms ?? [];
   return own.length > 0 ? own : (pinned?.platforms ?? []);
 }
 
-export function hasClusterVolume({ mounts = [] }: ContainerSpec): boolean {
+/** Whether the task must run apart from the tasks of another service. */
+export function hasAntiAffinity({ relations }: Demand): boolean {
+  return relations?.some(({ isApart }) => isApart) === true;
+}
+
+function hasClusterVolume({ mounts = [] }: ContainerSpec): boolean {
   return mounts.some(({ type }) => type === 'cluster');
 }
 
@@ -123,7 +129,7 @@ export function flagOf(name: string): string {
  * An amount as the value of `flagOf`, rounded down to what the option takes: `1.5`, `3GiB`, `2`. Undefined if nothing is
  * left.
  */
-export function textOfFlooredAmount(name: string, amount: number): string | undefined {
+export function flagValueOf(name: string, amount: number): string | undefined {
   const [unit, size] =
     name === MEMORY_BYTES
       ? (MEMORY_UNITS.find(([, bytes]) => amount >= bytes) ?? ['B', 1])

@@ -1,14 +1,13 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
+import { type ClusterFacts, placedTasks, servicesOnHostPort } from './cluster-facts.ts';
 import { avoidedConditions } from './conditions.ts';
-import { type Demand, demandOf } from './demand.ts';
-import { networkDemandOf } from './demands.ts';
+import { demandInCluster } from './demands.ts';
 import { conditionDetails } from './explain.ts';
 import { fits, type Refusal, refusalsOf } from './filters.ts';
-import { isPlaced, type NeighbourFacts, neighboursOf } from './neighbours.ts';
+import { neighboursOf } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
-import { NodeLoads } from './node-loads.ts';
-import { type ClusterFacts, type CountedNodes, holdersOf } from './place.ts';
+import { type CountedNodes, NodeLoads } from './node-loads.ts';
 
 /** Which nodes could run one more task of a revision now, and why the others could not. */
 export interface Examination {
@@ -28,28 +27,25 @@ export function examine(
   revision: Revision,
   isGlobal: boolean,
 ): Examination {
-  const nodes = new NodeLoads();
-  nodes.begin(facts.nodes, (id) => usage.nodes.of(id));
+  const nodes = new NodeLoads(facts.nodes.all(), usage);
+  nodes.beginService(placedTasks(facts, revision.serviceId).map(({ nodeId }) => nodeId));
   const loads = nodes.all;
   const byNode = new Map(loads.map((load) => [load.node.id, load]));
-  for (const task of facts.tasks.byService(revision.serviceId))
-    if (isPlaced(task)) byNode.get(task.nodeId as NodeId)?.countServiceTask();
-  const demand = fullDemandOf(facts, revision, {
+  const own = demandInCluster(facts, revision);
+  const neighbours = neighboursOf(own, {
     services: facts.services,
-    separating: usage.nodes.separating,
-    nodesOf: (id) => {
-      const placed = facts.tasks.byService(id).filter(isPlaced);
-      return placed.flatMap(({ nodeId }) => byNode.get(nodeId as NodeId)?.node ?? []);
-    },
+    antiAffinities: usage.nodes.antiAffinities,
+    nodesOf: (id) => placedTasks(facts, id).flatMap(({ nodeId }) => nodes.get(nodeId)?.node ?? []),
   });
+  const demand = { ...own, neighbours };
   const candidates = isGlobal ? loads.filter((load) => load.serviceTasks === 0) : loads;
   const fitting = candidates.filter((load) => fits(load, demand));
-  const refusals = refusalsOf(candidates, demand, (port) => holdersOf(facts, port));
-  const { avoided, sound } = Object.groupBy(fitting, ({ node }) =>
-    avoidedConditions(node).length > 0 ? 'avoided' : 'sound',
+  const refusals = refusalsOf(candidates, demand, (port) => servicesOnHostPort(facts, port));
+  const { avoided, healthy } = Object.groupBy(fitting, ({ node }) =>
+    avoidedConditions(node).length > 0 ? 'avoided' : 'healthy',
   );
-  if (isGlobal || avoided === undefined || sound === undefined) return { loads: byNode, fitting, refusals };
-  return { loads: byNode, fitting: sound, refusals: [...refusals, avoidance(avoided)] };
+  if (isGlobal || avoided === undefined || healthy === undefined) return { loads: byNode, fitting, refusals };
+  return { loads: byNode, fitting: healthy, refusals: [...refusals, avoidance(avoided)] };
 }
 
 function avoidance(loads: readonly NodeLoad[]): Refusal {
@@ -60,9 +56,4 @@ function avoidance(loads: readonly NodeLoad[]): Refusal {
     details: conditionDetails(loads, avoidedConditions),
     remedy: 'repair the node',
   };
-}
-
-function fullDemandOf(facts: ClusterFacts, revision: Revision, others: NeighbourFacts): Demand {
-  const demand = { ...demandOf(revision), ...networkDemandOf(facts, revision), need: facts.needOf(revision) };
-  return { ...demand, neighbours: neighboursOf(demand, others) };
 }

@@ -39,10 +39,10 @@ export const explanations = {
     summary: `${counted(loads.length)} not available for new tasks`,
     details: joined(loads, [
       ...['down', 'unknown', 'disconnected'].map((state) =>
-        part(state, ({ node }) => node.status.state === state),
+        cause(state, ({ node }) => node.status.state === state),
       ),
-      part('drained', ({ node }) => node.status.state === 'ready' && node.spec.availability === 'drain'),
-      part('paused', ({ node }) => node.status.state === 'ready' && node.spec.availability === 'pause'),
+      cause('drained', ({ node }) => node.status.state === 'ready' && node.spec.availability === 'drain'),
+      cause('paused', ({ node }) => node.status.state === 'ready' && node.spec.availability === 'pause'),
     ]),
     remedy: joinedRemedies([
       ['start', loads.filter(({ node }) => node.status.state !== 'ready')],
@@ -60,7 +60,7 @@ export const explanations = {
         );
         const total = amount > most ? ` (at most ${textOfAmount(name, most)} on one node)` : '';
         const isShort = (load: NodeLoad): boolean => !load.hasFree(new Map([[name, amount]]));
-        return part(`${textOfAmount(name, amount)} not free${total}`, isShort);
+        return cause(`${textOfAmount(name, amount)} not free${total}`, isShort);
       }),
     ),
     remedy: resourceRemedy(loads, demand.amounts, closest),
@@ -71,7 +71,7 @@ export const explanations = {
     details: joined(
       loads,
       demand.constraints.map((constraint) =>
-        part(
+        cause(
           `${textOf(constraint)}${constraint.every(({ key }) => isKnownKey(key)) ? '' : ' (unknown key)'}`,
           ({ node }) => !meetsConstraint(node, constraint),
         ),
@@ -118,7 +118,7 @@ export const explanations = {
     details: joined(
       loads,
       encrypted.map(({ name, mode }) =>
-        part(
+        cause(
           `network ${name} needs ${ENCRYPTION_NEEDS[mode]} and Shoal 0.3.0 or later`,
           ({ node }) => !node.description?.encryptionModes?.includes(mode),
         ),
@@ -143,7 +143,7 @@ export const explanations = {
       demand.hostPorts.map((port) => {
         const holders = holdersOf(port);
         const by = holders.length === 0 ? '' : ` by service ${holders.join(', ')}`;
-        return part(`${port}${by}`, (load) => !load.hasPortsFree([port]));
+        return cause(`${port}${by}`, (load) => !load.hasPortsFree([port]));
       }),
     ),
     remedy: 'publish another port or add a node',
@@ -179,21 +179,21 @@ function remedyOfNeighbour({ isApart, service, askedBy }: Neighbour): string {
   return isApart ? 'add a node' : `start or move tasks of ${service}`;
 }
 
-interface Part {
+interface Cause {
   readonly text: string;
   readonly appliesTo: (load: NodeLoad) => boolean;
 }
 
-function part(text: string, appliesTo: Part['appliesTo']): Part {
+function cause(text: string, appliesTo: Cause['appliesTo']): Cause {
   return { text, appliesTo };
 }
 
 /**
- * Joins the reasons that apply to some of the nodes: `a, b on 1 node`. The number of nodes is omitted if a reason
+ * Joins the causes that apply to some of the nodes: `a, b on 1 node`. The number of nodes is omitted if a cause
  * applies to all.
  */
-function joined(loads: readonly NodeLoad[], parts: readonly Part[]): string {
-  const texts = parts.flatMap(({ text, appliesTo }) => {
+function joined(loads: readonly NodeLoad[], causes: readonly Cause[]): string {
+  const texts = causes.flatMap(({ text, appliesTo }) => {
     const nodes = loads.filter(appliesTo).length;
     if (nodes === 0) return [];
     return nodes === loads.length ? [text] : [`${text} on ${counted(nodes)}`];

@@ -9,8 +9,6 @@ import { closestOf } from './resource-remedy.ts';
 /** One requirement that a node must meet to run a task. */
 interface Filter {
   meetsRequirements(load: NodeLoad, demand: Demand): boolean;
-  /** Whether the answer depends on the tasks of the node. Such a filter must be in `stillFits`, too. */
-  readonly dependsOnTasks?: true;
   readonly explain: Explanation;
 }
 
@@ -21,8 +19,7 @@ const FILTERS: readonly Filter[] = [
     explain: explanations.ready,
   },
   {
-    meetsRequirements: hasResources,
-    dependsOnTasks: true,
+    meetsRequirements: (load, { amounts }) => load.hasFree(amounts),
     explain: explanations.resources,
   },
   {
@@ -56,62 +53,26 @@ const FILTERS: readonly Filter[] = [
     explain: explanations.neighbours,
   },
   {
-    meetsRequirements: hasPorts,
-    dependsOnTasks: true,
+    meetsRequirements: (load, { hostPorts }) => load.hasPortsFree(hostPorts),
     explain: explanations.hostPorts,
   },
   {
-    meetsRequirements: isBelowMaxReplicas,
-    dependsOnTasks: true,
+    meetsRequirements: (load, { maxReplicas }) => maxReplicas === 0 || load.serviceTasks < maxReplicas,
     explain: explanations.maxReplicas,
   },
-  {
-    meetsRequirements: isBelowTasksMax,
-    dependsOnTasks: true,
-    explain: explanations.tasks,
-  },
+  { meetsRequirements: (load) => load.tasks < load.tasksMax, explain: explanations.tasks },
   // No node has a CSI plugin.
   { meetsRequirements: (_load, demand) => !demand.clusterVolumes, explain: explanations.clusterVolumes },
 ];
-
-const NODE_FILTERS = FILTERS.filter(({ dependsOnTasks }) => !dependsOnTasks);
 
 /** Whether a node meets all requirements of a task with its current load. */
 export function fits(load: NodeLoad, demand: Demand): boolean {
   return FILTERS.every((filter) => filter.meetsRequirements(load, demand));
 }
 
-/** Whether a node meets the requirements that do not depend on its tasks, and is not avoided. */
-export function suits(load: NodeLoad, demand: Demand): boolean {
-  if (demand.avoidedNodes?.has(load.id)) return false;
-  if (demand.avoidsConditions && avoidedConditions(load.node).length > 0) return false;
-  return NODE_FILTERS.every((filter) => filter.meetsRequirements(load, demand));
-}
-
-/** Like `fits`, for a node that suits. Runs for every placed task, so it calls the filters by name, which V8 can inline. */
-export function stillFits(load: NodeLoad, demand: Demand): boolean {
-  return (
-    hasResources(load, demand) &&
-    hasPorts(load, demand) &&
-    isBelowMaxReplicas(load, demand) &&
-    isBelowTasksMax(load)
-  );
-}
-
-function hasResources(load: NodeLoad, { amounts }: Demand): boolean {
-  return load.hasFree(amounts);
-}
-
-function hasPorts(load: NodeLoad, { hostPorts }: Demand): boolean {
-  return load.hasPortsFree(hostPorts);
-}
-
-export function isBelowMaxReplicas(load: NodeLoad, { maxReplicas }: Demand): boolean {
-  return maxReplicas === 0 || load.serviceTasks < maxReplicas;
-}
-
-function isBelowTasksMax(load: NodeLoad): boolean {
-  return load.tasks < load.tasksMax;
+/** Whether this attempt to place a task leaves a node out, although it may fit. */
+export function isAvoided({ node }: NodeLoad, { avoidedNodes, avoidsConditions = false }: Demand): boolean {
+  return avoidedNodes?.has(node.id) === true || (avoidsConditions && avoidedConditions(node).length > 0);
 }
 
 /**

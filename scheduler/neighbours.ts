@@ -1,20 +1,18 @@
 import type { ServiceId } from '#proto/types/ids.ts';
-import type { Node, Service, Task } from '#proto/types/objects.ts';
+import type { Node, Service } from '#proto/types/objects.ts';
 import { type ByName, findByNames } from '#proto/types/stacks.ts';
-import { TaskState } from '#proto/types/states.ts';
 import { labelOf } from './comparisons.ts';
 import type { Demand } from './demand.ts';
 import type { Relation } from './placement-labels.ts';
-import { isActive } from './slots.ts';
 
-/** One condition for the nodes of a task: another service runs there, or does not. */
+/** A requirement for the node of a task: another service must run there, or must not. */
 export interface Neighbour {
   readonly isApart: boolean;
   /** The name of the other service. */
   readonly service: string;
   /** The label whose value decides, see Relation. */
   readonly label: string | undefined;
-  /** The service whose label asks for it, if not that of the task. */
+  /** The other service, if the requirement comes from its label instead of the task's own. */
   readonly askedBy?: string;
   accepts(node: Node): boolean;
 }
@@ -27,19 +25,14 @@ export interface NeighbourFacts {
   readonly services: Services;
   /** The nodes of all active tasks of a service. */
   nodesOf(id: ServiceId): readonly Node[];
-  /** Demands of other services that want to be apart from some service, so that the order of placement does not matter. */
-  readonly separating: Iterable<Demand>;
+  /** The demands that must run apart from some service. They bind that service too, whichever is placed first. */
+  readonly antiAffinities: Iterable<Demand>;
 }
 
-/** Whether a task runs on its node or is about to. */
-export function isPlaced(task: Task): boolean {
-  return isActive(task) && task.status.state >= TaskState.Assigned && task.nodeId !== undefined;
-}
-
-/** Returns the conditions that follow from the present tasks of other services; undefined if there are none. */
+/** Returns the requirements that follow from the present tasks of other services; undefined if there are none. */
 export function neighboursOf(demand: Demand, facts: NeighbourFacts): readonly Neighbour[] | undefined {
   const own = demand.relations?.map((relation) => neighbourOf(relation, facts)) ?? [];
-  const others = [...facts.separating].flatMap((other) => {
+  const others = [...facts.antiAffinities].flatMap((other) => {
     if (other.serviceId === demand.serviceId) return [];
     const relation = other.relations?.find(
       ({ isApart, fullNames }) => isApart && findByNames(facts.services, fullNames)?.id === demand.serviceId,

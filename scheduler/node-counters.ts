@@ -2,8 +2,7 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
 import { type DesiredState, isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { type Demand, demandOf } from './demand.ts';
-import { NodeLoads } from './node-loads.ts';
+import { type Demand, demandOf, hasAntiAffinity } from './demand.ts';
 
 /** The fields of a task that determine its use of node resources. */
 export interface CountedTask {
@@ -43,12 +42,11 @@ interface CountedRevision {
  * plan would take too long. A task uses its node from its assignment until it ends.
  */
 export class NodeCounters {
-  readonly loads = new NodeLoads();
   readonly #findRevision: FindRevision;
   readonly #nodes = new Map<NodeId, MutableUsage>();
   readonly #revisions = new Map<string, CountedRevision>();
   /** By revision. Usually empty. */
-  readonly #separating = new Map<string, Demand>();
+  readonly #antiAffinities = new Map<string, Demand>();
 
   constructor(findRevision: FindRevision) {
     this.#findRevision = findRevision;
@@ -60,8 +58,8 @@ export class NodeCounters {
   }
 
   /** The demands of assigned tasks that must run apart from other services. */
-  get separating(): Iterable<Demand> {
-    return this.#separating.values();
+  get antiAffinities(): Iterable<Demand> {
+    return this.#antiAffinities.values();
   }
 
   /** Updates the counters for one task. `before` is undefined for a new task, `after` for a removed one. */
@@ -76,7 +74,6 @@ export class NodeCounters {
     const id = task.nodeId as NodeId;
     const usage = this.#nodes.get(id) ?? { tasks: 0, reserved: new Map(), hostPorts: new Map() };
     this.#nodes.set(id, usage);
-    this.loads.changed(id);
     if (kind === 'active') usage.tasks += by;
     const demand = this.#demandOf(task, by);
     for (const [name, amount] of demand?.amounts ?? []) addTo(usage.reserved, name, by * amount);
@@ -94,11 +91,11 @@ export class NodeCounters {
     counted.tasks += by;
     if (counted.tasks === 0) {
       this.#revisions.delete(key);
-      this.#separating.delete(key);
+      this.#antiAffinities.delete(key);
     } else {
       this.#revisions.set(key, counted);
-      if (counted.demand?.relations?.some(({ isApart }) => isApart))
-        this.#separating.set(key, counted.demand);
+      if (counted.demand !== undefined && hasAntiAffinity(counted.demand))
+        this.#antiAffinities.set(key, counted.demand);
     }
     return counted.demand;
   }

@@ -1,4 +1,4 @@
-import { type Amounts, type Demand, flagOf, textOfFlooredAmount } from './demand.ts';
+import { type Amounts, type Demand, flagOf, flagValueOf } from './demand.ts';
 import type { NodeLoad } from './node-load.ts';
 
 /**
@@ -12,17 +12,15 @@ export function resourceRemedy(loads: readonly NodeLoad[], amounts: Amounts, clo
   );
   if (closest === undefined)
     return `lower ${short.map(([name]) => flagOf(name)).join(' and ')} or add a node`;
-  if (short.some(([name]) => textOfFlooredAmount(name, closest.freeOf(name)) === undefined))
+  if (short.some(([name]) => flagValueOf(name, closest.freeOf(name)) === undefined))
     return 'add a node or remove tasks';
-  const lowered = short.map(
-    ([name]) => `${flagOf(name)} to ${textOfFlooredAmount(name, closest.freeOf(name))}`,
-  );
+  const lowered = short.map(([name]) => `${flagOf(name)} to ${flagValueOf(name, closest.freeOf(name))}`);
   return `lower ${lowered.join(' and ')} or add a node`;
 }
 
-/** Returns the node with the largest part of the requested resources free, judged by its scarcest one. */
+/** Returns the node with the largest share of the requested resources free, judged by its scarcest one. */
 export function closestOf(loads: readonly NodeLoad[], { amounts }: Demand): NodeLoad {
-  const freePart = (load: NodeLoad): number =>
+  const freeShare = (load: NodeLoad): number =>
     Math.min(1, ...[...amounts].map(([name, amount]) => load.freeOf(name) / amount));
-  return loads.reduce((best, load) => (freePart(load) > freePart(best) ? load : best));
+  return loads.reduce((best, load) => (freeShare(load) > freeShare(best) ? load : best));
 }

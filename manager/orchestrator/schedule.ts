@@ -1,3 +1,5 @@
+import { pendingTasks } from '#scheduler/cluster-facts.ts';
+import { NodeLoads } from '#scheduler/node-loads.ts';
 import { place } from '#scheduler/place.ts';
 import { type Change, withReason } from '../store/changes.ts';
 import { type Controller, servedServices } from './controller.ts';
@@ -11,7 +13,9 @@ export const scheduleController: Controller = {
   watches: ['node', 'service', 'task'],
   plan(view, context) {
     const { nowMs, usage } = context;
-    const { placed, waiting } = place(view, nowMs, usage, servedServices(context));
+    const pending = pendingTasks(view, servedServices(context));
+    if (pending.length === 0) return { changes: [] };
+    const { placed, waiting } = place(view, pending, new NodeLoads(view.nodes.all(), usage), nowMs);
     return {
       changes: [
         ...placed.map(({ task, nodeId }): Change => ({ kind: 'assignTask', taskId: task.id, nodeId })),

@@ -4,7 +4,7 @@ import { taskStateName } from '#proto/types/states.ts';
 import { type Examination, examine } from '#scheduler/examine.ts';
 import type { Refusal } from '#scheduler/filters.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
-import type { CountedNodes } from '#scheduler/place.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type ScalingView, scalingView } from '../autoscale/view.ts';
 import { ServiceState } from '../service-state.ts';

@@ -15,7 +15,7 @@ const shoal: Subject = {
   },
 };
 
-/** swarmkit's own benchmarks, built from its source; for the other shapes, the number that is asked for. */
+/** swarmkit's own benchmarks, built from its source. */
 class Swarmkit implements Subject {
   readonly name = 'swarmkit';
   readonly #program: string;
@@ -28,12 +28,11 @@ class Swarmkit implements Subject {
   async stop(): Promise<void> {}
 
   async measure(slice: string, signal: AbortSignal): Promise<readonly Sample[]> {
-    const { peer, services, replicas } = shapeOf(slice);
-    if ('perSecond' in peer) return [{ figure: slice, value: peer.perSecond }];
-    const args = ['-test.run', '^$', '-test.bench', `^Benchmark${peer.benchmark}$`];
+    const { benchmark, services, replicas } = shapeOf(slice);
+    const args = ['-test.run', '^$', '-test.bench', `^Benchmark${benchmark}$`];
     const { stdout } = await execute(this.#program, args, { signal });
     const ns = Number(/\s(\d+) ns\/op/.exec(stdout)?.[1]);
-    if (!(ns > 0)) throw new Error(`${peer.benchmark} printed no time: ${stdout}`);
+    if (!(ns > 0)) throw new Error(`${benchmark} printed no time: ${stdout}`);
     return [{ figure: slice, value: (services * replicas * 1e9) / ns }];
   }
 }
@@ -59,12 +58,10 @@ export const bench: Bench = {
   },
 };
 
-function figureOf({ name, nodes, services, replicas, peer }: MeasuredShape): Figure {
+function figureOf({ name, nodes, services, replicas }: MeasuredShape): Figure {
   return {
     name,
     unit: 'per s',
     meaning: `${services} services with ${replicas} replicas on ${nodes} nodes`,
-    goal: 'benchmark' in peer ? 65 : 1,
-    peer: 'benchmark' in peer ? 'swarmkit' : 'asked',
   };
 }

@@ -1,13 +1,13 @@
 import { randomInt, seededRandom } from '#proto/base/random.ts';
-import { Edition } from '#proto/types/edition.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { lazyTaskOf } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Task } from '#proto/types/objects.ts';
 import type { LabelMap, TaskSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { surveyOfAll } from '#proto/types/task-survey.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
-import { type ClusterFacts, type CountedNodes, place } from '#scheduler/place.ts';
+import { type ClusterFacts, pendingTasks } from '#scheduler/cluster-facts.ts';
+import { type CountedNodes, NodeLoads } from '#scheduler/node-loads.ts';
+import { place } from '#scheduler/place.ts';
 import { median } from '../statistics.ts';
 
 /** A cluster without running tasks, and services whose tasks are all pending. */
@@ -39,14 +39,13 @@ export function clusterOf({ nodes, services, replicas, specs, labels }: Shape): 
   );
   const byId = new Map(revisions.map((revision) => [revision.serviceId, revision]));
   const pending = [...byService.values()].flat();
-  const surveys = new Map([...byService].map(([id, tasks]) => [id, surveyOfAll(tasks.map(lazyTaskOf))]));
+  const lazy = new Map([...byService].map(([id, tasks]) => [id, tasks.map(lazyTaskOf)]));
   return {
     version: 1,
-    nodes: { edition: new Edition(), get: (id) => inCluster[Number.parseInt(id, 36)], all: () => inCluster },
+    nodes: { all: () => inCluster },
     services: { get: () => undefined, byName: () => undefined },
     tasks: {
-      byService: (id) => byService.get(id) ?? [],
-      survey: (id) => surveys.get(id) ?? surveyOfAll([]),
+      lazyByService: (id) => lazy.get(id) ?? [],
       unsettled: (state) => (state === TaskState.Pending ? pending : []),
       drafted: () => [],
       revisions: () => revisions,
@@ -104,7 +103,7 @@ function taskOf(serviceId: ServiceId, slot: number): Task {
   };
 }
 
-/** Ids in ascending order, of the usual length. Decoded from bytes as in the store: V8 would keep a padded text in two parts. */
+/** Ids in ascending order, of the usual length. Decoded from bytes as in the store: V8 would keep a padded text as two strings. */
 function idOf(index: number): string {
   return Buffer.from(index.toString(36).padStart(25, '0')).toString();
 }
@@ -124,7 +123,7 @@ export function placementsPerSecond(facts: ClusterFacts): number {
   const start = process.cpuUsage();
   while (rates.length < ROUNDS_MIN || total(process.cpuUsage(start)) < ROUNDS_US) {
     const before = process.cpuUsage();
-    const { placed } = place(facts, 0, usage, 'all');
+    const { placed } = place(facts, pendingTasks(facts, 'all'), new NodeLoads(facts.nodes.all(), usage), 0);
     rates.push((tasks * 1e6) / total(process.cpuUsage(before)));
     if (placed.length < tasks) throw new Error(`of ${tasks} tasks, only ${placed.length} found a node`);
   }
@@ -137,7 +136,7 @@ function usageOf({ nodes }: ClusterFacts): CountedNodes {
   const measured = new Map([...nodes.all()].map(({ id }) => [id, randomInt(random, 10_000) * 1e6]));
   return {
     version: 1,
-    nodes: { of: () => undefined, separating: [] },
+    nodes: { of: () => undefined, antiAffinities: [] },
     measuredCpus: (id) => measured.get(id),
   };
 }

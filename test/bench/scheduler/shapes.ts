@@ -1,14 +1,9 @@
 import type { TaskSpec } from '#proto/types/specs.ts';
 import type { Shape } from './cluster.ts';
 
-/** A measured shape, with what it is compared with: a benchmark of swarmkit, or a number of placements per second. */
+/** A measured shape, with the benchmark of swarmkit that it is compared with. */
 export interface MeasuredShape extends Shape {
   readonly name: string;
-  readonly peer: SwarmkitBenchmark | { readonly perSecond: number };
-}
-
-/** A benchmark places all tasks once. */
-export interface SwarmkitBenchmark {
   readonly benchmark: string;
 }
 
@@ -28,37 +23,34 @@ const PLAIN = [specOf({})];
 /** A third of the nodes has what the tasks need, as in swarmkit's benchmark. */
 const CONSTRAINED = [specOf({ placement: { constraints: ['node.labels.zone == a'] } })];
 
-/** Other ways to choose among the nodes. There are 3 zones and 501 racks. */
+/** Ways to choose among the nodes. There are 3 zones and 51 racks. */
 const WAYS: Readonly<Record<string, Partial<Shape>>> = {
+  spread: {},
   zones: { specs: preferring('node.labels.zone') },
   racks: { specs: preferring('node.labels.zone', 'node.labels.rack') },
   binpack: { labels: { 'shoal.placement.strategy': 'binpack' } },
   measured: { labels: { 'shoal.placement.load': 'measured' } },
 };
 
-export const SHAPES: readonly MeasuredShape[] = [
-  likeSwarmkit('1k-nodes-1k-tasks', 1_000, 1_000, PLAIN, 'Scheduler1kNodes1kTasks'),
-  likeSwarmkit('1k-nodes-10k-tasks', 1_000, 10_000, PLAIN, 'Scheduler1kNodes10kTasks'),
-  likeSwarmkit('1k-nodes-100k-tasks', 1_000, 100_000, PLAIN, 'Scheduler1kNodes100kTasks'),
-  likeSwarmkit('100k-nodes-1k-tasks', 100_000, 1_000, PLAIN, 'Scheduler100kNodes1kTasks'),
-  likeSwarmkit('1k-nodes-1k-constrained', 1_000, 1_000, CONSTRAINED, 'SchedulerConstraints1kNodes1kTasks'),
-  likeSwarmkit(
-    '1k-nodes-100k-constrained',
-    1_000,
-    100_000,
-    CONSTRAINED,
-    'SchedulerConstraints1kNodes100kTasks',
-  ),
-  ...[100, 1_000, 10_000, 100_000, 1_000_000].map((services) => millionTasks('services', services, {})),
-  ...Object.entries(WAYS).flatMap(([name, way]) =>
-    [100, 10_000, 1_000_000].map((services) => millionTasks(name, services, way)),
-  ),
-];
+const NODES = 1_000;
+/** swarmkit has no benchmark with services, so those shapes are compared with its 100,000 tasks without requirements. */
+const PLAIN_100K = 'Scheduler1kNodes100kTasks';
 
-function millionTasks(name: string, services: number, way: Partial<Shape>): MeasuredShape {
-  const size = { nodes: 10_000, services, replicas: 1_000_000 / services };
-  return { name: `${name}-${services}`, ...size, specs: MIXED, ...way, peer: { perSecond: 500_000 } };
-}
+export const SHAPES: readonly MeasuredShape[] = [
+  likeSwarmkit('1k-nodes-1k-tasks', 1_000, PLAIN, 'Scheduler1kNodes1kTasks'),
+  likeSwarmkit('1k-nodes-10k-tasks', 10_000, PLAIN, 'Scheduler1kNodes10kTasks'),
+  likeSwarmkit('1k-nodes-100k-tasks', 100_000, PLAIN, PLAIN_100K),
+  likeSwarmkit('1k-nodes-100k-constrained', 100_000, CONSTRAINED, 'SchedulerConstraints1kNodes100kTasks'),
+  ...Object.entries(WAYS).map(([name, way]) => ({
+    name: `1k-services-${name}`,
+    nodes: NODES,
+    services: 1_000,
+    replicas: 100,
+    specs: MIXED,
+    ...way,
+    benchmark: PLAIN_100K,
+  })),
+];
 
 function preferring(...preferences: string[]): TaskSpec[] {
   return MIXED.map((spec) => ({ ...spec, placement: { ...spec.placement, preferences } }));
@@ -67,12 +59,11 @@ function preferring(...preferences: string[]): TaskSpec[] {
 /** The tasks of swarmkit's benchmark belong to no service. */
 function likeSwarmkit(
   name: string,
-  nodes: number,
   services: number,
   specs: readonly TaskSpec[],
   benchmark: string,
 ): MeasuredShape {
-  return { name, nodes, services, replicas: 1, specs, peer: { benchmark } };
+  return { name, nodes: NODES, services, replicas: 1, specs, benchmark };
 }
 
 function specOf(spec: Omit<TaskSpec, 'container'>): TaskSpec {

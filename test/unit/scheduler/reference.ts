@@ -23,7 +23,7 @@ interface Counted {
   readonly share: number;
 }
 
-/** Returns the node for one more task of a revision, by the rules of placement and without anything kept. */
+/** Returns the node for one more task of a revision: filters all nodes, sorts them and takes the first. */
 export function chooseNode(cluster: PlainCluster, revision: Revision): NodeId | undefined {
   const byNode = Map.groupBy(cluster.tasks, ({ nodeId }) => nodeId);
   const nodes = cluster.nodes.map((node) => count(cluster, node, byNode.get(node.id) ?? [], revision));

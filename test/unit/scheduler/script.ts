@@ -1,15 +1,15 @@
 import { revision as revisionConverter } from '#proto/convert/service.ts';
-import { Edition } from '#proto/types/edition.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { lazyTaskOf } from '#proto/types/lazy-task.ts';
 import type { Network, Node, Revision, Service, Task } from '#proto/types/objects.ts';
 import type { LabelMap, Mount, PortConfig, TaskSpec } from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
-import { surveyOfAll } from '#proto/types/task-survey.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
+import { type ClusterFacts, pendingTasks } from '#scheduler/cluster-facts.ts';
 import { NodeCounters } from '#scheduler/node-counters.ts';
-import { type ClusterFacts, type CountedNodes, place } from '#scheduler/place.ts';
+import { type CountedNodes, NodeLoads } from '#scheduler/node-loads.ts';
+import { place } from '#scheduler/place.ts';
 
 /*
  * Runs placement tests written as scripts. A block has commands, a line `----`, the expected output and an empty line. Nodes
@@ -115,7 +115,9 @@ export class Script {
         ...(on === undefined ? {} : { nodeId: on as NodeId, slot: 0 }),
       });
     }
-    const { placed, waiting } = place(this.#facts(), NOW_MS, this.#usage(), 'all');
+    const facts = this.#facts();
+    const loads = new NodeLoads(facts.nodes.all(), this.#usage());
+    const { placed, waiting } = place(facts, pendingTasks(facts, 'all'), loads, NOW_MS);
     for (const { task, nodeId } of placed) this.#assign(task, nodeId);
     const lines = [
       ...placed.map(({ task, nodeId }) => `${nameOf(task)} -> ${nodeId}`),
@@ -138,11 +140,10 @@ export class Script {
   #facts(): ClusterFacts {
     return {
       version: 1,
-      nodes: { edition: new Edition(), get: (id) => this.#nodes.get(id), all: () => this.#nodes.values() },
+      nodes: { all: () => this.#nodes.values() },
       services: { get: serviceOf, byName: (name) => serviceOf(name as ServiceId) },
       tasks: {
-        byService: (id) => this.#tasks.filter(({ serviceId }) => serviceId === id),
-        survey: (id) => surveyOfAll(this.#tasks.filter(({ serviceId }) => serviceId === id).map(lazyTaskOf)),
+        lazyByService: (id) => this.#tasks.filter(({ serviceId }) => serviceId === id).map(lazyTaskOf),
         unsettled: () => this.#tasks,
         drafted: () => this.#tasks,
         revisions: () => this.#tasks,

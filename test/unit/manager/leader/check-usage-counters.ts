@@ -5,7 +5,6 @@ import type { UsageCounters } from '#manager/leader/usage-counters.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import { assert } from '#proto/base/assert.ts';
 import { NodeCounters } from '#scheduler/node-counters.ts';
-import { NodeLoad } from '#scheduler/node-load.ts';
 
 /** Asserts that counters updated by events equal new ones that count all stored tasks. */
 export function checkUsageCounters(updated: UsageCounters, view: StoreView): void {
@@ -21,7 +20,6 @@ export function checkUsageCounters(updated: UsageCounters, view: StoreView): voi
     const [actual, expected] = [updated.nodes.of(id), nodes.of(id)];
     assert(isDeepStrictEqual(actual, expected), `node ${id}: is ${show(actual)}, expected ${show(expected)}`);
   }
-  checkLoads(updated, view);
   for (const { networks } of tasks) {
     for (const { networkId, addresses: ofTask } of networks) {
       for (const text of ofTask) {
@@ -32,20 +30,6 @@ export function checkUsageCounters(updated: UsageCounters, view: StoreView): voi
       }
     }
   }
-}
-
-/** The loads that are kept between placements are those of new counters. */
-function checkLoads({ nodes }: UsageCounters, view: StoreView): void {
-  nodes.loads.begin(view.nodes, (id) => nodes.of(id));
-  const kept = nodes.loads.all.map(shown);
-  const expected = [...view.nodes.all()].map((node) => shown(new NodeLoad(node, nodes.of(node.id))));
-  assert(isDeepStrictEqual(kept, expected), `loads: are ${show(kept)}, expected ${show(expected)}`);
-}
-
-function shown(load: NodeLoad): unknown {
-  const { node, tasks, tasksMax } = load;
-  const free = ['nano-cpus', 'memory-bytes'].map((name) => load.freeOf(name));
-  return { id: node.id, spec: node.spec, tasks, tasksMax, free, hasPort: load.hasPortsFree(['tcp/80']) };
 }
 
 function show(value: unknown): string {

@@ -213,7 +213,7 @@ export class SimulatedCluster {
     const usage = {
       version,
       addresses,
-      nodes: { of: nodes.of.bind(nodes), separating: [...nodes.separating] },
+      nodes: { of: nodes.of.bind(nodes), antiAffinities: [...nodes.antiAffinities] },
     };
     deepStrictEqual(result, reconcile(LEADER_LOOP_OPTS, draft, { ...context, usage }, fail));
   }

@@ -1,13 +1,13 @@
 import test from 'ava';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
-import { Edition } from '#proto/types/edition.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { lazyTaskOf } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { surveyOfAll } from '#proto/types/task-survey.ts';
+import type { ClusterFacts } from '#scheduler/cluster-facts.ts';
 import { NodeCounters } from '#scheduler/node-counters.ts';
-import { type ClusterFacts, place } from '#scheduler/place.ts';
+import { NodeLoads } from '#scheduler/node-loads.ts';
+import { place } from '#scheduler/place.ts';
 import { nodeRow } from '../manager/leader/rows.ts';
 import { chooseNode } from './reference.ts';
 
@@ -24,7 +24,6 @@ class ChangingCluster {
   readonly #counters = new NodeCounters((id) => this.revisions.get(id));
   /** Few, so that services share them. */
   readonly #kinds: Pick<Revision, 'task' | 'serviceLabels'>[];
-  #edition = new Edition<NodeId>();
   #serial = 0;
 
   constructor(seed: number) {
@@ -38,7 +37,6 @@ class ChangingCluster {
     const node = this.nodes[at] as Node;
     const status = { state: this.#one(['ready', 'ready', 'down'] as const) };
     this.nodes[at] = this.#one([this.#node(node.id), ...Array<Node>(5).fill({ ...node, status })]);
-    this.#edition = this.#edition.after(node.id);
     this.measured.set(this.#one(this.nodes).id, this.#one([1e9, 2e9, 3e9]));
     for (let ended = this.#one([0, 2, 10]); ended > 0 && this.tasks.length > 0; ended--) this.#removeTask();
     if (this.tasks.length > 0 && this.#one([true, false])) this.#fail(this.#one(this.tasks));
@@ -52,7 +50,7 @@ class ChangingCluster {
 
   place(pending: readonly Task[]): Map<Task, NodeId> {
     const usage = { version: 1, nodes: this.#counters, measuredCpus: (id: NodeId) => this.measured.get(id) };
-    const { placed } = place(this.#facts(pending), 0, usage, 'all');
+    const { placed } = place(this.#facts(pending), pending, new NodeLoads(this.nodes, usage), 0);
     return new Map(placed.map(({ task, nodeId }) => [task, nodeId]));
   }
 
@@ -72,16 +70,13 @@ class ChangingCluster {
   }
 
   #facts(pending: readonly Task[]): ClusterFacts {
-    const byService = (id: ServiceId): Task[] =>
-      [...this.tasks, ...pending].filter((task) => task.serviceId === id);
-    const get = (id: NodeId): Node | undefined => this.nodes.find((node) => node.id === id);
     return {
       version: 1,
-      nodes: { edition: this.#edition, get, all: () => this.nodes },
+      nodes: { all: () => this.nodes },
       services: { get: () => undefined, byName: () => undefined },
       tasks: {
-        byService,
-        survey: (id) => surveyOfAll(byService(id).map(lazyTaskOf)),
+        lazyByService: (id) =>
+          [...this.tasks, ...pending].filter((task) => task.serviceId === id).map(lazyTaskOf),
         unsettled: () => pending,
         drafted: () => [],
         revisions: () => [],
@@ -152,7 +147,7 @@ class ChangingCluster {
   }
 }
 
-test('placement with kept loads: while nodes and tasks change, chooses the nodes of a plain reference', (t) => {
+test('placement: while nodes and tasks change, chooses the first node after filtering and sorting all nodes', (t) => {
   for (let seed = 1; seed <= 40; seed++) {
     const cluster = new ChangingCluster(seed);
     for (let round = 0; round < 15; round++) {

@@ -1,0 +1,52 @@
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
+import type { Node, Task } from '#proto/types/objects.ts';
+import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { hostPortsOf } from './demand.ts';
+import type { DemandFacts } from './demands.ts';
+import type { Services } from './neighbours.ts';
+import { isActive } from './slots.ts';
+
+/** The nodes, tasks and revisions that placement reads. Every StoreView has this form. */
+export interface ClusterFacts extends DemandFacts {
+  readonly version: number;
+  readonly nodes: { all(): Iterable<Node> };
+  readonly services: Services;
+  readonly tasks: {
+    lazyByService(serviceId: ServiceId): readonly LazyTask[];
+    /** All tasks in this state, Pending or Assigned, of all or some services; may include other tasks. */
+    unsettled(state: TaskState, services?: ReadonlySet<ServiceId>): readonly Task[];
+    /** The tasks that a draft has changed; may include others. */
+    drafted(): readonly Task[];
+    /** The revisions of all stored tasks. */
+    revisions(): Iterable<{ readonly serviceId: ServiceId; readonly specVersion: number }>;
+  };
+}
+
+/** Returns the tasks of these services that wait for placement. */
+export function pendingTasks({ tasks }: ClusterFacts, services: 'all' | ReadonlySet<ServiceId>): Task[] {
+  const some = services === 'all' ? undefined : services;
+  return tasks
+    .unsettled(TaskState.Pending, some)
+    .filter(
+      (task) =>
+        task.status.state === TaskState.Pending && isActive(task) && (some?.has(task.serviceId) ?? true),
+    );
+}
+
+/** Returns the tasks of a service that run on a node or are about to. */
+export function placedTasks({ tasks }: ClusterFacts, serviceId: ServiceId): LazyTask[] {
+  return tasks
+    .lazyByService(serviceId)
+    .filter((task) => task.state >= TaskState.Assigned && !isTerminal(task.state) && !isAskedToStop(task));
+}
+
+/** Returns the names of the services whose tasks publish a host port, such as `tcp/80`. */
+export function servicesOnHostPort(facts: ClusterFacts, port: string): string[] {
+  const names = new Set<string>();
+  for (const { serviceId, specVersion } of facts.tasks.revisions()) {
+    const revision = facts.revision(serviceId, specVersion);
+    if (revision !== undefined && hostPortsOf(revision.ports).includes(port)) names.add(revision.serviceName);
+  }
+  return [...names].sort();
+}
