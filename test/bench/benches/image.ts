@@ -2,12 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { buildContext, TWENTY_STEPS } from '../engines/build-context.ts';
-import {
-  BUILDKIT_FIGURES,
-  BUILDKIT_SLICES,
-  BuildkitPeer,
-  buildkitSlices,
-} from '../engines/buildkit-builds.ts';
+import { BUILDKIT_FIGURES, BUILDKIT_SLICES, buildkitSlices } from '../engines/buildkit-builds.ts';
 import { DockerEngine } from '../engines/docker-engine.ts';
 import type { Engine } from '../engines/engine.ts';
 import { EngineSubject, type Slice } from '../engines/engine-subject.ts';
@@ -15,12 +10,13 @@ import { ImageWork } from '../engines/image-work.ts';
 import { LAYERED_IMAGE, seedLayeredImage } from '../engines/layered-image.ts';
 import { LoopbackRegistry } from '../engines/registry.ts';
 import { ShoalAlone } from '../engines/shoal-alone.ts';
-import { BUILDKIT } from '../peers/buildkit.ts';
+import { DOCKERD } from '../peers/dockerd.ts';
 import type { Programs } from '../peers/peer.ts';
 import { pullersIn, pullMs } from '../peers/pullers.ts';
 import type { Bench, Sample, Subject } from '../subject.ts';
 
 const FOLDER = '/var/lib/shoal/bench-image';
+const TOOLS = ['docker-registry', 'podman', 'skopeo', 'umoci'];
 const CACHED_BUILDS = 5;
 /** Both engines delete files some time after they answered a removal. */
 const SETTLE_MS = 1_500;
@@ -28,13 +24,13 @@ const SETTLE_MS = 1_500;
 /** Images on one machine, pulled from a registry on loopback and built, Shoal and Docker. */
 export const bench: Bench = {
   about: 'pulls and builds, beside dockerd, podman, skopeo and umoci',
-  peer: {
-    name: 'dockerd',
-    programs: ['dockerd', 'containerd', 'runc', 'docker-registry', 'podman', 'skopeo', 'umoci'],
-    packages: ['docker.io', 'containerd', 'runc', 'docker-registry', 'podman', 'skopeo', 'umoci'],
-    needs: ['iptables', 'libdevmapper1.02.1', 'libsystemd0', 'libseccomp2', 'containers-common'],
+  peer: DOCKERD,
+  secondPeer: {
+    name: 'image-tools',
+    programs: TOOLS,
+    packages: TOOLS,
+    needs: ['libdevmapper1.02.1', 'libseccomp2', 'containers-common'],
   },
-  secondPeer: BUILDKIT,
   figures: [
     { name: 'pull-vs-dockerd', meaning: '150 MB in five layers, until it can run', unit: 'ms', goal: 0.67 },
     {
@@ -52,16 +48,15 @@ export const bench: Bench = {
   warmUp: 'build-cached',
   sliceMsMax: 120_000,
   runs: 5,
-  subjects: (programs, second = programs) => {
-    const [shoal, docker] = [new ShoalAlone(), new DockerEngine(programs, { swarm: false })];
+  subjects: (dockerd, programs = dockerd) => {
+    const [shoal, docker] = [new ShoalAlone(), new DockerEngine(dockerd, { swarm: false })];
     const peers: Slice = async () => {
       const took = await pullMs(pullersIn(docker.namespace, programs), theirs.image, join(FOLDER, 'peers'));
       return [{ figure: 'pull-vs-best-peer', value: Math.min(...took) }];
     };
     const storage = new Storage(programs);
-    const buildkit = new BuildkitPeer(second, programs);
-    const ours = new WithRegistry(shoal, { programs, storage, slices: buildkitSlices() });
-    const theirs = new WithRegistry(docker, { programs, storage, buildkit, slices: { 'pull-peers': peers } });
+    const ours = new WithRegistry(shoal, { programs, storage });
+    const theirs = new WithRegistry(docker, { programs, storage, slices: { 'pull-peers': peers } });
     return Promise.resolve({ ours, theirs });
   },
 };
@@ -98,8 +93,6 @@ interface WithRegistryModules {
   readonly storage: Storage;
   /** Slices that measure something else than the engine's API. */
   readonly slices?: Readonly<Record<string, Slice>>;
-  /** Another engine, for the slices that compare builds with BuildKit. */
-  readonly buildkit?: BuildkitPeer;
 }
 
 /** An engine and a registry beside it that has the image. */
@@ -109,13 +102,11 @@ class WithRegistry implements Subject {
   readonly #subject: EngineSubject;
   readonly #storage: Storage;
   readonly #registry: LoopbackRegistry;
-  readonly #buildkit: BuildkitPeer | undefined;
 
   constructor(
     engine: Engine & { readonly namespace: string },
-    { programs, storage, buildkit, slices = {} }: WithRegistryModules,
+    { programs, storage, slices = {} }: WithRegistryModules,
   ) {
-    this.#buildkit = buildkit;
     this.name = engine.name;
     this.#engine = engine;
     this.#storage = storage;
@@ -125,6 +116,7 @@ class WithRegistry implements Subject {
       'pull-peers': pulls('pull-vs-best-peer', () => this.image),
       'build-cached': builds('build-cached-vs-dockerd', TWENTY_STEPS, CACHED_BUILDS),
       'build-20': builds('build-20-vs-dockerd', TWENTY_STEPS, 1),
+      ...buildkitSlices(),
       ...slices,
     });
   }
@@ -140,15 +132,13 @@ class WithRegistry implements Subject {
   }
 
   async stop(): Promise<void> {
-    await this.#buildkit?.stop();
     await this.#registry.stop();
     await this.#subject.stop();
     await rm(FOLDER, { recursive: true, force: true });
   }
 
   measure(slice: string, signal: AbortSignal): Promise<readonly Sample[]> {
-    const subject = BUILDKIT_SLICES.includes(slice) ? (this.#buildkit ?? this.#subject) : this.#subject;
-    return subject.measure(slice, signal);
+    return this.#subject.measure(slice, signal);
   }
 }
 

@@ -3,13 +3,16 @@ import { promisify } from 'node:util';
 import { DockerEngine } from '../engines/docker-engine.ts';
 import { EngineSubject, type Slice } from '../engines/engine-subject.ts';
 import { IMAGE, STOPPABLE_COMMAND } from '../engines/image.ts';
-import { Services } from '../engines/services.ts';
+import { NomadAgent } from '../engines/nomad-agent.ts';
+import { NomadJobs } from '../engines/nomad-jobs.ts';
+import type { PollingOpts } from '../engines/polling.ts';
+import { type Orchestrator, Services } from '../engines/services.ts';
 import { ShoalEngine } from '../engines/shoal-engine.ts';
 import { dockerCli } from '../peers/docker-cli.ts';
 import { DOCKERD } from '../peers/dockerd.ts';
-import type { Programs } from '../peers/peer.ts';
+import { NOMAD } from '../peers/nomad.ts';
 import { untilQuiet } from '../quiet.ts';
-import type { Bench, Sample } from '../subject.ts';
+import type { Bench, Figure, Sample, Subject } from '../subject.ts';
 
 const NAME = 'bench';
 /** Polling interval: short for one task, longer for many, so that polling does not distort the result. */
@@ -18,83 +21,121 @@ const POLL_MS = { one: 10, many: 50 } as const;
 const SETTLE_MS = 5_000;
 const CLI_CALLS = 3;
 
-/** Services on a swarm of one node each, Shoal and Docker, on this machine. */
+/** Compared with Docker Swarm and with Nomad: name, meaning, and the goal beside Swarm. */
+const FIGURES: readonly (readonly [string, string, number?])[] = [
+  ['create-1', 'service create, until its task is running', 0.5],
+  ['create-100', 'service create with 100 replicas, until 100 tasks are running', 0.3],
+  ['scale-10-50', 'service scale from 10 to 50, until 50 tasks are running', 0.3],
+  ['rm-1', 'service rm of 1 replica, until its container is gone'],
+  ['rm-100', 'service rm of 100 replicas, until all containers are gone', 0.5],
+  ['update-20', 'update of 20 replicas, 5 at a time, until 20 new ones run', 0.4],
+  ['killed-task', 'kill of the container of 1 replica, until another one runs', 0.5],
+];
+
+interface Work {
+  readonly pollMs: number;
+  /** Returns milliseconds by the names of FIGURES. */
+  run(services: Orchestrator, signal: AbortSignal): Promise<Record<string, number>>;
+}
+
+const WORK: Readonly<Record<string, Work>> = {
+  'service-1': { pollMs: POLL_MS.one, run: (services, signal) => lifeOf(1, services, signal) },
+  'service-100': { pollMs: POLL_MS.many, run: (services, signal) => lifeOf(100, services, signal) },
+  'scale-10-50': { pollMs: POLL_MS.many, run: changeOf('scale-10-50', 10, (of) => of.scale(NAME, 50)) },
+  'update-20': { pollMs: POLL_MS.many, run: changeOf('update-20', 20, (of) => of.replaceAll(NAME, 20)) },
+  'killed-task': { pollMs: POLL_MS.one, run: changeOf('killed-task', 1, (of) => of.killTask(NAME)) },
+};
+
+/** Services on one node each of Shoal, Docker Swarm and Nomad, on this machine. */
 export const bench: Bench = {
-  about: 'services on a swarm of one node, beside Docker Swarm',
+  about: 'services on one node, beside Docker Swarm and Nomad',
   peer: DOCKERD,
+  secondPeer: NOMAD,
   figures: [
-    figure('create-1-vs-swarm', 'service create, until its task is running', 0.5),
-    figure('create-100-vs-swarm', 'service create with 100 replicas, until 100 tasks are running', 0.3),
-    figure('scale-10-50-vs-swarm', 'service scale from 10 to 50, until 50 tasks are running', 0.3),
-    figure('rm-1-vs-swarm', 'service rm of 1 replica, until its container is gone'),
-    figure('rm-100-vs-swarm', 'service rm of 100 replicas, until all containers are gone', 0.5),
-    figure(
-      'update-20-vs-swarm',
-      'update of 20 replicas, 5 at a time and start-first, until 20 new ones run',
-      0.4,
-    ),
-    figure('killed-task-vs-swarm', 'kill of the container of 1 replica, until another task runs', 0.5),
+    ...FIGURES.map(([name, meaning, goal]) => figure(`${name}-vs-swarm`, meaning, goal)),
     figure('create-cli-vs-swarm', 'docker service create --detach, the program from start to end'),
+    ...FIGURES.map(([name, meaning]) => ({ ...figure(`${name}-vs-nomad`, meaning), peer: NOMAD.name })),
   ],
-  slices: ['service-1', 'service-100', 'scale-10-50', 'update-20', 'killed-task', 'cli'],
+  slices: [...Object.keys(WORK), 'cli', ...Object.keys(WORK).map((name) => `nomad-${name}`)],
   warmUp: 'service-1',
   sliceMsMax: 180_000,
   runs: 5,
-  async subjects(programs) {
-    const slices = slicesOf(programs);
+  async subjects(programs, second = programs) {
+    const services: Connect = (socket, opts) => new Services(socket, opts);
+    const cli: Slice = (socket, signal) =>
+      creations(dockerCli(programs), socket, new Services(socket, { pollMs: POLL_MS.one, signal }));
+    const common = { ...slicesBeside('swarm', services), cli };
+    const docker = new DockerEngine(programs);
+    const nomad = new NomadAgent(second, docker.socket);
+    const jobs: Connect = (socket, opts) => new NomadJobs({ nomad: nomad.socket, docker: socket }, opts);
     return {
-      ours: new EngineSubject(new ShoalEngine(), slices),
-      theirs: new EngineSubject(new DockerEngine(programs), slices),
+      ours: new EngineSubject(new ShoalEngine(), { ...common, ...slicesBeside('nomad', services) }),
+      theirs: withNomad(new EngineSubject(docker, { ...common, ...slicesBeside('nomad', jobs) }), nomad),
     };
   },
 };
 
-function figure(name: string, meaning: string, goal?: number): Bench['figures'][number] {
+function figure(name: string, meaning: string, goal?: number): Figure {
   return { name, meaning, unit: 'ms', ...(goal === undefined ? {} : { goal }) };
 }
 
-function slicesOf(programs: Programs): Record<string, Slice> {
+/** Returns the orchestrator whose containers run on the engine at `socket`. */
+type Connect = (socket: string, opts: PollingOpts) => Orchestrator;
+
+/** Shoal runs the same work once for each peer, so that the two sides of a ratio are measured one after the other. */
+function slicesBeside(peer: 'swarm' | 'nomad', connect: Connect): Record<string, Slice> {
+  const slices = Object.entries(WORK).map(([name, work]): [string, Slice] => [
+    peer === 'nomad' ? `nomad-${name}` : name,
+    async (socket, signal) => {
+      const times = await work.run(connect(socket, { pollMs: work.pollMs, signal }), signal);
+      return Object.entries(times).map(([what, value]) => ({ figure: `${what}-vs-${peer}`, value }));
+    },
+  ]);
+  return Object.fromEntries(slices);
+}
+
+/** Starts Nomad before its first slice, and warms it up as the runner does with the others. */
+function withNomad(docker: Subject, nomad: NomadAgent): Subject {
+  let isStarted = false;
   return {
-    'service-1': (socket, signal) => lifeOf(1, new Services(socket, { pollMs: POLL_MS.one, signal }), signal),
-    'service-100': (socket, signal) =>
-      lifeOf(100, new Services(socket, { pollMs: POLL_MS.many, signal }), signal),
-    'scale-10-50': (socket, signal) => scaling(new Services(socket, { pollMs: POLL_MS.many, signal })),
-    'update-20': (socket, signal) => replacement(20, new Services(socket, { pollMs: POLL_MS.many, signal })),
-    'killed-task': (socket, signal) => kill(new Services(socket, { pollMs: POLL_MS.one, signal })),
-    cli: (socket, signal) =>
-      creations(dockerCli(programs), socket, new Services(socket, { pollMs: POLL_MS.one, signal })),
+    name: 'dockerd and nomad',
+    start: (signal) => docker.start(signal),
+    async stop() {
+      await nomad.stop().finally(() => docker.stop());
+    },
+    async measure(slice, signal) {
+      if (slice.startsWith('nomad-') && !isStarted) {
+        isStarted = true;
+        await nomad.start(signal);
+        await docker.measure('nomad-service-1', signal);
+      }
+      return await docker.measure(slice, signal);
+    },
   };
 }
 
-async function lifeOf(replicas: number, services: Services, signal: AbortSignal): Promise<Sample[]> {
+async function lifeOf(
+  replicas: number,
+  services: Orchestrator,
+  signal: AbortSignal,
+): ReturnType<Work['run']> {
   const created = await services.create(NAME, replicas);
   await untilQuiet(SETTLE_MS, signal);
-  const removed = await services.remove(NAME);
-  return [
-    { figure: `create-${replicas}-vs-swarm`, value: created },
-    { figure: `rm-${replicas}-vs-swarm`, value: removed },
-  ];
+  return { [`create-${replicas}`]: created, [`rm-${replicas}`]: await services.remove(NAME) };
 }
 
-async function scaling(services: Services): Promise<Sample[]> {
-  await services.create(NAME, 10);
-  const scaled = await services.scale(NAME, 50);
-  await services.remove(NAME);
-  return [{ figure: 'scale-10-50-vs-swarm', value: scaled }];
-}
-
-async function replacement(replicas: number, services: Services): Promise<Sample[]> {
-  await services.create(NAME, replicas);
-  const replaced = await services.replaceAll(NAME, replicas);
-  await services.remove(NAME);
-  return [{ figure: `update-${replicas}-vs-swarm`, value: replaced }];
-}
-
-async function kill(services: Services): Promise<Sample[]> {
-  await services.create(NAME, 1);
-  const restarted = await services.killTask(NAME);
-  await services.remove(NAME);
-  return [{ figure: 'killed-task-vs-swarm', value: restarted }];
+/** Returns work that measures one change of a running service. */
+function changeOf(
+  name: string,
+  replicas: number,
+  change: (of: Orchestrator) => Promise<number>,
+): Work['run'] {
+  return async (services) => {
+    await services.create(NAME, replicas);
+    const tookMs = await change(services);
+    await services.remove(NAME);
+    return { [name]: tookMs };
+  };
 }
 
 async function creations(cli: string, socket: string, services: Services): Promise<Sample[]> {

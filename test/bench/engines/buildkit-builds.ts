@@ -2,12 +2,9 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { DockerCli } from '../../support/docker-cli.ts';
-import { withProgramsOf } from '../peers/buildkit.ts';
-import type { Programs } from '../peers/peer.ts';
-import type { Figure, Sample, Subject } from '../subject.ts';
+import type { Figure, Sample } from '../subject.ts';
 import { TWENTY_STEPS } from './build-context.ts';
-import { DockerEngine } from './docker-engine.ts';
-import { EngineSubject, type Slice } from './engine-subject.ts';
+import type { Slice } from './engine-subject.ts';
 import { IMAGE } from './image.ts';
 
 const TAG = 'bench-buildkit:1';
@@ -69,7 +66,7 @@ const CASES: Readonly<Record<string, BuildCase>> = {
 };
 
 function figureOf(slice: string, meaning: string, goal: number): Figure {
-  return { name: `${slice}-vs-dockerd-26`, meaning, unit: 'ms', goal, peer: 'dockerd 26 with BuildKit' };
+  return { name: `${slice}-vs-dockerd-26`, meaning, unit: 'ms', goal };
 }
 
 export const BUILDKIT_FIGURES: readonly Figure[] = Object.values(CASES).map(({ figure }) => figure);
@@ -78,28 +75,6 @@ export const BUILDKIT_SLICES: readonly string[] = Object.keys(CASES);
 /** Returns slices that time `docker buildx build`, from the start to the end of the client. */
 export function buildkitSlices(): Readonly<Record<string, Slice>> {
   return Object.fromEntries(Object.entries(CASES).map(([name, given]) => [name, sliceOf(name, given)]));
-}
-
-/** Docker with BuildKit. It starts with the first slice that is measured on it. */
-export class BuildkitPeer implements Pick<Subject, 'stop' | 'measure'> {
-  readonly #subject: EngineSubject;
-  #started: Promise<void> | undefined;
-
-  /** `others` are the programs of Docker's other release, whose runc is used. */
-  constructor(programs: Programs, others: Programs) {
-    const engine = new DockerEngine(withProgramsOf(programs, others), { swarm: false, cluster: 'benchk' });
-    this.#subject = new EngineSubject(engine, buildkitSlices());
-  }
-
-  async measure(slice: string, signal: AbortSignal): Promise<readonly Sample[]> {
-    this.#started ??= this.#subject.start(signal);
-    await this.#started;
-    return await this.#subject.measure(slice, signal);
-  }
-
-  async stop(): Promise<void> {
-    if (this.#started !== undefined) await this.#subject.stop();
-  }
 }
 
 function sliceOf(name: string, given: BuildCase): Slice {

@@ -72,6 +72,10 @@ function innermostFirst(folder: string): string[] {
   return [...within.flatMap(({ name }) => innermostFirst(join(folder, name))), folder];
 }
 
+export function hasControlGroup(group: string): boolean {
+  return foldersOf(group).length > 0;
+}
+
 /** Removes a control group in which nothing runs any more, with those within. */
 export function removeControlGroup(group: string): void {
   for (const folder of foldersOf(group)) rmdirSync(folder);

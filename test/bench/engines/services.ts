@@ -1,7 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { EngineClient } from '#deploy/cli/engine-client.ts';
-import { API_VERSION } from './engine.ts';
 import { IMAGE, STOPPABLE_COMMAND } from './image.ts';
+import { Polling, type PollingOpts } from './polling.ts';
 
 interface ApiService {
   readonly Version: { readonly Index: number };
@@ -18,48 +16,43 @@ interface ApiTask {
   };
 }
 
-/**
- * Creates, scales and removes services through an engine's API. Times are in milliseconds from just before the
- * request.
- */
-export class Services {
-  readonly #client: EngineClient;
-  /** Pause between two polls of the engine's state. */
-  readonly #pollMs: number;
-  readonly #signal: AbortSignal;
+/** What is measured of an orchestrator. Each method returns the milliseconds from just before its request. */
+export type Orchestrator = Pick<Services, 'create' | 'scale' | 'replaceAll' | 'killTask' | 'remove'>;
 
-  constructor(socket: string, opts: { readonly pollMs: number; readonly signal: AbortSignal }) {
-    this.#client = new EngineClient(`unix://${socket}`, API_VERSION);
-    this.#pollMs = opts.pollMs;
-    this.#signal = opts.signal;
+/** Creates, scales and removes services through the Engine API. */
+export class Services {
+  readonly #polling: Polling;
+
+  constructor(socket: string, opts: PollingOpts) {
+    this.#polling = new Polling(socket, opts);
   }
 
   /** Resolves when the API reports all tasks as running. */
   async create(name: string, replicas: number): Promise<number> {
-    return this.#timed(async () => {
-      await this.#call('POST', '/services/create', { body: specOf(name, replicas) });
+    return this.#polling.timed(async () => {
+      await this.#polling.call('POST', '/services/create', { body: specOf(name, replicas) });
       await this.running(name, replicas);
     });
   }
 
   /** Resolves when the API reports this many tasks as running. */
   async scale(name: string, replicas: number): Promise<number> {
-    const { Version: version } = await this.#call<ApiService>('GET', `/services/${name}`);
-    return this.#timed(async () => {
+    const { Version: version } = await this.#polling.call<ApiService>('GET', `/services/${name}`);
+    return this.#polling.timed(async () => {
       const query = { version: String(version.Index) };
-      await this.#call('POST', `/services/${name}/update`, { query, body: specOf(name, replicas) });
+      await this.#polling.call('POST', `/services/${name}/update`, { query, body: specOf(name, replicas) });
       await this.running(name, replicas);
     });
   }
 
   /** Replaces all tasks, 5 at a time and each before its predecessor stops. Resolves when only new ones shall run, and all do. */
   async replaceAll(name: string, replicas: number): Promise<number> {
-    const { Version: version } = await this.#call<ApiService>('GET', `/services/${name}`);
-    return this.#timed(async () => {
+    const { Version: version } = await this.#polling.call<ApiService>('GET', `/services/${name}`);
+    return this.#polling.timed(async () => {
       const query = { version: String(version.Index) };
       const body = specOf(name, replicas, { ForceUpdate: 1 });
-      await this.#call('POST', `/services/${name}/update`, { query, body });
-      await this.#until(`${replicas} new tasks of ${name} running`, async () => {
+      await this.#polling.call('POST', `/services/${name}/update`, { query, body });
+      await this.#polling.until(`${replicas} new tasks of ${name} running`, async () => {
         const tasks = await this.#wanted(name);
         return (
           tasks.length === replicas && tasks.every((task) => isRunning(task) && task.Spec.ForceUpdate === 1)
@@ -72,9 +65,9 @@ export class Services {
   async killTask(name: string): Promise<number> {
     const [killed] = await this.#wanted(name);
     const container = killed?.Status.ContainerStatus?.ContainerID;
-    return this.#timed(async () => {
-      await this.#call('POST', `/containers/${container}/kill`);
-      await this.#until(`another task of ${name} running`, async () =>
+    return this.#polling.timed(async () => {
+      await this.#polling.call('POST', `/containers/${container}/kill`);
+      await this.#polling.until(`another task of ${name} running`, async () =>
         (await this.#wanted(name)).some((task) => isRunning(task) && task.ID !== killed?.ID),
       );
     });
@@ -82,14 +75,14 @@ export class Services {
 
   /** Resolves when the engine lists none of the service's containers, running or not. */
   async remove(name: string): Promise<number> {
-    return this.#timed(async () => {
-      await this.#call('DELETE', `/services/${name}`);
-      await this.gone(name);
+    return this.#polling.timed(async () => {
+      await this.#polling.call('DELETE', `/services/${name}`);
+      await this.#polling.untilNoContainer(`com.docker.swarm.service.name=${name}`);
     });
   }
 
   async running(name: string, replicas: number): Promise<void> {
-    await this.#until(
+    await this.#polling.until(
       `${replicas} tasks of ${name} running`,
       async () => (await this.#wanted(name)).filter(isRunning).length === replicas,
     );
@@ -98,35 +91,7 @@ export class Services {
   /** Returns the tasks that shall run. */
   #wanted(name: string): Promise<ApiTask[]> {
     const filters = JSON.stringify({ service: [name], 'desired-state': ['running'] });
-    return this.#call<ApiTask[]>('GET', '/tasks', { query: { filters } });
-  }
-
-  async gone(name: string): Promise<void> {
-    const filters = JSON.stringify({ label: [`com.docker.swarm.service.name=${name}`] });
-    await this.#until(`containers of ${name} gone`, async () => {
-      const query = { all: '1', filters };
-      return (await this.#call<unknown[]>('GET', '/containers/json', { query })).length === 0;
-    });
-  }
-
-  /** The signal limits the waiting time. */
-  async #until(what: string, reached: () => Promise<boolean>): Promise<void> {
-    try {
-      while (!(await reached())) await sleep(this.#pollMs, undefined, { signal: this.#signal });
-    } catch (error) {
-      if (!this.#signal.aborted) throw error;
-      throw new Error(`waiting for ${what}: ${(this.#signal.reason as Error).message}`, { cause: error });
-    }
-  }
-
-  async #timed(work: () => Promise<void>): Promise<number> {
-    const startedAtMs = performance.now();
-    await work();
-    return performance.now() - startedAtMs;
-  }
-
-  #call<T>(method: string, path: string, opts: object = {}): Promise<T> {
-    return this.#client.call<T>(method, path, { ...opts, signal: this.#signal });
+    return this.#polling.call<ApiTask[]>('GET', '/tasks', { query: { filters } });
   }
 }
 

@@ -1,9 +1,12 @@
 import type { Peer } from './peer.ts';
 
-/** Debian's Docker engine with the programs that it starts. */
+/** The Docker engine of Debian 13, with BuildKit and the programs that it starts. */
 export const DOCKERD: Peer = {
-  name: 'dockerd',
+  name: 'dockerd-26',
   programs: ['dockerd', 'containerd', 'containerd-shim-runc-v2', 'runc'],
-  packages: ['docker.io', 'containerd', 'runc'],
-  needs: ['iptables', 'libdevmapper1.02.1', 'libsystemd0', 'libseccomp2'],
+  packages: ['docker.io', 'containerd'],
+  release: 'trixie',
+  // The runc of Debian 13 needs a newer C library than Debian 12 has.
+  machinePackages: ['runc'],
+  needs: ['iptables', 'libseccomp2'],
 };

@@ -16,8 +16,17 @@ export interface Peer {
   readonly needs: readonly string[];
   /** Debian release of the packages, if not the machine's. Installed programs do not count then. */
   readonly release?: string;
-  /** Installs what it needs and builds the programs into a folder, for a peer that Debian has as source. `temporary` is removed. */
-  readonly build?: (programs: string, temporary: string) => Promise<void>;
+  /** Packages to unpack that come from the machine's own release, although `release` names another. */
+  readonly machinePackages?: readonly string[];
+  /** For a peer that Debian has no package of. */
+  readonly build?: PeerBuild;
+}
+
+interface PeerBuild {
+  /** Completes the sentence "--install …". */
+  readonly how: string;
+  /** Puts the peer's programs into the folder `programs`. `temporary` is removed afterwards. */
+  run(programs: string, temporary: string): Promise<void>;
 }
 
 /** Paths of a peer's programs. */
@@ -56,7 +65,7 @@ function unpackedIn({ name }: Peer): string {
 /** Returns instructions for installing the peer. */
 export function howToGet(peer: Peer): string {
   if (peer.build !== undefined)
-    return `${peer.name} is not on this machine: run this again with --install, which builds it from Debian's source`;
+    return `${peer.name} is not on this machine: run this again with --install, which ${peer.build.how}`;
   const debian = ['Debian', peer.release].filter((part) => part !== undefined).join(' ');
   const unpack =
     `${peer.name} is not on this machine: run this again with --install, which unpacks ` +
@@ -66,10 +75,10 @@ export function howToGet(peer: Peer): string {
   return `${unpack}, or install them with apt-get install --no-install-recommends ${packages}`;
 }
 
-async function buildPeer(build: NonNullable<Peer['build']>, to: string, folder: string): Promise<void> {
+async function buildPeer(build: PeerBuild, to: string, folder: string): Promise<void> {
   const programs = join(to, 'usr/bin');
   await mkdir(programs, { recursive: true });
-  await build(programs, folder);
+  await build.run(programs, folder);
 }
 
 /** Fetches the peer's packages and unpacks them: no service is registered or started. */
@@ -80,6 +89,7 @@ export async function installPeer(peer: Peer): Promise<void> {
     const options = peer.release === undefined ? [] : await aptOptionsFor(peer.release, join(folder, 'apt'));
     const download = ['sh', '-c', 'cd "$1" && shift && apt-get download -q "$@"', 'sh', folder] as const;
     await runCommand([...download, ...options, ...peer.packages]);
+    if (peer.machinePackages !== undefined) await runCommand([...download, ...peer.machinePackages]);
     const unpacked = join(folder, 'unpacked');
     for (const file of (await readdir(folder)).filter((name) => name.endsWith('.deb'))) {
       await runCommand(['dpkg-deb', '-x', join(folder, file), unpacked]);

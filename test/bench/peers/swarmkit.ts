@@ -24,7 +24,7 @@ export const SWARMKIT: Peer = {
   packages: [],
   needs: TOOLS,
   release: RELEASE,
-  build,
+  build: { how: "builds it from Debian's source", run: build },
 };
 
 async function build(programs: string, folder: string): Promise<void> {
