@@ -3,7 +3,7 @@ import type { Network, Node, SecretOrConfig, Service } from '#proto/types/object
 import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '../leader/bootstrap.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
-import type { EventBatch, Store, StoreEvent } from '../store/view.ts';
+import { type EventBatch, notifies, type Store, type StoreEvent } from '../store/view.ts';
 
 /** An event of the cluster in GET /events (scope `swarm`). */
 export interface ClusterEvent {
@@ -69,6 +69,7 @@ export class ClusterEvents implements AsyncDisposable {
 }
 
 function clusterEventOf(event: StoreEvent): ClusterEvent | undefined {
+  if (!notifies('clients', event)) return undefined;
   switch (event.table) {
     case 'service':
       return told('service', event, {
@@ -100,8 +101,6 @@ function clusterEventOf(event: StoreEvent): ClusterEvent | undefined {
       );
     case 'node':
       return told('node', event, nameAndChanges(event, nodeName, nodeFacts));
-    default:
-      return undefined;
   }
 }
 

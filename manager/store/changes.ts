@@ -1,37 +1,56 @@
 import type { AttachmentId, NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type {
-  Cluster,
-  ContainerAttachment,
   Endpoint,
   JobSchedule,
   ManagerStatus,
-  Network,
   NetworkAttachment,
-  Node,
   NodeDescription,
   NodeStatus,
-  SecretOrConfig,
   Service,
+  Stored,
   Task,
   TaskStatus,
   UpdateStatus,
 } from '#proto/types/objects.ts';
 import type { IpamConfig, NodeSpec } from '#proto/types/specs.ts';
 import type { DesiredState, NodeRole } from '#proto/types/states.ts';
+import { type RowOf, TABLES, type TableName } from './schema.ts';
 
-export type TableName =
-  | 'cluster'
-  | 'node'
-  | 'service'
-  | 'network'
-  | 'revision'
-  | 'task'
-  | 'secret'
-  | 'config'
-  | 'attachment';
+export type { TableName };
 
-/** A row as a caller puts it: `version`, `createdAtMs` and `updatedAtMs` are set when the change is applied. */
-type Unstored<T> = Omit<T, 'version' | 'createdAtMs' | 'updatedAtMs'>;
+/** The tables whose rows are put as a whole. Services have a put of their own; tasks and revisions follow from other changes. */
+export type PutTable = Exclude<TableName, (typeof NOT_PUT)[number]>;
+const NOT_PUT = ['service', 'revision', 'task'] as const;
+
+/** Creates or replaces a row, such as `{ kind: 'putSecret', secret }`. The store sets its version and times. */
+export type Put = {
+  [Table in PutTable]: { readonly kind: `put${Capitalize<Table>}` } & {
+    readonly [Key in Table]: Omit<RowOf<Table>, keyof Stored>;
+  };
+}[PutTable];
+
+const PUT_TABLES = new Map(
+  TABLES.filter((table) => !NOT_PUT.some((other) => other === table)).map((table) => [
+    `put${table.charAt(0).toUpperCase()}${table.slice(1)}`,
+    table as PutTable,
+  ]),
+);
+
+/** Returns an object with one value for each kind of `Put`. */
+export function perPut<Value>(make: (table: PutTable) => Value): Record<Put['kind'], Value> {
+  const entries = [...PUT_TABLES].map(([kind, table]) => [kind, make(table)]);
+  return Object.fromEntries(entries) as Record<Put['kind'], Value>;
+}
+
+export function isPut(change: Change): change is Put {
+  return PUT_TABLES.has(change.kind);
+}
+
+/** Returns the table and the id of the row that a change replaces; undefined for changes that set single fields. */
+export function replacedRow(change: Change): { table: PutTable | 'service'; id: string } | undefined {
+  const table = change.kind === 'putService' ? 'service' : PUT_TABLES.get(change.kind);
+  return table && { table, id: (Reflect.get(change, table) as { readonly id: string }).id };
+}
 
 /**
  * All changes that a transaction can make. Frequent changes are small: `createTask` names a service and a slot, and the
@@ -46,8 +65,7 @@ type Unstored<T> = Omit<T, 'version' | 'createdAtMs' | 'updatedAtMs'>;
  * - OUT_OF_SEQUENCE: a second change of a service's spec at the same version. The version identifies the revision.
  */
 export type Change =
-  | { readonly kind: 'putCluster'; readonly cluster: Unstored<Cluster> }
-  | { readonly kind: 'putNode'; readonly node: Unstored<Node> }
+  | Put
   /**
    * Creates a service or changes its spec. An existing row keeps its endpoint, update status, task count and, if not
    * given, pendingDelete. A different spec moves the stored one to previousSpec and adds a revision. A revision is
@@ -58,10 +76,6 @@ export type Change =
       readonly kind: 'putService';
       readonly service: Pick<Service, 'id' | 'spec'> & Partial<Pick<Service, 'pendingDelete'>>;
     }
-  | { readonly kind: 'putNetwork'; readonly network: Unstored<Network> }
-  | { readonly kind: 'putSecret'; readonly secret: Unstored<SecretOrConfig> }
-  | { readonly kind: 'putConfig'; readonly config: Unstored<SecretOrConfig> }
-  | { readonly kind: 'putAttachment'; readonly attachment: Unstored<ContainerAttachment> }
   /** `address`: CIDR. */
   | { readonly kind: 'allocateAttachment'; readonly attachmentId: AttachmentId; readonly address: string }
   /**
@@ -109,8 +123,8 @@ export type Change =
       readonly specVersion?: number;
     }
   /**
-   * Sets the replicas of a replicated service because of its load. That is no change of the spec by a user: the service keeps
-   * its specVersion, and its previousSpec gets the same number, so that a rollback stops no tasks that the load needs.
+   * Sets the replicas of an autoscaled service. Unlike after a user's update, the service keeps its
+   * specVersion, and its previousSpec gets the same number, so that a rollback stops no tasks that the load needs.
    */
   | {
       readonly kind: 'scaleService';
@@ -120,7 +134,7 @@ export type Change =
     }
   | { readonly kind: 'setRebalancing'; readonly serviceId: ServiceId; readonly on: boolean }
   /**
-   * Sets what happened to a scheduled job; without `schedule` it is removed. If the specVersion of the last run is 0, the
+   * Sets the runs of a scheduled job; without `schedule` they are removed. If the specVersion of the last run is 0, the
    * run starts: it gets the version of this change and a revision with the current spec, which new tasks run.
    */
   | { readonly kind: 'setJobSchedule'; readonly serviceId: ServiceId; readonly schedule?: JobSchedule }
@@ -185,7 +199,13 @@ export interface Transaction {
   readonly changes: readonly Change[];
 }
 
-/** Returns the change that writes to a task's status why it cannot proceed. State and message stay as they are. */
+/** A transaction as a caller gives it to the store, which adds the time. */
+export interface Update {
+  readonly expects?: readonly Expectation[];
+  readonly changes: readonly Change[];
+}
+
+/** Returns the change that records in a task's status why the task cannot proceed. State and message stay as they are. */
 export function withReason(
   { id, status }: Pick<Task, 'id' | 'status'>,
   error: string,

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { NO_PARTS, type PendingParts } from './parts.ts';
-import { keyOf, TABLES, type Tables } from './tables.ts';
+import { TABLES } from './schema.ts';
+import { keyOf, type Tables } from './tables.ts';
 
 /**
  * Returns a SHA-256 digest (hex) of all rows and pending transaction parts. Managers with equal state have equal

@@ -1,16 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { unstoredAttachment } from '#proto/convert/attachment.ts';
-import { REVISIONS, unstoredCluster } from '#proto/convert/cluster.ts';
-import { ipamConfigs, unstoredNetwork } from '#proto/convert/network.ts';
-import {
-  managerStatus,
-  nodeDescription,
-  nodeRole,
-  nodeSpec,
-  nodeStatus,
-  unstoredNode,
-} from '#proto/convert/node.ts';
-import { unstoredSecretOrConfig } from '#proto/convert/secret-or-config.ts';
+import { REVISIONS } from '#proto/convert/cluster.ts';
+import { ipamConfigs } from '#proto/convert/network.ts';
+import { managerStatus, nodeDescription, nodeRole, nodeSpec, nodeStatus } from '#proto/convert/node.ts';
 import {
   endpoint,
   jobSchedule,
@@ -38,11 +29,17 @@ import { desiredState, networkAttachments, taskStatus } from '#proto/convert/tas
 import type * as wire from '#proto/gen/shoal.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
 import type { AttachmentId, NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
-import type { Need } from '#proto/types/version.ts';
-import { SHOAL_VERSION } from '#proto/types/version.ts';
-import type { Change, ChangeOf, Expectation, TableName, Transaction } from './changes.ts';
+import { isOlder, type Need, SHOAL_VERSION } from '#proto/types/version.ts';
+import {
+  type Change,
+  type ChangeOf,
+  type Expectation,
+  type Put,
+  perPut,
+  type Transaction,
+} from './changes.ts';
 import type { TransactionName, TransactionPart } from './parts.ts';
-import { refuseNewer } from './refuse-newer.ts';
+import { perTable, SCHEMA, sinceTable } from './schema.ts';
 
 /**
  * Format of entries with complete transactions, and of entries with one part of a large transaction. Newer formats are
@@ -63,24 +60,24 @@ export interface EntryContent {
 }
 
 type Kind = Change['kind'];
-type Body<K extends Kind> = Omit<ChangeOf<K>, 'kind'>;
-type WireBody<K extends Kind> = NonNullable<wire.Change[K]>;
+type Bodies<Kinds extends Kind> = {
+  readonly [K in Kinds]: Converter<Omit<ChangeOf<K>, 'kind'>, NonNullable<wire.Change[K]>>;
+};
 
 const serviceId = id<ServiceId>();
 const taskId = id<TaskId>();
 const nodeId = id<NodeId>();
 const networkId = id<NetworkId>();
 
+const tableNames = perTable(() => true as const);
+const { cluster: _cluster, revision: _revision, ...deletable } = tableNames;
+
 type PutService = ChangeOf<'putService'>['service'];
 
 /** The fields of a service that `putService` sets; the store keeps the others. */
 const putService = messageConverter<PutService, Pick<wire.Service, 'id' | 'spec' | 'pendingDelete'>>(
   'service',
-  {
-    id: serviceId,
-    spec: serviceSpec,
-    pendingDelete: optional(flag),
-  },
+  { id: serviceId, spec: serviceSpec, pendingDelete: optional(flag) },
 ) as Converter<PutService, wire.Service>;
 
 /** Converts a change whose only field is the protobuf message itself. */
@@ -96,19 +93,16 @@ function wrapped<Key extends string, Domain, Wire>(
 }
 
 /** The protobuf converter of each kind of change. The kind is the name of the protobuf field. */
-const bodies: { readonly [K in Kind]: Converter<Body<K>, WireBody<K>> } = {
-  putCluster: wrapped('cluster', unstoredCluster),
-  putNode: wrapped('node', unstoredNode),
+const bodies: Bodies<Kind> = {
+  ...(perPut((table) => wrapped(table, sinceTable(table, SCHEMA[table].converter.unstored))) as Bodies<
+    Put['kind']
+  >),
   putService: wrapped('service', putService),
-  putNetwork: wrapped('network', unstoredNetwork),
-  putSecret: wrapped('secret', unstoredSecretOrConfig),
-  putConfig: wrapped('config', unstoredSecretOrConfig),
-  putAttachment: wrapped('attachment', unstoredAttachment),
-  allocateAttachment: messageConverter<Body<'allocateAttachment'>, wire.ChangeAllocateAttachment>(
-    'allocate attachment',
-    { attachmentId: id<AttachmentId>(), address: text },
-  ),
-  createTask: messageConverter<Body<'createTask'>, wire.ChangeCreateTask>('create task', {
+  allocateAttachment: messageConverter('allocate attachment', {
+    attachmentId: id<AttachmentId>(),
+    address: text,
+  }),
+  createTask: messageConverter('create task', {
     serviceId,
     slot: uint64,
     nodeId: optional(nodeId),
@@ -117,110 +111,50 @@ const bodies: { readonly [K in Kind]: Converter<Body<K>, WireBody<K>> } = {
     attempt: optional(uint32),
     specVersion: optional(since(REVISIONS, uint64)),
   }),
-  allocateTask: messageConverter<Body<'allocateTask'>, wire.ChangeAllocateTask>('allocate task', {
-    taskId,
-    networks: networkAttachments,
-  }),
-  assignTask: messageConverter<Body<'assignTask'>, wire.ChangeAssignTask>('assign task', { taskId, nodeId }),
-  setDesired: messageConverter<Body<'setDesired'>, wire.ChangeSetDesired>('set desired state', {
-    taskId,
-    desired: desiredState,
-  }),
-  setTaskStatus: messageConverter<Body<'setTaskStatus'>, wire.ChangeSetTaskStatus>('set task status', {
-    taskId,
-    status: taskStatus,
-  }),
-  releaseTask: messageConverter<Body<'releaseTask'>, wire.ChangeReleaseTask>('release task', { taskId }),
-  allocateService: messageConverter<Body<'allocateService'>, wire.ChangeAllocateService>('allocate service', {
+  allocateTask: messageConverter('allocate task', { taskId, networks: networkAttachments }),
+  assignTask: messageConverter('assign task', { taskId, nodeId }),
+  setDesired: messageConverter('set desired state', { taskId, desired: desiredState }),
+  setTaskStatus: messageConverter('set task status', { taskId, status: taskStatus }),
+  releaseTask: messageConverter('release task', { taskId }),
+  allocateService: messageConverter('allocate service', { serviceId, endpoint }),
+  setUpdateStatus: messageConverter('set update status', { serviceId, update: updateStatus }),
+  rollBackService: messageConverter('roll back service', {
     serviceId,
-    endpoint,
+    update: optional(updateStatus),
+    specVersion: optional(since(REVISIONS, uint64)),
   }),
-  setUpdateStatus: messageConverter<Body<'setUpdateStatus'>, wire.ChangeSetUpdateStatus>(
-    'set update status',
-    {
-      serviceId,
-      update: updateStatus,
-    },
-  ),
-  rollBackService: messageConverter<Body<'rollBackService'>, wire.ChangeRollBackService>(
-    'roll back service',
-    {
-      serviceId,
-      update: optional(updateStatus),
-      specVersion: optional(since(REVISIONS, uint64)),
-    },
-  ),
   scaleService: since(
     SCALING,
-    messageConverter<Body<'scaleService'>, wire.ChangeScaleService>('scale service', {
-      serviceId,
-      replicas: uint64,
-      reason: text,
-    }),
+    messageConverter('scale service', { serviceId, replicas: uint64, reason: text }),
   ),
-  setRebalancing: since(
-    REBALANCING,
-    messageConverter<Body<'setRebalancing'>, wire.ChangeSetRebalancing>('set rebalancing', {
-      serviceId,
-      on: flag,
-    }),
-  ),
-  setJobSchedule: messageConverter<Body<'setJobSchedule'>, wire.ChangeSetJobSchedule>('set job schedule', {
-    serviceId,
-    schedule: optional(jobSchedule),
-  }),
-  allocateNetwork: messageConverter<Body<'allocateNetwork'>, wire.ChangeAllocateNetwork>('allocate network', {
+  setRebalancing: since(REBALANCING, messageConverter('set rebalancing', { serviceId, on: flag })),
+  setJobSchedule: messageConverter('set job schedule', { serviceId, schedule: optional(jobSchedule) }),
+  allocateNetwork: messageConverter('allocate network', {
     networkId,
     vni: optional(uint32),
     ipam: ipamConfigs,
   }),
-  allocateNode: messageConverter<Body<'allocateNode'>, wire.ChangeAllocateNode>('allocate node', {
-    nodeId,
-    meshIndex: uint32,
-  }),
-  setNodeStatus: messageConverter<Body<'setNodeStatus'>, wire.ChangeSetNodeStatus>('set node status', {
+  allocateNode: messageConverter('allocate node', { nodeId, meshIndex: uint32 }),
+  setNodeStatus: messageConverter('set node status', {
     nodeId,
     status: nodeStatus,
     description: optional(nodeDescription),
   }),
-  setManagerStatus: messageConverter<Body<'setManagerStatus'>, wire.ChangeSetManagerStatus>(
-    'set manager status',
-    {
-      nodeId,
-      manager: optional(managerStatus),
-    },
-  ),
-  setNodeRole: messageConverter<Body<'setNodeRole'>, wire.ChangeSetNodeRole>('set node role', {
+  setManagerStatus: messageConverter('set manager status', { nodeId, manager: optional(managerStatus) }),
+  setNodeRole: messageConverter('set node role', {
     nodeId,
     role: nodeRole,
     certificateExpiresAtMs: uint64,
     certificateKey: optional(text),
   }),
-  setNodeSpec: messageConverter<Body<'setNodeSpec'>, wire.ChangeSetNodeSpec>('set node spec', {
-    nodeId,
-    spec: nodeSpec,
-  }),
-  keepRevisions: since(
-    REVISIONS,
-    messageConverter<Body<'keepRevisions'>, wire.ChangeKeepRevisions>('keep revisions', {}),
-  ),
+  setNodeSpec: messageConverter('set node spec', { nodeId, spec: nodeSpec }),
+  keepRevisions: since(REVISIONS, messageConverter('keep revisions', {})),
   shiftTimes: since(
     { release: '0.4.0', what: 'times that were shifted after a step of the clock' },
-    messageConverter<Body<'shiftTimes'>, wire.ChangeShiftTimes>('shift times', {
-      byMs: int64,
-      afterMs: uint64,
-    }),
+    messageConverter('shift times', { byMs: int64, afterMs: uint64 }),
   ),
-  delete: messageConverter<Body<'delete'>, wire.ChangeDelete>('delete', {
-    table: word<Body<'delete'>['table']>('table', {
-      node: true,
-      service: true,
-      network: true,
-      task: true,
-      secret: true,
-      config: true,
-      attachment: true,
-    }),
+  delete: messageConverter('delete', {
+    table: word('table', deletable),
     id: text,
   }),
 };
@@ -243,17 +177,7 @@ function converterOf(kind: Kind): Converter<unknown, unknown> {
 }
 
 const expectation = messageConverter<Expectation, wire.Expectation>('expectation', {
-  table: word<TableName>('table', {
-    cluster: true,
-    node: true,
-    service: true,
-    network: true,
-    revision: true,
-    task: true,
-    secret: true,
-    config: true,
-    attachment: true,
-  }),
+  table: word('table', tableNames),
   id: text,
   version: uint64,
 });
@@ -281,10 +205,7 @@ export function encodeTransaction(value: LoggedTransaction): Uint8Array {
   const message = transaction.toWire(value);
   const need = needOfChanges(value.changes);
   if (need === undefined) return encode('LogEntry', { transactions: [message] });
-  return encode('LogEntry', {
-    format: NEEDING_FORMAT,
-    transactions: [{ ...message, needs: need.release }],
-  });
+  return encode('LogEntry', { format: NEEDING_FORMAT, transactions: [{ ...message, needs: need.release }] });
 }
 
 /** Returns the encoded size of the largest change, in bytes. */
@@ -326,6 +247,15 @@ export function decodeEntry(data: Uint8Array, release = SHOAL_VERSION): EntryCon
   throw new ShoalError(
     'INTERNAL',
     `log entry of format ${format}: this version of Shoal reads formats ${FORMAT} to ${NEEDING_FORMAT}, so a newer one is needed here`,
+  );
+}
+
+/** Throws INTERNAL if the manager's state was written for a newer release than `own`. */
+export function refuseNewer(what: 'log' | 'snapshot', needs: string | null | undefined, own: string): void {
+  if (needs === null || needs === undefined || !isOlder(own, needs)) return;
+  throw new ShoalError(
+    'INTERNAL',
+    `the ${what} of this manager needs Shoal ${needs} or later, and this is ${own}: start that release again`,
   );
 }
 

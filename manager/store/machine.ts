@@ -8,9 +8,10 @@ import { hashOf } from './hash.ts';
 import { EventHistory } from './history.ts';
 import { decodeEntry, decodeParts, type EntryContent, type LoggedTransaction } from './log-entry.ts';
 import { missingPartError, NO_PARTS, type TransactionName, updateParts } from './parts.ts';
+import { TABLES } from './schema.ts';
 import { readSnapshot, writeSnapshot } from './snapshot.ts';
 import { StoreCopy } from './store-copy.ts';
-import { keyOf, TABLES, Tables } from './tables.ts';
+import { keyOf, Tables } from './tables.ts';
 import { TablesDraft, TablesView } from './tables-view.ts';
 import type { Draft, EventBatch, StoreEvent, StoreView } from './view.ts';
 

@@ -3,9 +3,10 @@ import { newestNeed } from '#proto/convert/shape.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isOlder, isOlderEngine, type Need, releaseOf, SHOAL_VERSION } from '#proto/types/version.ts';
-import type { Change, Transaction } from './changes.ts';
+import { type Change, replacedRow, type Transaction } from './changes.ts';
 import { needOfChanges } from './log-entry.ts';
-import type { StoreView } from './view.ts';
+import { ROW_CONVERTERS, SCHEMA, TABLES } from './schema.ts';
+import type { ReadonlyTables, StoreView } from './view.ts';
 
 /*
  * Releases of Shoal that run in one cluster during an upgrade. `since()` in the converters of proto/convert marks what
@@ -23,9 +24,9 @@ const NAMES_MAX = 5;
 const RETURN_MS_MAX = 3_600_000;
 
 /**
- * Throws FAILED_PRECONDITION if a node that will read the changes runs a release that cannot. Managers read all of them,
- * also those that are down and return soon. Other nodes receive services and root certificates. `leader` runs this
- * release, even if its description is still that of its last one.
+ * Throws FAILED_PRECONDITION if a node that will read the changes runs a release that cannot. Managers read all changes,
+ * also a manager that is down and returns soon. Workers receive services and root certificates. `leader` runs this
+ * release, even if its description still names the previous one.
  */
 export function refuseUnreadable(
   { changes, atMs }: Pick<Transaction, 'changes' | 'atMs'>,
@@ -35,7 +36,7 @@ export function refuseUnreadable(
   const added = changes.filter((change) => addsNeed(change, view));
   const need = needOfChanges(added);
   if (need === undefined) return;
-  const reachesAll = added.some(({ kind }) => kind === 'putService' || kind === 'putCluster');
+  const reachesAll = added.some(waitsForAllNodes);
   const old = [...view.nodes.all()].filter(
     (node) =>
       node.id !== leader &&
@@ -73,7 +74,7 @@ export function managerIn(change: Change): NodeId | undefined {
 export function refuseOldManager(engineVersion: string, name: string, view: StoreView): void {
   // Reading the whole state takes long in a large swarm.
   if (!isOlderEngine(engineVersion, SHOAL_VERSION)) return;
-  const need = needOfState(view);
+  const need = newestNeed(needsOfRows(view));
   if (need === undefined || !isOlderEngine(engineVersion, need.release)) return;
   throw new ShoalError(
     'FAILED_PRECONDITION',
@@ -81,23 +82,17 @@ export function refuseOldManager(engineVersion: string, name: string, view: Stor
   );
 }
 
-/** Returns what older releases cannot read in the stored state; undefined if they can read everything. */
-function needOfState(view: StoreView): Need | undefined {
-  const { cluster, services, networks, secrets, configs, attachments, tasks } = view;
-  const revisions = [...tasks.revisions()].map((of) => view.revision(of.serviceId, of.specVersion));
-  const needs = revisions.map((revision) => revision && view.needOf(revision));
-  const rows: Change[] = [
-    ...(cluster === undefined ? [] : [{ kind: 'putCluster', cluster } as const]),
-    ...[...services.all()].map((service) => ({ kind: 'putService', service }) as const),
-    ...[...services.all()].flatMap(({ id, update }) =>
-      update ? [{ kind: 'setUpdateStatus', serviceId: id, update } as const] : [],
-    ),
-    ...[...networks.all()].map((network) => ({ kind: 'putNetwork', network }) as const),
-    ...[...secrets.all()].map((secret) => ({ kind: 'putSecret', secret }) as const),
-    ...[...configs.all()].map((config) => ({ kind: 'putConfig', config }) as const),
-    ...[...attachments.all()].map((attachment) => ({ kind: 'putAttachment', attachment }) as const),
-  ];
-  return newestNeed([...needs, needOfChanges(rows)]);
+/** Yields for each row what older releases cannot read in it. Skips tables that all releases can read. */
+export function* needsOfRows(tables: ReadonlyTables): Generator<Need | undefined> {
+  for (const table of TABLES) {
+    const converter = ROW_CONVERTERS[table];
+    if (converter.needOf) for (const row of tables[`${table}s`].all()) yield converter.needOf(row);
+  }
+}
+
+function waitsForAllNodes(change: Change): boolean {
+  const replaced = replacedRow(change);
+  return replaced !== undefined && SCHEMA[replaced.table].waitsFor === 'all nodes';
 }
 
 function mayRead({ manager, status }: Node, nowMs: number): boolean {
@@ -116,32 +111,9 @@ function addsNeed(change: Change, view: StoreView): boolean {
 
 /** Returns the change that would write the stored row again; undefined if there is no such row. */
 function storedAs(change: Change, view: StoreView): Change | undefined {
-  switch (change.kind) {
-    case 'putCluster':
-      return view.cluster && { ...change, cluster: view.cluster };
-    case 'putService': {
-      const service = view.services.get(change.service.id);
-      return service && { ...change, service };
-    }
-    case 'putSecret': {
-      const secret = view.secrets.get(change.secret.id);
-      return secret && { ...change, secret };
-    }
-    case 'putConfig': {
-      const config = view.configs.get(change.config.id);
-      return config && { ...change, config };
-    }
-    case 'putNetwork': {
-      const network = view.networks.get(change.network.id);
-      return network && { ...change, network };
-    }
-    case 'putAttachment': {
-      const attachment = view.attachments.get(change.attachment.id);
-      return attachment && { ...change, attachment };
-    }
-    default:
-      return undefined;
-  }
+  const replaced = replacedRow(change);
+  const row = replaced && view[`${replaced.table}s`].get(replaced.id as never);
+  return replaced && row && { ...change, [replaced.table]: row };
 }
 
 function unreadable({ release, what }: Need, nodes: readonly Node[]): ShoalError {

@@ -1,119 +1,126 @@
 import { Edition } from '#proto/types/edition.ts';
-import type { AttachmentId, NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Node, Revision, Service } from '#proto/types/objects.ts';
 import { compareTexts, Tree } from './tree.ts';
-import type { AttachmentTable, NamedTable, NodeTable, ServiceTable, TableView } from './view.ts';
 
-/* The rows of one table each, with the indexes by which they are read. */
+/* The classes that hold the rows of a table, with the indexes by which they are read. */
 
-export class RowTable<Id extends string, Row> implements TableView<Id, Row> {
-  protected readonly rows: Tree<string, Row>;
+/** A table at one version. Rows are frozen and iterated by id in ascending order. */
+export interface TableView<Id extends string, Row> {
+  get(id: Id): Row | undefined;
+  readonly size: number;
+  all(): Iterable<Row>;
+}
 
-  constructor(from?: RowTable<Id, Row>) {
-    this.rows = from ? from.rows.copy() : new Tree(compareTexts);
+type IdOf<Row> = Row extends { readonly id: infer Id extends string } ? Id : string;
+
+/** Returns the key of a row in an index; undefined if the index leaves the row out. */
+type IndexKey<Row> = (row: Row) => string | undefined;
+
+export class RowTable<Row> {
+  readonly #rows: Tree<string, Row>;
+  readonly #indexes = new Map<IndexKey<Row>, RowTable<Row>>();
+
+  constructor(from?: RowTable<Row>) {
+    this.#rows = from ? from.#rows.copy() : new Tree(compareTexts);
+    for (const key of this.indexKeys()) this.#indexes.set(key, new RowTable(from?.index(key)));
   }
 
   get size(): number {
-    return this.rows.size;
+    return this.#rows.size;
   }
 
-  get(id: Id): Row | undefined {
-    return this.rows.get(id);
+  get(id: IdOf<Row>): Row | undefined {
+    return this.#rows.get(id);
   }
 
   first(): Row | undefined {
-    return this.rows.first();
+    return this.#rows.first();
   }
 
+  /** Returns the rows in order of id. */
   all(): Iterable<Row> {
-    return this.rows.values();
+    return this.#rows.values();
   }
 
-  put(id: Id, row: Row): void {
-    this.rows.set(id, row);
+  /** Returns the rows whose ids start with `prefix`, in order of id. */
+  byIdPrefix(prefix: string): Row[] {
+    return this.#rows.between(prefix, `${prefix}\uffff`);
   }
 
-  remove(id: Id): void {
-    this.rows.delete(id);
+  put(id: string, row: Row): void {
+    this.#removeFromIndexes(id);
+    this.#rows.set(id, row);
+    for (const [keyOf, index] of this.#indexes) {
+      const key = keyOf(row);
+      if (key !== undefined) index.#rows.set(key, row);
+    }
   }
 
-  copy(): RowTable<Id, Row> {
-    return new RowTable(this);
+  remove(id: string): void {
+    this.#removeFromIndexes(id);
+    this.#rows.delete(id);
+  }
+
+  copy(): this {
+    return new (this.constructor as new (from: this) => this)(this);
+  }
+
+  /** Subclasses return one function for each of their indexes. */
+  protected indexKeys(): readonly IndexKey<Row>[] {
+    return [];
+  }
+
+  /** Returns the rows by the key that one of `indexKeys()` gives them. */
+  protected index(key: IndexKey<Row>): RowTable<Row> {
+    return this.#indexes.get(key) as RowTable<Row>;
+  }
+
+  #removeFromIndexes(id: string): void {
+    const row = this.#rows.get(id);
+    if (row === undefined) return;
+    for (const [keyOf, index] of this.#indexes) {
+      const key = keyOf(row);
+      // While a transaction is undone, another row can have taken the key.
+      if (key !== undefined && index.#rows.get(key) === row) index.#rows.delete(key);
+    }
   }
 }
 
-interface NamedRow {
+export interface NamedRow {
   readonly id: string;
   readonly spec: { readonly name: string };
   readonly pendingDelete?: boolean;
 }
 
-export class NamedRows<Id extends string, Row extends NamedRow>
-  extends RowTable<Id, Row>
-  implements NamedTable<Id, Row>
-{
-  /** Rows that are not pendingDelete, by name. Among these, names are unique. */
-  readonly #byName: Tree<string, Row>;
+const byName: IndexKey<NamedRow> = (row) => (row.pendingDelete ? undefined : row.spec.name);
 
-  constructor(from?: NamedRows<Id, Row>) {
-    super(from);
-    this.#byName = from ? from.#byName.copy() : new Tree(compareTexts);
-  }
-
+/** Rows with names. Those that are pendingDelete are not found by name; among the others, names are unique. */
+export class NamedRows<Row extends NamedRow> extends RowTable<Row> {
   byName(name: string): Row | undefined {
-    return this.#byName.get(name);
+    return this.index(byName).get(name as IdOf<Row>);
   }
 
+  /** Returns the rows whose names start with `prefix`, in order of name. */
   byPrefix(prefix: string): readonly Row[] {
-    return this.#byName.between(prefix, `${prefix}\uffff`);
+    return this.index(byName).byIdPrefix(prefix);
   }
 
-  override put(id: Id, row: Row): void {
-    this.#removeName(id);
-    super.put(id, row);
-    if (!row.pendingDelete) this.#byName.set(row.spec.name, row);
-  }
-
-  override remove(id: Id): void {
-    this.#removeName(id);
-    super.remove(id);
-  }
-
-  override copy(): NamedRows<Id, Row> {
-    return new NamedRows(this);
-  }
-
-  #removeName(id: Id): void {
-    const name = this.get(id)?.spec.name;
-    if (name !== undefined && this.#byName.get(name)?.id === id) this.#byName.delete(name);
+  protected override indexKeys(): readonly IndexKey<Row>[] {
+    return [byName];
   }
 }
 
-export class ServiceRows extends NamedRows<ServiceId, Service> implements ServiceTable {
-  readonly #withoutEndpoint: Tree<string, Service>;
+const withoutEndpoint: IndexKey<Service> = ({ id, endpoint }) => (endpoint === undefined ? id : undefined);
 
-  constructor(from?: ServiceRows) {
-    super(from);
-    this.#withoutEndpoint = from ? from.#withoutEndpoint.copy() : new Tree(compareTexts);
-  }
-
+export class ServiceRows extends NamedRows<Service> {
+  /** Returns the services that have no endpoint yet, in order of id. Usually there is none. */
   withoutEndpoint(): Iterable<Service> {
-    return this.#withoutEndpoint.values();
+    return this.index(withoutEndpoint).all();
   }
 
-  override put(id: ServiceId, service: Service): void {
-    super.put(id, service);
-    if (service.endpoint === undefined) this.#withoutEndpoint.set(id, service);
-    else this.#withoutEndpoint.delete(id);
-  }
-
-  override remove(id: ServiceId): void {
-    super.remove(id);
-    this.#withoutEndpoint.delete(id);
-  }
-
-  override copy(): ServiceRows {
-    return new ServiceRows(this);
+  protected override indexKeys(): readonly IndexKey<Service>[] {
+    return [byName, withoutEndpoint];
   }
 }
 
@@ -122,24 +129,31 @@ export function isPeer({ description }: Node): boolean {
   return Boolean(description?.dataPathAddr || description?.peerAddr);
 }
 
-/** Controllers look up the node of every task that they read. */
-export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
-  readonly managers: RowTable<NodeId, Node>;
-  readonly peers: RowTable<NodeId, Node>;
-  readonly withoutMeshIndex: RowTable<NodeId, Node>;
+const managers: IndexKey<Node> = ({ id, spec, role, manager }) =>
+  spec.role === 'manager' || role === 'manager' || manager ? id : undefined;
+const peers: IndexKey<Node> = (node) => (isPeer(node) ? node.id : undefined);
+const withoutMeshIndex: IndexKey<Node> = ({ id, meshIndex }) => (meshIndex === undefined ? id : undefined);
+
+export class NodeRows extends RowTable<Node> {
+  /** The nodes that are managers in any respect: by spec, certificate or membership in the Raft group. */
+  readonly managers: TableView<NodeId, Node> = this.index(managers);
+  /** The nodes that other nodes can reach. */
+  readonly peers: TableView<NodeId, Node> = this.index(peers);
+  readonly withoutMeshIndex: TableView<NodeId, Node> = this.index(withoutMeshIndex);
   #edition: Edition<NodeId>;
-  /** The nodes found so far, shared by the copies until a node changes: a map is faster than the tree. */
+  /**
+   * The nodes found so far, shared by the copies until a node changes. Controllers look up the node of every task that they
+   * read, and a map is faster than the tree.
+   */
   #found: Map<NodeId, Node>;
 
   constructor(from?: NodeRows) {
     super(from);
-    this.managers = new RowTable(from?.managers);
-    this.peers = new RowTable(from?.peers);
-    this.withoutMeshIndex = new RowTable(from?.withoutMeshIndex);
     this.#edition = from ? from.#edition : new Edition();
     this.#found = from ? from.#found : new Map();
   }
 
+  /** The same object in all views between which no node has changed. */
   get edition(): Edition<NodeId> {
     return this.#edition;
   }
@@ -155,9 +169,6 @@ export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
   override put(id: NodeId, node: Node): void {
     this.#forget(id);
     super.put(id, node);
-    if (node.spec.role === 'manager' || node.role === 'manager' || node.manager) this.managers.put(id, node);
-    if (isPeer(node)) this.peers.put(id, node);
-    if (node.meshIndex === undefined) this.withoutMeshIndex.put(id, node);
   }
 
   override remove(id: NodeId): void {
@@ -165,58 +176,33 @@ export class NodeRows extends RowTable<NodeId, Node> implements NodeTable {
     super.remove(id);
   }
 
+  protected override indexKeys(): readonly IndexKey<Node>[] {
+    return [managers, peers, withoutMeshIndex];
+  }
+
   #forget(id: NodeId): void {
     this.#found = new Map();
     this.#edition = this.#edition.after(id);
-    this.managers.remove(id);
-    this.peers.remove(id);
-    this.withoutMeshIndex.remove(id);
-  }
-
-  override copy(): NodeRows {
-    return new NodeRows(this);
   }
 }
 
-export class AttachmentRows extends RowTable<AttachmentId, ContainerAttachment> implements AttachmentTable {
-  /** By node and id, separated by a space. */
-  readonly #byNode: Tree<string, ContainerAttachment>;
+const byNode: IndexKey<ContainerAttachment> = ({ nodeId, id }) => `${nodeId} ${id}`;
 
-  constructor(from?: AttachmentRows) {
-    super(from);
-    this.#byNode = from ? from.#byNode.copy() : new Tree(compareTexts);
-  }
-
+export class AttachmentRows extends RowTable<ContainerAttachment> {
+  /** Returns the attachments of a node's containers, in order of id. */
   byNode(nodeId: NodeId): readonly ContainerAttachment[] {
-    // In the order of characters, `!` follows the space.
-    return this.#byNode.between(`${nodeId} `, `${nodeId}!`);
+    return this.index(byNode).byIdPrefix(`${nodeId} `);
   }
 
-  override put(id: AttachmentId, row: ContainerAttachment): void {
-    this.remove(id);
-    super.put(id, row);
-    this.#byNode.set(`${row.nodeId} ${id}`, row);
-  }
-
-  override remove(id: AttachmentId): void {
-    const row = this.get(id);
-    if (row !== undefined) this.#byNode.delete(`${row.nodeId} ${id}`);
-    super.remove(id);
-  }
-
-  override copy(): AttachmentRows {
-    return new AttachmentRows(this);
+  protected override indexKeys(): readonly IndexKey<ContainerAttachment>[] {
+    return [byNode];
   }
 }
 
-export class RevisionRows extends RowTable<string, Revision> {
+/** The id of a revision is its revisionKey(). */
+export class RevisionRows extends RowTable<Revision> {
   /** Returns the revisions of a service, the oldest first. */
   byService(id: ServiceId): readonly Revision[] {
-    // In the order of characters, `0` follows the slash of a revisionKey().
-    return this.rows.between(`${id}/`, `${id}0`).sort((a, b) => a.specVersion - b.specVersion);
-  }
-
-  override copy(): RevisionRows {
-    return new RevisionRows(this);
+    return this.byIdPrefix(`${id}/`).sort((a, b) => a.specVersion - b.specVersion);
   }
 }

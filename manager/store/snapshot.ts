@@ -1,22 +1,15 @@
 import { setImmediate } from 'node:timers/promises';
 import { ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import { containerAttachment } from '#proto/convert/attachment.ts';
-import { cluster } from '#proto/convert/cluster.ts';
-import { network } from '#proto/convert/network.ts';
-import { node } from '#proto/convert/node.ts';
-import { secretOrConfig } from '#proto/convert/secret-or-config.ts';
-import { revision, service } from '#proto/convert/service.ts';
-import { type Converter, newestNeed } from '#proto/convert/shape.ts';
-import { task } from '#proto/convert/task.ts';
+import { newestNeed } from '#proto/convert/shape.ts';
 import type { SnapshotRecord, SnapshotRecordKeptPart } from '#proto/gen/shoal.ts';
 import { decode, type EncodableMessage, encode } from '#proto/rpc/codec.ts';
 import { type Need, SHOAL_VERSION } from '#proto/types/version.ts';
-import type { TableName } from './changes.ts';
-import { copyPart } from './log-entry.ts';
+import { copyPart, refuseNewer } from './log-entry.ts';
 import { NO_PARTS, type PendingParts } from './parts.ts';
-import { refuseNewer } from './refuse-newer.ts';
-import { TABLES, type TableRows, Tables } from './tables.ts';
+import { needsOfRows } from './releases.ts';
+import { ROW_CONVERTERS, type RowOf, TABLES } from './schema.ts';
+import { Tables } from './tables.ts';
 
 /*
  * A snapshot is a stream of records: a header, all rows, the pending parts of a large transaction, and a trailer with
@@ -34,7 +27,7 @@ const OLDEST_FORMAT = 1;
 const FORMAT_WITH_PARTS = 3;
 /** Used if older releases cannot read all rows. The header names the oldest release that can. */
 const NEEDING_FORMAT = 4;
-/** Format 5 was written before releases had the name of the release, for snapshots with attachments. */
+/** Format 5 is only read: early versions wrote it for snapshots with attachments, without naming a release. */
 const NEWEST_FORMAT = 5;
 const LENGTH_BYTES = 4;
 /**
@@ -46,21 +39,6 @@ const SLICE_BYTES = 128 * 1024;
 const SLICE_RECORDS = 256;
 /** A row is made by few changes, and each change fits in a log entry. */
 const RECORD_BYTES_MAX = 16 * 1024 * 1024;
-
-/** The protobuf converter of each table. A table has the name of its field in SnapshotRecord. */
-const converters: {
-  readonly [Table in TableName]: Converter<TableRows[Table], NonNullable<SnapshotRecord[Table]>>;
-} = {
-  cluster,
-  node,
-  service,
-  network,
-  revision,
-  task,
-  secret: secretOrConfig,
-  config: secretOrConfig,
-  attachment: containerAttachment,
-};
 
 /** The state that a snapshot stores. */
 export interface SnapshotContent {
@@ -100,13 +78,12 @@ function* recordsOf(
   yield { header: needs === undefined ? { format, version } : { format: NEEDING_FORMAT, version, needs } };
   for (const table of TABLES) {
     if (table === 'task') continue;
-    const converter = converters[table] as Converter<unknown, unknown>;
     for (const row of tables.all(table)) {
       rows++;
-      yield { [table]: converter.toWire(row) };
+      yield { [table]: ROW_CONVERTERS[table].toWire(row) };
     }
   }
-  for (const taskPage of tables.taskPages()) {
+  for (const taskPage of tables.tasks.pages()) {
     rows += taskPage.slots.length / Float64Array.BYTES_PER_ELEMENT;
     yield { taskPage };
   }
@@ -121,14 +98,10 @@ function* recordsOf(
 async function needOfRows(tables: Tables): Promise<Need | undefined> {
   let newest: Need | undefined;
   let checked = 0;
-  for (const table of TABLES) {
-    const { needOf } = converters[table] as Converter<unknown, unknown>;
-    if (needOf === undefined) continue;
-    for (const row of tables.all(table)) {
-      newest = newestNeed([newest, needOf(row)]);
-      checked++;
-      if (checked % SLICE_RECORDS === 0) await yieldToEventLoop();
-    }
+  for (const need of needsOfRows(tables)) {
+    newest = newestNeed([newest, need]);
+    checked++;
+    if (checked % SLICE_RECORDS === 0) await yieldToEventLoop();
   }
   return newest;
 }
@@ -147,7 +120,7 @@ export async function readSnapshot(
   const reader = new SnapshotReader(release);
   let sliceBytes = 0;
   let sliceRecords = 0;
-  for await (const bytes of cut(chunks)) {
+  for await (const bytes of splitRecords(chunks)) {
     reader.read(decode('SnapshotRecord', bytes));
     sliceBytes += bytes.length;
     sliceRecords += 1;
@@ -163,8 +136,7 @@ export async function readSnapshot(
   }
 }
 
-/** Splits the stream into records. */
-async function* cut(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* splitRecords(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let rest: Buffer = Buffer.alloc(0);
   for await (const chunk of chunks) {
     rest = Buffer.concat([rest, chunk]);
@@ -188,7 +160,7 @@ function endOfRecord(bytes: Buffer, offset: number): number {
 
 class SnapshotReader {
   readonly #tables = new Tables();
-  readonly #tasks = this.#tables.taskLoader();
+  readonly #tasks = this.#tables.tasks.loader();
   #parts = NO_PARTS;
   #format = 0;
   #version: number | undefined;
@@ -230,8 +202,7 @@ class SnapshotReader {
   #readRow(record: SnapshotRecord): void {
     const table = TABLES.find((each) => record[each]);
     if (table === undefined) throw broken('it has a record of no kind that this version of Shoal knows');
-    const converter = converters[table] as Converter<unknown, unknown>;
-    this.#tables.put(table, converter.fromWire(record[table]) as TableRows[typeof table]);
+    this.#tables.put(table, ROW_CONVERTERS[table].fromWire(record[table]) as RowOf<typeof table>);
     this.#rows++;
   }
 

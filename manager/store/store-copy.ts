@@ -1,5 +1,5 @@
 import { applyTransaction } from './apply/transaction.ts';
-import type { Change, Expectation } from './changes.ts';
+import type { Change, Expectation, Update } from './changes.ts';
 import type { Tables } from './tables.ts';
 import { TablesDraft, TablesView } from './tables-view.ts';
 import type { Draft, EventBatch, Store, StoreView } from './view.ts';
@@ -40,13 +40,7 @@ export class StoreCopy implements Pick<Store, 'view' | 'update' | 'subscribe' | 
     for (const applied of this.#subscribers) applied({ version, events: outcome.events });
   }
 
-  async update({
-    expects,
-    changes,
-  }: {
-    readonly expects?: readonly Expectation[];
-    readonly changes: readonly Change[];
-  }): Promise<number> {
+  async update({ expects, changes }: Update): Promise<number> {
     this.write(changes, expects);
     return this.#version;
   }
@@ -57,6 +51,6 @@ export class StoreCopy implements Pick<Store, 'view' | 'update' | 'subscribe' | 
   }
 
   async readBarrier(): Promise<void> {
-    // A copy has no writes of others.
+    // A copy is always up to date: no other manager writes to it.
   }
 }

@@ -2,7 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Histogram, Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Consensus, RaftLog } from '../consensus/consensus.ts';
-import type { Change, Expectation } from './changes.ts';
+import type { Update } from './changes.ts';
 import type { StoreMachine } from './machine.ts';
 import { Proposer, type ProposerOpts } from './proposer.ts';
 import { StoreClock } from './store-clock.ts';
@@ -54,11 +54,7 @@ export class ReplicatedStore implements Store, AsyncDisposable {
     return this.#modules.machine.copy(this.clock.wallMs());
   }
 
-  update(transaction: {
-    readonly expects?: readonly Expectation[];
-    readonly changes: readonly Change[];
-  }): Promise<number> {
-    const { expects = [], changes } = transaction;
+  update({ expects = [], changes }: Update): Promise<number> {
     const atMs = Math.floor(this.clock.wallMs());
     return this.#timed(this.#writeSeconds, () => this.#proposer.submit({ atMs, expects, changes }));
   }

@@ -1,133 +1,37 @@
-import type { Edition } from '#proto/types/edition.ts';
-import type {
-  AttachmentId,
-  ClusterId,
-  NetworkId,
-  NodeId,
-  SecretOrConfigId,
-  ServiceId,
-  TaskId,
-} from '#proto/types/ids.ts';
-import type { LazyTask, TaskSummary } from '#proto/types/lazy-task.ts';
-import type {
-  Cluster,
-  ContainerAttachment,
-  Network,
-  Node,
-  Revision,
-  SecretOrConfig,
-  Service,
-  Task,
-} from '#proto/types/objects.ts';
-import type { TaskState } from '#proto/types/states.ts';
-import type { TaskSurvey } from '#proto/types/task-survey.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { Cluster, Revision } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
-import type { Change, Expectation, TableName } from './changes.ts';
+import type { Change, Update } from './changes.ts';
+import {
+  type Notified,
+  type RowOf,
+  type RowsOf,
+  SCHEMA,
+  type TableName,
+  type TablesNotifying,
+} from './schema.ts';
 import type { StoreCopy } from './store-copy.ts';
+import type { TaskTable } from './tasks/task-table.ts';
 
-/** A table at one version. Rows are frozen and iterated by id in ascending order. */
-export interface TableView<Id extends string, Row> {
-  get(id: Id): Row | undefined;
-  readonly size: number;
-  all(): Iterable<Row>;
-}
+/** A table without the methods that change it. Rows are frozen. */
+export type ReadonlyTable<Table extends TableName> = Table extends 'task'
+  ? TaskTable
+  : Omit<RowsOf<Table>, 'put' | 'remove' | 'copy'>;
 
-export interface NodeTable extends TableView<NodeId, Node> {
-  /** The same object in all views between which no node has changed. */
-  readonly edition: Edition<NodeId>;
-  /** The nodes that are managers in any respect: by spec, certificate or membership in the Raft group. */
-  readonly managers: TableView<NodeId, Node>;
-  /** The nodes that other nodes can reach. */
-  readonly peers: TableView<NodeId, Node>;
-  readonly withoutMeshIndex: TableView<NodeId, Node>;
-}
+export type NodeTable = ReadonlyTable<'node'>;
 
-export interface NamedTable<Id extends string, Row> extends TableView<Id, Row> {
-  /** Finds a row by its exact name. Rows that are pendingDelete are ignored; among the others names are unique. */
-  byName(name: string): Row | undefined;
-  /** Returns the rows whose names start with `prefix`, in order of name, like byName(). */
-  byPrefix(prefix: string): readonly Row[];
-}
-
-export interface ServiceTable extends NamedTable<ServiceId, Service> {
-  /** Returns the services that have no endpoint yet, in order of id. Usually there is none. */
-  withoutEndpoint(): Iterable<Service>;
-}
-
-export interface AttachmentTable extends TableView<AttachmentId, ContainerAttachment> {
-  /** Returns the attachments of a node's containers, ordered by id. */
-  byNode(nodeId: NodeId): readonly ContainerAttachment[];
-}
-
-/** The number of tasks that run one revision of a service. */
-export interface RevisionTaskCount {
-  readonly serviceId: ServiceId;
-  readonly specVersion: number;
-  readonly tasks: number;
-}
-
-/**
- * The tasks of the cluster, up to a million. Decoding all of them takes seconds: use pageAfter() and yield to the event
- * loop between pages. The other methods take time in proportion to their result.
- */
-export interface TaskTable extends TableView<TaskId, Task> {
-  /** Ordered by slot, then id. */
-  byService(serviceId: ServiceId): readonly Task[];
-  /** Like byService(). Do not keep the result of a draft while the store changes: its tasks can no longer be read. */
-  lazyByService(serviceId: ServiceId): readonly LazyTask[];
-  /** Like lazyByService(), but a draft sums up the steady slots. */
-  survey(serviceId: ServiceId): TaskSurvey;
-  byNode(nodeId: NodeId): readonly Task[];
-  /** Returns the number of tasks of a service. */
-  serviceTaskCount(serviceId: ServiceId): number;
-  /**
-   * Returns up to about `max` tasks with greater ids, in order of id; undefined starts with the first task. An empty
-   * result means that there are no more.
-   */
-  pageAfter(id: TaskId | undefined, max: number): readonly Task[];
-  /** Returns the tasks whose id starts with `prefix`, in order of id. */
-  byIdPrefix(prefix: string): readonly Task[];
-  /**
-   * Returns the tasks in transition, in order of id: those that are not Running yet, and running ones whose desired
-   * state is Shutdown or later. `state` limits the result to tasks in that observed state, `services` to theirs.
-   */
-  unsettled(state?: TaskState, services?: ReadonlySet<ServiceId>): readonly Task[];
-  /** Returns the services that have unsettled tasks in an observed state; the set can contain others. */
-  unsettledServices(state: TaskState): ReadonlySet<ServiceId>;
-  /** Returns the tasks that a draft has changed, in order of id. The result can contain others. */
-  drafted(): readonly Task[];
-  /** Returns the number of tasks by observed state, without states that have no task. */
-  countByState(): ReadonlyMap<TaskState, number>;
-  /**
-   * Calls `see` for each task of a service, ordered by slot, then id. Do not keep the summary: the same object is
-   * reused for the next task.
-   */
-  forEachSummary(serviceId: ServiceId, see: (task: TaskSummary) => void): void;
-  /** Returns the revisions that have tasks, in no particular order. */
-  revisions(): Iterable<RevisionTaskCount>;
-  /** Returns the services that have tasks on a node. */
-  servicesOn(nodeId: NodeId): ReadonlySet<ServiceId>;
-  /** Returns all nodes that have tasks; the set can contain other nodes. */
-  nodeIds(): ReadonlySet<NodeId>;
-}
+/** `nodes`, `services` and so on: one property for each table of the schema. */
+export type ReadonlyTables = { readonly [Table in TableName as `${Table}s`]: ReadonlyTable<Table> };
 
 /**
  * An immutable view of the whole store at one version. Taking one is cheap, and it can be kept for the duration of a
  * request. All decisions are made from a view.
  */
-export interface StoreView {
+export interface StoreView extends ReadonlyTables {
   /** Raft index of the last applied entry. */
   readonly version: number;
   /** The cluster object. Undefined only before the first entry of a new cluster. */
   readonly cluster: Cluster | undefined;
-  readonly clusters: TableView<ClusterId, Cluster>;
-  readonly nodes: NodeTable;
-  readonly services: ServiceTable;
-  readonly networks: NamedTable<NetworkId, Network>;
-  readonly secrets: NamedTable<SecretOrConfigId, SecretOrConfig>;
-  readonly configs: NamedTable<SecretOrConfigId, SecretOrConfig>;
-  readonly attachments: AttachmentTable;
-  readonly tasks: TaskTable;
   revision(serviceId: ServiceId, specVersion: number): Revision | undefined;
   /** Returns the revisions of a service, the oldest first. */
   revisionsOf(serviceId: ServiceId): readonly Revision[];
@@ -156,22 +60,21 @@ export interface Draft extends StoreView {
  * The effect of one transaction on one row, combined from all its changes. A new row has no `previous`, a deleted one
  * no `row`. The id of a revision is its revisionKey().
  */
-export type StoreEvent =
-  | RowEvent<'cluster', Cluster>
-  | RowEvent<'node', Node>
-  | RowEvent<'service', Service>
-  | RowEvent<'network', Network>
-  | RowEvent<'revision', Revision>
-  | RowEvent<'task', Task>
-  | RowEvent<'secret', SecretOrConfig>
-  | RowEvent<'config', SecretOrConfig>
-  | RowEvent<'attachment', ContainerAttachment>;
+export type StoreEvent = { [Table in TableName]: RowEvent<Table> }[TableName];
 
-export interface RowEvent<Table extends TableName, Row> {
+export interface RowEvent<Table extends TableName, Row = RowOf<Table>> {
   readonly table: Table;
   readonly id: string;
   readonly row?: Row;
   readonly previous?: Row;
+}
+
+/** Whether the schema names `receiver` for the event's table. A `switch` after this check must cover those tables. */
+export function notifies<Receiver extends Notified>(
+  receiver: Receiver,
+  event: StoreEvent,
+): event is Extract<StoreEvent, { readonly table: TablesNotifying<Receiver> }> {
+  return SCHEMA[event.table].notifies.some((each) => each === receiver);
 }
 
 /**
@@ -196,10 +99,7 @@ export interface Store {
    * - UNAVAILABLE: this manager is not the leader, or too many writes are waiting. Nothing was changed.
    * - DEADLINE_EXCEEDED: the outcome is unknown; the transaction may still be applied.
    */
-  update(transaction: {
-    readonly expects?: readonly Expectation[];
-    readonly changes: readonly Change[];
-  }): Promise<number>;
+  update(update: Update): Promise<number>;
   /** Returns an editable copy of the current view. */
   draft(): Draft;
   /** Returns a copy of the current state in which the effects of changes can be tried out. */

@@ -92,14 +92,7 @@ const flat = messageConverter<Flat, Omit<wire.Cluster, 'stored' | 'workerJoinSec
   },
 );
 
-/** A cluster without the fields that the store adds. */
-export const unstoredCluster = withJoinSecrets<
-  Flat,
-  Omit<Cluster, keyof Stored>,
-  Omit<wire.Cluster, 'stored'>
->(flat);
-
-export const cluster = storedObject<Cluster, wire.Cluster>('cluster', unstoredCluster);
+export const cluster = storedObject<Cluster, wire.Cluster>('cluster', withJoinSecrets(flat));
 
 interface WireJoinSecrets {
   readonly workerJoinSecret: string;

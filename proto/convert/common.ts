@@ -4,6 +4,7 @@ import type { Stored } from '../types/objects.ts';
 import type { GenericResource, LabelMap, PortConfig, PortProtocol, PublishMode } from '../types/specs.ts';
 import {
   type Converter,
+  type Fields,
   list,
   messageConverter,
   optional,
@@ -24,17 +25,30 @@ const stored = messageConverter<Stored, wire.Stored>('stored object', {
 });
 
 type Unstored<Row> = Omit<Row, keyof Stored>;
+type StoredWire = { stored?: wire.Stored | null | undefined };
 
-/**
- * Returns the converter of a stored object, given the converter without the fields that the store adds. Version and
- * times are in the message `stored`, which is missing in a proposed object.
- */
-export function storedObject<Row extends Stored, Wire extends { stored?: wire.Stored | null | undefined }>(
+/** Converts the rows of a table. Version and times are in the message `stored`. */
+export interface RowConverter<Row, Wire> extends Converter<Row, Wire> {
+  /** Converts a proposed row, which has no version and times yet. */
+  readonly unstored: Converter<Unstored<Row>, Omit<Wire, 'stored'>>;
+}
+
+/** Returns the converter of a table's rows, given the converters of the fields that the store does not add. */
+export function rowConverter<Row extends Stored, Wire extends StoredWire>(
+  name: string,
+  fields: Fields<Unstored<Row>, Omit<Wire, 'stored'>>,
+): RowConverter<Row, Wire> {
+  return storedObject(name, messageConverter(name, fields));
+}
+
+/** Like rowConverter(), for a message whose fields differ from those of the row. */
+export function storedObject<Row extends Stored, Wire extends StoredWire>(
   name: string,
   body: Converter<Unstored<Row>, Omit<Wire, 'stored'>>,
-): Converter<Row, Wire> {
+): RowConverter<Row, Wire> {
   const { needOf } = body;
   return {
+    unstored: body,
     ...(needOf && { needOf }),
     toWire: (row) => ({ stored: stored.toWire(row), ...body.toWire(row) }) as Wire,
     fromWire(message) {

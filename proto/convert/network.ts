@@ -1,9 +1,9 @@
 import type * as wire from '../gen/shoal.ts';
 import type { EncryptionMode, NetworkEncryption, NetworkKey } from '../types/encryption.ts';
 import type { NetworkId } from '../types/ids.ts';
-import type { Network, Stored } from '../types/objects.ts';
+import type { Network } from '../types/objects.ts';
 import type { IpamConfig, IpamOptions, NetworkSpec } from '../types/specs.ts';
-import { storedObject } from './common.ts';
+import { rowConverter } from './common.ts';
 import {
   type Converter,
   flag,
@@ -56,17 +56,11 @@ export const networkEncryption = messageConverter<NetworkEncryption, wire.Networ
   },
 );
 
-/** A network without the fields that the store adds. */
-export const unstoredNetwork = messageConverter<Omit<Network, keyof Stored>, Omit<wire.Network, 'stored'>>(
-  'network',
-  {
-    id: id<NetworkId>(),
-    spec: networkSpec,
-    vni: optional(uint32),
-    ipam: optional(ipamConfigs),
-    pendingDelete: optional(flag),
-    encryption: optional(since({ release: '0.3.0', what: 'encrypted networks' }, networkEncryption)),
-  },
-);
-
-export const network = storedObject<Network, wire.Network>('network', unstoredNetwork);
+export const network = rowConverter<Network, wire.Network>('network', {
+  id: id<NetworkId>(),
+  spec: networkSpec,
+  vni: optional(uint32),
+  ipam: optional(ipamConfigs),
+  pendingDelete: optional(flag),
+  encryption: optional(since({ release: '0.3.0', what: 'encrypted networks' }, networkEncryption)),
+});

@@ -1,9 +1,9 @@
 import type * as wire from '../gen/shoal.ts';
 import type { NodeId } from '../types/ids.ts';
-import type { ManagerStatus, Node, NodeDescription, NodeStatus, NodeTls, Stored } from '../types/objects.ts';
+import type { ManagerStatus, Node, NodeDescription, NodeStatus, NodeTls } from '../types/objects.ts';
 import type { NodeSpec } from '../types/specs.ts';
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from '../types/states.ts';
-import { genericResources, storedObject } from './common.ts';
+import { genericResources, rowConverter } from './common.ts';
 import {
   type Converter,
   flag,
@@ -44,77 +44,70 @@ const resources = messageConverter<
   Pick<wire.NodeDescription, 'nanoCpus' | 'memoryBytes' | 'generic'>
 >('resources of a node', { nanoCpus: int64, memoryBytes: int64, generic: optional(genericResources) });
 
-/** The engine's description, whose fields have longer names on the wire. */
+/** The engine's fields of `wire.NodeDescription`, without their prefix. */
 interface WireEngine {
-  readonly engineVersion: string;
-  readonly engineLabels?: Engine['labels'];
-  readonly plugins?: Engine['plugins'];
+  version: string;
+  labels: wire.NodeDescription['engineLabels'];
+  plugins: wire.NodeDescription['plugins'];
 }
 
-const engine = messageConverter<
-  WireEngine,
-  Pick<wire.NodeDescription, 'engineVersion' | 'engineLabels' | 'plugins'>
->('engine of a node', {
-  engineVersion: text,
-  engineLabels: optional(textMap),
+const engine = messageConverter<Engine, WireEngine>('engine of a node', {
+  version: text,
+  labels: optional(textMap),
   plugins: optional(
     optionalList(messageConverter<Plugin, wire.NodeDescriptionPlugin>('plugin', { type: text, name: text })),
   ),
 });
 
-type Places = Pick<
+type PlainFields = Pick<
   NodeDescription,
   'hostname' | 'peerAddr' | 'dataPathAddr' | 'addresses' | 'tls' | 'encryptionModes' | 'espSession'
 >;
 
-const places = messageConverter<Places, Pick<wire.NodeDescription, keyof Places>>('node description', {
-  hostname: text,
-  peerAddr: text,
-  dataPathAddr: text,
-  addresses: optional(optionalTextList),
-  tls: optional(
-    messageConverter<NodeTls, wire.NodeTls>('TLS state of a node', {
-      issuer: text,
-      key: text,
-      trusted: list(text),
-    }),
-  ),
-  encryptionModes: optional(optionalTextList),
-  espSession: optional(text),
-});
+const plainFields = messageConverter<PlainFields, Pick<wire.NodeDescription, keyof PlainFields>>(
+  'node description',
+  {
+    hostname: text,
+    peerAddr: text,
+    dataPathAddr: text,
+    addresses: optional(optionalTextList),
+    tls: optional(
+      messageConverter<NodeTls, wire.NodeTls>('TLS state of a node', {
+        issuer: text,
+        key: text,
+        trusted: list(text),
+      }),
+    ),
+    encryptionModes: optional(optionalTextList),
+    espSession: optional(text),
+  },
+);
 
 /** The message is flat; the domain type groups its fields. */
 export const nodeDescription: Converter<NodeDescription, wire.NodeDescription> = {
-  toWire: (description) => ({
-    ...places.toWire(description),
-    ...platform.toWire(description.platform),
-    ...resources.toWire(description.resources),
-    ...engine.toWire(flatEngine(description.engine)),
-  }),
+  toWire(description) {
+    const { version, labels, plugins } = engine.toWire(description.engine);
+    return {
+      ...plainFields.toWire(description),
+      ...platform.toWire(description.platform),
+      ...resources.toWire(description.resources),
+      engineVersion: version,
+      engineLabels: labels,
+      plugins,
+    };
+  },
   fromWire: (message) =>
     Object.freeze({
-      ...places.fromWire(message),
+      ...plainFields.fromWire(message),
       platform: platform.fromWire(message),
       resources: resources.fromWire(message),
-      engine: groupedEngine(engine.fromWire(message)),
+      engine: engine.fromWire({
+        version: message.engineVersion,
+        labels: message.engineLabels,
+        plugins: message.plugins,
+      }),
     }),
 };
-
-function flatEngine({ version, labels, plugins }: Engine): WireEngine {
-  return {
-    engineVersion: version,
-    ...(labels === undefined ? {} : { engineLabels: labels }),
-    ...(plugins === undefined ? {} : { plugins }),
-  };
-}
-
-function groupedEngine({ engineVersion, engineLabels, plugins }: WireEngine): Engine {
-  return Object.freeze({
-    version: engineVersion,
-    ...(engineLabels === undefined ? {} : { labels: engineLabels }),
-    ...(plugins === undefined ? {} : { plugins }),
-  });
-}
 
 export const nodeStatus = messageConverter<NodeStatus, wire.NodeStatus>('node status', {
   state: word<NodeState>('node state', { unknown: true, down: true, ready: true, disconnected: true }),
@@ -131,8 +124,7 @@ export const managerStatus = messageConverter<ManagerStatus, wire.ManagerStatus>
   reachability: word<Reachability>('reachability', { unknown: true, unreachable: true, reachable: true }),
 });
 
-/** A node without the fields that the store adds. */
-export const unstoredNode = messageConverter<Omit<Node, keyof Stored>, Omit<wire.Node, 'stored'>>('node', {
+export const node = rowConverter<Node, wire.Node>('node', {
   id: id<NodeId>(),
   spec: nodeSpec,
   role: nodeRole,
@@ -144,5 +136,3 @@ export const unstoredNode = messageConverter<Omit<Node, keyof Stored>, Omit<wire
   specVersion: optional(uint64),
   certificateKey: optional(text),
 });
-
-export const node = storedObject<Node, wire.Node>('node', unstoredNode);

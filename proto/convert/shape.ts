@@ -50,7 +50,7 @@ type Present<T> = Exclude<T, null | undefined>;
 type IsOptional<T, Key extends keyof T> = Record<never, never> extends Pick<T, Key> ? true : false;
 
 /** A converter for each field of the domain type and of the message. */
-type Fields<Domain, Wire> = {
+export type Fields<Domain, Wire> = {
   readonly [Key in keyof Domain | keyof Wire]-?: Key extends keyof Domain & keyof Wire
     ? IsOptional<Domain, Key> extends true
       ? OptionalField<Present<Domain[Key]>, Present<Wire[Key]>>

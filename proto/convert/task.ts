@@ -1,8 +1,8 @@
 import type * as wire from '../gen/shoal.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '../types/ids.ts';
-import type { NetworkAttachment, Stored, Task, TaskStatus } from '../types/objects.ts';
+import type { NetworkAttachment, Task, TaskStatus } from '../types/objects.ts';
 import { type DesiredState, TaskState } from '../types/states.ts';
-import { portItems, storedObject } from './common.ts';
+import { portItems, rowConverter } from './common.ts';
 import {
   code,
   flag,
@@ -54,7 +54,7 @@ export const networkAttachments = list(
   }),
 );
 
-const taskBody = messageConverter<Omit<Task, keyof Stored>, Omit<wire.Task, 'stored'>>('task', {
+export const task = rowConverter<Task, wire.Task>('task', {
   id: id<TaskId>(),
   serviceId: id<ServiceId>(),
   specVersion: uint64,
@@ -68,5 +68,3 @@ const taskBody = messageConverter<Omit<Task, keyof Stored>, Omit<wire.Task, 'sto
   released: optional(flag),
   attempt: optional(uint32),
 });
-
-export const task = storedObject<Task, wire.Task>('task', taskBody);

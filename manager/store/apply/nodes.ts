@@ -1,10 +1,8 @@
-import type { NodeId } from '#proto/types/ids.ts';
-import type { ManagerStatus } from '#proto/types/objects.ts';
 import type { ChangeOf } from '../changes.ts';
 import { sameValue } from '../same.ts';
-import type { NewRow, Writer } from './writer.ts';
+import type { Writer } from './writer.ts';
 
-/** Changes to nodes. Each one sets the fields of one writer and keeps the others. */
+/* Changes to nodes. Each one sets only the fields that its sender is responsible for. */
 
 /** Updates specVersion if the spec changes. Nodes stored by older releases have no specVersion and get none here. */
 export function putNode(writer: Writer, { node }: ChangeOf<'putNode'>): void {
@@ -13,30 +11,28 @@ export function putNode(writer: Writer, { node }: ChangeOf<'putNode'>): void {
   writer.put('node', isNewSpec ? { ...node, specVersion: writer.version } : node);
 }
 
-export function allocateNode(writer: Writer, id: NodeId, meshIndex: number): void {
-  changeNode(writer, id, (node) => ({ ...node, meshIndex }));
+export function allocateNode(writer: Writer, { nodeId, meshIndex }: ChangeOf<'allocateNode'>): void {
+  writer.change('node', nodeId, (node) => ({ ...node, meshIndex }));
 }
 
 export function setNodeStatus(
   writer: Writer,
   { nodeId, status, description }: ChangeOf<'setNodeStatus'>,
 ): void {
-  changeNode(writer, nodeId, (node) => ({
-    ...node,
-    status,
-    ...(description === undefined ? {} : { description }),
-  }));
+  writer.change('node', nodeId, (node) => ({ ...node, status, ...(description && { description }) }));
 }
 
-export function setManagerStatus(writer: Writer, id: NodeId, manager?: ManagerStatus): void {
-  changeNode(writer, id, ({ manager: _, ...node }) => (manager === undefined ? node : { ...node, manager }));
+export function setManagerStatus(writer: Writer, { nodeId, manager }: ChangeOf<'setManagerStatus'>): void {
+  writer.change('node', nodeId, ({ manager: _, ...node }) =>
+    manager === undefined ? node : { ...node, manager },
+  );
 }
 
 export function setNodeRole(
   writer: Writer,
   { nodeId, role, certificateExpiresAtMs, certificateKey }: ChangeOf<'setNodeRole'>,
 ): void {
-  changeNode(writer, nodeId, (node) => ({
+  writer.change('node', nodeId, (node) => ({
     ...node,
     role,
     certificateExpiresAtMs,
@@ -47,12 +43,4 @@ export function setNodeRole(
 export function setNodeSpec(writer: Writer, { nodeId, spec }: ChangeOf<'setNodeSpec'>): void {
   const node = writer.tables.get('node', nodeId);
   if (node !== undefined) writer.put('node', { ...node, spec, specVersion: writer.version });
-}
-
-/** Writes the node only if `change` alters it, so that its version stays the same otherwise. */
-function changeNode(writer: Writer, id: NodeId, change: (node: NewRow<'node'>) => NewRow<'node'>): void {
-  const node = writer.tables.get('node', id);
-  if (node === undefined) return;
-  const changed = change(node);
-  if (!sameValue(node, changed)) writer.put('node', changed);
 }

@@ -29,11 +29,10 @@ export function keepRevisions(writer: Writer): void {
 }
 
 function keepsRevisions({ tables }: Writer): boolean {
-  for (const { keepsRevisions: keeps = false } of tables.clusters.all()) return keeps;
-  return false;
+  return tables.cluster?.keepsRevisions ?? false;
 }
 
-/** Adds the revision of the service's current spec. `replaced` is the service with its spec before. */
+/** Adds the revision of the service's current spec. `replaced` is the service before the change. */
 export function putRevision(
   writer: Writer,
   { id, spec, specVersion }: NewRow<'service'>,
@@ -53,7 +52,7 @@ export function putRevision(
   });
 }
 
-/** A new run of a job has the same spec, and its number. */
+/** Returns the number that users see. A new run of a job has the same spec, so it keeps the number. */
 function nextNumber({ tables }: Writer, spec: ServiceSpec, replaced: Service | undefined): number {
   if (replaced === undefined) return 1;
   const { number = 1 } = tables.get('revision', keyOf(replaced)) ?? {};
@@ -87,7 +86,7 @@ function keyOf({ id, specVersion }: Pick<Service, 'id' | 'specVersion'>): string
 }
 
 /**
- * Keeps the spec of a service that another one replaces. `outcome` is the last message of its update. Drops the oldest
+ * Keeps a service's spec when a new one replaces it. `outcome` is the last message of the update to it. Drops the oldest
  * kept specs beyond the limits.
  */
 export function keepReplaced(writer: Writer, service: Service, outcome: string | undefined): void {
@@ -112,8 +111,8 @@ function settingsOf({
 }
 
 /**
- * The limits are part of the replicated state: managers of two releases must have the same. The revision to which an update
- * would go back stays beyond them.
+ * Drops the kept specs beyond the limits, except the one to which a failed update would roll back. The limits affect the
+ * replicated state, so they must be equal in all releases.
  */
 function dropOldest(writer: Writer, id: ServiceId): void {
   const kept = writer.tables.revisionsOf(id).filter(({ settings }) => settings !== undefined);
@@ -136,7 +135,7 @@ export function maybeDropRevision(writer: Writer, serviceId: ServiceId, specVers
   if (service !== undefined && taskVersionOf(service) === specVersion) return;
   const key = revisionKey(serviceId, specVersion);
   if (writer.tables.get('revision', key)?.settings !== undefined) return;
-  if (writer.tables.revisionTaskCount(serviceId, specVersion) > 0) return;
+  if (writer.tables.tasks.revisionTaskCount(serviceId, specVersion) > 0) return;
   writer.remove('revision', key);
 }
 

@@ -1,13 +1,12 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
-import type { ServiceId } from '#proto/types/ids.ts';
-import type { Endpoint, Service, UpdateStatus } from '#proto/types/objects.ts';
+import type { Service } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { ChangeOf } from '../changes.ts';
 import { specOf } from '../kept-spec.ts';
 import { sameValue } from '../same.ts';
 import { dropRevisions, keepReplaced, maybeDropRevision, putRevision } from './revisions.ts';
-import { refuseTakenName } from './unique-names.ts';
+import { refuseTakenName } from './rows.ts';
 import type { NewRow, Writer } from './writer.ts';
 
 /** Changes to services. A new spec creates a revision. */
@@ -19,7 +18,7 @@ export function putService(writer: Writer, { service: given }: ChangeOf<'putServ
     current ?? { id: given.id, spec: given.spec, specVersion: writer.version, tasksMade: 0 },
     pendingDelete,
   );
-  if (!pendingDelete) refuseTakenName(writer, 'service', given.id, given.spec.name);
+  refuseTakenName(writer, 'service', { ...given, pendingDelete });
   if (current === undefined) create(writer, next);
   else if (sameValue(current.spec, given.spec) && !startsJob(given, current)) writer.put('service', next);
   else changeSpec(writer, current, next, given.spec);
@@ -47,8 +46,8 @@ function create(writer: Writer, service: NewRow<'service'>): void {
 }
 
 /**
- * Writes the service with a new spec; the current spec becomes the previous one. `reason` is why an unfinished update to
- * the current one ends.
+ * Writes the service with a new spec; the current spec becomes the previous one. If the update to the current spec is
+ * unfinished, `reason` is recorded as its outcome.
  */
 function changeSpec(
   writer: Writer,
@@ -92,20 +91,16 @@ export function rollBackService(writer: Writer, change: ChangeOf<'rollBackServic
   const keptSpec = kept && specOf(kept);
   const spec = keptSpec ? { ...keptSpec, mode: current.spec.mode } : current.previousSpec;
   const aimed = update && { update: { ...update, targetVersion: writer.version } };
-  if (!current.pendingDelete) refuseTakenName(writer, 'service', id, spec.name);
+  refuseTakenName(writer, 'service', { ...current, spec });
   changeSpec(writer, current, { ...current, ...aimed }, spec, update?.message);
 }
 
-export function allocateService(writer: Writer, id: ServiceId, endpoint: Endpoint): void {
-  const service = writer.get('service', id);
-  if (service !== undefined && !sameValue(service.endpoint, endpoint))
-    writer.put('service', { ...service, endpoint });
+export function allocateService(writer: Writer, { serviceId, endpoint }: ChangeOf<'allocateService'>): void {
+  writer.change('service', serviceId, (service) => ({ ...service, endpoint }));
 }
 
-export function setUpdateStatus(writer: Writer, id: ServiceId, update: UpdateStatus): void {
-  const service = writer.get('service', id);
-  if (service !== undefined && !sameValue(service.update, update))
-    writer.put('service', { ...service, update });
+export function setUpdateStatus(writer: Writer, { serviceId, update }: ChangeOf<'setUpdateStatus'>): void {
+  writer.change('service', serviceId, (service) => ({ ...service, update }));
 }
 
 export function scaleService(writer: Writer, change: ChangeOf<'scaleService'>): void {
@@ -125,8 +120,8 @@ function withReplicas(spec: ServiceSpec, replicas: number): ServiceSpec {
   return spec.mode.kind === 'replicated' ? { ...spec, mode: { ...spec.mode, replicas } } : spec;
 }
 
-export function setRebalancing(writer: Writer, id: ServiceId, on: boolean): void {
-  const service = writer.get('service', id);
+export function setRebalancing(writer: Writer, { serviceId, on }: ChangeOf<'setRebalancing'>): void {
+  const service = writer.get('service', serviceId);
   if (service === undefined || (service.rebalancing ?? false) === on) return;
   const { rebalancing: _, ...rest } = service;
   writer.put('service', on ? { ...rest, rebalancing: true } : rest);

@@ -1,8 +1,8 @@
 import { revisionKey } from '#proto/types/assignments.ts';
-import { deriveTaskId, type NodeId, type TaskId } from '#proto/types/ids.ts';
+import { deriveTaskId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { NetworkAttachment, Task, TaskStatus } from '#proto/types/objects.ts';
-import { type DesiredState, TaskState } from '#proto/types/states.ts';
+import { TaskState } from '#proto/types/states.ts';
 import type { ChangeOf } from '../changes.ts';
 import { sameValue } from '../same.ts';
 import { maybeDropRevision } from './revisions.ts';
@@ -44,29 +44,29 @@ function statusOf(writer: Writer, state: TaskState, message: string): TaskStatus
   return Object.freeze({ state, atMs: writer.atMs, message });
 }
 
-export function allocateTask(writer: Writer, id: TaskId, networks: readonly NetworkAttachment[]): void {
-  const task = writer.get('task', id);
+export function allocateTask(writer: Writer, { taskId, networks }: ChangeOf<'allocateTask'>): void {
+  const task = writer.get('task', taskId);
   if (task?.status.state !== TaskState.New) return;
   const status = statusOf(writer, TaskState.Pending, 'pending task scheduling');
   writer.putTask(task, { networks, status });
 }
 
-export function assignTask(writer: Writer, id: TaskId, nodeId: NodeId): void {
-  const task = writer.get('task', id);
+export function assignTask(writer: Writer, { taskId, nodeId }: ChangeOf<'assignTask'>): void {
+  const task = writer.get('task', taskId);
   if (task?.status.state !== TaskState.Pending || writer.get('node', nodeId) === undefined) return;
   const status = statusOf(writer, TaskState.Assigned, 'scheduler assigned task to node');
   writer.putTask(task, { nodeId, status });
 }
 
-export function setDesired(writer: Writer, id: TaskId, desired: DesiredState): void {
-  const task = writer.get('task', id);
+export function setDesired(writer: Writer, { taskId, desired }: ChangeOf<'setDesired'>): void {
+  const task = writer.get('task', taskId);
   if (task === undefined || task.desired >= desired) return;
   const leaves = desired >= TaskState.Shutdown && task.leavingVersion === undefined;
   writer.putTask(task, { desired, ...(leaves ? { leavingVersion: writer.version } : {}) });
 }
 
-export function setTaskStatus(writer: Writer, id: TaskId, status: TaskStatus): void {
-  const task = writer.get('task', id);
+export function setTaskStatus(writer: Writer, { taskId, status }: ChangeOf<'setTaskStatus'>): void {
+  const task = writer.get('task', taskId);
   if (task === undefined || task.status.state > status.state) return;
   const next = keepStart(task, status);
   if (!sameValue(task.status, next)) writer.putTask(task, { status: next });
@@ -78,8 +78,8 @@ function keepStart({ status: { startedAtMs } }: Task, status: TaskStatus): TaskS
   return Object.freeze({ ...status, startedAtMs });
 }
 
-export function releaseTask(writer: Writer, id: TaskId): void {
-  const task = writer.get('task', id);
+export function releaseTask(writer: Writer, { taskId }: ChangeOf<'releaseTask'>): void {
+  const task = writer.get('task', taskId);
   if (task !== undefined && !task.released) writer.putTask(task, { released: true });
 }
 

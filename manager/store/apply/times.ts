@@ -1,22 +1,17 @@
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
 import type { ChangeOf } from '../changes.ts';
-import { sameValue } from '../same.ts';
 import type { Writer } from './writer.ts';
 
 type Shift = (atMs: number) => number;
 
-/** Moves the times that controllers wait from. The others, such as when a secret was created, stay. */
+/** Shifts the times from which delays and deadlines count. Other times, such as when a secret was created, stay. */
 export function shiftTimes(writer: Writer, { byMs, afterMs }: ChangeOf<'shiftTimes'>): void {
   const shift: Shift = (atMs) => (atMs > afterMs ? Math.max(0, atMs + byMs) : atMs);
   for (const task of [...writer.tables.all('task')]) writer.redateTask(shiftedTask(task, shift));
-  for (const service of [...writer.tables.all('service')]) {
-    const shifted = shiftedService(service, shift);
-    if (!sameValue(shifted, service)) writer.put('service', shifted);
-  }
-  for (const node of [...writer.tables.all('node')]) {
-    const shifted = shiftedNode(node, shift);
-    if (!sameValue(shifted, node)) writer.put('node', shifted);
-  }
+  for (const { id } of writer.tables.services.all())
+    writer.change('service', id, (service) => shiftedService(service, shift));
+  for (const { id } of writer.tables.nodes.all())
+    writer.change('node', id, (node) => shiftedNode(node, shift));
 }
 
 function shiftedTask(task: Task, shift: Shift): Task {

@@ -1,14 +1,19 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
-import type { Change, ChangeOf, Expectation, Transaction } from '../changes.ts';
+import {
+  type Change,
+  type ChangeOf,
+  type Expectation,
+  type PutTable,
+  perPut,
+  type Transaction,
+} from '../changes.ts';
 import type { Tables } from '../tables.ts';
 import type { StoreEvent } from '../view.ts';
-import { allocateAttachment } from './attachments.ts';
-import { putSecretOrConfig } from './files.ts';
 import { setJobSchedule } from './job-schedules.ts';
-import { allocateNetwork, putNetwork } from './networks.ts';
 import { allocateNode, putNode, setManagerStatus, setNodeRole, setNodeSpec, setNodeStatus } from './nodes.ts';
 import { keepRevisions } from './revisions.ts';
+import { allocateAttachment, allocateNetwork, putRow } from './rows.ts';
 import {
   allocateService,
   deleteService,
@@ -28,7 +33,7 @@ import {
   setTaskStatus,
 } from './tasks.ts';
 import { shiftTimes } from './times.ts';
-import { Writer } from './writer.ts';
+import { type NewRow, Writer } from './writer.ts';
 
 /** The events of an applied transaction, or the error that refused it. */
 export type Outcome = { readonly events: readonly StoreEvent[] } | { readonly refused: ShoalError };
@@ -60,35 +65,34 @@ function holds(tables: Tables, { table, id, version }: Expectation): boolean {
 
 /** The function that applies each kind of change. */
 const APPLY: { readonly [Kind in Change['kind']]: (writer: Writer, change: ChangeOf<Kind>) => void } = {
-  putCluster: (writer, { cluster }) => writer.put('cluster', cluster),
+  ...perPut(
+    (table) => (writer: Writer, put: object) =>
+      putRow(writer, table, Reflect.get(put, table) as NewRow<PutTable>),
+  ),
   putNode,
   putService,
-  putNetwork,
-  putSecret: (writer, { secret }) => putSecretOrConfig(writer, 'secret', secret),
-  putConfig: (writer, { config }) => putSecretOrConfig(writer, 'config', config),
-  putAttachment: (writer, { attachment }) => writer.put('attachment', attachment),
   allocateAttachment,
   createTask,
-  allocateTask: (writer, { taskId, networks }) => allocateTask(writer, taskId, networks),
-  assignTask: (writer, { taskId, nodeId }) => assignTask(writer, taskId, nodeId),
-  setDesired: (writer, { taskId, desired }) => setDesired(writer, taskId, desired),
-  setTaskStatus: (writer, { taskId, status }) => setTaskStatus(writer, taskId, status),
-  releaseTask: (writer, { taskId }) => releaseTask(writer, taskId),
-  allocateService: (writer, { serviceId, endpoint }) => allocateService(writer, serviceId, endpoint),
-  setUpdateStatus: (writer, { serviceId, update }) => setUpdateStatus(writer, serviceId, update),
+  allocateTask,
+  assignTask,
+  setDesired,
+  setTaskStatus,
+  releaseTask,
+  allocateService,
+  setUpdateStatus,
   rollBackService,
   scaleService,
-  setRebalancing: (writer, { serviceId, on }) => setRebalancing(writer, serviceId, on),
+  setRebalancing,
   setJobSchedule,
   allocateNetwork,
-  allocateNode: (writer, { nodeId, meshIndex }) => allocateNode(writer, nodeId, meshIndex),
+  allocateNode,
   setNodeStatus,
-  setManagerStatus: (writer, { nodeId, manager }) => setManagerStatus(writer, nodeId, manager),
+  setManagerStatus,
   setNodeRole,
   setNodeSpec,
   keepRevisions,
   shiftTimes,
-  delete: (writer, { table, id }) => deleteRow(writer, table, id),
+  delete: deleteRow,
 };
 
 function applyChange(writer: Writer, change: Change): void {
@@ -96,7 +100,7 @@ function applyChange(writer: Writer, change: Change): void {
   apply(writer, change);
 }
 
-function deleteRow(writer: Writer, table: ChangeOf<'delete'>['table'], id: string): void {
+function deleteRow(writer: Writer, { table, id }: ChangeOf<'delete'>): void {
   if (table === 'service') deleteService(writer, id);
   else if (table === 'task') deleteTask(writer, id);
   else writer.remove(table, id);

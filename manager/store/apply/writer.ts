@@ -1,16 +1,17 @@
 import type { Service, Stored, Task } from '#proto/types/objects.ts';
-import type { TableName } from '../changes.ts';
-import { keyOf, type TableRows, type Tables } from '../tables.ts';
+import { sameValue } from '../same.ts';
+import type { RowOf, TableName } from '../schema.ts';
+import { keyOf, type Tables } from '../tables.ts';
 import type { StoreEvent } from '../view.ts';
 
 /** A row without the fields that Writer sets: version and times. */
-export type NewRow<Table extends TableName> = Omit<TableRows[Table], keyof Stored>;
+export type NewRow<Table extends TableName> = Omit<RowOf<Table>, keyof Stored>;
 
 interface WrittenRow {
   readonly table: TableName;
   readonly key: string;
-  readonly previous: TableRows[TableName] | undefined;
-  row: TableRows[TableName] | undefined;
+  readonly previous: RowOf<TableName> | undefined;
+  row: RowOf<TableName> | undefined;
   /** False while only counters changed: these emit no event. */
   hasEvent: boolean;
   /** `row` is not in the table yet, and is changed in place. */
@@ -60,12 +61,10 @@ export class Writer {
     return this.#tables.cluster?.epoch ?? 0;
   }
 
-  /** Like `tables.get`, but deferred writes stay so: later ones can change the result. */
-  get<Table extends TableName>(table: Table, key: string): TableRows[Table] | undefined {
+  /** Like `tables.get`, but does not flush deferred writes. A later write can change the returned object. */
+  get<Table extends TableName>(table: Table, key: string): RowOf<Table> | undefined {
     const written = this.#byKey[table]?.get(key);
-    return written === undefined
-      ? this.#tables.get(table, key)
-      : (written.row as TableRows[Table] | undefined);
+    return written === undefined ? this.#tables.get(table, key) : (written.row as RowOf<Table> | undefined);
   }
 
   /** Creates a task or changes fields of it. */
@@ -105,13 +104,25 @@ export class Writer {
 
   /** Creates or replaces a row and sets its version and times. */
   put<Table extends TableName>(table: Table, row: NewRow<Table>): void {
-    const key = keyOf(table, row as TableRows[Table]);
+    const key = keyOf(table, row as RowOf<Table>);
     const written = this.#recordWrite(table, key, true);
     const createdAtMs = written.row?.createdAtMs ?? this.atMs;
     const stamped = { ...row, version: this.version, createdAtMs, updatedAtMs: this.atMs };
     written.isDeferred = false;
-    written.row = Object.freeze(stamped) as unknown as TableRows[Table];
-    this.#tables.put(table, written.row as TableRows[Table]);
+    written.row = Object.freeze(stamped) as unknown as RowOf<Table>;
+    this.#tables.put(table, written.row as RowOf<Table>);
+  }
+
+  /** Changes an existing row. If the result equals the row, nothing is written and the row keeps its version. */
+  change<Table extends TableName>(
+    table: Table,
+    key: string,
+    change: (row: RowOf<Table>) => NewRow<Table>,
+  ): void {
+    const row = this.get(table, key);
+    if (row === undefined) return;
+    const changed = change(row);
+    if (!sameValue(row, changed)) this.put(table, changed);
   }
 
   /** Counts a task of a stored service and returns its serial number. The version of the service stays, and no event is emitted. */
@@ -144,7 +155,7 @@ export class Writer {
     }
   }
 
-  #defer(written: WrittenRow, row: TableRows[TableName]): void {
+  #defer(written: WrittenRow, row: RowOf<TableName>): void {
     this.#deferred.push(written);
     written.isDeferred = true;
     written.row = row;
@@ -153,8 +164,7 @@ export class Writer {
   #flush(): void {
     if (this.#deferred.length === 0) return;
     for (const written of this.#deferred) {
-      if (written.isDeferred)
-        this.#tables.put(written.table, Object.freeze(written.row as TableRows[TableName]));
+      if (written.isDeferred) this.#tables.put(written.table, Object.freeze(written.row as RowOf<TableName>));
       written.isDeferred = false;
     }
     this.#deferred = [];
@@ -179,8 +189,8 @@ export class Writer {
 export function eventOf(
   table: TableName,
   id: string,
-  row: TableRows[TableName] | undefined,
-  previous: TableRows[TableName] | undefined,
+  row: RowOf<TableName> | undefined,
+  previous: RowOf<TableName> | undefined,
 ): StoreEvent {
   if (row === undefined) return { table, id, previous } as StoreEvent;
   return (previous === undefined ? { table, id, row } : { table, id, row, previous }) as StoreEvent;

@@ -7,13 +7,13 @@ import type { Task } from '#proto/types/objects.ts';
 import type { TaskState } from '#proto/types/states.ts';
 import { surveyOfAll, type TaskSurvey } from '#proto/types/task-survey.ts';
 import { compareTexts } from '../tree.ts';
-import type { RevisionTaskCount, TaskTable } from '../view.ts';
 import type { BeforeImages } from './before-images.ts';
 import { ServiceTasks } from './lazy-tasks.ts';
 import { isUnsettled, LiveTasks } from './live-tasks.ts';
 import { compareBySlot, Overlay, type OverlayRow } from './overlay.ts';
 import { PageLoader } from './page-loader.ts';
 import { type SnapshotStart, taskPages } from './task-pages.ts';
+import type { RevisionTaskCount, TaskTable } from './task-table.ts';
 
 /** Tasks read from the table at a time during an iteration. */
 const BATCH_ROWS = 512;

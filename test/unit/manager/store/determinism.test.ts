@@ -5,7 +5,8 @@ import type { Change } from '#manager/store/changes.ts';
 import { hashOf } from '#manager/store/hash.ts';
 import { decodeEntry, encodeTransaction, joinEntry } from '#manager/store/log-entry.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
-import { TABLES, Tables } from '#manager/store/tables.ts';
+import { TABLES } from '#manager/store/schema.ts';
+import { Tables } from '#manager/store/tables.ts';
 import { TablesDraft } from '#manager/store/tables-view.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import fc from '#test/support/fast-check.ts';
@@ -106,7 +107,7 @@ function indexesOf(tables: Tables): unknown {
       tables.networks.byName(name)?.id,
     ]),
     services.map(({ id }) => tables.tasks.byService(id)),
-    services.map(({ id, specVersion }) => tables.revisionTaskCount(id, specVersion)),
+    services.map(({ id, specVersion }) => tables.tasks.revisionTaskCount(id, specVersion)),
     nodes.map(({ id }) => tables.tasks.byNode(id)),
   ];
 }
@@ -144,7 +145,7 @@ test('tables: indexes and references always match the rows', (t) => {
           specVersion,
         );
       t.true(
-        needed || tables.revisionTaskCount(serviceId, specVersion) > 0,
+        needed || tables.tasks.revisionTaskCount(serviceId, specVersion) > 0,
         'a revision is needed by somebody',
       );
     }

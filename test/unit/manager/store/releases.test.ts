@@ -180,3 +180,12 @@ test('downgrade: log and snapshot are refused with the release that can read the
   });
   await t.notThrowsAsync(new StoreMachine().restore(machine.snapshot(), 2));
 });
+
+test('promotion: refused for a node whose release cannot read the previous spec of a service', async (t) => {
+  const { store } = openTestStore();
+  await store.update({ changes: [withContainer({ shmSize: 1e6 })] });
+  await store.update({ changes: [withContainer({}), putNode('w1', { release: OLD })] });
+  const spec = { role: 'manager', availability: 'active' } as const;
+  const promoted = store.update({ changes: [{ kind: 'setNodeSpec', nodeId: 'w1' as NodeId, spec }] });
+  await t.throwsAsync(promoted, { message: /cannot read new settings of services/ });
+});

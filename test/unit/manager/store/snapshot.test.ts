@@ -38,8 +38,8 @@ test('snapshot: restores the same state, however the stream is cut', async (t) =
       for (const { id, specVersion } of box.tables.services.all()) {
         t.deepEqual(restored.tables.tasks.byService(id), box.tables.tasks.byService(id));
         t.is(
-          restored.tables.revisionTaskCount(id, specVersion),
-          box.tables.revisionTaskCount(id, specVersion),
+          restored.tables.tasks.revisionTaskCount(id, specVersion),
+          box.tables.tasks.revisionTaskCount(id, specVersion),
         );
       }
     },

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { nodeStatus, unstoredNode } from '#proto/convert/node.ts';
+import { node as nodeConverter, nodeStatus } from '#proto/convert/node.ts';
 import { service, serviceSpec } from '#proto/convert/service.ts';
 import { taskStatus } from '#proto/convert/task.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
@@ -108,7 +108,7 @@ test('messages: decoding without a required part fails with an error that names 
   const noMode = decode('ServiceSpec', encode('ServiceSpec', { ...serviceSpec.toWire(web), mode: {} }));
   t.throws(() => serviceSpec.fromWire(noMode), { message: 'service mode: the message names no known mode' });
   const node = decode('Node', encode('Node', { id: 'n', role: 'worker' }));
-  t.throws(() => unstoredNode.fromWire(node), { message: 'node: spec is missing' });
+  t.throws(() => nodeConverter.unstored.fromWire(node), { message: 'node: spec is missing' });
   const unstored = encode('Service', { id: 's', spec: serviceSpec.toWire(web) });
   t.throws(() => service.fromWire(decode('Service', unstored)), {
     message: 'service: its version is missing',

@@ -74,7 +74,7 @@ test('refusal: an error in the middle of a transaction undoes the earlier change
   t.is(box.tables.services.byName('db')?.id, S2);
   t.is(box.tables.services.byName('web')?.id, S1);
   t.deepEqual(box.tables.tasks.byNode(N1), []);
-  t.is(box.tables.revisionTaskCount(S1, 1), 1);
+  t.is(box.tables.tasks.revisionTaskCount(S1, 1), 1);
 });
 
 test('events: one for each row, with its value before and after the transaction', (t) => {

@@ -1,0 +1,121 @@
+import { containerAttachment } from '#proto/convert/attachment.ts';
+import { cluster } from '#proto/convert/cluster.ts';
+import { network } from '#proto/convert/network.ts';
+import { node } from '#proto/convert/node.ts';
+import { SECRETS_AND_CONFIGS, secretOrConfig } from '#proto/convert/secret-or-config.ts';
+import { revision, service } from '#proto/convert/service.ts';
+import { type Converter, since } from '#proto/convert/shape.ts';
+import { task } from '#proto/convert/task.ts';
+import type { SnapshotRecord } from '#proto/gen/shoal.ts';
+import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
+import type { Need } from '#proto/types/version.ts';
+import { AttachmentRows, NamedRows, NodeRows, RevisionRows, RowTable, ServiceRows } from './row-tables.ts';
+import { TaskRows } from './tasks/task-rows.ts';
+
+/**
+ * The receivers of a table's events that have a case for each table: the dispatcher updates the assignments of agents, and
+ * `docker events` reports to clients.
+ */
+export type Notified = 'dispatcher' | 'clients';
+
+interface Declaration<Wire> {
+  /** Converts rows to the field of `SnapshotRecord` that has the table's name. */
+  readonly converter: { toWire(row: never): Wire };
+  /** The class that holds and indexes the rows. `NamedRows` keeps names unique. */
+  readonly rows: new () => object;
+  /** The first release that has the table; undefined if all have it. */
+  readonly since: Need | undefined;
+  /** The nodes that must be upgraded before a row gets a value that older releases cannot read. */
+  readonly waitsFor: 'managers' | 'all nodes';
+  readonly notifies: readonly Notified[];
+}
+
+type WireTable = Exclude<keyof SnapshotRecord, 'header' | 'trailer' | 'taskPage' | 'keptPart'>;
+
+/**
+ * The stored tables. From an entry `secret` follow `view.secrets`, the changes `putSecret` and `delete`, expectations,
+ * events, records of snapshots, and the checks of releases. Add new tables at the end: the order is that of the state's
+ * hash, which managers of two releases compare.
+ */
+export const SCHEMA = {
+  cluster: {
+    converter: cluster,
+    rows: RowTable<Cluster>,
+    since: undefined,
+    waitsFor: 'all nodes',
+    notifies: ['dispatcher'],
+  },
+  node: {
+    converter: node,
+    rows: NodeRows,
+    since: undefined,
+    waitsFor: 'managers',
+    notifies: ['dispatcher', 'clients'],
+  },
+  service: {
+    converter: service,
+    rows: ServiceRows,
+    since: undefined,
+    waitsFor: 'all nodes',
+    notifies: ['dispatcher', 'clients'],
+  },
+  network: {
+    converter: network,
+    rows: NamedRows<Network>,
+    since: undefined,
+    waitsFor: 'managers',
+    notifies: ['dispatcher', 'clients'],
+  },
+  revision: { converter: revision, rows: RevisionRows, since: undefined, waitsFor: 'managers', notifies: [] },
+  task: { converter: task, rows: TaskRows, since: undefined, waitsFor: 'managers', notifies: ['dispatcher'] },
+  secret: {
+    converter: secretOrConfig,
+    rows: NamedRows<SecretOrConfig>,
+    since: SECRETS_AND_CONFIGS,
+    waitsFor: 'managers',
+    notifies: ['clients'],
+  },
+  config: {
+    converter: secretOrConfig,
+    rows: NamedRows<SecretOrConfig>,
+    since: SECRETS_AND_CONFIGS,
+    waitsFor: 'managers',
+    notifies: ['clients'],
+  },
+  attachment: {
+    converter: containerAttachment,
+    rows: AttachmentRows,
+    since: { release: '0.2.0', what: 'containers outside services on overlay networks' },
+    waitsFor: 'managers',
+    notifies: ['dispatcher'],
+  },
+} as const satisfies { readonly [Table in WireTable]: Declaration<NonNullable<SnapshotRecord[Table]>> };
+
+type Schema = typeof SCHEMA;
+export type TableName = keyof Schema;
+export type RowOf<Table extends TableName> = ReturnType<Schema[Table]['converter']['fromWire']>;
+export type RowsOf<Table extends TableName> = InstanceType<Schema[Table]['rows']>;
+
+/** The tables whose declaration names this receiver in `notifies`. */
+export type TablesNotifying<Receiver extends Notified> = {
+  [Table in TableName]: Receiver extends Schema[Table]['notifies'][number] ? Table : never;
+}[TableName];
+
+export const TABLES = Object.keys(SCHEMA) as readonly TableName[];
+
+/** Returns an object with one value for each table. */
+export function perTable<Value>(make: (table: TableName) => Value): Record<TableName, Value> {
+  return Object.fromEntries(TABLES.map((table) => [table, make(table)])) as Record<TableName, Value>;
+}
+
+/** Marks all values of `converter` as unreadable for the releases that do not have the table. */
+export function sinceTable(
+  table: TableName,
+  converter: Converter<unknown, unknown>,
+): Converter<unknown, unknown> {
+  const need = SCHEMA[table].since;
+  return need === undefined ? converter : since(need, converter);
+}
+
+/** The converters of complete rows. */
+export const ROW_CONVERTERS = perTable((table) => sinceTable(table, SCHEMA[table].converter));
