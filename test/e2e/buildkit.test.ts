@@ -3,7 +3,6 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
@@ -105,22 +104,6 @@ target "app" {
   t.is(await docker('run', '--rm', 'example/baked'), 'base\napp');
 });
 
-/** Returns what the daemon occupies. The kernel marks routes of a bridge that no container has used lately. */
-async function traces(): Promise<string[]> {
-  return (await daemon.footprint()).map((line) => line.replace(' linkdown', ''));
-}
-
-/** Returns them when they no longer change: containers and files of earlier builds may still be leaving. */
-async function idleTraces(): Promise<string[]> {
-  let before = await traces();
-  await waitFor('an idle daemon', async () => {
-    const earlier = before;
-    before = await traces();
-    return isDeepStrictEqual(earlier, before);
-  });
-  return before;
-}
-
 /** Resolves when the client has printed the text, or has ended. */
 async function printed(client: ChildProcess, wanted: string): Promise<void> {
   let text = '';
@@ -132,7 +115,7 @@ async function printed(client: ChildProcess, wanted: string): Promise<void> {
 
 test.serial('client killed at any moment: nothing is left, and the next build works', async (t) => {
   const folder = folderWith('killed', { Dockerfile: 'FROM busybox\nARG N\nRUN echo $N\nRUN sleep 1000\n' });
-  const before = await idleTraces();
+  const before = await daemon.idleFootprint();
   const moments = ['instance using', 'load build definition', 'load .dockerignore', 'RUN echo', 'RUN sleep'];
   for (const [index, moment] of moments.entries()) {
     const args = ['buildx', 'build', '--progress=plain', '--build-arg', `N=${index}`, folder];
@@ -142,7 +125,7 @@ test.serial('client killed at any moment: nothing is left, and the next build wo
     client.kill(index % 2 === 0 ? 'SIGINT' : 'SIGKILL');
     await ended;
     await waitFor('the end of the build', async () => {
-      deepStrictEqual(await traces(), before);
+      deepStrictEqual(await daemon.footprint(), before);
       return true;
     });
   }
@@ -180,7 +163,7 @@ test.serial('clients killed at random moments: nothing is left, and the next bui
   t.timeout(60_000 * KILLS);
   const folder = folderWith('random', { Dockerfile: STAGES, 'a/one': '1', 'b/two': '2' });
   await docker('build', folder);
-  const before = await idleTraces();
+  const before = await daemon.idleFootprint();
   for (let seed = SEED; seed < SEED + KILLS; seed += CLIENTS_AT_ONCE) {
     const seeds = Array.from(
       { length: Math.min(CLIENTS_AT_ONCE, SEED + KILLS - seed) },
@@ -189,7 +172,7 @@ test.serial('clients killed at random moments: nothing is left, and the next bui
     await Promise.all(seeds.map((one) => killClient(folder, one)));
     await waitFor(`the end of the builds, SHOAL_TEST_SEED=${seed}`, async () => {
       deepStrictEqual(
-        (await traces()).filter((line) => !before.includes(line)),
+        (await daemon.footprint()).filter((line) => !before.includes(line)),
         [],
       );
       return true;

@@ -35,3 +35,15 @@ export async function waitFor<T>(
     await sleep(POLL_MS);
   }
 }
+
+/** Repeats `step`, which advances a virtual clock or waits for an event, until the condition holds. Throws after the time limit. */
+export async function repeatUntil(holds: () => boolean, step: () => Promise<unknown>): Promise<void> {
+  const late = Promise.withResolvers<never>();
+  const fail = (): void => late.reject(new Error(`not within ${PATIENCE_MS / 1000} s: ${holds}`));
+  const timer = setTimeout(fail, PATIENCE_MS).unref();
+  try {
+    while (!holds()) await Promise.race([step(), late.promise]);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -37,7 +37,7 @@ test.serial('docker build: works with a memory limit, and the image runs', async
 });
 
 test.serial('run, exec, stats, update, pause, stop: limits are applied, and nothing is left', async (t) => {
-  const before = await daemon.footprint();
+  const before = await daemon.idleFootprint();
   await docker('run', '-d', '--name', 'one', '--memory', '64m', '--pids-limit', '30', 'box', 'sleep', '1000');
   t.is(await docker('exec', 'one', 'cat', '/sys/fs/cgroup/memory.max'), String(64 * 2 ** 20));
   const stats = await docker('stats', '--no-stream', '--format', '{{.Name}} {{.MemUsage}} {{.PIDs}}', 'one');

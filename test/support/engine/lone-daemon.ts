@@ -24,11 +24,14 @@ import {
   removeControlGroup,
   unmountBelow,
 } from '../../bench/engines/leftovers.ts';
+import { waitFor } from '../wait-for.ts';
 
 const NODE = 'n1';
 const SHOALD = join(import.meta.dirname, '../../../deploy/bin/shoald');
 const STOP_MS_MAX = 60_000;
 const POLL_MS = 20;
+/** A line of a footprint with the id of a container, with its link, or with a process beside the daemon. */
+const CONTAINER_TRACE = /[0-9a-f]{64}|^link v|^(?!1 )\d+ processes$/;
 
 /** Returns a daemon name that is unique among concurrent test runs; `prefix` has up to three letters. */
 export function uniqueDaemonName(prefix: string): string {
@@ -190,9 +193,20 @@ export class LoneDaemon {
       ...folders.flatMap((name) => foldersIn(join(this.folder, name)).map((path) => `folder ${path}`)),
       ...foldersIn(join(this.folder, 'run/net')).map((path) => `network ${path}`),
       ...names,
-      ...network.flatMap((text) => text.split('\n')),
+      // The kernel marks the routes of a bridge some time after its last container has left.
+      ...network.flatMap((text) => text.replaceAll(' linkdown', '').split('\n')),
       `${processesNaming(this.folder).length} processes`,
     ].sort();
+  }
+
+  /** Returns the footprint as soon as it has nothing of a container: the daemon reports a removal before all is gone. */
+  idleFootprint(): Promise<string[]> {
+    return waitFor('nothing of a container is left', async () => {
+      const footprint = await this.footprint();
+      const left = footprint.filter((line) => CONTAINER_TRACE.test(line));
+      if (left.length > 0) throw new Error(left.join(', '));
+      return footprint;
+    });
   }
 
   async #inside(command: readonly string[]): Promise<string> {

@@ -9,7 +9,7 @@ import { removeNamespace } from '#agent/core/linux/net/netns.ts';
 import { isAlive } from '#agent/core/linux/processes/process.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
-import { timeLimit } from '#test/support/wait-for.ts';
+import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 const DAEMON = join(import.meta.dirname, '../../../support/engine/engine-daemon.ts');
 
@@ -78,7 +78,7 @@ test('engine restart: an exit in the meantime is recorded with its code and time
     const init = lab.engine.containers.find(id).run.init;
     await lab.engine[Symbol.asyncDispose]();
     writeFileSync(flag, '');
-    while (init && isAlive(init)) await new Promise((resolve) => setImmediate(resolve));
+    await waitFor('the end of the container', () => !(init && isAlive(init)));
     const engine = await lab.openEngine();
     const exit = await engine.containers.wait(id, 'not-running');
     t.is(exit.exitCode, 9);
@@ -95,7 +95,7 @@ test('engine restart: a container whose conmon was killed is ended with code 137
     const { init, conmon } = lab.engine.containers.find(id).run;
     await lab.engine[Symbol.asyncDispose]();
     process.kill(conmon?.pid as number, 'SIGKILL');
-    while (conmon && isAlive(conmon)) await new Promise((resolve) => setImmediate(resolve));
+    await waitFor('the end of conmon', () => !(conmon && isAlive(conmon)));
     const engine = await lab.openEngine();
     t.is((await engine.containers.wait(id, 'not-running')).exitCode, 137);
     t.false(init !== undefined && isAlive(init));

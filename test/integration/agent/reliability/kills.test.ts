@@ -8,7 +8,6 @@ import { runCommand } from '#deploy/local/run.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
 import { SmallRegistry } from '#test/support/servers/small-registry.ts';
-import { waitFor } from '#test/support/wait-for.ts';
 import { IMAGE, imageRoot, importImage } from '../../../bench/engines/image.ts';
 import { runBuilds, runContainers, runPulls, type WorkloadInputs } from './workloads.ts';
 
@@ -31,17 +30,14 @@ test("daemon killed at a random moment: the next one knows each container's stat
   await importImage(daemon.client, root);
   const shared = { client: daemon.client, reference: registry.reference, context: await buildContext() };
   await once(shared);
-  const before = await atRest(daemon);
+  const before = await daemon.idleFootprint();
   for (let seed = SEED; seed < SEED + KILLS; seed++) {
     await workAndKill(t, daemon, shared, seed);
     await daemon.start(signal);
     await checkTruth(t, daemon.client, seed);
     t.log(`killed, SHOAL_TEST_SEED=${seed}`);
     await clearAway(daemon.client);
-    await waitFor(
-      `nothing left, SHOAL_TEST_SEED=${seed}`,
-      async () => (await atRest(daemon)) === before,
-    ).catch(async () => t.is(await atRest(daemon), before, `SHOAL_TEST_SEED=${seed}`));
+    t.deepEqual(await daemon.idleFootprint(), before, `SHOAL_TEST_SEED=${seed}`);
   }
 });
 
@@ -117,17 +113,6 @@ async function clearAway(client: EngineClient): Promise<void> {
   for (const id of await idsOf(client))
     await client.call('DELETE', `/containers/${id}`, { query: { force: '1', v: '1' } });
   await client.call('POST', '/volumes/prune');
-}
-
-/** Returns the daemon's resource footprint when it no longer changes. */
-async function atRest(daemon: LoneDaemon): Promise<string> {
-  let last = '';
-  return await waitFor('a daemon at rest', async () => {
-    const now = (await daemon.footprint()).join('\n');
-    const same = now === last;
-    last = now;
-    return same && now;
-  });
 }
 
 async function buildContext(): Promise<Uint8Array> {

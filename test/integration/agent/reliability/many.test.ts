@@ -1,6 +1,5 @@
 import test from 'ava';
 import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
-import { waitFor } from '#test/support/wait-for.ts';
 import { Containers } from '../../../bench/engines/containers.ts';
 import { imageRoot, importImage } from '../../../bench/engines/image.ts';
 
@@ -21,26 +20,13 @@ test('many containers at once: repeated starts and removals leave nothing behind
     const containers = new Containers(daemon.socket, signal);
     await containers.startOne();
     await containers.removeAll();
-    const before = await settled(daemon);
+    const before = await daemon.idleFootprint();
     for (let time = 0; time < TIMES; time++) {
       t.is(new Set(await containers.start(AT_ONCE)).size, AT_ONCE);
       await containers.removeAll();
-      await waitFor('nothing of them is left', async () => {
-        return (await daemon.footprint()).join('\n') === before;
-      }).catch(async () => t.is((await daemon.footprint()).join('\n'), before));
+      t.deepEqual(await daemon.idleFootprint(), before);
     }
   } finally {
     await daemon.down();
   }
 });
-
-/** Returns the daemon's resource footprint when it no longer changes. */
-async function settled(daemon: LoneDaemon): Promise<string> {
-  let last = '';
-  return await waitFor('a daemon at rest', async () => {
-    const now = (await daemon.footprint()).join('\n');
-    const same = now === last;
-    last = now;
-    return same && now;
-  });
-}

@@ -12,6 +12,7 @@ import { systemRandom } from '#proto/base/random.ts';
 import { issuedAtMs } from '#proto/rpc/certificates.ts';
 import type { RootCa } from '#proto/types/objects.ts';
 import type { NodeRole } from '#proto/types/states.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 import { type TestCa, testCa } from '../../../support/certificates.ts';
 import { settlePromises, VirtualClock } from '../../../support/virtual-clock.ts';
 
@@ -145,7 +146,7 @@ test('renewal: a role that changes during a request is requested again', async (
   await using at = await scene(0.5);
   at.role = 'manager';
   at.renewal.follow({ role: 'manager' });
-  while (at.requestedAtMs.length === 0) await settlePromises();
+  await repeatUntil(() => at.requestedAtMs.length > 0, settlePromises);
   // The certificate has the role manager, but the node becomes a worker again before it arrives.
   at.renewal.follow({ role: 'worker' });
   await changed(at.identity);
@@ -165,7 +166,7 @@ test('renewal: without an answer, repeated at growing intervals while the old ce
   at.clock.waits.length = 0;
   at.renewal.renewNow();
   for (let tries = 1; tries <= 12; tries++) {
-    while (at.clock.waits.length < tries) await settlePromises();
+    await repeatUntil(() => at.clock.waits.length >= tries, settlePromises);
     await at.clock.advance(at.clock.waits.at(-1) as number);
   }
   const waits = at.clock.waits.slice(0, 12);
@@ -174,7 +175,7 @@ test('renewal: without an answer, repeated at growing intervals while the old ce
   t.is(waits[11], 0.75 * HOUR_MS);
   t.deepEqual(at.identity.current(), before);
   // A request during the last attempt would rightly cause another renewal.
-  while (at.clock.waits.length < 13) await settlePromises();
+  await repeatUntil(() => at.clock.waits.length >= 13, settlePromises);
   const renewed = changed(at.identity);
   at.role = 'worker';
   at.renewal.renewNow();
@@ -205,7 +206,7 @@ test('another root: a certificate of it is requested at a random moment of the g
 test('a certificate that has expired while the node was off is renewed at once', async (t) => {
   await using at = await scene(1);
   await at.clock.advance(2 * LIFETIME_MS);
-  while (at.requestedAtMs.length === 0) await settlePromises();
+  await repeatUntil(() => at.requestedAtMs.length > 0, settlePromises);
   t.is(at.requestedAtMs.length, 1);
 });
 

@@ -13,6 +13,7 @@ import type { CallOpts, Client, RpcDialer } from '#proto/rpc/types.ts';
 import { type AssignmentDiff, NO_CHANGES, type NodeAssignments } from '#proto/types/assignments.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 import { descriptionOf } from '../../../support/store-changes.ts';
 import { settlePromises, VirtualClock } from '../../../support/virtual-clock.ts';
 
@@ -150,7 +151,10 @@ export async function scene(opts: SceneOpts = {}): Promise<Scene> {
     assigned,
     updates,
     async line() {
-      while (lines.length === 0 || lines.at(-1)?.ended) await clock.advance(50);
+      await repeatUntil(
+        () => lines.length > 0 && !lines.at(-1)?.ended,
+        () => clock.advance(50),
+      );
       await settlePromises();
       return lines.at(-1) as Line;
     },

@@ -3,6 +3,7 @@ import { keepRoot } from '#manager/leader/root-keeper.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { nullLog } from '#proto/base/log.ts';
 import type { Cluster } from '#proto/types/objects.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 import { openTestStoreWith, type TestStore } from '../../../support/local-log.ts';
 import { settlePromises } from '../../../support/virtual-clock.ts';
 import { clusterRow, nodeRow } from './rows.ts';
@@ -25,10 +26,10 @@ function reported(issuer: string, ...trusted: string[]): Change {
 async function lead({ store, clock }: TestStore, until: (row: Cluster) => boolean): Promise<void> {
   const term = new AbortController();
   const done = keepRoot({ store, clock, log: nullLog }, term.signal);
-  while (!until(store.view().cluster as Cluster)) {
-    await clock.advance(100);
-    await settlePromises();
-  }
+  await repeatUntil(
+    () => until(store.view().cluster as Cluster),
+    () => clock.advance(100).then(settlePromises),
+  );
   term.abort(new Error('another manager leads'));
   await done;
 }

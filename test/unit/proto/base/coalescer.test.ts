@@ -1,5 +1,7 @@
 import test from 'ava';
 import { Coalescer } from '#proto/base/coalescer.ts';
+import { settlePromises } from '#test/support/virtual-clock.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 
 test('coalescer: calls during a run share one next run, which starts after them', async (t) => {
   const finish: (() => void)[] = [];
@@ -16,7 +18,7 @@ test('coalescer: calls during a run share one next run, which starts after them'
   t.is(runs, 1);
   finish[0]?.();
   t.is(await first, 1);
-  while (finish.length < 2) await Promise.resolve();
+  await repeatUntil(() => finish.length >= 2, settlePromises);
   finish[1]?.();
   t.deepEqual(await Promise.all(later), [2, 2, 2]);
   t.is(runs, 2);

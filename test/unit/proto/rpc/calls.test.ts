@@ -7,6 +7,7 @@ import { nullLog } from '#proto/base/log.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { CallInfo, Client, Implementation, RpcServer } from '#proto/rpc/types.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 import { type TestNode, testCa } from '../../../support/certificates.ts';
 
 const standby = async () => ({});
@@ -328,7 +329,10 @@ test('timeout: the call fails with DEADLINE_EXCEEDED and ends on the server', as
     return {};
   };
   net.server.add('Control', 'manager', controlOf(waits));
-  while (!started) await fails(t, net.control.call({}, { timeoutMs: 50 }), 'DEADLINE_EXCEEDED');
+  await repeatUntil(
+    () => started,
+    () => fails(t, net.control.call({}, { timeoutMs: 50 }), 'DEADLINE_EXCEEDED'),
+  );
   await ended.promise;
 });
 

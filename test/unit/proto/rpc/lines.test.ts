@@ -6,6 +6,7 @@ import { HeldIdentity } from '#proto/rpc/identity.ts';
 import type { Line } from '#proto/rpc/line.ts';
 import { listenLines, peerLineDialer } from '#proto/rpc/lines.ts';
 import type { IdentitySource } from '#proto/rpc/types.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 import { type TestCa, type TestNode, testCa } from '../../../support/certificates.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
 
@@ -29,7 +30,7 @@ class Heard {
   };
 
   async until(condition: () => boolean): Promise<void> {
-    while (!condition()) await this.#changed.promise;
+    await repeatUntil(condition, () => this.#changed.promise);
   }
 
   #tell(): void {
@@ -83,7 +84,10 @@ async function wire(
 async function talk(net: Wire, heard = new Heard()) {
   const line = await net.dial(manager.identity, heard);
   line.send(Buffer.from('hello'));
-  while (net.arrived.length === 0 || net.arrived[0]?.heard.frames.length === 0) await systemClock.sleep(1);
+  await repeatUntil(
+    () => (net.arrived[0]?.heard.frames.length ?? 0) > 0,
+    () => systemClock.sleep(1),
+  );
   return { line, heard, there: net.arrived[0] as Wire['arrived'][number] };
 }
 
@@ -160,7 +164,10 @@ test('line: a closed line leaves no listener on its signal', async (t) => {
   await ended.ended.promise;
   await using workers = await wire(worker);
   await t.throwsAsync(workers.dial(manager.identity, refused, stop.signal));
-  while (getEventListeners(stop.signal, 'abort').length > 0) await systemClock.sleep(1);
+  await repeatUntil(
+    () => getEventListeners(stop.signal, 'abort').length === 0,
+    () => systemClock.sleep(1),
+  );
   t.pass();
 });
 
@@ -184,7 +191,10 @@ test('line: an exception in the frame handler closes it', async (t) => {
   };
   const modules = { identity: manager.identity, clock: systemClock };
   await peerLineDialer(modules).dial(net.addr, 'manager', events, never);
-  while (net.arrived.length === 0) await systemClock.sleep(1);
+  await repeatUntil(
+    () => net.arrived.length > 0,
+    () => systemClock.sleep(1),
+  );
   net.arrived[0]?.line.send(Buffer.from('x'));
   t.is((await heard.ended.promise)?.message, 'not for me');
 });
@@ -206,7 +216,10 @@ test('line: closed after its peer was silent for too long', async (t) => {
   const modules = { identity: manager.identity, clock: { timer: () => () => undefined } };
   const heard = new Heard();
   await peerLineDialer(modules).dial(net.addr, 'manager', heard.events, never);
-  while (net.arrived.length === 0) await systemClock.sleep(1);
+  await repeatUntil(
+    () => net.arrived.length > 0,
+    () => systemClock.sleep(1),
+  );
   await clock.advance(60_000);
   const error = await net.arrived[0]?.heard.ended.promise;
   t.is(error?.message, 'connection timed out: no data received');

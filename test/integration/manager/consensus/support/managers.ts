@@ -8,6 +8,7 @@ import type { Leadership, Member } from '#manager/consensus/consensus.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import { type TestCa, type TestNode, testCa } from '#test/support/certificates.ts';
 import { freePort } from '#test/support/free-port.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 import type { Command } from './manager-process.ts';
 
 /** One manager. Its name, state directory and certificate stay the same across restarts of its process. */
@@ -80,10 +81,10 @@ export class ManagerProcess {
 
   /** Waits until a report of the process fulfils a condition. */
   async until(condition: () => boolean): Promise<void> {
-    while (!condition()) {
+    await repeatUntil(condition, () => {
       if (this.failure !== undefined) throw new Error(this.failure);
-      await this.#changed.promise;
-    }
+      return this.#changed.promise;
+    });
   }
 
   #read(line: string): void {

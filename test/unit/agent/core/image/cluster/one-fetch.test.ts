@@ -7,6 +7,7 @@ import { type ContentSource, clusterFirstSource } from '#agent/core/image/transf
 import { ShoalError } from '#proto/base/errors.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { Client } from '#proto/rpc/types.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 import { settlePromises, VirtualClock } from '../../../../../support/virtual-clock.ts';
 
 const LAYERS = ['base', 'middle', 'top'].map((name) => sha256Of(name));
@@ -134,7 +135,10 @@ class Cluster {
     const done = Promise.all(all).finally(() => {
       isDone = true;
     });
-    while (!isDone) await this.virtualClock.advance(100);
+    await repeatUntil(
+      () => isDone,
+      () => this.virtualClock.advance(100),
+    );
     return await done;
   }
 
@@ -213,7 +217,7 @@ test('fetch lease: a node whose registry stops sending does not delay the others
   });
   const running = cluster.rollOut();
   const others = (): Node[] => [...cluster.nodes.values()].filter((node) => node !== stalled);
-  while (!others().every(isWhole)) await settlePromises();
+  await repeatUntil(() => others().every(isWhole), settlePromises);
   t.truthy(stalled);
   goesOn.resolve();
   await running;

@@ -5,6 +5,7 @@ import { FetchLeases } from '#agent/core/image/cluster/fetch-leases.ts';
 import { sha256Of } from '#agent/core/image/digest.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { Client, RpcDialer } from '#proto/rpc/types.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
 import { VirtualClock } from '../../../../../support/virtual-clock.ts';
 
 const LAYERS = ['base', 'middle', 'top'].map((name) => sha256Of(name));
@@ -109,7 +110,10 @@ class Cluster {
     const done = Promise.all(others.map((node) => this.#pull(node))).finally(() => {
       isDone = true;
     });
-    while (!isDone) await this.virtualClock.advance(PIECE_MS * 10);
+    await repeatUntil(
+      () => isDone,
+      () => this.virtualClock.advance(PIECE_MS * 10),
+    );
     await done;
     return this.virtualClock.monotonicMs() - startedAtMs;
   }
