@@ -1,6 +1,8 @@
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import type { Relation } from '#proto/types/settings/value-types.ts';
 import type {
   ContainerSpec,
   GenericResource,
@@ -12,7 +14,6 @@ import type {
 import type { Need } from '#proto/types/version.ts';
 import { type Constraint, parseConstraints } from './constraints.ts';
 import type { Neighbour } from './neighbours.ts';
-import { fillsNodes, prefersIdleNodes, type Relation, relationsOf } from './placement-labels.ts';
 
 /** The requirements of a task for its node, the same for all tasks of a revision. */
 export interface Demand {
@@ -62,6 +63,9 @@ const GENERIC = 'generic/';
 /** Returns what a revision requires of a node. Throws INVALID_ARGUMENT for invalid constraints. */
 export function demandOf(revision: Revision): Demand {
   const { placement, container } = revision.task;
+  const { strategy, placementLoad, placeWith, placeApartFrom } = settingsOf({
+    labels: revision.serviceLabels,
+  });
   return {
     serviceId: revision.serviceId,
     specVersion: revision.specVersion,
@@ -71,9 +75,9 @@ export function demandOf(revision: Revision): Demand {
     hostPorts: hostPortsOf(revision.ports),
     maxReplicas: placement?.maxReplicas ?? 0,
     preferences: placement?.preferences ?? [],
-    binpack: fillsNodes(revision.serviceLabels),
-    idleFirst: prefersIdleNodes(revision.serviceLabels),
-    relations: relationsOf(revision.serviceLabels),
+    binpack: strategy === 'binpack',
+    idleFirst: placementLoad === 'measured',
+    relations: placeWith?.concat(placeApartFrom ?? []) ?? placeApartFrom,
     clusterVolumes: hasClusterVolume(container),
   };
 }

@@ -1,9 +1,9 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
+import type { Relation } from '#proto/types/settings/value-types.ts';
 import { type ByName, findByNames } from '#proto/types/stacks.ts';
 import { labelOf } from './comparisons.ts';
 import type { Demand } from './demand.ts';
-import type { Relation } from './placement-labels.ts';
 
 /** A requirement for the node of a task: another service must run there, or must not. */
 export interface Neighbour {

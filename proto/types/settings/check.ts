@@ -3,7 +3,7 @@ import { editDistance } from '../../base/text.ts';
 import type { LabelMap, ServiceSpec } from '../specs.ts';
 import { INTERNAL_PREFIXES, type LabelledKind, SETTINGS } from './table.ts';
 
-/** Warnings about labels that `docker info` shows of the swarm, and of volumes. */
+/** Warnings about labels in one reply. Finding the nearest name takes about a millisecond for each. */
 export const LABEL_WARNINGS_MAX = 20;
 /** The time for comparing two names grows with their length, and no known name is longer. */
 const COMPARED_CHARS_MAX = 64;
@@ -20,16 +20,23 @@ export function checkSettings(kind: LabelledKind, labels: LabelMap = {}, stored:
 export function labelWarnings(kind: LabelledKind, labels: LabelMap | null = null): string[] {
   const internal = INTERNAL_PREFIXES[kind];
   return Object.entries(labels ?? {})
+    .values()
     .filter(([name]) => /^shoal\./i.test(name) && !(internal && name.startsWith(internal)))
-    .flatMap(([name, value]) => nameProblem(kind, name) ?? valueProblem(kind, name, value) ?? []);
+    .map(([name, value]) => nameProblem(kind, name) ?? valueProblem(kind, name, value))
+    .filter((problem) => problem !== undefined)
+    .take(LABEL_WARNINGS_MAX)
+    .toArray();
 }
 
 /** Returns the warnings about the labels of a service, of its containers and of its volumes. */
 export function serviceLabelWarnings({ labels, task: { container } }: ServiceSpec): string[] {
+  const ofVolumes = (container.mounts ?? [])
+    .values()
+    .flatMap(({ volume }) => labelWarnings('volume', volume?.labels));
   return [
     ...labelWarnings('service', labels),
     ...labelWarnings('container', container.labels),
-    ...(container.mounts ?? []).flatMap(({ volume }) => labelWarnings('volume', volume?.labels)),
+    ...ofVolumes.take(LABEL_WARNINGS_MAX),
   ];
 }
 
@@ -49,12 +56,13 @@ function valueProblem(kind: LabelledKind, name: string, value: string): string |
   return `invalid label ${name}=${value}: expected ${type.expected}`;
 }
 
-/** Leading words of a known name may be missing: `shoal.canary` is nearest to `shoal.update.canary`. */
+/** Also compares endings and single words of known names: `shoal.canary` is nearest to `shoal.update.canary`. */
 function nearestSetting(name: string): (typeof SETTINGS)[number] {
   const typed = name.slice('shoal.'.length, COMPARED_CHARS_MAX).toLowerCase();
   const ranked = SETTINGS.map((setting) => {
     const endings = setting.label.split('.').map((_word, at, words) => words.slice(at).join('.'));
-    return { setting, distance: Math.min(...endings.map((ending) => editDistance(typed, ending))) };
+    const forms = [...endings.slice(1), ...setting.label.split(/[.-]/)];
+    return { setting, distance: Math.min(...forms.map((form) => editDistance(typed, form))) };
   });
   return ranked.reduce((best, next) => (next.distance < best.distance ? next : best)).setting;
 }

@@ -1,0 +1,171 @@
+import test from 'ava';
+import { checkServiceLabels } from '#manager/control/service-labels.ts';
+import { autoscalingOf } from '#manager/orchestrator/autoscale/settings.ts';
+import { scheduleOf } from '#manager/orchestrator/schedules/settings.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { serviceSpec } from '#proto/convert/service.ts';
+import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
+import { nodeSettingsOf, settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { SETTINGS } from '#proto/types/settings/table.ts';
+import { duration } from '#proto/types/settings/value-types.ts';
+import type { ServiceMode, ServiceSpec } from '#proto/types/specs.ts';
+import { isOlder, SHOAL_VERSION } from '#proto/types/version.ts';
+import fc from '#test/support/fast-check.ts';
+
+const READERS = { service: settingsOf, node: nodeSettingsOf, swarm: swarmSettingsOf };
+
+test('table: names are unique, defaults are valid, and required labels and releases exist', (t) => {
+  const labels = SETTINGS.map(({ label }) => label);
+  t.is(new Set(labels).size, labels.length);
+  for (const { label, type, fallback, needs = label, since } of SETTINGS) {
+    t.true(fallback === undefined || type.parse(fallback) !== undefined, label);
+    t.true(labels.includes(needs), label);
+    t.false(isOlder(SHOAL_VERSION, since), label);
+  }
+});
+
+test('settingsOf: parses the labels of a spec once', (t) => {
+  const spec = { labels: { 'shoal.depends-on': 'db:healthy', 'com.docker.stack.namespace': 'shop' } };
+  t.deepEqual(settingsOf(spec).dependsOn, [
+    { service: 'db', fullNames: ['shop_db', 'db'], condition: 'healthy' },
+  ]);
+  t.is(settingsOf({ ...spec }), settingsOf(spec));
+});
+
+test('spare-manager: booleans, durations and seconds', (t) => {
+  const cases: [number | false, string[]][] = [
+    [false, ['false', 'False', 'no', 'off', '0', '0s', 'soon', '-5', '-1m', 'Infinity']],
+    [300_000, ['true', 'True', 'yes', 'on', '', '5m', '300']],
+    [600_000, ['10m', '600']],
+    [30_000, ['1', '5', '10s']],
+  ];
+  for (const [expected, values] of cases)
+    for (const value of values)
+      t.is(nodeSettingsOf({ labels: { 'shoal.spare-manager': value } }).spareAfterMs, expected, value);
+});
+
+test('booleans: a word that release 0.3.0 does not know needs release 0.4.0', (t) => {
+  const read = (value: string): unknown[] => {
+    const labels = { 'shoal.schedule': '@daily', 'shoal.schedule.suspend': value };
+    const spec: ServiceSpec = {
+      name: 'job',
+      labels,
+      mode: { kind: 'global-job' },
+      task: { container: { image: 'job' } },
+    };
+    return [settingsOf(spec).suspended, serviceSpec.needOf?.(spec)?.release];
+  };
+  t.deepEqual(['true', 'false', 'yes', '0'].map(read), [
+    [true, '0.3.0'],
+    [false, '0.3.0'],
+    [true, '0.4.0'],
+    [false, '0.4.0'],
+  ]);
+});
+
+test('warnings: an unknown label gets the nearest known name', (t) => {
+  for (const [name, nearest] of Object.entries({
+    'shoal.depends_on': 'shoal.depends-on',
+    'shoal.schedul': 'shoal.schedule',
+    'shoal.autoscaling.max': 'shoal.autoscale.max',
+    'shoal.canary': 'shoal.update.canary',
+    'shoal.updates.canary': 'shoal.update.canary',
+    'Shoal.Schedule': 'shoal.schedule',
+  }))
+    t.deepEqual(labelWarnings('service', { [name]: '1' }), [
+      `unknown service label ${name}: the nearest known name is ${nearest}`,
+    ]);
+});
+
+test('warnings: a label on the wrong object names the right one', (t) => {
+  t.deepEqual(labelWarnings('engine', { 'shoal.spare-manager': 'true', 'shoal.worker-image': 'warn' }), [
+    'engine label shoal.spare-manager has no effect: it must be a label of the node',
+    'unknown engine label shoal.worker-image: the nearest known name is shoal.worker-images, a label of the swarm',
+  ]);
+});
+
+test('warnings: none for valid settings, conditions and labels of others', (t) => {
+  t.deepEqual(labelWarnings('service', { 'shoal.depends-on': 'db', shoal: '', 'org.shoal.x': '' }), []);
+  t.deepEqual(labelWarnings('engine', { 'shoal.condition.DiskFull': 'the disk is full' }), []);
+});
+
+test('warnings: their number is limited', (t) => {
+  const labels = Object.fromEntries(Array.from({ length: 10_000 }, (_, at) => [`shoal.x${at}`, '']));
+  t.is(labelWarnings('volume', labels).length, LABEL_WARNINGS_MAX);
+});
+
+test('warnings: a name that lacks one letter leads to its setting', (t) => {
+  fc.assert(
+    fc.property(fc.constantFrom(...SETTINGS), fc.nat(), ({ kind, label }, number) => {
+      const at = 'shoal.'.length + (number % (label.length - 'shoal.'.length));
+      const [warning = ''] = labelWarnings(kind, { [label.slice(0, at) + label.slice(at + 1)]: '' });
+      t.true(warning.endsWith(`is ${label}`), warning);
+    }),
+  );
+});
+
+test('durations: a value is accepted exactly within its limits', (t) => {
+  const { parse } = duration('1s', '1h', '5m');
+  fc.assert(
+    fc.property(fc.nat(70), fc.nat(70), (minutes, seconds) => {
+      const ms = (minutes * 60 + seconds) * 1_000;
+      t.is(parse(`${minutes}m${seconds}s`), ms >= 1_000 && ms <= 3_600_000 ? ms : undefined);
+    }),
+  );
+});
+
+const WORDS = '0 1 5 70 1e9 . - % /s s m h , : @ * db healthy node.labels.a true no UTC @daily auto v2'.split(
+  ' ',
+);
+const texts = fc.oneof(
+  { weight: 5, arbitrary: fc.string({ unit: fc.constantFrom(...WORDS, ' '), maxLength: 3 }) },
+  { weight: 1, arbitrary: fc.string({ unit: 'binary' }) },
+);
+
+test('any stored value: it is read, or has a warning and reads as the default', (t) => {
+  fc.assert(
+    fc.property(texts, (text) => {
+      for (const { kind, label } of SETTINGS) {
+        const read = READERS[kind as keyof typeof READERS];
+        const labels = { [label]: text };
+        const values = read({ labels });
+        if (labelWarnings(kind, labels).length > 0)
+          t.deepEqual(values, { ...read({}), invalidLabels: [label] });
+        else t.deepEqual(values.invalidLabels, []);
+        t.false(
+          Object.values(values).some(
+            (value) => typeof value === 'number' && !(value >= 0 && value < Infinity),
+          ),
+        );
+      }
+    }),
+    { numRuns: 150 },
+  );
+});
+
+const MODES: ServiceMode[] = [{ kind: 'replicated', replicas: 1 }, { kind: 'global-job' }];
+const VALID = [
+  { 'shoal.autoscale.max': '9', 'shoal.autoscale.connections': '5/s' },
+  { 'shoal.schedule': '@daily' },
+];
+
+test('any labels of a service: controllers can read them, and accepted ones take effect', (t) => {
+  const changes = fc.dictionary(fc.constantFrom(...SETTINGS.map(({ label }) => label)), texts, {
+    maxKeys: 2,
+  });
+  fc.assert(
+    fc.property(fc.constantFrom(...MODES), fc.constantFrom(...VALID), changes, (mode, valid, changed) => {
+      const labels = { ...valid, ...changed };
+      const spec: ServiceSpec = { name: 'web', mode, labels, task: { container: { image: 'nginx' } } };
+      const effect = mode.kind === 'replicated' ? autoscalingOf(spec) : scheduleOf(spec);
+      try {
+        checkServiceLabels(spec);
+      } catch (error) {
+        t.true(error instanceof ShoalError, String(error));
+        return;
+      }
+      t.truthy(effect);
+    }),
+    { numRuns: 1_000 },
+  );
+});
