@@ -24,12 +24,10 @@ export interface NamespaceFailure {
 export interface ApplyOpts {
   readonly names: Pick<InstanceNames, 'leavingGroup' | 'table'>;
   readonly netnsDir: string;
-  /** The causes that failed in the last change. If two parts of a table exclude each other, theirs gives way. */
+  /** The causes that failed in the last change. If the kernel refuses two fragments together, theirs is left out. */
   readonly suspects: ReadonlySet<string>;
 }
 
-/** A longer nftables transaction is loaded by a separate `nft` instead of the running one. */
-const LINE_CHARS_MAX = 64 * 1024;
 /** Errors which show that the object to delete does not exist. */
 const GONE = new Set(['ENODEV', 'ESRCH', 'ENOENT', 'EADDRNOTAVAIL']);
 const EXISTS = 'EEXIST';
@@ -86,7 +84,7 @@ class Application {
 
   async run(): Promise<NamespaceFailure[]> {
     const entries = [...this.#change.namespaces];
-    for (const [id, wanted] of entries) await this.#createNamespace(id, wanted);
+    for (const [id, wanted] of entries) this.#createNamespace(id, wanted);
     await Promise.all(entries.map(([id, wanted]) => this.#deleteItems(id, wanted.remade)));
     const batches = this.#batches();
     // The node's batch creates links in the namespaces of containers, whose own batches then configure them.
@@ -94,16 +92,16 @@ class Application {
     batches.delete(NODE_NAMESPACE);
     await Promise.all([...batches].map(([id, batch]) => this.#runBatch(id, batch)));
     await Promise.all(entries.map(([id, wanted]) => this.#changeNamespace(id, wanted)));
-    for (const id of this.#change.remove) await this.#removeNamespace(id);
+    for (const id of this.#change.remove) this.#removeNamespace(id);
     return this.#failures;
   }
 
-  async #createNamespace(id: NamespaceId, wanted: NamespaceChange): Promise<void> {
+  #createNamespace(id: NamespaceId, wanted: NamespaceChange): void {
     const path = netnsPath(this.#opts, id);
     try {
       if (wanted.fresh && path !== undefined) {
-        // Commands would still reach a lost namespace with the same file.
-        if (isLasting(id)) await this.#commands.release(path);
+        // An open socket would still reach the lost namespace that had this file.
+        if (isLasting(id)) this.#commands.release(path);
         this.#machine.removeNamespace(path);
         this.#machine.createNamespace(path);
       }
@@ -248,10 +246,7 @@ class Application {
       return await this.#commands.changeChains(netns, this.#opts.names.table, table.chains);
     }
     if (table.commands.length === 0) return undefined;
-    const line = table.commands.join('; ');
-    if (line.length > LINE_CHARS_MAX)
-      return await this.#commands.loadNft(netns, `${table.commands.join('\n')}\n`);
-    return await this.#commands.runNft(netns, line);
+    return await this.#commands.loadNft(netns, `${table.commands.join('\n')}\n`);
   }
 
   async #deleteItems(id: NamespaceId, items: readonly Item[]): Promise<void> {
@@ -265,10 +260,10 @@ class Application {
     }
   }
 
-  async #removeNamespace(id: NamespaceId): Promise<void> {
+  #removeNamespace(id: NamespaceId): void {
     const path = netnsPath(this.#opts, id) as string;
     try {
-      await this.#commands.release(path);
+      this.#commands.release(path);
       this.#machine.removeNamespace(path);
     } catch (error) {
       this.#fail(id, [], messageOf(error));

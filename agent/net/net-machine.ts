@@ -13,7 +13,6 @@ import {
   restoreSettings,
   setSettings,
 } from '../core/linux/net/netns.ts';
-import { NFT_POOL_DEFAULTS, NftPool } from '../core/linux/net/nft-pool.ts';
 import { TableChanger } from '../core/linux/net/nftables.ts';
 import { canBind, hasGlobalIpv6, openSockets, type SocketRow } from '../core/linux/net/procnet.ts';
 import type { NetlinkError } from '../core/linux/net/rtnetlink.ts';
@@ -40,16 +39,14 @@ export interface NetCommands {
   change(netns: NetnsPath, commands: readonly NetworkCommand[]): Promise<readonly (NetError | undefined)[]>;
   /** Replaces the rules of existing chains by netlink, as one transaction. Returns the error, if any. */
   changeChains(netns: NetnsPath, table: string, chains: readonly Chain[]): Promise<string | undefined>;
-  /** Runs a line of nft commands as one transaction, in an `nft` that keeps running. Returns the error, if any. */
-  runNft(netns: NetnsPath, line: string): Promise<string | undefined>;
-  /** Loads an nft script of any length as one transaction. Returns the error, if any. */
+  /** Loads an nft script as one transaction. Returns the error, if any. */
   loadNft(netns: NetnsPath, script: string): Promise<string | undefined>;
   /** Returns the error that loadNft() would return, and changes nothing. */
   checkNft(netns: NetnsPath, script: string): Promise<string | undefined>;
   /** Returns the output of a program that reads the state of the namespace. */
   query(netns: NetnsPath, argv: readonly [string, ...string[]]): Promise<string>;
-  /** Closes the socket and ends the `nft` in the namespace, which would keep the namespace alive. */
-  release(netns: NetnsPath): Promise<void>;
+  /** Closes the netlink socket in the namespace, which would keep the namespace alive. */
+  release(netns: NetnsPath): void;
 }
 
 /** The network functions of the machine. */
@@ -100,7 +97,6 @@ export interface NetMachine extends AsyncDisposable {
 
 /** Returns the network functions of the machine that this process runs on. */
 export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> }): NetMachine {
-  const nft = new NftPool(NFT_POOL_DEFAULTS, modules);
   const tables = new TableChanger();
   const home = openSync('/proc/thread-self/ns/net', 'r');
   const offered = new Map<string, string>();
@@ -109,14 +105,10 @@ export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> 
     commands: {
       change: changeWithTaps,
       changeChains: (netns, table, chains) => tables.change(netns, chainRequests(table, chains)),
-      runNft: (netns, line) => nft.run(netns, line),
-      loadNft: (netns, script) => nft.load(netns, script),
+      loadNft: (netns, script) => runNftScript(netns, script, [], modules),
       checkNft: (netns, script) => runNftScript(netns, script, ['--check'], modules),
       query: (netns, argv) => queryProgram(netns, argv, modules),
-      release: async (netns) => {
-        tables.release(netns);
-        await nft.release(netns);
-      },
+      release: (netns) => tables.release(netns),
     },
     ownNetns: `/proc/${process.pid}/fd/${home}`,
     createNamespace: (path) => createNamespace(path, offered.get(path)),
@@ -148,7 +140,6 @@ export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> 
     addresses6: ownAddresses6,
     [Symbol.asyncDispose]: async () => {
       tables[Symbol.dispose]();
-      await nft[Symbol.asyncDispose]();
       closeSync(home);
     },
   };

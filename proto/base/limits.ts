@@ -69,8 +69,8 @@ export const LIMITS = {
    */
   httpBodyBytesMax: 6 * MIB,
   /**
-   * Replicas of one service. The largest known services have some thousands. Each reconciliation checks all tasks of a
-   * service, which takes about 0.1 s for this many.
+   * Replicas of one service. The largest known services have some thousands. An update or a change of the scale reads
+   * all tasks of the service, which takes about 0.1 s for this many.
    */
   replicasPerServiceMax: 20_000,
   /** Replicas of all services together: the largest number of tasks with which the store was measured. */

@@ -40,16 +40,18 @@ export class FakeMachine implements NetMachine {
       const texts = chains.map(({ name, to }) => `${name} ${to === undefined ? '' : dnatRule(to)}`);
       return this.#do(`${nameOf(netns)} chains of ${table}: ${texts.join('; ')}`);
     },
-    runNft: async (netns: string | undefined, line: string) => {
-      await this.hold;
-      this.onNft();
-      return this.refusal(line) ?? this.#do(`${nameOf(netns)} nft: ${line}`);
+    loadNft: async (netns: string | undefined, script: string) => {
+      const isWholeTable = script.startsWith('table ');
+      if (!isWholeTable) {
+        await this.hold;
+        this.onNft();
+      }
+      const text = isWholeTable ? `load: ${script.split('\n').length} lines` : `nft: ${script.trimEnd()}`;
+      return this.refusal(script) ?? this.#do(`${nameOf(netns)} ${text}`);
     },
-    loadNft: async (netns: string | undefined, script: string) =>
-      this.refusal(script) ?? this.#do(`${nameOf(netns)} load: ${script.split('\n').length} lines`),
     checkNft: async (_netns: string | undefined, script: string) => this.refusal(script),
     query: async () => '[]',
-    release: async (netns: string | undefined) => void this.said.push(`${nameOf(netns)} release`),
+    release: (netns: string | undefined) => void this.said.push(`${nameOf(netns)} release`),
   };
 
   createNamespace(path: string): void {

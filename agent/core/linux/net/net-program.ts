@@ -6,7 +6,7 @@ import { inNetworkNamespace, inNewNetworkNamespace } from '../sys.ts';
 /** Loading the whole table of a large cluster takes several seconds. */
 const RUN_MS_MAX = 60_000;
 /** A program that prints more errors than this is faulty and is killed. */
-export const STDERR_BYTES_MAX = 1 << 20;
+const STDERR_BYTES_MAX = 1 << 20;
 const STDOUT_BYTES_MAX = 64 << 20;
 const ENVIRONMENT = {
   PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
@@ -18,13 +18,8 @@ export const NEW_NAMESPACE = Symbol('new network namespace');
 type Place = string | undefined | typeof NEW_NAMESPACE;
 
 /** Starts a program in a network namespace, by default in the daemon's own. */
-export function spawnIn(
-  netns: Place,
-  program: string,
-  args: readonly string[],
-  stdio: readonly ('pipe' | 'ignore')[],
-): ChildProcess {
-  const start = (): ChildProcess => spawn(program, args, { stdio: [...stdio], env: ENVIRONMENT, cwd: '/' });
+function spawnIn(netns: Place, program: string, args: readonly string[]): ChildProcess {
+  const start = (): ChildProcess => spawn(program, args, { env: ENVIRONMENT, cwd: '/' });
   if (netns === NEW_NAMESPACE) return inNewNetworkNamespace(start);
   return netns === undefined ? start() : inNetworkNamespace(netns, start);
 }
@@ -46,7 +41,7 @@ export async function runProgram(
   modules: { readonly clock: Pick<Clock, 'timer'> },
 ): Promise<ProgramResult> {
   const [program, ...args] = argv;
-  const child = spawnIn(netns, program, args, ['pipe', 'pipe', 'pipe']);
+  const child = spawnIn(netns, program, args);
   const cancel = modules.clock.timer(RUN_MS_MAX, () => child.kill('SIGKILL'));
   try {
     const stdout = collect(child.stdout, STDOUT_BYTES_MAX, child);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { deleteFlows, forgetFlows, parseFlows } from '#agent/core/linux/net/conntrack.ts';
-import { queryProgram } from '#agent/core/linux/net/net-program.ts';
+import { queryProgram, runNftScript } from '#agent/core/linux/net/net-program.ts';
 import { readConnections } from '#agent/core/linux/net/net-stats.ts';
 import {
   createNamespace,
@@ -15,16 +15,14 @@ import {
   removeNamespace,
   setSettings,
 } from '#agent/core/linux/net/netns.ts';
-import { NFT_POOL_DEFAULTS, NftPool, type NftPoolOpts } from '#agent/core/linux/net/nft-pool.ts';
 import { canBind, openSockets } from '#agent/core/linux/net/procnet.ts';
 import { changeNetwork } from '#agent/core/linux/net/rtnetlink.ts';
 import { inNetworkNamespace } from '#agent/core/linux/sys.ts';
 import { netlinkRequest } from '#agent/net/netlink/requests.ts';
 import { setLink } from '#agent/net/plan/items.ts';
 import { systemClock } from '#proto/base/clock.ts';
-import { VirtualClock } from '#test/support/virtual-clock.ts';
 
-/* Network namespaces, and the `nft` processes that change their tables, on the real kernel. */
+/* Network namespaces, their nftables and their connection tracking, on the real kernel. */
 
 interface Place extends AsyncDisposable {
   readonly netns: string;
@@ -48,67 +46,15 @@ function place(): Place {
 
 const modules = { clock: systemClock };
 
-function poolOf(
-  clock: Pick<typeof systemClock, 'timer'> = systemClock,
-  opts: Partial<NftPoolOpts> = {},
-): NftPool {
-  return new NftPool({ ...NFT_POOL_DEFAULTS, answerMsMax: 60_000, ...opts }, { clock });
-}
-
-test('nft: each line is one transaction, which is applied completely or not at all', async (t) => {
+test('nft: a script is one transaction, which is applied completely or not at all', async (t) => {
   await using at = place();
-  await using pool = poolOf();
-  t.is(await pool.run(at.netns, 'add table ip here; add set ip here s { type ipv4_addr; }'), undefined);
-  const failing = 'add element ip here s { 10.0.0.1 }; add rule ip here nochain accept';
-  t.regex((await pool.run(at.netns, failing)) as string, /No such file or directory/);
-  t.is(await pool.run(at.netns, 'add element ip here s { 10.0.0.2 }'), undefined);
+  const run = (...lines: string[]) => runNftScript(at.netns, `${lines.join('\n')}\n`, [], modules);
+  t.is(await run('add table ip here', 'add set ip here s { type ipv4_addr; }'), undefined);
+  const error = await run('add element ip here s { 10.0.0.1 }', 'add rule ip here nochain accept');
+  t.regex(error ?? '', /No such file or directory/);
+  t.is(await run('add element ip here s { 10.0.0.2 }'), undefined);
   const list = await queryProgram(at.netns, ['nft', 'list', 'ruleset'], modules);
   t.true(list.includes('10.0.0.2') && !list.includes('10.0.0.1'));
-  t.is(await pool.load(at.netns, 'add element ip here s { 10.0.0.3 }\n'), undefined);
-  t.regex((await pool.load(at.netns, 'add element ip here nothing { 10.0.0.3 }\n')) as string, /No such/);
-});
-
-test('nft: a process that ends fails its request, and the next request starts a new process', async (t) => {
-  await using at = place();
-  await using pool = poolOf();
-  await t.throwsAsync(pool.run(at.netns, 'quit'), { code: 'UNAVAILABLE' } as object);
-  t.is(await pool.run(at.netns, 'add table ip here'), undefined);
-});
-
-test('nft: the process ends when it is idle or released, and the namespace is empty', async (t) => {
-  await using at = place();
-  const clock = new VirtualClock();
-  await using pool = poolOf(clock);
-  await pool.run(at.netns, 'add table ip here');
-  await clock.advance(NFT_POOL_DEFAULTS.idleMs);
-  t.is(await pool.run(at.netns, 'add table ip here'), undefined);
-  await pool.release(at.netns);
-  t.deepEqual(processesIn(at.netns), []);
-});
-
-/** Returns the processes in a namespace. */
-function processesIn(netns: string): string[] {
-  const inode = execFileSync('stat', ['-L', '-c', '%i', netns]).toString().trim();
-  const all = execFileSync('lsns', ['-t', 'net', '-n', '-o', 'NS,PID']).toString().trim().split('\n');
-  return all.filter((line) => line.trim().startsWith(`${inode} `) && !line.trim().endsWith(' 0'));
-}
-
-test('nft: requests beyond the limit of waiting ones are refused', async (t) => {
-  await using at = place();
-  await using pool = poolOf(systemClock, { waitingMax: 1 });
-  const first = pool.run(at.netns, 'add table ip here');
-  const second = pool.run(at.netns, 'add table ip here');
-  await t.throwsAsync(pool.run(at.netns, 'add table ip here'), { code: 'RESOURCE_EXHAUSTED' } as object);
-  t.deepEqual(await Promise.all([first, second]), [undefined, undefined]);
-});
-
-test('nft: beyond the limit of processes, the one that has been idle longest ends', async (t) => {
-  await using at = place();
-  await using other = place();
-  await using pool = poolOf(systemClock, { processesMax: 1 });
-  await pool.run(at.netns, 'add table ip here');
-  await pool.run(other.netns, 'add table ip here');
-  t.is(await pool.run(at.netns, 'add table ip here'), undefined);
 });
 
 test('namespace: exists as long as its file, and has its own socket hash tables', async (t) => {
