@@ -1,4 +1,4 @@
-import { type Clock, originOf } from '#proto/base/clock.ts';
+import { type Clock, monotonicOriginMs } from '#proto/base/clock.ts';
 import type { ConditionReporter } from '#proto/base/conditions.ts';
 import { issuedAtMs } from '#proto/rpc/certificates.ts';
 import { ConditionKind } from '#proto/types/conditions.ts';
@@ -57,9 +57,10 @@ export class ClockWatch implements AsyncDisposable {
 
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, isCertificateRefused } = this.#modules;
-    for (let originMs = originOf(clock); !signal.aborted; ) {
-      if (Math.abs(originOf(clock) - originMs) > OFFSET_MS_MAX) [this.#askAtMs, this.#renewAtMs] = [0, 0];
-      originMs = originOf(clock);
+    for (let originMs = monotonicOriginMs(clock); !signal.aborted; ) {
+      if (Math.abs(monotonicOriginMs(clock) - originMs) > OFFSET_MS_MAX)
+        [this.#askAtMs, this.#renewAtMs] = [0, 0];
+      originMs = monotonicOriginMs(clock);
       if (clock.monotonicMs() >= this.#askAtMs || isCertificateRefused()) await this.#check(signal);
       await clock.sleep(TICK_MS, signal).catch(() => undefined);
     }

@@ -1,4 +1,4 @@
-import { type Clock, originOf } from '#proto/base/clock.ts';
+import { type Clock, monotonicOriginMs } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -33,7 +33,7 @@ export class TaskManager implements AsyncDisposable {
   readonly #closing = new AbortController();
   #task: AssignedTask;
   #status: TaskStatus;
-  /** See `originOf`; at the last status. */
+  /** See `monotonicOriginMs`; at the last status. */
   #originMs: number;
   #leavingSinceMs: number | undefined;
   /** Temporary failures in a row. */
@@ -45,7 +45,7 @@ export class TaskManager implements AsyncDisposable {
     this.#modules = modules;
     this.#task = task;
     this.#status = status;
-    this.#originMs = originOf(modules.clock);
+    this.#originMs = monotonicOriginMs(modules.clock);
     this.#noteLeaving();
   }
 
@@ -201,7 +201,7 @@ export class TaskManager implements AsyncDisposable {
 
   /** Moves the start by a step of the clock since the last status: the monitor of an update judges how long a task ran. */
   #redated(status: TaskStatus): TaskStatus {
-    const originMs = originOf(this.#modules.clock);
+    const originMs = monotonicOriginMs(this.#modules.clock);
     const stepMs = Math.round(originMs - this.#originMs);
     this.#originMs = originMs;
     const { startedAtMs } = this.#status;

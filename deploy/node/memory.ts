@@ -2,7 +2,7 @@ import { giveBackMemory } from '#agent/core/linux/memory.ts';
 import { trimAllocatorAsync } from '#agent/core/linux/sys.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
-import { collectGarbage, cpuMsOfProcess, returnMemoryWhenIdle } from './resting.ts';
+import { collectGarbage, cpuMsOfProcess, returnMemoryWhenIdle } from './idle-memory.ts';
 
 /** Keeps this process's memory small until disposed of. */
 export function keepMemorySmall(log: Log): Disposable {

@@ -8,7 +8,7 @@ import type { IdentitySource } from '#proto/rpc/types.ts';
 import type { Cluster, RootCa } from '#proto/types/objects.ts';
 import type { ExternalCa } from '#proto/types/specs.ts';
 import { externalCasOf, signExternally } from './external.ts';
-import { type Issued, issueCertificate, type Subject } from './issue.ts';
+import { type IssuedCertificate, issueCertificate, type Subject } from './issue.ts';
 import type { IssuerModules } from './root.ts';
 import { signingRoot } from './roots.ts';
 
@@ -19,16 +19,16 @@ export interface CertifyModules extends IssuerModules {
 }
 
 /**
- * Returns a node's certificate for the key of a signing request (PEM), signed by the root that signs at the moment: by
- * external CAs that have its key, if the cluster's settings name some. If none answers and the cluster has the key, too, this
- * manager signs, so that no node is lost because its certificate ends.
+ * Returns a node's certificate for the key of a signing request (PEM). If the cluster's settings name external CAs for
+ * the signing root, these are asked first. If none answers and the cluster has the root's key, this manager signs, so
+ * that the node's certificate does not expire.
  */
-export async function certify(
+export async function signNodeCertificate(
   cluster: Pick<Cluster, 'id' | 'spec' | 'rootCa' | 'rootRotation'>,
   node: Pick<Subject, 'nodeId' | 'role' | 'isOldRelease'>,
   request: { readonly csr: string; readonly key: KeyObject },
   modules: CertifyModules,
-): Promise<Issued> {
+): Promise<IssuedCertificate> {
   const root = signingRoot(cluster);
   const subject = {
     ...node,
@@ -52,7 +52,7 @@ async function certifyExternally(
   subject: Subject,
   request: { readonly csr: string; readonly key: KeyObject },
   modules: CertifyModules,
-): Promise<Issued> {
+): Promise<IssuedCertificate> {
   const name = roleName(subject.role);
   const signRequest = {
     certificate_request: request.csr,
@@ -67,7 +67,7 @@ async function certifyExternally(
 function checkedExternal(
   certificate: string,
   { root, subject, key }: { readonly root: RootCa; readonly subject: Subject; readonly key: KeyObject },
-): Issued {
+): IssuedCertificate {
   const parsed = new X509Certificate(certificate);
   const { nodeId, role, clusterId } = identityOf(certificate);
   const isRequested =

@@ -9,8 +9,9 @@ import type { Cluster, RootCa } from '#proto/types/objects.ts';
 import type { ExternalCa } from '#proto/types/specs.ts';
 
 /*
- * Client of external certificate authorities with the API of CFSSL: POST of a signing request as JSON to the URL, over TLS
- * with a certificate of the root that the authority has the key of. This manager authenticates with its own certificate.
+ * Client of external certificate authorities with the API of CFSSL: POST of a signing request as JSON to the URL, over
+ * TLS. The authority's certificate must be signed by the root whose key it holds. This manager authenticates with its
+ * own certificate.
  */
 
 const TIMEOUT_MS = 5_000;

@@ -1,19 +1,19 @@
 import { type ClusterId, type NodeId, newId } from '#proto/types/ids.ts';
 import type { Cluster, RootCa } from '#proto/types/objects.ts';
-import { type Issued, issueCertificate, nodeIdOf, requestedKey } from './issue.ts';
+import { type IssuedCertificate, issueCertificate, nodeIdOf, requestedKey } from './issue.ts';
 import { createRootCa, type IssuerModules } from './root.ts';
 import { newJoinSecrets } from './tokens.ts';
 
 /** Initial state of a new cluster: root certificate, join secrets and the first manager's certificate. */
-export interface NewClusterState extends Issued {
+export interface NewClusterState extends IssuedCertificate {
   readonly clusterId: ClusterId;
   readonly nodeId: NodeId;
   readonly rootCa: RootCa;
   readonly joinSecrets: Cluster['joinSecrets'];
 }
 
-/** Creates this state for the sender of a signing request (PEM), the first manager. Stores nothing. */
-export async function foundCluster(
+/** Creates the initial state of a cluster from the signing request (PEM) of its first manager. Stores nothing. */
+export async function newClusterState(
   request: string,
   opts: { readonly lifetimeMs: number },
   modules: IssuerModules,

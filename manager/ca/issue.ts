@@ -14,7 +14,7 @@ const LIFETIME_MS_MIN = HOUR_MS;
 const REQUEST_CHARS_MAX = 8_192;
 const ID_CHARS = 25;
 
-export interface Issued {
+export interface IssuedCertificate {
   /** PEM. */
   readonly certificate: string;
   readonly expiresAtMs: number;
@@ -66,7 +66,7 @@ export async function issueCertificate(
   subject: Subject,
   key: KeyObject,
   modules: IssuerModules,
-): Promise<Issued> {
+): Promise<IssuedCertificate> {
   if (root.key === undefined) {
     throw new ShoalError(
       'FAILED_PRECONDITION',
@@ -103,7 +103,7 @@ export async function issueCertificate(
 
 type X509 = Awaited<ReturnType<typeof loadX509>>;
 
-/** What all certificates of one root have in common. */
+/** The values that all certificates of one root share. */
 interface Issuer {
   readonly name: InstanceType<X509['Name']>;
   readonly expiresAtMs: number;
@@ -111,7 +111,7 @@ interface Issuer {
   readonly extensions: readonly InstanceType<X509['Extension']>[];
 }
 
-/** The library takes milliseconds to read a root, and thousands of nodes may join at once. */
+/** A cache: the library takes milliseconds to parse a root, and a thousand nodes may join at once. */
 const issuers = new WeakMap<RootCa, Issuer>();
 
 async function readIssuer(x509: X509, certificate: string, key: string): Promise<Issuer> {

@@ -3,7 +3,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Store } from '../store/view.ts';
-import type { Issued } from './issue.ts';
+import type { IssuedCertificate } from './issue.ts';
 import { certificateRole } from './role.ts';
 
 export interface RenewModules {
@@ -20,9 +20,9 @@ const TRIES_MAX = 5;
  */
 export async function renew(
   nodeId: NodeId,
-  issue: (role: NodeRole) => Promise<Issued>,
+  issue: (role: NodeRole) => Promise<IssuedCertificate>,
   modules: RenewModules,
-): Promise<Issued & { readonly role: NodeRole }> {
+): Promise<IssuedCertificate & { readonly role: NodeRole }> {
   for (let tries = 1; ; tries += 1) {
     try {
       return await renewOnce(nodeId, issue, modules);
@@ -34,9 +34,9 @@ export async function renew(
 
 async function renewOnce(
   nodeId: NodeId,
-  issue: (role: NodeRole) => Promise<Issued>,
+  issue: (role: NodeRole) => Promise<IssuedCertificate>,
   { store, consensus }: RenewModules,
-): Promise<Issued & { readonly role: NodeRole }> {
+): Promise<IssuedCertificate & { readonly role: NodeRole }> {
   const node = store.view().nodes.get(nodeId);
   if (node === undefined) throw new ShoalError('FORBIDDEN', `node ${nodeId} is not part of the swarm`);
   const isMember = consensus.members().some((member) => member.nodeId === nodeId);

@@ -42,7 +42,10 @@ function usesOnly({ description }: NodeFacts, digest: string): boolean {
 }
 
 /** Returns the cluster after the step. */
-export function afterStep<Row extends Omit<Cluster, keyof Stored>>(cluster: Row, step: RotationStep): Row {
+export function clusterAfterStep<Row extends Omit<Cluster, keyof Stored>>(
+  cluster: Row,
+  step: RotationStep,
+): Row {
   const { rootRotation, rootCa, ...rest } = cluster;
   if (step === 'forget') {
     const { crossSigned: _, ...root } = rootCa;

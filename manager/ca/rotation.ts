@@ -6,14 +6,18 @@ import { newJoinSecrets } from './tokens.ts';
 
 type RootState = Pick<Cluster, 'rootCa' | 'rootRotation' | 'joinSecrets'>;
 
-/** Signatures kept for nodes that were off during that many rotations. */
+/**
+ * Number of cross-signed roots that are kept. A node can be off during this many rotations and still verify the current
+ * root.
+ */
 const CROSS_SIGNED_MAX = 8;
-/** Unfinished rotations whose roots nodes must trust at the same time. */
+/** Limit on replaced, unfinished rotations. Nodes must trust the roots of all of them. */
 const REPLACED_MAX = 8;
 
 /**
- * Returns the rotation to the root `next`; undefined if that is the current one and no other root has signed
- * certificates. It replaces a rotation that is in progress. `crossSign` signs `next` with the key of the current root.
+ * Returns the rotation to the root `next`; undefined if `next` is the current root and no other root has signed
+ * certificates. The result replaces a rotation that is in progress. `crossSign` signs `next` with the key of the
+ * current root.
  */
 export async function rotationTo(
   next: RootCa,

@@ -11,11 +11,11 @@ import { engineVersionOf, isOlderEngine } from '#proto/types/version.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { refuseOldManager } from '../store/releases.ts';
 import type { Store } from '../store/view.ts';
-import { type CertifyModules, certify } from './certify.ts';
-import { type Issued, nodeIdOf, requestedKey } from './issue.ts';
+import { type CertifyModules, signNodeCertificate } from './certify.ts';
+import { type IssuedCertificate, nodeIdOf, requestedKey } from './issue.ts';
 import { renew } from './renew.ts';
 import { crossSignedRoots, trustedRoots } from './roots.ts';
-import { roleOfToken, tokenNeeded } from './tokens.ts';
+import { joinTokenError, roleOfToken } from './tokens.ts';
 
 export interface CaModules extends CertifyModules {
   readonly store: Pick<Store, 'view' | 'update'>;
@@ -27,12 +27,15 @@ export interface CaModules extends CertifyModules {
 
 const AVAILABILITIES: readonly string[] = ['active', 'pause', 'drain'] satisfies NodeAvailability[];
 
-/** The last release whose nodes do not name it when they join. */
+/** Assumed for a joining node that does not send its release: later releases send it. */
 const UNNAMED_RELEASE = '0.2.0';
 /** The first release whose nodes know `BACKDATED_MS`. */
 const BACKDATED_SINCE = '0.4.0';
 
-/** The cluster's certificate authority, on every manager: followers pass requests on to the leader, which remembers. */
+/**
+ * The cluster's certificate authority, on every manager: followers forward requests to the leader, which stores the
+ * result.
+ */
 export class CaService implements Implementation<'Ca'> {
   readonly #modules: CaModules;
 
@@ -51,15 +54,15 @@ export class CaService implements Implementation<'Ca'> {
   }
 
   /**
-   * With a token: makes the caller a node of the token's role. Without: renews the certificate that the caller presents,
-   * with the role that its node should have. A manager may ask for another node, which asked it. A node whose certificate
-   * is not valid any more proves its identity with the key of that certificate.
+   * With a token: makes the caller a node of the token's role. Without: renews the certificate that the caller
+   * presents, with the role that its node should have. A manager may forward the renewal of another node. A node whose
+   * certificate is not valid any more proves its identity with the key of that certificate.
    */
   async issueCertificate(request: IssueCertificateRequest, call: CallInfo): Promise<IssueCertificateReply> {
     const nodeId = await this.#requesterOf(request, call);
     if (!this.#modules.consensus.leadership().leading) return await this.#askLeader(request, nodeId, call);
     if (request.token !== '') return await this.#join(request);
-    if (nodeId === undefined) throw tokenNeeded();
+    if (nodeId === undefined) throw joinTokenError();
     return await this.#renew(request, nodeId);
   }
 
@@ -109,7 +112,7 @@ export class CaService implements Implementation<'Ca'> {
     const engineVersion = engineVersionOf(request.release || UNNAMED_RELEASE);
     if (role === 'manager') refuseOldManager(engineVersion, 'this node', this.#modules.store.view());
     const isOldRelease = isOlderEngine(engineVersion, BACKDATED_SINCE);
-    const issued = await certify(
+    const issued = await signNodeCertificate(
       cluster,
       { nodeId, role, isOldRelease },
       { csr: request.csr, key },
@@ -143,8 +146,8 @@ export class CaService implements Implementation<'Ca'> {
     const cluster = this.#cluster();
     const key = await requestedKey(request.csr);
     const isOldRelease = this.#runsOldRelease(nodeId);
-    const issue = (role: NodeRole): Promise<Issued> =>
-      certify(cluster, { nodeId, role, isOldRelease }, { csr: request.csr, key }, this.#modules);
+    const issue = (role: NodeRole): Promise<IssuedCertificate> =>
+      signNodeCertificate(cluster, { nodeId, role, isOldRelease }, { csr: request.csr, key }, this.#modules);
     const issued = await renew(nodeId, issue, this.#modules);
     this.#modules.log.info('certificate renewed', { node: nodeId, role: issued.role });
     return reply(cluster, nodeId, issued.role, issued);
@@ -166,9 +169,9 @@ export class CaService implements Implementation<'Ca'> {
 }
 
 /**
- * Whether a node has this key: it is in the certificate that was issued last, or in the one that the node has reported.
- * These differ if the node did not receive its last certificate. A node of an older release has neither; its id is derived
- * from its first key.
+ * Whether the key is that of the node's last issued certificate, or of the certificate that the node has reported.
+ * These differ if the node did not receive its last certificate. A node of an older release has neither; its id is
+ * derived from its first key.
  */
 function isKeyOf({ id, certificateKey, description }: Node, key: KeyObject): boolean {
   const known = [certificateKey, description?.tls?.key].filter((each) => each !== undefined);
@@ -181,7 +184,12 @@ function availabilityOf(text: string): NodeAvailability {
   throw invalid(`invalid availability ${text}, expected one of ${AVAILABILITIES.join(', ')}`);
 }
 
-function reply(cluster: Cluster, nodeId: NodeId, role: NodeRole, issued: Issued): IssueCertificateReply {
+function reply(
+  cluster: Cluster,
+  nodeId: NodeId,
+  role: NodeRole,
+  issued: IssuedCertificate,
+): IssueCertificateReply {
   return {
     certificate: issued.certificate,
     rootCertificates: trustedRoots(cluster),

@@ -38,7 +38,7 @@ export function roleOfToken(cluster: TokenSource, token: string): NodeRole {
   const { digest, secret } = parsed(token);
   const manager = equal(secret, cluster.joinSecrets.manager);
   const worker = equal(secret, cluster.joinSecrets.worker);
-  if (digest !== cluster.rootCa.digest || !(manager || worker)) throw tokenNeeded();
+  if (digest !== cluster.rootCa.digest || !(manager || worker)) throw joinTokenError();
   return manager ? 'manager' : 'worker';
 }
 
@@ -46,12 +46,12 @@ function parsed(token: string): ReturnType<typeof parseJoinToken> {
   try {
     return parseJoinToken(token);
   } catch (error) {
-    throw tokenNeeded({ cause: error });
+    throw joinTokenError({ cause: error });
   }
 }
 
 /** The error for a missing or wrong token. A malformed token is rejected by the joining node itself. */
-export function tokenNeeded(options?: ErrorOptions): ShoalError {
+export function joinTokenError(options?: ErrorOptions): ShoalError {
   return new ShoalError('UNAUTHENTICATED', 'A valid join token is necessary to join this cluster', options);
 }
 

@@ -6,7 +6,7 @@ import { DiskQueue } from './log/disk-queue.ts';
 import type { LogStorage } from './log/log-storage.ts';
 import { MembershipHistory, NO_MEMBERSHIP, wasRemoved } from './log/membership.ts';
 import type { ConsensusLimits, ServerModules, ServerOpts } from './opts.ts';
-import { unpack } from './packed.ts';
+import { unpackBuffers } from './packed.ts';
 import { MembershipAdmin } from './peers/membership-admin.ts';
 import { PeerTracker } from './peers/peer-tracker.ts';
 import type { Transport, TransportEvents } from './peers/transport.ts';
@@ -25,8 +25,8 @@ import { decodeSnapshotInfo, type SnapshotInfo } from './snapshots/snapshot-info
 import { SnapshotManager } from './snapshots/snapshot-manager.ts';
 import { StallDetector } from './stall-detector.ts';
 import { type MemberState, openState } from './state.ts';
-import { Pacer } from './timing/pacer.ts';
 import { PROBE_EVERY_TICKS } from './timing/probes.ts';
+import { TimeoutTuner } from './timing/timeout-tuner.ts';
 
 /**
  * Limits on the entries of one message to a member, and on committed entries that the main thread has not applied yet.
@@ -35,7 +35,7 @@ const MESSAGE_ENTRIES_BYTES = 1024 * 1024;
 const APPLYING_BYTES = 16 * 1024 * 1024;
 /** How long a stopping leader tries to transfer leadership, in election timeouts. */
 const STOP_TRANSFER_ELECTIONS = 3;
-/** A connection that ends after this much silence has timed out (proto/rpc/line.ts): no process has closed it. */
+/** If a connection ends after this much silence, it has timed out (proto/rpc/line.ts); the peer did not close it. */
 const TIMED_OUT_LINE_MS = 4_000;
 /** Silence after which contact counts as lost: two answers to probes are missing. */
 const CONTACT_TICKS = 2 * PROBE_EVERY_TICKS;
@@ -57,7 +57,7 @@ export class ConsensusServer implements AsyncDisposable {
   readonly #roster: PeerTracker;
   readonly #snapshots: SnapshotManager;
   readonly #rotation: KeyRotation;
-  readonly #pacer: Pacer;
+  readonly #timeouts: TimeoutTuner;
   readonly #stalls = new StallDetector();
   readonly #news = new RaftLogLevels();
   readonly #metrics: RaftMetrics;
@@ -85,15 +85,15 @@ export class ConsensusServer implements AsyncDisposable {
     this.#modules = modules;
     this.#port = port;
     this.#metrics = new RaftMetrics(modules.metrics);
-    this.#pacer = this.#makePacer();
+    this.#timeouts = this.#makeTimeoutTuner();
     this.#state = openState(opts, modules, (seconds) => {
       this.#metrics.synced(seconds);
-      this.#pacer.synced(seconds * 1_000);
+      this.#timeouts.synced(seconds * 1_000);
     });
     const { snapshot, storage, self } = this.#state;
     const { limits } = opts;
     this.#history = new MembershipHistory(snapshot?.index ?? 0, snapshot?.membership ?? NO_MEMBERSHIP);
-    const reachableMs = (): number => this.#pacer.reachableMs;
+    const reachableMs = (): number => this.#timeouts.reachableMs;
     this.#roster = new PeerTracker({ self, reachableMs }, { ...modules, history: this.#history });
     const snapshotOpts = { policy: policyOf(limits), pauseMs: limits.snapshotPauseMs };
     const snapshotModules = { ...modules, state: this.#state, history: this.#history, port };
@@ -106,8 +106,8 @@ export class ConsensusServer implements AsyncDisposable {
     this.#admin = this.#makeAdmin();
   }
 
-  #makePacer(): Pacer {
-    return new Pacer(this.#opts.limits, {
+  #makeTimeoutTuner(): TimeoutTuner {
+    return new TimeoutTuner(this.#opts.limits, {
       ...this.#modules,
       self: () => this.#state.self.raftId,
       members: () => this.#history.current.peers,
@@ -173,7 +173,7 @@ export class ConsensusServer implements AsyncDisposable {
     const opts = {
       self: this.#state.self,
       requestTimeoutMs: limits.requestTimeoutMs,
-      transferMs: () => this.#pacer.electionMs,
+      transferMs: () => this.#timeouts.electionMs,
     };
     return new MembershipAdmin(opts, {
       ...this.#modules,
@@ -189,7 +189,7 @@ export class ConsensusServer implements AsyncDisposable {
   async #begin(): Promise<void> {
     const { start, limits } = this.#opts;
     const { snapshot, self } = this.#state;
-    // First, because everything that other members send is applied on top of this snapshot.
+    // The snapshot is restored first, because everything that other members send is applied on top of it.
     this.#snapshots.begin(snapshot);
     this.#port.onMessage((message) => this.#handle(message));
     this.#transport = await this.#modules.startTransport(self, this.#transportEvents());
@@ -211,8 +211,8 @@ export class ConsensusServer implements AsyncDisposable {
     this.#cancelTick = clock.timer(Math.max(0, dueMs - clock.monotonicMs()), () => {
       const nowMs = clock.monotonicMs();
       this.#metrics.ticked(nowMs - dueMs, tickMs);
-      this.#stalls.tickArrived(nowMs, nowMs - dueMs, this.#pacer.harmlessDelayMs);
-      this.#pacer.tick(nowMs, nowMs - dueMs);
+      this.#stalls.tickArrived(nowMs, nowMs - dueMs, this.#timeouts.harmlessDelayMs);
+      this.#timeouts.tick(nowMs, nowMs - dueMs);
       this.#tick();
       // After a pause, the messages that have arrived meanwhile are not read yet.
       if (nowMs - dueMs < tickMs) this.#reportContact();
@@ -254,7 +254,7 @@ export class ConsensusServer implements AsyncDisposable {
     this.#stalls.answered();
     switch (message.kind) {
       case 'propose':
-        return this.#loop.propose(message.firstId, unpack(message.data));
+        return this.#loop.propose(message.firstId, unpackBuffers(message.data));
       case 'applied':
         return this.#loop.applied(message.index);
       case 'read':
@@ -262,7 +262,7 @@ export class ConsensusServer implements AsyncDisposable {
       case 'request':
         return void this.#answer(message.id, message.request);
       case 'leader-grace':
-        return this.#pacer.setLeaderGrace(message.graceMs, message.heartbeatMs);
+        return this.#timeouts.setLeaderGrace(message.graceMs, message.heartbeatMs);
       default:
         return this.#loop.run(() => this.#snapshots.handle(message));
     }
@@ -312,7 +312,7 @@ export class ConsensusServer implements AsyncDisposable {
   /** Transfers leadership before stopping, so that the cluster need not wait for an election. */
   async #transferBeforeStop(): Promise<void> {
     const giveUp = new AbortController();
-    const untilMs = STOP_TRANSFER_ELECTIONS * this.#pacer.electionMs;
+    const untilMs = STOP_TRANSFER_ELECTIONS * this.#timeouts.electionMs;
     const cancel = this.#modules.clock.timer(untilMs, () => giveUp.abort(new Error('took too long')));
     await this.#admin.transfer(giveUp.signal).catch((error) => {
       this.#modules.log.debug('cannot transfer leadership', { err: error });
@@ -338,7 +338,7 @@ export class ConsensusServer implements AsyncDisposable {
   }
 
   #received(batch: readonly Message[]): void {
-    const messages = batch.filter((message) => !this.#pacer.take(message));
+    const messages = batch.filter((message) => !this.#timeouts.take(message));
     const from = messages[0]?.from;
     if (from === undefined) return;
     this.#roster.messageReceived(from);
@@ -392,7 +392,7 @@ export class ConsensusServer implements AsyncDisposable {
   #reportLeadership({ term, leader, leading }: LocalLeadership): void {
     if (leader !== 0) this.#news.leaderKnown();
     this.#metrics.leadershipChanged(term, leading);
-    this.#pacer.leadershipChanged(term, leader);
+    this.#timeouts.leadershipChanged(term, leader);
     this.#isOutOfContact = false;
     const member = this.#roster.find(leader);
     const leadership = { term, leading, ...(member !== undefined && { leader: member }) };
@@ -418,7 +418,7 @@ export class ConsensusServer implements AsyncDisposable {
       commitIndex: commit,
       snapshotIndex: this.#state.snapshots.latest?.index ?? 0,
       members: this.#roster.status(progress, hears).map((status) => {
-        const follows = leader === 0 ? this.#pacer.leaderOf(status.member.raftId) : 0;
+        const follows = leader === 0 ? this.#timeouts.leaderOf(status.member.raftId) : 0;
         return follows === 0 ? status : { ...status, follows };
       }),
     };

@@ -19,8 +19,8 @@ export interface Leadership {
   /** This member is the leader and has committed an entry of its term, so it accepts writes. */
   readonly leading: boolean;
   /**
-   * The leader has been silent for a moment, or this member leads and its quorum has. Long election timeouts make this
-   * state last. Changes without a call of the `onLeadership` listeners.
+   * On a follower: no recent message from the leader. On a leader: none from a quorum. This can last as long as an
+   * election timeout. The `onLeadership` listeners are not called when it changes.
    */
   readonly isOutOfContact?: boolean;
 }
@@ -98,8 +98,8 @@ export interface Membership {
   /** Transfers leadership to another voter with an up-to-date log. Resolves once another manager leads. */
   transferLeadership(): Promise<void>;
   /**
-   * Sets how much longer than the election timeout a silent leader stays, unless its process closes its connections. As
-   * leader, this manager sends a heartbeat only every `heartbeatMs` if all others wait that long.
+   * Sets how long this manager waits for a silent leader beyond the election timeout. It does not wait if the leader
+   * closes its connections. If all followers wait that long, a leader sends heartbeats only every `heartbeatMs`.
    */
   setLeaderGrace(graceMs: number, heartbeatMs?: number): void;
   /** Whether this manager was removed from the group. */

@@ -23,8 +23,8 @@ export interface KeyRotationModules {
 
 /**
  * Switches the state on disk to a new key while consensus keeps running: the log continues in a new segment, a new
- * snapshot lets the old segments go, and if the state has not changed since the last snapshot, that file is
- * re-encrypted.
+ * snapshot allows the old segments to be deleted, and if the state has not changed since the last snapshot, that file
+ * is re-encrypted.
  */
 export class KeyRotation implements Disposable {
   readonly #modules: KeyRotationModules;

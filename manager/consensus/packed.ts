@@ -23,7 +23,7 @@ export function packBuffers(strings: readonly Uint8Array[]): Packed {
 }
 
 /** Returns the strings as views of the packed buffer. */
-export function unpack(packed: Packed): Uint8Array[] {
+export function unpackBuffers(packed: Packed): Uint8Array[] {
   const [count = 0] = new Uint32Array(packed.buffer, packed.byteOffset, 1);
   let from = 4 * (1 + count);
   return Array.from(new Uint32Array(packed.buffer, packed.byteOffset + 4, count), (end) => {

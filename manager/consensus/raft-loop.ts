@@ -350,7 +350,10 @@ export class RaftLoop implements Disposable {
       this.#proposals.add(id, last.index - datas.length + 1 + at, last.term);
   }
 
-  /** After a transfer the proposals are refused, and their callers turn to the new leader. After a failed one they are made. */
+  /**
+   * Releases the proposals that waited for a transfer of leadership. If it succeeded, they are refused and their
+   * callers ask the new leader; if it failed, they are proposed.
+   */
   #maybeReleaseHeld(): void {
     if (this.#held.length === 0 || this.#isProcessing || this.#isTransferring()) return;
     for (const { firstId, datas } of this.#held.splice(0)) this.#propose(firstId, datas);

@@ -4,7 +4,10 @@ const ANSWER_TICKS_MAX = 15;
 interface WaitingRead {
   readonly id: number;
   readonly untilMs: number;
-  /** Number of the first request after the read arrived. The answer to it or to any later one is new enough. */
+  /**
+   * Number of the first read-index request that is sent after the read arrived. The answer to that request or a later
+   * one serves the read.
+   */
   readonly round: number;
 }
 
@@ -18,8 +21,8 @@ export interface PendingReadsModules {
 }
 
 /**
- * Linearizable reads that wait for a read index. Reads that arrive while a request runs share the next one. That is sent
- * after the answer or with the next tick, so that a read takes one round trip, however long that is.
+ * Linearizable reads that wait for a read index. Reads that arrive while a request runs share the next request, which
+ * is sent after the answer or with the next tick. So a read takes one round trip, also on a slow network.
  */
 export class PendingReads {
   readonly #modules: PendingReadsModules;
@@ -45,7 +48,10 @@ export class PendingReads {
     if (this.#isUnasked(this.#waiting[0])) this.#ask();
   }
 
-  /** Handles a read index from Raft. It holds for the reads that arrived before its request, however late it comes. */
+  /**
+   * Handles a read index from Raft. The index is valid for all reads that arrived before it was requested, even if it
+   * arrives late.
+   */
   answered(context: Uint8Array, index: number): void {
     const round = this.#roundOf(context);
     const ids = this.#take((read) => read.round <= round);

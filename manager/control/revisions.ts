@@ -2,7 +2,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { specOf } from '../store/kept-spec.ts';
+import { keptSpecOf } from '../store/kept-spec.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*
@@ -30,7 +30,7 @@ export function revisionsOf(view: StoreView, service: Service): readonly Service
   for (const row of view.revisionsOf(service.id)) {
     const { createdAtMs, deployment } = row;
     const isCurrent = row.specVersion === service.specVersion;
-    const spec = isCurrent ? service.spec : specOf(row);
+    const spec = isCurrent ? service.spec : keptSpecOf(row);
     if (spec === undefined) continue;
     const outcome = isCurrent ? currentOutcome(service) : row.outcome;
     revisions.push({

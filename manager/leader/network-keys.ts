@@ -2,7 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { codeOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import { type NetworkEncryption, rotated } from '#proto/types/encryption.ts';
+import { type NetworkEncryption, withRotatedKeys } from '#proto/types/encryption.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
@@ -72,7 +72,7 @@ async function rotate(
 ): Promise<void> {
   const [first] = networks;
   if (first === undefined) return;
-  const encryption = rotated(first.encryption, clock.wallMs(), random);
+  const encryption = withRotatedKeys(first.encryption, clock.wallMs(), random);
   await store.update({
     expects: networks.map(({ id, version }) => ({ table: 'network', id, version })),
     changes: networks.map((network) => ({

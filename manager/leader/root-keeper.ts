@@ -2,7 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { codeOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
-import { afterStep, rotationStep } from '../ca/rotation-step.ts';
+import { clusterAfterStep, rotationStep } from '../ca/rotation-step.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
 import type { Store } from '../store/view.ts';
 
@@ -54,7 +54,7 @@ async function takeStep({ store, log }: RootKeeperModules): Promise<void> {
   const step = rotationStep(cluster, [...nodes.all()]);
   if (step === undefined) return;
   const { id, version, settingsVersion = version } = cluster;
-  const next = afterStep({ ...withoutStoredFields(cluster), settingsVersion }, step);
+  const next = clusterAfterStep({ ...withoutStoredFields(cluster), settingsVersion }, step);
   await store.update({
     expects: [{ table: 'cluster', id, version }],
     changes: [{ kind: 'putCluster', cluster: next }],

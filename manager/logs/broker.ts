@@ -22,7 +22,7 @@ const SOURCES_MAX = 500;
 /** Reasons for missing output that are listed in a response. There may be one per task. */
 const REASONS_MAX = 20;
 
-/** A line; or, at the end, the reasons why some output is missing. */
+/** A line of output, or the final list of reasons why some output is missing. */
 export type LogPiece = LogRecord | { readonly gaps: readonly string[] };
 
 /** Merges the output of tasks from the nodes on which they run, in order of time. */
@@ -112,7 +112,10 @@ class Reading {
     this.merge.add(this.#ofStoredTask(this.#records(task, opts)));
   }
 
-  /** Yields nothing if the task was deleted before its first record: Docker's client inspects it then, and ends if it cannot. */
+  /**
+   * Yields nothing if the task was deleted before its first record: Docker's client inspects the task of each record,
+   * and exits if it is missing.
+   */
   async *#ofStoredTask(records: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
     let isFirst = true;
     for await (const record of records) {

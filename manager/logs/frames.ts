@@ -3,7 +3,7 @@ import type { LogPiece } from './broker.ts';
 import { endsLine, type LogRecord } from './records.ts';
 
 /** Format of a logs response. */
-export interface LogShape {
+export interface LogResponseFormat {
   /**
    * Whether each record has a header that names its stream. Otherwise the streams are mixed, as for a container with a
    * terminal.
@@ -27,7 +27,7 @@ const INCOMPLETE =
  */
 export async function* encodeLogs(
   pieces: AsyncIterable<LogPiece>,
-  shape: LogShape,
+  shape: LogResponseFormat,
 ): AsyncGenerator<Uint8Array> {
   /** The task whose line has not ended, by stream. */
   const unfinished = new Map<string, TaskId>();
@@ -49,7 +49,10 @@ function prefixed(prefix: string, line: LogRecord): Uint8Array {
   return Buffer.concat([Buffer.from(prefix), line.data, ...(endsLine(line) ? [] : [NEWLINE])]);
 }
 
-function prefixOf({ at, nodeId, serviceId, taskId }: LogRecord, { timestamps, details }: LogShape): string {
+function prefixOf(
+  { at, nodeId, serviceId, taskId }: LogRecord,
+  { timestamps, details }: LogResponseFormat,
+): string {
   const origin = [
     `com.docker.swarm.node.id=${nodeId}`,
     `com.docker.swarm.service.id=${serviceId}`,
@@ -58,7 +61,11 @@ function prefixOf({ at, nodeId, serviceId, taskId }: LogRecord, { timestamps, de
   return `${timestamps ? `${at} ` : ''}${details ? `${origin.join(',')} ` : ''}`;
 }
 
-function frame(stream: keyof typeof STREAMS, data: Uint8Array, { multiplexed }: LogShape): Uint8Array {
+function frame(
+  stream: keyof typeof STREAMS,
+  data: Uint8Array,
+  { multiplexed }: LogResponseFormat,
+): Uint8Array {
   if (!multiplexed) return data;
   const framed = Buffer.alloc(HEADER_BYTES + data.length);
   framed[0] = STREAMS[stream];

@@ -54,7 +54,7 @@ class OpenLines {
   add(key: string, record: LogRecord): void {
     const line = this.#lines.get(key) ?? { pieces: [], last: record, bytes: 0 };
     this.#lines.set(key, line);
-    // A copy: the data may be a part of a large message, which it would keep in memory.
+    // The data is copied, because a view would keep its whole message in memory.
     line.pieces.push(new Uint8Array(record.data));
     line.last = record;
     line.bytes += record.data.length + PIECE_BYTES;

@@ -1,6 +1,6 @@
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 
-/** Selects the part of the output to read. */
+/** Selects the output to read. */
 export interface LogOpts {
   readonly stdout: boolean;
   readonly stderr: boolean;
@@ -38,7 +38,7 @@ export function endsLine({ data }: LogRecord): boolean {
 const NS_PER_MS = 1_000_000n;
 
 /** Converts an RFC 3339 time to nanoseconds since 1970; returns 0 if it is invalid. */
-export function nanoseconds(at: string): bigint {
+export function parseTimestampNs(at: string): bigint {
   const [, whole = '', fraction = '', zone = ''] = /^(.+?)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d)$/.exec(at) ?? [];
   const ms = Date.parse(`${whole}${zone}`);
   return Number.isNaN(ms) ? 0n : BigInt(ms) * NS_PER_MS + BigInt(fraction.padEnd(9, '0'));

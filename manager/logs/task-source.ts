@@ -9,14 +9,14 @@ import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Node, Task } from '#proto/types/objects.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import type { Store } from '../store/view.ts';
-import { type LogOpts, type LogRecord, nanoseconds } from './records.ts';
+import { type LogOpts, type LogRecord, parseTimestampNs } from './records.ts';
 
 export interface TaskSourceModules {
   readonly store: Pick<Store, 'view' | 'subscribe'>;
   readonly dialer: Pick<RpcDialer, 'client'>;
   readonly clock: Clock;
   readonly random: Random;
-  /** Called with the reason when a part of the output is missing. */
+  /** Called with the reason when some output is missing. */
   readonly onGap: (task: Task, reason: string) => void;
 }
 
@@ -134,13 +134,13 @@ function requestFor(task: Task, { stdout, stderr, follow, sinceNs, untilNs, tail
 
 function* recordsOf({ records }: LogRecords, { id, serviceId }: Task, nodeId: NodeId): Generator<LogRecord> {
   for (const { stderr, at, data } of records)
-    yield { taskId: id, serviceId, nodeId, stderr, at, atNs: nanoseconds(at), data };
+    yield { taskId: id, serviceId, nodeId, stderr, at, atNs: parseTimestampNs(at), data };
 }
 
 /** How far the output of a task was read. Lines that a program writes at once have the same time, so they are counted. */
 class Position {
   #lastNs: bigint | undefined;
-  /** Records with that time that were read, and those that the node will repeat. */
+  /** Number of records with the last time that were read, and number of those that the node will send again. */
   #read = 0;
   #repeated = 0;
 

@@ -8,7 +8,7 @@ import { keyOf, type Tables } from './tables.ts';
  * digests, whatever entries or snapshots they applied. The digest does not depend on how rows are encoded; an optional
  * field added by a later version changes it only where the field is set.
  */
-export function hashOf(tables: Tables, { term, parts }: PendingParts = NO_PARTS): string {
+export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PARTS): string {
   const hash = createHash('sha256');
   for (const table of TABLES) {
     for (const row of tables.all(table))

@@ -198,7 +198,7 @@ export function needOfChanges(changes: readonly Change[]): Need | undefined {
 }
 
 /**
- * Encodes one transaction as a fragment of an entry; joinEntry() combines the fragments. Throws INVALID_ARGUMENT for
+ * Encodes one transaction as a fragment of an entry; entryOfTransactions() combines the fragments. Throws INVALID_ARGUMENT for
  * values that protobuf cannot represent.
  */
 export function encodeTransaction(value: LoggedTransaction): Uint8Array {
@@ -217,7 +217,7 @@ export function largestChangeBytes(changes: readonly Change[]): number {
  * Joins encoded transactions into one entry. Concatenated protobuf messages decode as one message with all their
  * repeated fields and the last format.
  */
-export function joinEntry(transactions: readonly Uint8Array[]): Uint8Array {
+export function entryOfTransactions(transactions: readonly Uint8Array[]): Uint8Array {
   return Buffer.concat([HEADER, ...transactions]);
 }
 
@@ -234,7 +234,7 @@ export function decodeParts(
   parts: readonly TransactionPart[],
   release = SHOAL_VERSION,
 ): readonly LoggedTransaction[] {
-  return decodeEntry(joinEntry(parts.map(({ data }) => data)), release).transactions;
+  return decodeEntry(entryOfTransactions(parts.map(({ data }) => data)), release).transactions;
 }
 
 /** Throws INTERNAL if the data is not a log entry, or if `release` cannot read it. */

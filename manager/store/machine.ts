@@ -4,7 +4,7 @@ import { SHOAL_VERSION } from '#proto/types/version.ts';
 import type { CommittedEntry, StateMachine } from '../consensus/consensus.ts';
 import { applyTransaction, type Outcome } from './apply/transaction.ts';
 import { eventOf } from './apply/writer.ts';
-import { hashOf } from './hash.ts';
+import { stateHash } from './hash.ts';
 import { EventHistory } from './history.ts';
 import { decodeEntry, decodeParts, type EntryContent, type LoggedTransaction } from './log-entry.ts';
 import { missingPartError, NO_PARTS, type TransactionName, updateParts } from './parts.ts';
@@ -32,7 +32,7 @@ export interface TransactionResult extends TransactionName {
 
 export interface StoreMachineOpts {
   readonly historyEventsMax?: number;
-  /** Refuses what later releases than this one write. Tests set an older one than `SHOAL_VERSION`. */
+  /** State that needs a later release than this one is refused. Tests set an older one than `SHOAL_VERSION`. */
   readonly release?: string;
 }
 
@@ -77,9 +77,9 @@ export class StoreMachine implements StateMachine {
     return new StoreCopy(this.#tables.copy(), this.#version, atMs);
   }
 
-  /** See hashOf(). */
+  /** See stateHash(). */
   hash(): string {
-    return hashOf(this.#tables, this.#parts);
+    return stateHash(this.#tables, this.#parts);
   }
 
   /** See Store.subscribe. */

@@ -7,13 +7,13 @@ import type { Transaction } from './changes.ts';
 import {
   ENTRY_HEADER_BYTES,
   encodeTransaction,
-  joinEntry,
+  entryOfTransactions,
   largestChangeBytes,
   needOfChanges,
 } from './log-entry.ts';
 import type { StoreMachine, TransactionResult } from './machine.ts';
 import { type NextPart, PartQueue } from './part-queue.ts';
-import { managerIn, refuseOldPromotions, refuseUnreadable } from './releases.ts';
+import { nodeWithManagerRole, refuseOldPromotions, refuseUnreadable } from './releases.ts';
 
 export interface ProposerOpts {
   /** Size of a log entry. A larger transaction is split into parts. */
@@ -115,7 +115,7 @@ export class Proposer {
     this.#refuseTooMany(transaction);
     const { changes } = transaction;
     if (needOfChanges(changes) !== undefined) this.#refuseUnreadable(transaction);
-    if (changes.some(managerIn)) refuseOldPromotions(changes, this.#modules.machine.view());
+    if (changes.some(nodeWithManagerRole)) refuseOldPromotions(changes, this.#modules.machine.view());
     const serial = ++this.#serial;
     const bytes = encodeTransaction({ ...transaction, proposer: this.#name, serial });
     const isLarge = ENTRY_HEADER_BYTES + bytes.length > this.#opts.entryBytesMax;
@@ -128,7 +128,7 @@ export class Proposer {
     });
   }
 
-  /** Whether a large transaction waits, which transactions submitted now would overtake. */
+  /** Whether a large transaction waits. Transactions that are submitted now would be applied before it. */
   get hasLarge(): boolean {
     return this.#large.length > 0;
   }
@@ -279,7 +279,7 @@ export class Proposer {
   async #proposeBatch(batch: readonly PendingTransaction[]): Promise<void> {
     this.#inFlight++;
     for (const pending of batch) pending.proposed = true;
-    const entry = joinEntry(batch.map(({ bytes }) => bytes));
+    const entry = entryOfTransactions(batch.map(({ bytes }) => bytes));
     await this.#propose(entry, { whole: batch, ofPart: [] });
     this.#inFlight--;
     this.#flush();

@@ -58,13 +58,13 @@ export function refuseOldPromotions(changes: readonly Change[], view: StoreView)
 
 /** Returns the stored worker that the change makes a manager. */
 function promotedNode(change: Change, { nodes }: StoreView): Node | undefined {
-  const id = managerIn(change);
+  const id = nodeWithManagerRole(change);
   const node = id && nodes.get(id);
   return node?.spec.role === 'worker' ? node : undefined;
 }
 
 /** Returns the node that has the manager role after the change. */
-export function managerIn(change: Change): NodeId | undefined {
+export function nodeWithManagerRole(change: Change): NodeId | undefined {
   if (change.kind === 'setNodeSpec' && change.spec.role === 'manager') return change.nodeId;
   if (change.kind === 'putNode' && change.node.spec.role === 'manager') return change.node.id;
   return undefined;
@@ -100,7 +100,7 @@ function mayRead({ manager, status }: Node, nowMs: number): boolean {
   return manager !== undefined && nowMs - (status.sinceMs ?? nowMs) < RETURN_MS_MAX;
 }
 
-/** Returns false if older releases can read the change, or cannot read the stored row that it replaces either. */
+/** Whether the change needs a newer release than the stored row that it replaces. */
 function addsNeed(change: Change, view: StoreView): boolean {
   const need = needOfChanges([change]);
   if (need === undefined) return false;

@@ -2,9 +2,9 @@ import type { Clock } from '#proto/base/clock.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 
 /**
- * The time in which the store's rows are dated and controllers wait. It is the machine's time, but it does not follow a step
- * of the machine's clock until the leader has shifted the stored times by as much (`manager/leader/clock-steps.ts`). A follower
- * keeps the leader's time.
+ * The clock for the times in the store's rows and for the delays of controllers. It shows the machine's time, but
+ * ignores a step of the machine's clock until the leader has shifted the stored times by the same amount
+ * (`manager/leader/clock-steps.ts`). A follower keeps the leader's time.
  */
 export class StoreClock implements Clock {
   readonly #machine: Clock;
@@ -36,7 +36,7 @@ export class StoreClock implements Clock {
     return this.#machine.timer(ms, fire);
   }
 
-  /** Takes the time that the leader has named in its answer to a request of `askedAtMs` (monotonic). */
+  /** Adopts the leader's time. `askedAtMs` (monotonic) is when it was requested; a slow answer is ignored. */
   follow(leaderMs: number, askedAtMs: number): void {
     if (this.monotonicMs() - askedAtMs > LIMITS.clockStepMsMin / 2) return;
     const aheadMs = Math.round(this.#machineMs() - leaderMs);
@@ -54,7 +54,7 @@ export class StoreClock implements Clock {
   #machineMs(): number {
     const beforeMs = this.#machine.monotonicMs();
     const nowMs = this.#machine.wallMs();
-    // The process was paused between the two readings, so their difference says nothing.
+    // The process was paused between the two readings, so a step cannot be detected.
     if (this.#machine.monotonicMs() - beforeMs > LIMITS.clockStepMsMin / 2) return nowMs;
     const stepMs = Math.round(nowMs - beforeMs - this.#originMs);
     this.#originMs = nowMs - beforeMs;

@@ -11,7 +11,7 @@ export interface Clock {
 }
 
 /** Returns the wall-clock time at which the monotonic time was 0. It changes when the clock is set. */
-export function originOf(clock: Pick<Clock, 'wallMs' | 'monotonicMs'>): number {
+export function monotonicOriginMs(clock: Pick<Clock, 'wallMs' | 'monotonicMs'>): number {
   return clock.wallMs() - clock.monotonicMs();
 }
 

@@ -1,6 +1,6 @@
 /**
- * Runs `work` once at a time. All calls during a run share the next run, which starts after them and therefore covers
- * everything that happened before each call.
+ * Runs `work` without overlapping runs. All calls during a run share the next run, which starts after them and
+ * therefore covers everything that happened before each call.
  */
 export class Coalescer<T> {
   readonly #work: () => Promise<T>;

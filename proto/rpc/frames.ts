@@ -26,7 +26,7 @@ export function frameOf(content: Uint8Array): Buffer {
 export class FrameReader {
   readonly #bytesMax: number;
   readonly #header: FrameHeader;
-  #parts: Buffer[] = [];
+  #chunks: Buffer[] = [];
   #bytes = 0;
   /** Bytes needed before the next frame can be complete. */
   #needed: number;
@@ -43,13 +43,13 @@ export class FrameReader {
    * frame over the limit.
    */
   push(chunk: Buffer): Buffer[] {
-    this.#parts.push(chunk);
+    this.#chunks.push(chunk);
     this.#bytes += chunk.length;
     return this.#bytes < this.#needed ? [] : this.#whole();
   }
 
   #whole(): Buffer[] {
-    const all = this.#parts.length === 1 ? (this.#parts[0] as Buffer) : Buffer.concat(this.#parts);
+    const all = this.#chunks.length === 1 ? (this.#chunks[0] as Buffer) : Buffer.concat(this.#chunks);
     const frames: Buffer[] = [];
     let at = 0;
     for (let end = this.#endOf(all, at); end <= all.length; end = this.#endOf(all, at)) {
@@ -57,7 +57,7 @@ export class FrameReader {
       at = end;
     }
     this.#needed = this.#endOf(all, at) - at;
-    this.#parts = at === all.length ? [] : [all.subarray(at)];
+    this.#chunks = at === all.length ? [] : [all.subarray(at)];
     this.#bytes = all.length - at;
     return frames;
   }

@@ -1,9 +1,9 @@
 import { connect } from 'node:net';
 import type { Clock } from '../base/clock.ts';
 
-/** Time for three attempts of the kernel, so that a lost packet does not matter. */
+/** Long enough for the kernel to send its SYN three times, so that a lost packet does not matter. */
 const ANSWER_MS_MAX = 4_000;
-/** A firewall refuses a connection sooner; only a machine that cannot be found on its network takes longer. */
+/** An error within this time comes from a firewall. A later one means that the machine was not found on its network. */
 const REFUSED_MS_MAX = 1_000;
 
 /**

@@ -3,14 +3,14 @@ import { connect } from 'node:tls';
 import type { NodeId } from '../types/ids.ts';
 import { peerOf, serverName } from './tls.ts';
 
-/** Enough for a handshake between continents. */
+/** Long enough for a TLS handshake between continents. */
 const HANDSHAKE_MS_MAX = 2_000;
 
 /**
  * Returns the id of the node whose RPC server listens at this address; undefined if there is none with a certificate of
  * these roots (PEM). Shows no certificate, because the address may belong to a stranger.
  */
-export async function nodeAt(
+export async function nodeIdAt(
   { host, port }: { readonly host: string; readonly port: number },
   roots: string,
 ): Promise<NodeId | undefined> {

@@ -38,8 +38,8 @@ export interface RpcServerModules {
 const FORCED_MS_MAX = 1_000;
 const STOP_GRACE_MS = 1_000;
 /**
- * Idle time after which a connection is probed, and time limit for the response. The limit also passes while this process is
- * busy, and to drop thousands of agents then would make it busier. Heartbeats find lost nodes, not this probe.
+ * Idle time after which a connection is probed, and time limit for the response. It is long, because a busy process
+ * would otherwise drop the connections of all agents. Lost nodes are detected by heartbeats.
  */
 const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 60_000;

@@ -5,8 +5,8 @@ import type { LabelMap } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
 
 /*
- * The assignments that a manager sends to a node (message Assignments in dispatcher.proto): its tasks, and the part of
- * the cluster's networks that it needs. `Assigned` is the complete state, `AssignmentDiff` a change.
+ * The assignments that a manager sends to a node (message Assignments in dispatcher.proto): its tasks, and the network
+ * state that it needs. `Assigned` is the complete state, `AssignmentDiff` a change.
  */
 
 export interface NodeSelf {

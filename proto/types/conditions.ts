@@ -10,8 +10,8 @@ export function conditionText({ kind, message }: NodeCondition): string {
 }
 
 /**
- * Conditions travel as engine labels in the node's description, one for each kind. Managers of every release store labels
- * alike, so their states stay equal during an upgrade.
+ * Conditions are sent as engine labels in the node's description, one for each kind. Managers of every release store
+ * labels alike, so their states stay equal during an upgrade.
  */
 const LABEL_PREFIX = 'shoal.condition.';
 

@@ -49,8 +49,8 @@ export function newEncryption(
   return { mode, keys, rotatedAtMs: atMs };
 }
 
-/** Returns the keys after a rotation: nodes send with the one that was the next. */
-export function rotated(
+/** Returns the keys after a rotation: the next key becomes the current one. */
+export function withRotatedKeys(
   { mode, keys }: NetworkEncryption,
   atMs: number,
   random: Pick<Random, 'bytes'>,

@@ -34,41 +34,41 @@ export type TemplateOperand =
 
 /** Returns the nodes of a template. INVALID_ARGUMENT that quotes the part that is wrong. */
 export function parseTemplate(text: string): readonly TemplateNode[] {
-  return new Parser(partsOf(text)).all();
+  return new Parser(sectionsOf(text)).all();
 }
 
 export function invalidTemplate(why: string): ShoalError {
   return invalid(`template: ${why}`);
 }
 
-type Part = { readonly text: string } | { readonly action: string };
+type Section = { readonly text: string } | { readonly action: string };
 
 /** Splits a template into alternating text and actions. `{{-` and `-}}` trim the white space next to them. */
-function partsOf(text: string): Part[] {
-  const parts: Part[] = [];
+function sectionsOf(text: string): Section[] {
+  const sections: Section[] = [];
   let rest = text;
   for (let open = rest.indexOf('{{'); open >= 0; open = rest.indexOf('{{')) {
     const match = /^\{\{(-\s)?((?:"(?:[^"\\]|\\.)*"|`[^`]*`|[^"`])*?)(\s-)?\}\}/.exec(rest.slice(open));
     if (match === null) throw invalidTemplate(`unclosed action in ${JSON.stringify(text)}`);
     const [whole, trimsLeft, action = '', trimsRight] = match;
     const before = rest.slice(0, open);
-    parts.push({ text: trimsLeft ? before.trimEnd() : before }, { action: action.trim() });
+    sections.push({ text: trimsLeft ? before.trimEnd() : before }, { action: action.trim() });
     rest = rest.slice(open + whole.length);
     if (trimsRight) rest = rest.trimStart();
   }
-  return [...parts, { text: rest }];
+  return [...sections, { text: rest }];
 }
 
 /** Depth of nested blocks: far more than people write, and less than the call stack holds. */
 const DEPTH_MAX = 100;
 
 class Parser {
-  readonly #parts: readonly Part[];
+  readonly #sections: readonly Section[];
   #at = 0;
   #depth = 0;
 
-  constructor(parts: readonly Part[]) {
-    this.#parts = parts;
+  constructor(sections: readonly Section[]) {
+    this.#sections = sections;
   }
 
   all(): TemplateNode[] {
@@ -80,12 +80,12 @@ class Parser {
   /** Parses nodes until `else`, `else if …` or `end`, and returns that as `end`. */
   #until(): { readonly nodes: TemplateNode[]; readonly end?: string } {
     const nodes: TemplateNode[] = [];
-    while (this.#at < this.#parts.length) {
-      const part = this.#parts[this.#at++] as Part;
-      if ('text' in part) nodes.push(part);
-      else if (/^(end|else)\b/.test(part.action)) return { nodes, end: part.action };
-      else if (BLOCK.test(part.action)) nodes.push(this.#block(part.action));
-      else if (!part.action.startsWith('/*')) nodes.push(actionOf(part.action));
+    while (this.#at < this.#sections.length) {
+      const section = this.#sections[this.#at++] as Section;
+      if ('text' in section) nodes.push(section);
+      else if (/^(end|else)\b/.test(section.action)) return { nodes, end: section.action };
+      else if (BLOCK.test(section.action)) nodes.push(this.#block(section.action));
+      else if (!section.action.startsWith('/*')) nodes.push(actionOf(section.action));
     }
     return { nodes };
   }

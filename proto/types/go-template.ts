@@ -55,7 +55,10 @@ export function executeTemplate(
   });
 }
 
-/** Rendered parts of a template: above any real one, and done in some milliseconds. Nested `range` would go on for days. */
+/**
+ * Limit on rendered nodes: more than real templates have, and rendered in milliseconds. Without it, nested `range`
+ * blocks could run for days.
+ */
 const RENDERED_NODES_MAX = 100_000;
 
 function render(nodes: readonly TemplateNode[], outer: Scope): string {

@@ -13,8 +13,8 @@ export function taskVersionOf({ schedule, specVersion }: Pick<Service, 'schedule
 }
 
 /**
- * Returns the number by which clients know a job's run. While a forced run has not started yet, it is that of the spec, so
- * that a waiting client does not see the end of the run before.
+ * Returns the number by which clients know a job's run. While a forced run has not started yet, it returns the spec's
+ * version, so that a waiting client does not take the end of the previous run for the end of this one.
  */
 export function iterationOf(service: Service): number {
   const { schedule, spec, specVersion } = service;

@@ -52,8 +52,8 @@ export interface Cluster extends Stored {
   /** Set while the root certificate is being replaced. */
   readonly rootRotation?: RootRotation;
   /**
-   * Version at which a user last changed the settings, if a root rotation has changed the row since: an update may name any
-   * version from this one on.
+   * Version at which a user last changed the settings. Set when a root rotation changes the row, so that a user's
+   * update may name any version from this one on.
    */
   readonly settingsVersion?: number;
   /** Replaced specs of services are kept. Set when every node runs a release that can read them. */
@@ -100,10 +100,7 @@ export interface Node extends Stored {
    * then.
    */
   readonly certificateExpiresAtMs?: number;
-  /**
-   * Version at which the spec alone was last changed. If absent, that version is unknown and may be any up to the
-   * node's own.
-   */
+  /** Version at which the spec was last changed. Absent if unknown: it may then be any version up to the node's. */
   readonly specVersion?: number;
   /** SHA-256 digest of the public key in the certificate that was issued last, in base64. */
   readonly certificateKey?: string;
@@ -178,7 +175,7 @@ export interface Service extends Stored {
   readonly pendingDelete?: boolean;
   /** The user asked to spread the running tasks again. Removed when they are spread. */
   readonly rebalancing?: boolean;
-  /** The last change of `replicas` that followed the measured load. */
+  /** The last change of `replicas` by autoscaling. */
   readonly scaling?: ServiceScaling;
   /** Present for jobs that run at scheduled times. */
   readonly schedule?: JobSchedule;
@@ -189,17 +186,17 @@ export interface ServiceScaling {
   /** Numbers of tasks before and after. */
   readonly from: number;
   readonly to: number;
-  /** The measurement that it followed from, such as `cpu 91%, target 70%`. */
+  /** The measurement that caused the change, such as `cpu 91%, target 70%`. */
   readonly reason: string;
 }
 
-/** What happened to a scheduled job so far. Its schedule is in the labels of the service. */
+/** The state and the runs of a scheduled job. Its schedule is in the labels of the service. */
 export interface JobSchedule {
   /** The schedule that `sinceMs` refers to: expression and time zone; empty while it is suspended. */
   readonly rule: string;
   /** Scheduled times up to this one need no run any more. */
   readonly sinceMs: number;
-  /** The `forceUpdate` of the spec for which no run is missing. */
+  /** The last `forceUpdate` of the spec that was handled. A different value starts a run. */
   readonly forceUpdate: number;
   /** The last runs, oldest first. */
   readonly runs: readonly JobRun[];
@@ -246,13 +243,13 @@ export interface UpdateStatus {
   /** The update continues beyond its canaries (label `shoal.update.canary`). */
   readonly promoted?: boolean;
   /**
-   * Spec version of the last revision that ran well; 0 if none did. Absent if it is the spec that the update replaces or,
-   * after its success and in a rollback, `targetVersion`.
+   * Spec version of the last revision that ran well; 0 if none did. Absent in the usual cases: during an update it is
+   * then the replaced spec; after a completed update and during a rollback it is `targetVersion`.
    */
   readonly stableVersion?: number;
 }
 
-/** One version of a service's spec. Kept as long as the service or a task refers to it, and to go back to it. */
+/** One version of a service's spec. Stored while the service or a task refers to it, or while it is kept for rollbacks. */
 export interface Revision extends Stored {
   readonly serviceId: ServiceId;
   readonly specVersion: number;
@@ -272,7 +269,7 @@ export interface Revision extends Stored {
   readonly deployment?: number;
 }
 
-/** The parts of a service's spec that its tasks do not need. */
+/** The fields of a service's spec that its tasks do not need. */
 export type ServiceSettings = Omit<ServiceSpec, 'name' | 'labels' | 'task'>;
 
 export interface Task extends Stored {

@@ -20,9 +20,9 @@ export interface ServiceSpec extends Annotations {
   readonly update?: UpdateConfig;
   readonly rollback?: UpdateConfig;
   readonly endpoint?: EndpointSpec;
-  /** Networks given beside the task template although the template has its own. They have no effect. */
+  /** `Spec.Networks` of the Engine API, if the task template has networks too. They have no effect. */
   readonly networks?: readonly NetworkAttachmentConfig[];
-  /** The client gave `task.networks` beside the task template, as `Spec.Networks` of the Engine API. */
+  /** The client sent `task.networks` as `Spec.Networks` of the Engine API, not in the task template. */
   readonly networksForTasks?: boolean;
 }
 
@@ -227,7 +227,7 @@ export interface Privileges {
   readonly selinuxContext?: SelinuxContext;
 }
 
-/** Parts of an SELinux label, each '' for the default. */
+/** The fields of an SELinux label, each '' for the default. */
 export interface SelinuxContext {
   readonly disable: boolean;
   readonly user: string;

@@ -3,7 +3,7 @@ import type { LabelMap } from './specs.ts';
 
 /** The first tasks of an update, which run alone for a while. */
 export interface Canary {
-  /** Their number in a service with this many tasks. */
+  /** Returns the number of canaries in a service with this many tasks. */
   readonly tasksOf: (tasks: number) => number;
   readonly holdMs: number;
   /** Share of its TCP connections that a canary may refuse or reset, above 0 and below 1. Absent without a limit. */

@@ -22,7 +22,7 @@ export function isOlder(a: string, b: string): boolean {
   return index >= 0 && (left[index] as number) < (right[index] ?? 0);
 }
 
-/** A part of a value, and the oldest release that can read it. */
+/** A feature that a stored value uses, and the oldest release that can read it. */
 export interface Need {
   readonly release: string;
   /** In the words of users, such as `secrets`. */

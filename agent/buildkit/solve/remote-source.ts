@@ -33,10 +33,10 @@ interface Download {
 const FILE_NAME = 'context';
 
 /**
- * Returns the source with an address that a user gave to `--build-context`; undefined for other addresses. As in BuildKit, an
+ * Parses a Git or web address that a user gave to `--build-context`; undefined for other addresses. As in BuildKit, an
  * archive is not unpacked.
  */
-export function remoteSourceAt(address: string): RemoteSource | undefined {
+export function parseRemoteSource(address: string): RemoteSource | undefined {
   const repository = withInvalidArgument(() => parseGitUrl(address));
   if (repository) return { repository, keepGitDir: false };
   const url = parseWebUrl(address);
@@ -74,7 +74,10 @@ function downloadIn({ identifier, attrs }: BuildMessages['SourceOp']): Download 
   return { url, name, unpack: false, ...(checksum !== undefined && { checksum }) };
 }
 
-/** Returns the source of a copy of its files: everything in a folder, or the content of the downloaded archive. */
+/**
+ * Returns `source` as a copy action changes it: limited to one folder of the repository, or with the downloaded archive
+ * unpacked.
+ */
 function copied(source: RemoteSource, copy: BuildMessages['CopyAction']): RemoteSource | undefined {
   if (posix.resolve('/', copy.dest) !== '/') return undefined;
   const below = (folder = ''): string => posix.resolve('/', folder, `./${copy.src}`).slice(1);

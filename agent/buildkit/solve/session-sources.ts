@@ -12,7 +12,7 @@ import { type ClientFiles, fetchIgnorePatterns } from './dockerfile-source.ts';
 import type { FrontendOptions } from './frontend.ts';
 import { fetchLayout, type OciLayout, ociLayoutIn } from './oci-layout.ts';
 import { withPrefix } from './options.ts';
-import { type FetchModules, fetchRemote, type RemoteSource, remoteSourceAt } from './remote-source.ts';
+import { type FetchModules, fetchRemote, parseRemoteSource, type RemoteSource } from './remote-source.ts';
 import { type Results, resultIdIn } from './results.ts';
 import { wantedPlatforms } from './solve-platforms.ts';
 
@@ -76,7 +76,7 @@ export class SessionSources implements BuildSources, Disposable {
       return { folder: await this.#fetch(`[context ${name}] load from client`, value, exclude, undefined) };
     }
     if (kind === 'input') return this.#result(name, value);
-    const remote = remoteSourceAt(source);
+    const remote = parseRemoteSource(source);
     if (remote) return { folder: await this.#remote(name, source, remote) };
     const layout = ociLayoutIn(source.replace(/^oci-layout:(\/\/)?/, ''));
     if (layout) return await this.#layout(name, layout);

@@ -1,6 +1,6 @@
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { ContentPeers, LocalTag, RegistryAuth, ResolvedImage } from '../engine.ts';
-import { failureOf } from '../registry/errors.ts';
+import { classifyRegistryError } from '../registry/errors.ts';
 import type { Registries, ResolvedReference } from '../registry/registries.ts';
 import {
   bestTag,
@@ -129,7 +129,7 @@ export class Resolver {
     if (tag === undefined) throw error;
     // Content that was asked for by its digest is verified, whichever node sends it.
     if (wanted.digest !== undefined) return { tag };
-    const failure = failureOf(error, wanted, opts.auth);
+    const failure = classifyRegistryError(error, wanted, opts.auth);
     if (!mayStandIn(tag, failure === 'unreachable', opts.purpose)) throw error;
     const [image, worker] = [familiarName(wanted), workerBehind(tag)];
     const isAllowed = this.#modules.peers?.allowsWorkerImages() ?? true;

@@ -132,7 +132,7 @@ export function pullError(error: unknown, reference: Reference): unknown {
  * Classifies the error of resolving a reference. Registries deny access to repositories that do not exist: many to
  * callers without credentials, the default registry to all.
  */
-export function failureOf(
+export function classifyRegistryError(
   error: unknown,
   { domain }: Reference,
   auth: RegistryAuth | undefined,

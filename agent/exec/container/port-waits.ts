@@ -12,7 +12,7 @@ const POLL_MS = 20;
 const EXPLAIN_MS = 1_000;
 /** How long to wait for the remaining ports once one is open: programs open their ports together. */
 const OTHER_PORTS_MS = 3_000;
-/** Number of revisions remembered because their containers do not listen. */
+/** Limit on the remembered revisions whose containers never listened on their ports. */
 const SILENT_MAX = 1_000;
 /**
  * A program that used more processor time than this since the last check is still starting. On a machine with too much work,

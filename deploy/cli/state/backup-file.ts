@@ -6,7 +6,7 @@ import { WRONG_KEY } from '#manager/consensus/log/encrypted-file.ts';
 import type { DataKey, KeyRing } from '#manager/consensus/log/keys.ts';
 import { NO_MEMBERSHIP } from '#manager/consensus/log/membership.ts';
 import { SnapshotReader, SnapshotWriter } from '#manager/consensus/snapshots/snapshot-store.ts';
-import { reasonOf } from '#manager/consensus/tools/finding.ts';
+import { messageWithoutAdvice } from '#manager/consensus/tools/finding.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 
@@ -73,7 +73,7 @@ function nextOf(path: string, reader: SnapshotReader): Uint8Array | undefined {
 
 /** Replaces the advice of the snapshot reader, which is meant for managers. */
 function ofBackup(path: string, error: unknown): unknown {
-  const reason = reasonOf(error);
+  const reason = messageWithoutAdvice(error);
   if (reason === messageOf(error)) return error;
   const message = `backup ${path}: ${reason}. Nothing was changed. Use another backup, or create a new one`;
   return new ShoalError('FAILED_PRECONDITION', message, { cause: error });

@@ -4,7 +4,7 @@ import { NodeIdentity } from '#agent/session/identity.ts';
 import { parseUnlockKey, unlockSecret } from '#manager/ca/unlock-key.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
 import { type DumpLine, dumpState } from '#manager/consensus/tools/dump-state.ts';
-import type { Finding } from '#manager/consensus/tools/finding.ts';
+import type { FileFinding } from '#manager/consensus/tools/finding.ts';
 import { verifyState } from '#manager/consensus/tools/verify-state.ts';
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import { isInUse } from '../../node/data-root-lock.ts';
@@ -54,7 +54,7 @@ async function lockOf(stateDir: string, unlockKey: string | undefined): Promise<
   return openingLock(identity, stateDir);
 }
 
-function verify(opts: DumpOpts, lines: () => Iterable<DumpLine>, findings: readonly Finding[]): void {
+function verify(opts: DumpOpts, lines: () => Iterable<DumpLine>, findings: readonly FileFinding[]): void {
   const damaged = findings.some(({ state }) => state === 'damaged');
   const unknown = damaged ? [] : findUnreadableEntries(lines());
   for (const finding of [...findings, ...unknown]) {
@@ -63,6 +63,6 @@ function verify(opts: DumpOpts, lines: () => Iterable<DumpLine>, findings: reado
   if (damaged || unknown.length > 0) process.exitCode = 1;
 }
 
-function findingText({ state, path, detail }: Finding): string {
+function findingText({ state, path, detail }: FileFinding): string {
   return `${state.padEnd(8)}  ${path}: ${detail}`;
 }

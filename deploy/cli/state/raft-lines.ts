@@ -1,5 +1,5 @@
 import type { DumpLine } from '#manager/consensus/tools/dump-state.ts';
-import type { Finding } from '#manager/consensus/tools/finding.ts';
+import type { FileFinding } from '#manager/consensus/tools/finding.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { decodeEntry, type EntryContent } from '#manager/store/log-entry.ts';
 import type { TransactionPart } from '#manager/store/parts.ts';
@@ -37,8 +37,8 @@ export function formatLineAsJson(line: DumpLine): string {
 }
 
 /** Yields the entries that this version of the store cannot decode. */
-export function findUnreadableEntries(lines: Iterable<DumpLine>): Finding[] {
-  const findings: Finding[] = [];
+export function findUnreadableEntries(lines: Iterable<DumpLine>): FileFinding[] {
+  const findings: FileFinding[] = [];
   let path = '';
   for (const line of lines) {
     if (line.kind === 'segment') path = line.path;

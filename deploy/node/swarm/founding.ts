@@ -2,7 +2,7 @@ import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
 import { chooseIngressSubnet, chooseMeshPool } from '#manager/allocator/pools.ts';
 import { formatAddress, formatSubnet } from '#manager/allocator/subnet.ts';
 import type { InitRequest } from '#manager/api/convert/swarm-requests.ts';
-import { foundCluster } from '#manager/ca/found.ts';
+import { newClusterState } from '#manager/ca/found.ts';
 import { unlockKeyFor } from '#manager/ca/unlock-key.ts';
 import { mergedSpec } from '#manager/control/cluster.ts';
 import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
@@ -36,7 +36,7 @@ export async function newSwarm(
   const { addressPools, subnetBits } = request;
   const meshPool = chooseMeshPool(request.meshPool, { routes, addressPools });
   const key = newPrivateKey();
-  const founded = await foundCluster(
+  const founded = await newClusterState(
     await signingRequest(key),
     { lifetimeMs: spec.nodeCertExpiryNs / NS_PER_MS },
     modules,

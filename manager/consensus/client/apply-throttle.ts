@@ -1,4 +1,4 @@
-import { packBuffers, unpack } from '../packed.ts';
+import { packBuffers, unpackBuffers } from '../packed.ts';
 import type { ToClient } from '../protocol.ts';
 import { compressTerms, expandTerms } from '../term-runs.ts';
 
@@ -23,7 +23,7 @@ export function throttleApply(
   let isPausing = false;
   const take = (message: ToClient): void => {
     if (message.kind !== 'committed') return receive(message);
-    const [first, ...later] = partsOf(message);
+    const [first, ...later] = splitByTurn(message);
     if (later.length > 0) waiting = [...later, ...waiting];
     isPausing = true;
     nextTurn(resume);
@@ -45,17 +45,17 @@ function inNextTurn(then: () => void): void {
 }
 
 /**
- * Splits a message into parts that fit one turn each. Outcomes and the request for a confirmation go with the last
- * part.
+ * Splits a message into messages that fit one turn each. Outcomes and the request for a confirmation go with the last
+ * one.
  */
-function partsOf(message: Committed): Committed[] {
-  const entries = unpack(message.data);
+function splitByTurn(message: Committed): Committed[] {
+  const entries = unpackBuffers(message.data);
   const ends = turnEnds(entries);
   if (ends.length <= 1) return [message];
   const terms = expandTerms(message.terms);
-  return ends.map((end, part) => {
-    const from = part === 0 ? 0 : (ends[part - 1] as number);
-    const isLast = part === ends.length - 1;
+  return ends.map((end, turn) => {
+    const from = turn === 0 ? 0 : (ends[turn - 1] as number);
+    const isLast = turn === ends.length - 1;
     return {
       kind: 'committed',
       firstIndex: message.firstIndex + from,

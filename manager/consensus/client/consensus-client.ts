@@ -6,7 +6,7 @@ import { MembershipClient } from './membership-client.ts';
 import { RaftConnection } from './raft-connection.ts';
 import { RaftLogClient } from './raft-log-client.ts';
 import { StateMachineClient } from './state-machine-client.ts';
-import { StorageClient } from './storage-client.ts';
+import { StorageSettingsClient } from './storage-client.ts';
 
 export interface ConsensusClientModules {
   readonly port: ClientPort;
@@ -18,14 +18,14 @@ export interface ConsensusClientModules {
 }
 
 /**
- * The main thread's access to the Raft thread: one part for each kind of caller. Passes each message to its part, and
- * ends all parts together.
+ * The main thread's access to the Raft thread: one module for each kind of caller. Passes each message to its module,
+ * and ends all modules together.
  */
 export class ConsensusClient implements RaftModules {
   readonly consensus: GroupClient;
   readonly raftLog: RaftLogClient;
   readonly membership: MembershipClient;
-  readonly storage: StorageClient;
+  readonly storage: StorageSettingsClient;
   readonly #modules: Pick<ConsensusClientModules, 'onFailure' | 'close'>;
   readonly #connection: RaftConnection;
   readonly #state: StateMachineClient;
@@ -44,7 +44,7 @@ export class ConsensusClient implements RaftModules {
     this.consensus = new GroupClient({ connection, appliedIndex: () => state.appliedIndex });
     this.raftLog = new RaftLogClient(proposalsWaitingMax, connection);
     this.membership = new MembershipClient(connection);
-    this.storage = new StorageClient(connection);
+    this.storage = new StorageSettingsClient(connection);
     modules.port.onMessage((message) => this.#receive(message));
   }
 

@@ -1,6 +1,6 @@
 /** Callbacks for one event, called in the order in which they were added. */
 export class Listeners<T> {
-  /** Each in an object of its own, so that a function that is added twice is called twice. */
+  /** Each listener is wrapped in an object, so that a function that is added twice is called twice. */
   readonly #listeners = new Set<{ readonly listener: (value: T) => void }>();
 
   /** The returned function removes the listener. */

@@ -7,7 +7,7 @@ import {
   type ToServer,
 } from '../protocol.ts';
 
-/** The connection to the Raft thread, which all parts of the client share. It sends nothing after its end. */
+/** The connection to the Raft thread, which all modules of the client share. It sends nothing after its end. */
 export class RaftConnection {
   readonly #port: ClientPort;
   readonly #requests = new Map<number, PromiseWithResolvers<unknown>>();

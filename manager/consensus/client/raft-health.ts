@@ -43,7 +43,7 @@ export class RaftHealth {
     return this.#fsync.summary(this.#clock.monotonicMs(), withinMs);
   }
 
-  /** Delays of the ticks of the Raft loop, over the same time. */
+  /** Delays of the ticks of the Raft loop, over the last `withinMs`. */
   tickLate(withinMs?: number): Latency | undefined {
     return this.#tickLate.summary(this.#clock.monotonicMs(), withinMs);
   }

@@ -1,5 +1,5 @@
 import type { CommittedEntry, StateMachine } from '../consensus.ts';
-import { unpack } from '../packed.ts';
+import { unpackBuffers } from '../packed.ts';
 import { failureOf, type ToClient } from '../protocol.ts';
 import { toChunks, toPieces } from '../snapshots/chunk-stream.ts';
 import { expandTerms } from '../term-runs.ts';
@@ -27,7 +27,7 @@ export class StateMachineClient {
   }
 
   apply({ firstIndex, terms, data }: Extract<ToClient, { readonly kind: 'committed' }>): void {
-    const items = unpack(data);
+    const items = unpackBuffers(data);
     const entries = expandTerms(terms).map((term, at): CommittedEntry => {
       return { index: firstIndex + at, term, data: items[at] as Uint8Array };
     });

@@ -3,7 +3,7 @@ import type { DataKey } from '../log/keys.ts';
 import type { RaftConnection } from './raft-connection.ts';
 
 /** Sends the settings of the log and the snapshots to the Raft thread. */
-export class StorageClient implements StorageControl {
+export class StorageSettingsClient implements StorageControl {
   readonly #connection: Pick<RaftConnection, 'post' | 'ask'>;
 
   constructor(connection: Pick<RaftConnection, 'post' | 'ask'>) {

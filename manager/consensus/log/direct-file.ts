@@ -15,8 +15,8 @@ const BLOCK_BYTES = 4096;
 const STEP_BYTES = 16;
 
 /**
- * One per thread: data is copied here before it is written. `alignedAt` is the offset that was aligned for the last
- * file.
+ * The aligned buffer of this thread: data is copied here before it is written. `alignedAt` is the offset that was
+ * aligned for the last file.
  */
 let bounce: Buffer | undefined;
 let alignedAt = 0;

@@ -146,7 +146,7 @@ export function unfinishedRotation(
   return keys.length > 1 ? loadKeys(disk, directory, lock).current : undefined;
 }
 
-/** The lock with which the key file is written, as it is locked now. */
+/** Returns the lock for rewriting the key file, so that it stays locked or unlocked as it is. */
 function lockingOf(
   disk: Disk,
   directory: string,

@@ -117,8 +117,8 @@ export class Segments {
   }
 
   /**
-   * Writes a part of the next spare segment, if there is none. Short enough to be called on every tick. A full disk is
-   * ignored.
+   * Writes some blocks of the next spare segment, if there is none. Short enough to be called on every tick. A full
+   * disk is ignored.
    */
   prepare(): void {
     if (this.#spares.length > 0) return;

@@ -137,7 +137,7 @@ export class Wal {
     return [...this.#older.map(({ keyId }) => keyId), ...current];
   }
 
-  /** Writes a part of the next segment in advance. Called while no write waits. */
+  /** Writes some blocks of the next segment in advance. Called while no write waits. */
   prepareSegment(): void {
     if (this.#current !== undefined && this.#current.tail * 2 > this.#current.bytes) this.#segments.prepare();
   }
@@ -280,18 +280,18 @@ function sizeOfAll(items: readonly LogItem[]): number {
   return items.reduce((sum, item) => sum + itemBytesMax(item), 0);
 }
 
-/** Splits `items` into consecutive parts of at most `bytesMax`; a larger item gets a part of its own. */
+/** Splits `items` into consecutive lists of at most `bytesMax`; a larger item gets a list of its own. */
 function splitBySize(items: readonly LogItem[], bytesMax: number): LogItem[][] {
-  const parts: LogItem[][] = [];
+  const lists: LogItem[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const item of items) {
     const size = itemBytesMax(item);
     if (bytes + size > bytesMax) {
-      parts.push([]);
+      lists.push([]);
       bytes = 0;
     }
     bytes += size;
-    (parts.at(-1) as LogItem[]).push(item);
+    (lists.at(-1) as LogItem[]).push(item);
   }
-  return parts;
+  return lists;
 }

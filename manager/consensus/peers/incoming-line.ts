@@ -6,7 +6,7 @@ import type { Peer } from '../log/membership.ts';
 import { peerFromWire } from '../log/membership.ts';
 import { SnapshotReceiver } from './snapshot-transfer.ts';
 import type { TransportEvents } from './transport.ts';
-import { decodeFrame, encodeFrame, messageFromWire, refusalOf } from './wire.ts';
+import { decodeFrame, encodeFrame, messageFromWire, refusalFrame } from './wire.ts';
 
 export interface IncomingModules {
   /** Admits the sender of the first batch on a line. Throws if it may not connect. */
@@ -53,7 +53,7 @@ export class IncomingLine implements LineEvents {
   /** Sends the reason for the refusal and closes the line. */
   refuse(error: unknown): void {
     this.#refused = true;
-    this.#line.send(encodeFrame(refusalOf(error)));
+    this.#line.send(encodeFrame(refusalFrame(error)));
     this.#line.end();
   }
 

@@ -27,7 +27,7 @@ const CAUGHT_UP_ENTRIES = 64;
 const CHECK_EVERY_TICKS = 5;
 /** Attempts to transfer leadership, each as long as an election timeout. */
 const TRANSFER_TRIES = 3;
-/** Between two checks whether the main thread has applied what is committed. */
+/** Time between two checks whether the main thread has applied the committed entries. */
 const APPLIED_CHECK_MS = 5;
 
 export interface MembershipAdminOpts {
@@ -261,7 +261,7 @@ export class MembershipAdmin {
     );
   }
 
-  /** A change that Raft is given before the last one is applied has no effect (thesis, section 4.1). */
+  /** Raft ignores a membership change until the previous one is applied (Ongaro's thesis, section 4.1). */
   async #untilApplied(): Promise<void> {
     const { node, clock } = this.#modules;
     const { commit } = node.status();

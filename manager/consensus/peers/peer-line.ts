@@ -9,7 +9,7 @@ import type { Line, LineDialer } from '#proto/rpc/line.ts';
 import type { Peer } from '../log/membership.ts';
 import { encodeBatch } from './batch-frame.ts';
 import { REMOVED_MESSAGE } from './transport.ts';
-import { decodeFrame, encodeFrame, failureIn, messageBytes } from './wire.ts';
+import { decodeFrame, encodeFrame, messageBytes, refusalErrorIn } from './wire.ts';
 
 /**
  * Short at first, so that a restarted manager is connected quickly; long later, to limit the cost of one that stays
@@ -117,7 +117,7 @@ export class PeerLine implements AsyncDisposable {
 
   /** The receiver sends nothing on this line except a refusal. */
   #refused(content: Uint8Array): void {
-    const refusal = failureIn(decodeFrame(content));
+    const refusal = refusalErrorIn(decodeFrame(content));
     if (refusal?.message === REMOVED_MESSAGE) this.#modules.events.removed();
     throw refusal ?? new Error('unexpected frame on a Raft connection');
   }

@@ -2,7 +2,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { RaftFrame } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { Line, LineDialer } from '#proto/rpc/line.ts';
-import { decodeFrame, encodeFrame, failureIn } from './wire.ts';
+import { decodeFrame, encodeFrame, refusalErrorIn } from './wire.ts';
 
 /** The sender waits while more than this is unsent. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
@@ -54,7 +54,7 @@ export class SnapshotLine implements Disposable {
   }
 
   #received(frame: RaftFrame): void {
-    const failure = failureIn(frame);
+    const failure = refusalErrorIn(frame);
     if (failure !== undefined) throw failure;
     this.#answer?.resolve(frame.ack?.nextOffset ?? 0);
   }

@@ -58,12 +58,12 @@ export function decodeFrame(content: Uint8Array): RaftFrame {
 }
 
 /** Returns the frame that refuses a connection with this error. */
-export function refusalOf(error: unknown): EncodableMessage<RaftFrame> {
+export function refusalFrame(error: unknown): EncodableMessage<RaftFrame> {
   return { refusal: { code: codeOf(error), message: messageOf(error) } };
 }
 
 /** Returns the error with which the other end refused the connection; undefined for other frames. */
-export function failureIn({ refusal }: RaftFrame): ShoalError | undefined {
+export function refusalErrorIn({ refusal }: RaftFrame): ShoalError | undefined {
   if (!refusal) return undefined;
   const { code, message } = refusal;
   return new ShoalError(Object.hasOwn(FAILURES, code) ? (code as FailureCode) : 'INTERNAL', message);

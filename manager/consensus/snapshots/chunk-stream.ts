@@ -31,12 +31,12 @@ export async function* toPieces(
   if (bytes > 0) yield joined(waiting, bytes);
 }
 
-function joined(parts: readonly Uint8Array[], bytes: number): Uint8Array<ArrayBuffer> {
+function joined(buffers: readonly Uint8Array[], bytes: number): Uint8Array<ArrayBuffer> {
   const chunk = new Uint8Array(bytes);
   let at = 0;
-  for (const part of parts) {
-    chunk.set(part, at);
-    at += part.length;
+  for (const buffer of buffers) {
+    chunk.set(buffer, at);
+    at += buffer.length;
   }
   return chunk;
 }
@@ -45,26 +45,26 @@ function joined(parts: readonly Uint8Array[], bytes: number): Uint8Array<ArrayBu
 export async function* toChunks(
   pieces: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  let parts: Uint8Array[] = [];
+  let buffers: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of pieces) {
-    parts.push(piece);
+    buffers.push(piece);
     bytes += piece.length;
-    if (bytes < LENGTH_BYTES || bytes < needed(parts)) continue;
-    let rest = joined(parts, bytes);
+    if (bytes < LENGTH_BYTES || bytes < firstChunkBytes(buffers)) continue;
+    let rest = joined(buffers, bytes);
     for (let length = nextLength(rest); length !== undefined; length = nextLength(rest)) {
       yield rest.subarray(LENGTH_BYTES, LENGTH_BYTES + length);
       rest = rest.subarray(LENGTH_BYTES + length);
     }
-    parts = [rest];
+    buffers = [rest];
     bytes = rest.length;
   }
   if (bytes > 0) throw new ShoalError('INTERNAL', 'the snapshot ends in the middle of a chunk');
 }
 
-/** Bytes needed for the first chunk; 0 if its length is not complete in the first part. */
-function needed(parts: readonly Uint8Array[]): number {
-  const first = parts[0] as Uint8Array;
+/** Bytes needed for the first chunk; 0 if its length is not complete in the first piece. */
+function firstChunkBytes(buffers: readonly Uint8Array[]): number {
+  const first = buffers[0] as Uint8Array;
   return first.length < LENGTH_BYTES ? 0 : LENGTH_BYTES + lengthAt(first);
 }
 

@@ -10,7 +10,7 @@ import { SnapshotCreator } from './snapshot-creator.ts';
 import { type SnapshotInfo, snapshotOf } from './snapshot-info.ts';
 import { SnapshotRestore } from './snapshot-restore.ts';
 
-/** Log kept on disk before a snapshot for slow followers, however few entries it holds. */
+/** Limit on the bytes of log before a snapshot that stay on disk for slow followers. */
 const KEPT_BYTES = 16 * 1024 * 1024;
 
 export interface SnapshotManagerOpts {

@@ -2,12 +2,12 @@
  * Chooses Raft's timeouts from what a manager has measured. All times are in milliseconds.
  */
 
-/** Round trips that are exceptions and do not count: one pause of the network must not delay the next failover. */
+/** Number of longest round trips that are ignored: one pause of the network must not delay the next failover. */
 const ROUND_TRIP_OUTLIERS = 1;
 const SYNC_OUTLIERS = 1;
-/** Limit on the time that is added for round trips above the usual one, as lost packets cause them. */
+/** Limit on the time that is added for unusually long round trips, which lost packets cause. */
 const SPREAD_MS_MAX = 2_000;
-/** A disk write blocks the Raft thread: an answer may wait for one that has begun, and then for its own. */
+/** A disk write blocks the Raft thread: an answer may wait for a running write, and then for its own write. */
 const SYNCS_IN_A_ROW = 2;
 const BACKOFF_FACTOR_MAX = 8;
 const ELECTION_MS_MAX = 10_000;
@@ -36,12 +36,15 @@ export function electionMsOf(
   return Math.max(leastMs, Math.min(factor * Math.max(leastMs, neededMs), ELECTION_MS_MAX));
 }
 
-/** Returns the duration of a disk write to reckon with, given the recent ones. */
+/** Estimates the duration of a disk write from the recent ones. */
 export function syncMsOf(syncsMs: readonly number[]): number {
   return longest(syncsMs, SYNC_OUTLIERS);
 }
 
-/** Returns the longest time after the `skipped` longest ones; the shortest if there are too few, 0 if there is none. */
+/**
+ * Returns the longest time, ignoring the `skipped` longest. With too few times it returns the shortest, and 0 without
+ * any.
+ */
 function longest(times: readonly number[], skipped: number): number {
   return times.toSorted((a, b) => b - a)[Math.min(skipped, times.length - 1)] ?? 0;
 }

@@ -1,7 +1,7 @@
 import { messageOf } from '#proto/base/errors.ts';
 
 /** The result of checking one file of a state directory. */
-export interface Finding {
+export interface FileFinding {
   readonly path: string;
   /**
    * `whole`: no error. `torn`: an interrupted write at the end, which a restart removes. `damaged`: written data is
@@ -12,6 +12,6 @@ export interface Finding {
 }
 
 /** Returns the message of an error without the recovery advice for a manager that starts. */
-export function reasonOf(error: unknown): string {
+export function messageWithoutAdvice(error: unknown): string {
   return messageOf(error).split('. Nothing was changed.')[0] as string;
 }

@@ -10,7 +10,7 @@ import {
   type ScannedRecord,
 } from '../log/read-wal.ts';
 import { SEGMENT_START, segmentNumbers, segmentPath } from '../log/segments.ts';
-import { type Finding, reasonOf } from './finding.ts';
+import { type FileFinding, messageWithoutAdvice } from './finding.ts';
 
 interface Modules {
   readonly disk: Disk;
@@ -21,11 +21,11 @@ interface Modules {
  * Checks every segment of a log, and that the log continues where the newest snapshot ends. Unlike readWal, it
  * continues after damage.
  */
-export function verifyLog(directory: string, snapshotIndex: number, modules: Modules): Finding[] {
+export function verifyLog(directory: string, snapshotIndex: number, modules: Modules): FileFinding[] {
   const numbers = segmentNumbers(modules.disk, directory);
   const live = liveSegments(numbers);
   const stale = numbers.filter((number) => !live.includes(number));
-  const findings = stale.map((number): Finding => {
+  const findings = stale.map((number): FileFinding => {
     const detail = 'obsolete: older than a deleted segment';
     return { path: segmentPath(directory, number), state: 'leftover', detail };
   });
@@ -38,15 +38,15 @@ export function verifyLog(directory: string, snapshotIndex: number, modules: Mod
   return findings;
 }
 
-function load(directory: string, number: number, modules: Modules): LoadedSegment | Finding {
+function load(directory: string, number: number, modules: Modules): LoadedSegment | FileFinding {
   try {
     return loadSegment(directory, number, modules);
   } catch (error) {
-    return { path: segmentPath(directory, number), state: 'damaged', detail: reasonOf(error) };
+    return { path: segmentPath(directory, number), state: 'damaged', detail: messageWithoutAdvice(error) };
   }
 }
 
-function firstSequenceOf(file: LoadedSegment | Finding | undefined): number | undefined {
+function firstSequenceOf(file: LoadedSegment | FileFinding | undefined): number | undefined {
   return file === undefined || 'state' in file ? undefined : file.header.firstSequence;
 }
 
@@ -72,14 +72,14 @@ class LogScan {
   }
 
   /** Checks one segment. `until` is the first sequence number of the next segment. */
-  segment(file: LoadedSegment, until: number | undefined): Finding[] {
-    const findings: Finding[] = [];
+  segment(file: LoadedSegment, until: number | undefined): FileFinding[] {
+    const findings: FileFinding[] = [];
     let at = SEGMENT_START;
     let next = file.header.firstSequence;
     let entries = 0;
     while (until === undefined || next < until) {
       const group = groupAt(file, at, next);
-      if (group instanceof Error) return [...findings, damage(file, at, reasonOf(group))];
+      if (group instanceof Error) return [...findings, damage(file, at, messageWithoutAdvice(group))];
       if (group === undefined) {
         const later = laterGroup(file, at, next, until);
         if (later === undefined) break;
@@ -107,7 +107,7 @@ class LogScan {
     next: number,
     until: number | undefined,
     { entries, found }: { entries: number; found: number },
-  ): Finding[] {
+  ): FileFinding[] {
     if (until !== undefined && next !== until) {
       return [damage(file, at, `data from byte ${at} on is lost or changed, but records follow`)];
     }
@@ -125,8 +125,8 @@ class LogScan {
   }
 
   /** Finds missing entries between the previous items and these. */
-  #gaps(file: LoadedSegment, items: readonly LogItem[]): Finding[] {
-    const findings: Finding[] = [];
+  #gaps(file: LoadedSegment, items: readonly LogItem[]): FileFinding[] {
+    const findings: FileFinding[] = [];
     for (const item of items) {
       if (item.kind === 'restart') {
         if (item.index > this.#snapshotIndex)
@@ -181,6 +181,6 @@ function startsRecord({ bytes, sealer }: LoadedSegment, at: number, sequence: nu
   return sealer.peek(bytes, at)?.sequence === sequence;
 }
 
-function damage({ path }: LoadedSegment, at: number | undefined, what: string): Finding {
+function damage({ path }: LoadedSegment, at: number | undefined, what: string): FileFinding {
   return { path, state: 'damaged', detail: at === undefined ? what : `at byte ${at}: ${what}` };
 }

@@ -2,21 +2,21 @@ import type { Disk } from '../log/disk.ts';
 import { type KeyRing, loadKeys } from '../log/keys.ts';
 import { SnapshotReader, snapshotPaths } from '../snapshots/snapshot-store.ts';
 import { logDirectory, snapshotDirectory } from '../state.ts';
-import { type Finding, reasonOf } from './finding.ts';
+import { type FileFinding, messageWithoutAdvice } from './finding.ts';
 import { verifyLog } from './verify-log.ts';
 
 /**
  * Reads every byte of a manager's state directory and returns the condition of each file. Reads only; the manager must
  * not run. Throws FAILED_PRECONDITION if the keys can't be read.
  */
-export function verifyState(disk: Disk, stateDir: string, lock?: Uint8Array): Finding[] {
+export function verifyState(disk: Disk, stateDir: string, lock?: Uint8Array): FileFinding[] {
   const keys = loadKeys(disk, stateDir, lock);
   const directory = snapshotDirectory(stateDir);
   const snapshots = snapshotPaths(disk, directory).map((path) => verifySnapshot(path, { disk, keys }));
   const unfinished = disk.list(directory).filter((name) => name.endsWith('.tmp'));
   return [
     ...snapshots.map(({ finding }) => finding),
-    ...unfinished.map((name): Finding => {
+    ...unfinished.map((name): FileFinding => {
       return {
         path: `${directory}/${name}`,
         state: 'leftover',
@@ -30,7 +30,7 @@ export function verifyState(disk: Disk, stateDir: string, lock?: Uint8Array): Fi
 function verifySnapshot(
   path: string,
   modules: { disk: Disk; keys: KeyRing },
-): { finding: Finding; index?: number } {
+): { finding: FileFinding; index?: number } {
   let reader: SnapshotReader | undefined;
   try {
     reader = new SnapshotReader(path, modules);
@@ -42,7 +42,7 @@ function verifySnapshot(
       index,
     };
   } catch (error) {
-    return { finding: { path, state: 'damaged', detail: reasonOf(error) } };
+    return { finding: { path, state: 'damaged', detail: messageWithoutAdvice(error) } };
   } finally {
     reader?.close();
   }

@@ -7,9 +7,7 @@ import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { sameValue } from '../same.ts';
 import type { NewRow, Writer } from './writer.ts';
 
-/*
- * Revisions of services: one for each accepted spec. Tasks refer to them, and replaced ones are kept to go back to.
- */
+/* Revisions of services: one for each accepted spec. Tasks refer to them, and replaced ones are kept for rollbacks. */
 
 /** Replaced specs kept for one service: with the current one, 20. */
 const REPLACED_MAX = 19;
@@ -60,8 +58,8 @@ function nextNumber({ tables }: Writer, spec: ServiceSpec, replaced: Service | u
 }
 
 /**
- * Returns the number of the stack's deployment that a new spec belongs to: the last one, unless it ended or has changed
- * this service already.
+ * Returns the number of the stack's deployment that a new spec belongs to. A new deployment begins if the last one has
+ * ended or has already changed this service.
  */
 function maybeDeployment(
   { tables, atMs }: Writer,

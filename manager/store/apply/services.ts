@@ -3,7 +3,7 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { ChangeOf } from '../changes.ts';
-import { specOf } from '../kept-spec.ts';
+import { keptSpecOf } from '../kept-spec.ts';
 import { sameValue } from '../same.ts';
 import { dropRevisions, keepReplaced, maybeDropRevision, putRevision } from './revisions.ts';
 import { refuseTakenName } from './rows.ts';
@@ -88,7 +88,7 @@ export function rollBackService(writer: Writer, change: ChangeOf<'rollBackServic
   const current = writer.get('service', id);
   if (current?.previousSpec === undefined) return;
   const kept = specVersion && writer.get('revision', revisionKey(id, specVersion));
-  const keptSpec = kept && specOf(kept);
+  const keptSpec = kept && keptSpecOf(kept);
   const spec = keptSpec ? { ...keptSpec, mode: current.spec.mode } : current.previousSpec;
   const aimed = update && { update: { ...update, targetVersion: writer.version } };
   refuseTakenName(writer, 'service', { ...current, spec });

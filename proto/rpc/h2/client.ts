@@ -37,7 +37,7 @@ export interface Exchange<Request extends BuildMessage, Response extends BuildMe
   end(): void;
   /** Ends with the failure of the call, if it fails. */
   readonly received: AsyncGenerator<BuildMessages[Response]>;
-  /** The same messages, those together that arrived together. Read either this or `received`. */
+  /** The messages of `received`, in one array for each read from the connection. Read either this or `received`. */
   readonly batches: AsyncGenerator<BuildMessages[Response][]>;
 }
 
@@ -49,7 +49,7 @@ export class CallbackClient implements Disposable {
   readonly #socket: Duplex;
   readonly #closed = new AbortController();
   #opened: ClientHttp2Session | undefined;
-  /** What the client sent before the first call. Only a connection that is read shows its end. */
+  /** Bytes that the client sent before the first call. The socket must be read meanwhile, or its end would not be noticed. */
   readonly #early: Buffer[] = [];
   readonly #readEarly = (): void => {
     for (let chunk = this.#socket.read(); chunk !== null; chunk = this.#socket.read())

@@ -16,7 +16,10 @@ const GRPC_HEADER: FrameHeader = {
   },
 };
 
-/** Decodes the messages of a gRPC stream. Yields those together that arrived together: contexts have many small ones. */
+/**
+ * Decodes the messages of a gRPC stream. Yields one array for each read from the connection, because build contexts
+ * have many small messages.
+ */
 export async function* readBatches<Name extends BuildMessage>(
   stream: AsyncIterable<Buffer>,
   name: Name,

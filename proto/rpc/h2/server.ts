@@ -57,7 +57,10 @@ export function serveCalls(
   });
 }
 
-/** A call that is being answered. Most calls are short and need no signal, which takes longer to make than their answer. */
+/**
+ * A call that is being answered. Its AbortSignal is created on demand, because that takes longer than answering most
+ * calls.
+ */
 class Call implements CallContext {
   readonly metadata: IncomingHttpHeaders;
   readonly #stream: ServerHttp2Stream;
@@ -77,7 +80,7 @@ class Call implements CallContext {
     return this.#cancelled.signal;
   }
 
-  /** The call has its answer: what the client does now cancels nothing. */
+  /** Marks the call as answered, so that a later disconnect does not abort its signal. */
   end(): void {
     this.#stream.off('close', this.#cancel);
   }

@@ -47,7 +47,10 @@ export class GrpcError extends Error {
   }
 }
 
-/** The failure of what a client cancels. One for all, because each build needs several and a stack trace takes long. */
+/**
+ * The error of all calls that a client cancels. It is shared, because each build cancels several and creating a stack
+ * trace is slow.
+ */
 export const CANCELED = new GrpcError('CANCELLED', 'context canceled');
 
 /** Converts any thrown value to the failure of a call. A ShoalError keeps its code and message. */

@@ -3,8 +3,8 @@ import type { Duplex } from 'node:stream';
 const SWITCHING = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n';
 
 /**
- * A connection that has switched from HTTP/1.1 to HTTP/2. Only `take` makes one: Node ends the whole process if an older
- * write finishes while an HTTP/2 session owns the socket.
+ * A connection that has switched from HTTP/1.1 to HTTP/2. Only `take` creates one, after the last HTTP/1.1 write: Node
+ * crashes if such a write finishes while an HTTP/2 session owns the socket.
  */
 export class TakenSocket {
   readonly socket: Duplex;

@@ -1,7 +1,7 @@
 import type { Addresses, JoinRequest } from '#manager/api/convert/swarm-requests.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
-import { nodeAt } from '#proto/rpc/node-at.ts';
+import { nodeIdAt } from '#proto/rpc/node-at.ts';
 import type { PeerIdentity } from '#proto/rpc/types.ts';
 import type { DaemonOpts } from '../../config/flags.ts';
 import { bridgeAddresses } from '../../machine.ts';
@@ -57,7 +57,7 @@ export class SwarmMembership implements AsyncDisposable {
   async isThisNodeAt(address: HostPort): Promise<boolean> {
     const { identity } = this.modules;
     const { nodeId } = identity.peer();
-    return (await nodeAt(address, identity.current().roots)) === nodeId;
+    return (await nodeIdAt(address, identity.current().roots)) === nodeId;
   }
 
   apply(event: SwarmEvent): void {

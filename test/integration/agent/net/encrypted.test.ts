@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { systemRandom } from '#proto/base/random.ts';
-import { newEncryption, rotated } from '#proto/types/encryption.ts';
+import { newEncryption, withRotatedKeys } from '#proto/types/encryption.ts';
 import { Capture } from '#test/support/net/capture.ts';
 import { Cluster, NETWORK } from '#test/support/net/cluster.ts';
 import { startTask, type Task, Topology, tellAll } from '#test/support/net/topology.ts';
@@ -81,7 +81,10 @@ test.serial(
     for (let rotations = 0; rotations < 2; rotations++) {
       const info = cluster.networks.get(NETWORK.id);
       if (info?.encryption === undefined) throw new Error('the network is not encrypted');
-      cluster.networks.set(NETWORK.id, { ...info, encryption: rotated(info.encryption, 0, systemRandom) });
+      cluster.networks.set(NETWORK.id, {
+        ...info,
+        encryption: withRotatedKeys(info.encryption, 0, systemRandom),
+      });
       for (const node of topology.nodes) {
         await node.net('applyCluster', cluster.stateFor(node.number));
         const before = answers;

@@ -5,7 +5,7 @@ import { type LogContent, readWal } from '#manager/consensus/log/read-wal.ts';
 import { Wal, type WalBatch } from '#manager/consensus/log/wal.ts';
 import type { ServerPort, ToClient } from '#manager/consensus/protocol.ts';
 import { logDirectory } from '#manager/consensus/state.ts';
-import { decodeEntry, encodeTransaction, joinEntry } from '#manager/store/log-entry.ts';
+import { decodeEntry, encodeTransaction, entryOfTransactions } from '#manager/store/log-entry.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -137,7 +137,7 @@ class Repeating extends Passing {
 
 function twice(data: Uint8Array): Uint8Array {
   const transactions = decodeEntry(data).transactions.map(encodeTransaction);
-  return joinEntry([...transactions, ...transactions]);
+  return entryOfTransactions([...transactions, ...transactions]);
 }
 
 /** Snapshots lack the last entry that changed something. */

@@ -8,11 +8,11 @@ import {
   parseStates,
 } from '#agent/net/encryption/esp-objects.ts';
 import { seededRandom } from '#proto/base/random.ts';
-import { newEncryption, rotated } from '#proto/types/encryption.ts';
+import { newEncryption, withRotatedKeys } from '#proto/types/encryption.ts';
 
 const random = seededRandom(3);
 const first = newEncryption('esp', 0, random);
-const second = rotated(first, 0, random);
+const second = withRotatedKeys(first, 0, random);
 const ONE = { address: '10.90.0.1', meshIndex: 1, session: '0a1b2c3d4e5f6071' };
 const TWO = { address: '10.90.0.2', meshIndex: 2, session: 'ffeeddccbbaa9988' };
 

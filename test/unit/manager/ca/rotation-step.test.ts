@@ -1,5 +1,5 @@
 import test from 'ava';
-import { afterStep, rotationStep } from '#manager/ca/rotation-step.ts';
+import { clusterAfterStep, rotationStep } from '#manager/ca/rotation-step.ts';
 import type { Cluster, Node, NodeTls } from '#proto/types/objects.ts';
 import type { NodeState } from '#proto/types/states.ts';
 import { clusterRow, nodeRow } from '../leader/rows.ts';
@@ -75,10 +75,10 @@ test('root rotation: a node of an older release that is up holds it up', (t) => 
 });
 
 test('root rotation: the steps lead from the old root to the new one with its join secrets', (t) => {
-  const signing = afterStep(distributing, 'issue');
+  const signing = clusterAfterStep(distributing, 'issue');
   t.deepEqual(signing, issuing);
-  const ended = afterStep(signing, 'finish');
+  const ended = clusterAfterStep(signing, 'finish');
   t.deepEqual(ended, { ...stable, rootCa: NEXT, joinSecrets: SECRETS });
   const { crossSigned: _, ...root } = NEXT;
-  t.deepEqual(afterStep(ended, 'forget').rootCa, root);
+  t.deepEqual(clusterAfterStep(ended, 'forget').rootCa, root);
 });

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
 import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
-import { foundCluster } from '#manager/ca/found.ts';
+import { newClusterState } from '#manager/ca/found.ts';
 import { nodeIdOf, requestedKey } from '#manager/ca/issue.ts';
 import { CaService } from '#manager/ca/service.ts';
 import { joinToken } from '#manager/ca/tokens.ts';
@@ -346,7 +346,7 @@ test('follower: without a leader, or before it leads itself, requests fail with 
 
 test('new cluster: the first manager has a certificate of the new root, and join tokens exist', async (t) => {
   const modules = { clock: { wallMs: () => Date.now() }, random: systemRandom };
-  const founded = await foundCluster(await csr(), { lifetimeMs: 90 * DAY_MS }, modules);
+  const founded = await newClusterState(await csr(), { lifetimeMs: 90 * DAY_MS }, modules);
   const { nodeId, clusterId } = founded;
   t.deepEqual(identityOf(founded.certificate), { nodeId, role: 'manager', clusterId });
   t.true(

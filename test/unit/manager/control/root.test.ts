@@ -1,10 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
 import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
-import { certify } from '#manager/ca/certify.ts';
+import { signNodeCertificate } from '#manager/ca/certify.ts';
 import { requestedKey } from '#manager/ca/issue.ts';
 import { createRootCa } from '#manager/ca/root.ts';
-import { afterStep } from '#manager/ca/rotation-step.ts';
+import { clusterAfterStep } from '#manager/ca/rotation-step.ts';
 import { type RootModules, type SuppliedRoot, withRequestedRoot } from '#manager/control/root.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -48,7 +48,8 @@ async function refused(t: ExecutionContext, change: Promise<unknown>, message: R
 async function certifyNode(cluster: ClusterRow): Promise<string> {
   const csr = await signingRequest(newPrivateKey());
   const node = { nodeId: 'n1' as NodeId, role: 'worker' } as const;
-  return (await certify(cluster, node, { csr, key: await requestedKey(csr) }, modules)).certificate;
+  return (await signNodeCertificate(cluster, node, { csr, key: await requestedKey(csr) }, modules))
+    .certificate;
 }
 
 test('a forced rotation creates a root that the current one vouches for', async (t) => {
@@ -138,7 +139,7 @@ test('an external CA for another root is not asked', async (t) => {
 test('an external CA of the old root is not asked for certificates of the new one', async (t) => {
   await using cfssl = await startCfssl(ca.root);
   const rotating = await requested(withExternal(clusterRow(ca), externalOf(cfssl)), {}, true);
-  await certifyNode(afterStep(afterStep(rotating, 'issue'), 'finish'));
+  await certifyNode(clusterAfterStep(clusterAfterStep(rotating, 'issue'), 'finish'));
   t.is(cfssl.requests.length, 0);
 });
 
@@ -160,7 +161,7 @@ test('rotation to a root whose key only an external CA has, and back to one with
   const cluster = withExternal(clusterRow(ca), externalOf(cfssl, outside));
   const rotating = await requested(cluster, { certificate: outside.certificate });
   t.is(rotating.rootRotation?.next.key, undefined);
-  const external = afterStep(afterStep(rotating, 'issue'), 'finish');
+  const external = clusterAfterStep(clusterAfterStep(rotating, 'issue'), 'finish');
   t.is(identityOf(await certifyNode(external)).nodeId, 'n1' as NodeId);
 
   const another = await createRootCa(modules);

@@ -2,7 +2,7 @@ import test from 'ava';
 import { LogBroker, type LogPiece } from '#manager/logs/broker.ts';
 import { encodeLogs } from '#manager/logs/frames.ts';
 import { wholeLines } from '#manager/logs/lines.ts';
-import { type LogOpts, type LogRecord, nanoseconds } from '#manager/logs/records.ts';
+import { type LogOpts, type LogRecord, parseTimestampNs } from '#manager/logs/records.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
@@ -254,8 +254,8 @@ test('logs follow: after a broken connection, continues after the last record', 
     nodes.requests.map(({ sinceNs, tail }) => [sinceNs, tail]),
     [
       ['', 5],
-      [String(nanoseconds(line(1, '').at)), -1],
-      [String(nanoseconds(line(1, '').at)), -1],
+      [String(parseTimestampNs(line(1, '').at)), -1],
+      [String(parseTimestampNs(line(1, '').at)), -1],
     ],
   );
 });
@@ -295,10 +295,10 @@ test('logs: after the client disconnects, nodes are no longer queried', async (t
 });
 
 test('logs: times are compared to the nanosecond', (t) => {
-  t.is(nanoseconds('1970-01-01T00:00:01.000000002Z'), 1_000_000_002n);
-  t.is(nanoseconds('1970-01-01T01:00:00.5+01:00'), 500_000_000n);
-  t.is(nanoseconds('1970-01-01T00:00:01Z'), 1_000_000_000n);
-  t.is(nanoseconds('soon'), 0n);
+  t.is(parseTimestampNs('1970-01-01T00:00:01.000000002Z'), 1_000_000_002n);
+  t.is(parseTimestampNs('1970-01-01T01:00:00.5+01:00'), 500_000_000n);
+  t.is(parseTimestampNs('1970-01-01T00:00:01Z'), 1_000_000_000n);
+  t.is(parseTimestampNs('soon'), 0n);
 });
 
 const record = (text: string, more: object = {}): LogRecord => ({

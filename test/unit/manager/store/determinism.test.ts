@@ -2,8 +2,8 @@ import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import { applyTransaction, type Outcome } from '#manager/store/apply/transaction.ts';
 import type { Change } from '#manager/store/changes.ts';
-import { hashOf } from '#manager/store/hash.ts';
-import { decodeEntry, encodeTransaction, joinEntry } from '#manager/store/log-entry.ts';
+import { stateHash } from '#manager/store/hash.ts';
+import { decodeEntry, encodeTransaction, entryOfTransactions } from '#manager/store/log-entry.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { TABLES } from '#manager/store/schema.ts';
 import { Tables } from '#manager/store/tables.ts';
@@ -21,7 +21,7 @@ interface Given {
 
 /** The bytes of an entry that holds these transactions. */
 function entryOf(transactions: readonly Given[]): Uint8Array {
-  return joinEntry(
+  return entryOfTransactions(
     transactions.map((transaction, serial) =>
       encodeTransaction({ ...transaction, atMs: 1000 + serial, proposer: 1, serial }),
     ),
@@ -41,7 +41,9 @@ function tablesOf(transactions: readonly Given[]): Tables {
 test('log: decoding an entry returns the same transaction', (t) => {
   const property = fc.property(anyTransaction, (transaction) => {
     const logged = { ...transaction, atMs: 5, proposer: 6, serial: 7 };
-    return isDeepStrictEqual(decodeEntry(joinEntry([encodeTransaction(logged)])).transactions, [logged]);
+    return isDeepStrictEqual(decodeEntry(entryOfTransactions([encodeTransaction(logged)])).transactions, [
+      logged,
+    ]);
   });
   t.notThrows(() => fc.assert(property, runs));
 });
@@ -74,7 +76,9 @@ test('draft: a change has the same effect as in the log', (t) => {
     }
     const [logged] = decodeEntry(entryOf([{ expects: [], changes: [change] }])).transactions;
     const outcome = applyTransaction(tables, logged as never, version + 1);
-    return hashOf(drafted) === hashOf(tables) && codeOf(outcome) === (refused as { code?: string })?.code;
+    return (
+      stateHash(drafted) === stateHash(tables) && codeOf(outcome) === (refused as { code?: string })?.code
+    );
   });
   t.notThrows(() => fc.assert(property, { numRuns: 300 }));
 });
@@ -101,7 +105,7 @@ test('apply: a refused transaction leaves rows and indexes unchanged', (t) => {
 function indexesOf(tables: Tables): unknown {
   const [services, nodes] = [[...tables.services.all()], [...tables.nodes.all()]];
   return [
-    hashOf(tables),
+    stateHash(tables),
     ['web', 'db', 'cache'].map((name) => [
       tables.services.byName(name)?.id,
       tables.networks.byName(name)?.id,

@@ -1,5 +1,5 @@
 import type { CommittedEntry } from '#manager/consensus/consensus.ts';
-import { decodeEntry, joinEntry } from '#manager/store/log-entry.ts';
+import { decodeEntry, entryOfTransactions } from '#manager/store/log-entry.ts';
 import type { TransactionPart } from '#manager/store/parts.ts';
 
 /*
@@ -35,7 +35,7 @@ export function committedWhole(log: readonly CommittedEntry[]): CommittedEntry[]
   return log.map((entry, at) => {
     if (partOf(entry) === undefined) return entry;
     const parts = wholeAt(log, at);
-    const data = parts === undefined ? new Uint8Array() : joinEntry(parts.map((part) => part.data));
+    const data = parts === undefined ? new Uint8Array() : entryOfTransactions(parts.map((part) => part.data));
     return { ...entry, data };
   });
 }

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { Change } from '#manager/store/changes.ts';
-import { encodeTransaction, joinEntry } from '#manager/store/log-entry.ts';
+import { encodeTransaction, entryOfTransactions } from '#manager/store/log-entry.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { assert } from '#proto/base/assert.ts';
 import { flag, since } from '#proto/convert/shape.ts';
@@ -48,7 +48,7 @@ function withContainer(container: Partial<ServiceSpec['task']['container']>): Ch
 }
 
 function entryOf(...changes: readonly Change[]): Uint8Array {
-  return joinEntry([encodeTransaction({ proposer: 1, serial: 1, atMs: 1, expects: [], changes })]);
+  return entryOfTransactions([encodeTransaction({ proposer: 1, serial: 1, atMs: 1, expects: [], changes })]);
 }
 
 test('release: is found in the engine version of a node and compared by number', (t) => {

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { Change } from '#manager/store/changes.ts';
-import { hashOf } from '#manager/store/hash.ts';
+import { stateHash } from '#manager/store/hash.ts';
 import { readSnapshot, writeSnapshot } from '#manager/store/snapshot.ts';
 import type { Tables } from '#manager/store/tables.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
@@ -34,7 +34,7 @@ test('snapshot: restores the same state, however the stream is cut', async (t) =
       for (const { expects, changes } of all) box.try(changes as readonly Change[], expects);
       const restored = await readSnapshot(pieces(await bytesOf(box.tables, box.version), length));
       t.is(restored.version, box.version);
-      t.is(hashOf(restored.tables), hashOf(box.tables));
+      t.is(stateHash(restored.tables), stateHash(box.tables));
       for (const { id, specVersion } of box.tables.services.all()) {
         t.deepEqual(restored.tables.tasks.byService(id), box.tables.tasks.byService(id));
         t.is(
@@ -56,7 +56,7 @@ test('snapshot: a restored state accepts changes like the original', async (t) =
     each.apply(createTask(S1, 3), putService('s9' as ServiceId, specOf('db')));
     each.apply({ kind: 'delete', table: 'node', id: N1 });
   }
-  t.is(hashOf(other.tables), hashOf(box.tables));
+  t.is(stateHash(other.tables), stateHash(box.tables));
 });
 
 test('snapshot: later changes do not affect a snapshot in progress', async (t) => {
@@ -65,14 +65,14 @@ test('snapshot: later changes do not affect a snapshot in progress', async (t) =
     putService(S1, specOf('web')),
     ...Array.from({ length: 24_000 }, (_, slot) => createTask(S1, slot)),
   );
-  const before = hashOf(box.tables);
+  const before = stateHash(box.tables);
   const chunks = writeSnapshot(box.tables.copy(), 1);
   const first = (await chunks.next()).value as Uint8Array;
   box.apply(createTask(S1), putNode(N1));
   const rest = await Array.fromAsync(chunks);
   t.true(rest.length > 1, 'it is large enough to be interrupted');
   const restored = await readSnapshot(pieces(Buffer.concat([first, ...rest]), 1 << 20));
-  t.is(hashOf(restored.tables), before);
+  t.is(stateHash(restored.tables), before);
 });
 
 test('snapshot: tasks that change between chunks keep the values from its start', async (t) => {
@@ -82,7 +82,7 @@ test('snapshot: tasks that change between chunks keep the values from its start'
     putService(S1, specOf('web')),
     ...Array.from({ length: count }, (_, slot) => createTask(S1, slot)),
   );
-  const before = hashOf(box.tables);
+  const before = stateHash(box.tables);
   const random = seededRandom(1);
   const chunks: Uint8Array[] = [];
   for await (const chunk of writeSnapshot(box.tables.copy(), 1)) {
@@ -97,7 +97,7 @@ test('snapshot: tasks that change between chunks keep the values from its start'
   }
   t.true(chunks.length >= 3, 'it is large enough to be interrupted');
   const restored = await readSnapshot(pieces(Buffer.concat(chunks), 1 << 20));
-  t.is(hashOf(restored.tables), before);
+  t.is(stateHash(restored.tables), before);
 });
 
 test('snapshot: writing and reading yield to the event loop', async (t) => {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { remoteSourceAt, remoteSourceIn } from '#agent/buildkit/solve/remote-source.ts';
+import { parseRemoteSource, remoteSourceIn } from '#agent/buildkit/solve/remote-source.ts';
 import { type BuildInput, type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 
 /** Returns the definition of these steps, which ends with a pointer to the last one. */
@@ -20,9 +20,9 @@ const ARCHIVE = 'https://example.com/a.tgz';
 
 test('address: a Git repository, or a file, which is not unpacked', (t) => {
   const repository = { remote: 'https://example.com/a.git', ref: 'v1', folder: 'sub' };
-  t.deepEqual(remoteSourceAt('https://example.com/a.git#v1:sub'), { repository, keepGitDir: false });
-  t.deepEqual(remoteSourceAt(ARCHIVE), { url: new URL(ARCHIVE), name: 'context', unpack: false });
-  for (const other of ['oci-layout://x', '/a', 'file:///a']) t.is(remoteSourceAt(other), undefined, other);
+  t.deepEqual(parseRemoteSource('https://example.com/a.git#v1:sub'), { repository, keepGitDir: false });
+  t.deepEqual(parseRemoteSource(ARCHIVE), { url: new URL(ARCHIVE), name: 'context', unpack: false });
+  for (const other of ['oci-layout://x', '/a', 'file:///a']) t.is(parseRemoteSource(other), undefined, other);
 });
 
 test('definition: a repository, a file or an archive, and a folder in them', (t) => {

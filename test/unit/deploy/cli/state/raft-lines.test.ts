@@ -2,12 +2,14 @@ import test from 'ava';
 import { findUnreadableEntries, formatLine, formatLineAsJson } from '#deploy/cli/state/raft-lines.ts';
 import type { DumpLine } from '#manager/consensus/tools/dump-state.ts';
 import type { Change } from '#manager/store/changes.ts';
-import { encodePart, encodeTransaction, joinEntry } from '#manager/store/log-entry.ts';
+import { encodePart, encodeTransaction, entryOfTransactions } from '#manager/store/log-entry.ts';
 import { clusterRow, testCa } from '#test/support/certificates.ts';
 import { service } from '#test/support/store-changes.ts';
 
 function entryOf(...changes: Change[]): DumpLine {
-  const data = joinEntry([encodeTransaction({ proposer: 1, serial: 1, atMs: 1, expects: [], changes })]);
+  const data = entryOfTransactions([
+    encodeTransaction({ proposer: 1, serial: 1, atMs: 1, expects: [], changes }),
+  ]);
   return { kind: 'entry', index: 7, term: 2, data };
 }
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { throttleApply } from '#manager/consensus/client/apply-throttle.ts';
-import { packBuffers, unpack } from '#manager/consensus/packed.ts';
+import { packBuffers, unpackBuffers } from '#manager/consensus/packed.ts';
 import type { TermRun, ToClient } from '#manager/consensus/protocol.ts';
 
 const NOTHING = { committed: [], lost: [], unknown: [] };
@@ -46,7 +46,7 @@ function entriesOf(messages: readonly ToClient[]): (readonly [number, number, nu
   return messages.flatMap((message) => {
     if (message.kind !== 'committed') return [];
     const terms = message.terms.flatMap(({ term, count }) => Array<number>(count).fill(term));
-    return unpack(message.data).map((entry, at) => {
+    return unpackBuffers(message.data).map((entry, at) => {
       return [message.firstIndex + at, terms[at] as number, entry[0]] as const;
     });
   });

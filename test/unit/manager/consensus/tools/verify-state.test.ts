@@ -1,16 +1,16 @@
 import test from 'ava';
 import { BLOCK_BYTES } from '#manager/consensus/log/encrypted-file.ts';
-import type { Finding } from '#manager/consensus/tools/finding.ts';
+import type { FileFinding } from '#manager/consensus/tools/finding.ts';
 import { verifyLog } from '#manager/consensus/tools/verify-log.ts';
 import { verifyState } from '#manager/consensus/tools/verify-state.ts';
 import { Group } from '../support/group.ts';
 import { DIRECTORY, entries, entry, WalHarness } from '../support/wal.ts';
 
-function findingsOf(log: WalHarness, snapshotIndex = 0): Finding[] {
+function findingsOf(log: WalHarness, snapshotIndex = 0): FileFinding[] {
   return verifyLog(DIRECTORY, snapshotIndex, log);
 }
 
-function statesOf(findings: readonly Finding[]): string[] {
+function statesOf(findings: readonly FileFinding[]): string[] {
   return findings.map(({ state }) => state);
 }
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { hashOf } from '#manager/store/hash.ts';
+import { stateHash } from '#manager/store/hash.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { createTask, N1, N2, putNode, putService, S1, S2, Sandbox, specOf, taskId } from '../fixtures.ts';
 
@@ -44,7 +44,7 @@ test('expectations: revisions are identified by service and version', (t) => {
 test("expectations: a failed one refuses the whole transaction with Swarm's message", (t) => {
   const box = new Sandbox();
   box.apply(putNode(N1));
-  const before = hashOf(box.tables);
+  const before = stateHash(box.tables);
   const outcome = box.try(
     [putNode(N2), putService(S1, specOf('web'))],
     [
@@ -53,13 +53,13 @@ test("expectations: a failed one refuses the whole transaction with Swarm's mess
     ],
   );
   t.is('refused' in outcome && outcome.refused.message, 'update out of sequence');
-  t.is(hashOf(box.tables), before);
+  t.is(stateHash(box.tables), before);
 });
 
 test('refusal: an error in the middle of a transaction undoes the earlier changes', (t) => {
   const box = new Sandbox();
   box.apply(putNode(N1), putService(S1, specOf('web')), putService(S2, specOf('db')), createTask(S1));
-  const before = hashOf(box.tables);
+  const before = stateHash(box.tables);
   const code = box.refusal([
     { kind: 'allocateTask', taskId: taskId(S1, 0), networks: [] },
     { kind: 'assignTask', taskId: taskId(S1, 0), nodeId: N1 },
@@ -70,7 +70,7 @@ test('refusal: an error in the middle of a transaction undoes the earlier change
     putService(S2, specOf('db')),
   ]);
   t.is(code, 'CONFLICT');
-  t.is(hashOf(box.tables), before);
+  t.is(stateHash(box.tables), before);
   t.is(box.tables.services.byName('db')?.id, S2);
   t.is(box.tables.services.byName('web')?.id, S1);
   t.deepEqual(box.tables.tasks.byNode(N1), []);

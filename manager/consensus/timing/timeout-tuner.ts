@@ -5,14 +5,14 @@ import type { ConsensusLimits } from '../opts.ts';
 import { decodeProbe, encodeProbe, PROBE_EVERY_TICKS, type Probe } from './probes.ts';
 import { electionMsOf, syncMsOf } from './timeouts.ts';
 
-/** How long what was measured of another member counts. */
+/** How long a measurement of another member stays valid. */
 const MEMORY_MS = 20_000;
-/** Disk writes are remembered by number, because an idle cluster makes none. */
+/** Number of disk writes whose duration is kept. They do not expire, because an idle cluster makes no new ones. */
 const SYNCS_KEPT = 8;
 
-export type PacerOpts = Pick<ConsensusLimits, 'tickMs' | 'electionTicks' | 'heartbeatTicks'>;
+export type TimeoutTunerOpts = Pick<ConsensusLimits, 'tickMs' | 'electionTicks' | 'heartbeatTicks'>;
 
-export interface PacerModules {
+export interface TimeoutTunerModules {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly metrics: Pick<Metrics, 'gauge'>;
   readonly self: () => number;
@@ -23,7 +23,7 @@ export interface PacerModules {
   readonly answered: (raftId: number) => void;
 }
 
-/** What is known of another member. */
+/** The measurements of another member, and the content of its last probe. */
 interface Link {
   roundTrips: { readonly ms: number; readonly atMs: number }[];
   /** Tick at which the last round trip ended. */
@@ -36,9 +36,9 @@ interface Link {
  * Measures round trips and disk writes, and keeps Raft's timeouts in step with them. Pauses of a process are not measured:
  * round trips are counted in ticks, which stand still meanwhile, and probes that waited for a paused member get no answer.
  */
-export class Pacer {
-  readonly #opts: PacerOpts;
-  readonly #modules: PacerModules;
+export class TimeoutTuner {
+  readonly #opts: TimeoutTunerOpts;
+  readonly #modules: TimeoutTunerModules;
   readonly #gauge: ReturnType<Metrics['gauge']>;
   readonly #links = new Map<number, Link>();
   #syncsMs: readonly number[] = [];
@@ -50,9 +50,9 @@ export class Pacer {
   #leader = 0;
   #leaderlessTerms = 0;
   #wanted = { graceMs: 0, heartbeatMs: 0 };
-  #timeouts: Pick<PacerOpts, 'electionTicks' | 'heartbeatTicks'>;
+  #timeouts: Pick<TimeoutTunerOpts, 'electionTicks' | 'heartbeatTicks'>;
 
-  constructor(opts: PacerOpts, modules: PacerModules) {
+  constructor(opts: TimeoutTunerOpts, modules: TimeoutTunerModules) {
     this.#opts = opts;
     this.#modules = modules;
     this.#timeouts = opts;
@@ -65,13 +65,16 @@ export class Pacer {
     return this.#timeouts.electionTicks * this.#opts.tickMs;
   }
 
-  /** The time within which a member that works answers its leader. */
+  /** The time within which a healthy member answers its leader. */
   get reachableMs(): number {
     const slowerTicks = this.#timeouts.heartbeatTicks - this.#opts.heartbeatTicks;
     return 2 * this.electionMs + slowerTicks * this.#opts.tickMs;
   }
 
-  /** The delay of a tick that is no reason to transfer leadership: it is short, or the disks of all others cause it, too. */
+  /**
+   * The longest delay of a tick that does not count as a stall. It grows if the disks of all other members are slow
+   * too, because a transfer of leadership would not help.
+   */
   get harmlessDelayMs(): number {
     const { electionTicks, tickMs } = this.#opts;
     const syncsMs = [...this.#links.values()].map(({ last }) => last.syncMs);
@@ -137,7 +140,10 @@ export class Pacer {
     return true;
   }
 
-  /** Measures one probe at a time, so that all probes that one interruption has delayed count once. */
+  /**
+   * Ignores probes that were sent before the last round trip ended, so that one interruption counts as one slow round
+   * trip.
+   */
   #measure(link: Link, sentTick: number, nowMs: number): void {
     if (sentTick < link.measuredTick || sentTick > this.#ticks) return;
     link.measuredTick = this.#ticks;
