@@ -3,7 +3,7 @@ import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NodeNetwork } from '../net/node-network.ts';
 import type { ContainerSet } from './containers/container-set.ts';
-import type { EngineDefaults } from './defaults.ts';
+import type { EngineOpts } from './defaults.ts';
 import type { AttachableNetworks } from './engine.ts';
 import type { EventBus } from './events.ts';
 import type { FileHelpers } from './files/helpers/file-helpers.ts';
@@ -14,34 +14,10 @@ import type { CgroupMoves } from './linux/cgroups/cgroup-moves.ts';
 import type { Machine } from './linux/machine.ts';
 import type { Runtime } from './linux/processes/runtime.ts';
 import type { Spawner } from './linux/processes/spawner.ts';
-import type { IdMaps } from './linux/security/id-map.ts';
 import type { SeccompFilters } from './linux/security/seccomp.ts';
 import type { UserNamespace } from './linux/security/user-namespace.ts';
 import type { LocalNetworks } from './networks/networks.ts';
 import type { EngineState } from './state.ts';
-
-export interface EngineOpts {
-  /** Folder for persistent data: state, volumes, container files. The path must not contain colons or commas. */
-  readonly dataRoot: string;
-  /** Folder for data of one boot. The path should be short and in memory. Engines never share either folder. */
-  readonly execRoot: string;
-  /** The engine's control groups are below /shoal/<instance>, within the configured parent group. */
-  readonly instance: string;
-  readonly defaults?: EngineDefaults;
-  /**
-   * Maps the users and groups of containers to host ids; absent for no mapping. A data root always keeps the same
-   * maps.
-   */
-  readonly idMaps?: IdMaps;
-  /** True for an engine that only stops or removes containers: restart policies start none. */
-  readonly isShuttingDown?: boolean;
-  readonly crun?: string;
-  readonly conmon?: string;
-  /** Number of shells that start containers. */
-  readonly spawnWorkers?: number;
-  /** An operation on a file system that does not answer fails after this time. */
-  readonly fileSilenceMsMax?: number;
-}
 
 /** The modules that the classes of the container core share. Each class declares the few that it uses. */
 export interface CoreModules {

@@ -3,10 +3,33 @@ import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
-import type { EngineOpts } from './core-modules.ts';
+import type { IdMaps } from './linux/security/id-map.ts';
 import { checkLogOptions, LOG_DRIVERS, logOptions } from './logs/options.ts';
 import { checkBridge, checkIpamRanges } from './networks/network-record.ts';
 import { formatAddress, parseAddress, parseSubnet, type Subnet, subnetsIn } from './networks/subnet.ts';
+
+export interface EngineOpts {
+  /** Folder for persistent data: state, volumes, container files. The path must not contain colons or commas. */
+  readonly dataRoot: string;
+  /** Folder for data of one boot. The path should be short and in memory. Engines never share either folder. */
+  readonly execRoot: string;
+  /** The engine's control groups are below /shoal/<instance>, within the configured parent group. */
+  readonly instance: string;
+  readonly defaults?: EngineDefaults;
+  /**
+   * Maps the users and groups of containers to host ids; absent for no mapping. A data root always keeps the same
+   * maps.
+   */
+  readonly idMaps?: IdMaps;
+  /** True for an engine that only stops or removes containers: restart policies start none. */
+  readonly isShuttingDown?: boolean;
+  readonly crun?: string;
+  readonly conmon?: string;
+  /** Number of shells that start containers. */
+  readonly spawnWorkers?: number;
+  /** An operation on a file system that does not answer fails after this time. */
+  readonly fileSilenceMsMax?: number;
+}
 
 /** Engine-wide defaults for settings that a container or a network leaves out. */
 export interface EngineDefaults {

@@ -3,12 +3,21 @@ import type { ConnectionCounts } from '#proto/types/load.ts';
 import type { GenericResource, RegistryAuth } from '#proto/types/specs.ts';
 import type { PortBinding } from '../net/node-network.ts';
 import type { ContainerState, CreateRequest } from './containers/container-types.ts';
-import type { MemoryFile } from './containers/memory-files.ts';
 
 /*
  * The interface of the container engine, used by the local Engine API (agent/api) and the task executor
  * (agent/exec/container). The engine works without a cluster. Failures are ShoalErrors with Docker's messages.
  */
+
+/** A file that a container sees read-only, and that never reaches the disk of the machine: a secret or config. */
+export interface MemoryFile {
+  /** Absolute path in the container. */
+  readonly destination: string;
+  readonly data: Uint8Array;
+  readonly uid: number;
+  readonly gid: number;
+  readonly mode: number;
+}
 
 export type { RegistryAuth };
 

@@ -35,7 +35,7 @@ async function explanationOf(client: EngineClient, name: string): Promise<Servic
 }
 
 /** Returns a line for each task that has another node now. */
-export function movesBetween(before: ServiceExplanation, after: ServiceExplanation): string[] {
+function movesBetween(before: ServiceExplanation, after: ServiceExplanation): string[] {
   const nodes = new Map(before.Tasks.map((task) => [task.Name, task.Node]));
   const moved = after.Tasks.filter(({ Name, Node }) => nodes.has(Name) && nodes.get(Name) !== Node);
   if (moved.length === 0) return [`The tasks of ${after.Name} are spread as evenly as the nodes permit.`];

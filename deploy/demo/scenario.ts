@@ -16,8 +16,8 @@ import {
 } from './observe.ts';
 import { buildWebService } from './web-service.ts';
 
-export const SERVICE = 'web';
-export const PORT = 8080;
+const SERVICE = 'web';
+const PORT = 8080;
 const IMAGES = { first: 'shoal-demo:1', second: 'shoal-demo:2' } as const;
 const REPLICAS = { start: 6, scaled: 12 } as const;
 /** Requests per second to each node's published port. */

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 
 /** A command that ended with a non-zero exit code. The message contains its output. */
-export class ProgramError extends Error {
+class ProgramError extends Error {
   readonly exitCode: number | null;
 
   constructor(command: readonly string[], exitCode: number | null, output: string) {

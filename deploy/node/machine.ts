@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { InfoOpts } from '#agent/api/info.ts';
-import type { EngineOpts } from '#agent/core/core-modules.ts';
+import type { EngineOpts } from '#agent/core/defaults.ts';
 import { type AttachableNetworks, type ContentPeers, NO_ATTACHABLE_NETWORKS } from '#agent/core/engine.ts';
 import { imagesForContainers } from '#agent/core/image/image-source.ts';
 import { ImageStore } from '#agent/core/image/image-store.ts';

@@ -26,7 +26,7 @@ export function takePrecedence(log: Log): void {
 }
 
 /** Returns the ids of the threads that collect garbage. */
-export function helperThreads(): readonly number[] {
+function helperThreads(): readonly number[] {
   return readdirSync(TASKS)
     .filter((thread) => readFileSync(`${TASKS}/${thread}/comm`, 'utf8').trim() === HELPER)
     .map(Number);

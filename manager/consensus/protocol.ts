@@ -124,7 +124,7 @@ export type OrderedToClient =
   | { readonly kind: 'restore'; readonly index: number };
 
 /** Handled at once, even while a restore runs. */
-export type UnorderedToClient =
+type UnorderedToClient =
   /** The Raft thread could not start, or stopped after an unrecoverable error. No message follows. */
   | { readonly kind: 'failed'; readonly failure: Failure }
   | { readonly kind: 'reply'; readonly id: number; readonly answer: Answer }
@@ -133,7 +133,7 @@ export type UnorderedToClient =
   | { readonly kind: 'restore-piece'; readonly piece: Uint8Array | undefined };
 
 /** One end of a message channel. */
-export interface Port<Out, In> {
+interface Port<Out, In> {
   /** `transfer` lists the buffers that move to the receiver instead of being copied. */
   post(message: Out, transfer?: readonly ArrayBuffer[]): void;
   onMessage(receive: (message: In) => void): void;

@@ -27,7 +27,7 @@ const MESSAGE_LENGTH_MAX = 600;
 /** The part of the registry for modules that find problems. */
 export type ConditionReporter = Pick<Conditions, 'set' | 'clear'>;
 
-/** Discards all conditions. For tests and tools. */
+/** @internal Discards all conditions; for tests. */
 export const nullConditions: ConditionReporter = { set: () => undefined, clear: () => undefined };
 
 /** The conditions of this node. Kept in memory only: after a start, each module finds its problems again. */

@@ -34,7 +34,7 @@ export interface Metrics {
 
 const ignore = (): void => undefined;
 
-/** Discards all samples. For tests and tools. */
+/** @internal Discards all samples; for tests. */
 export const nullMetrics: Metrics = {
   counter: () => ({ inc: ignore }),
   gauge: () => ({ set: ignore }),

@@ -9,7 +9,7 @@ export function streamFrame(stream: 'stdin' | 'stdout' | 'stderr', data: Uint8Ar
 
 const STREAMS = { stdin: 0, stdout: 1, stderr: 2 } as const;
 
-export const RAW_STREAM = 'application/vnd.docker.raw-stream';
+const RAW_STREAM = 'application/vnd.docker.raw-stream';
 const MULTIPLEXED_STREAM = 'application/vnd.docker.multiplexed-stream';
 /** API minor version from which on multiplexed streams have their own media type. */
 const MULTIPLEXED_SINCE_MINOR = 42;

@@ -1,4 +1,5 @@
-import type { ImageConfig, RunConfig } from '../../core/image/oci.ts';
+import type { ImageConfig } from '../../core/image/oci.ts';
+import type { RunConfig } from '../../core/image/run-config.ts';
 
 /*
  * The image configuration in GET /images/{name}/json, whose fields depend on the API version (moby's

@@ -81,7 +81,7 @@ export class MessageStream {
 }
 
 /** Returns the message with which Docker reports a failure within a stream. */
-export function errorMessage(error: unknown): object {
+function errorMessage(error: unknown): object {
   const message = messageOf(error);
   const exitCode = (error as { exitCode?: unknown }).exitCode;
   const code = typeof exitCode === 'number' ? { code: exitCode } : {};

@@ -80,7 +80,7 @@ const OPTIONS = {
 } as const;
 
 /** Returns the options of the Dockerfile frontend that a query means. */
-export function optionsOf(query: URLSearchParams): FrontendOptions {
+function optionsOf(query: URLSearchParams): FrontendOptions {
   const plain = Object.entries(OPTIONS).map(([name, option]) => [option, query.get(name) ?? '']);
   const mapped = (name: string, prefix: string): [string, string][] =>
     Object.entries(parsed<Record<string, string | null>>(query, name) ?? {}).flatMap(([key, value]) =>

@@ -75,7 +75,7 @@ export class VertexReport implements BuildReport {
 }
 
 /** Returns the name of a step as BuildKit's clients know it: `[linux/arm64 stage-1 2/5] RUN make`. */
-export function stepName({ stage, number, total, text }: BuildStep, platform?: string): string {
+function stepName({ stage, number, total, text }: BuildStep, platform?: string): string {
   const place = [platform, stage, `${number}/${total}`].filter((part) => part !== undefined);
   return `[${place.join(' ')}] ${text}`;
 }

@@ -56,7 +56,7 @@ export async function exportImage(
 }
 
 /** Returns the names that an image gets: its tags and, if the client wants, names with its digest. Pure. */
-export function namesFor(tags: readonly Reference[], digest: Digest, attrs: ExporterAttributes): Reference[] {
+function namesFor(tags: readonly Reference[], digest: Digest, attrs: ExporterAttributes): Reference[] {
   const prefix = attrs['dangling-name-prefix'] ?? '';
   const dangling = prefix === '' ? [] : [parseReference(prefix)];
   const canonical = isOn(attrs, 'name-canonical') ? tags : [];

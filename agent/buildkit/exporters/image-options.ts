@@ -1,5 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import type { LayerCompression } from '../../core/image/jobs/jobs.ts';
+import type { LayerCompression } from '../../core/image/jobs/pack.ts';
 
 /** The options of an output by name, as clients send them. */
 export type ExporterAttributes = Readonly<Record<string, string>>;

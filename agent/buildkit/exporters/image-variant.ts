@@ -3,7 +3,7 @@ import type { ContentLease } from '../../core/image/content-leases.ts';
 import { chainIds, type Digest } from '../../core/image/digest.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
-import type { CompressArgs, LayerCompression } from '../../core/image/jobs/jobs.ts';
+import type { CompressArgs, LayerCompression } from '../../core/image/jobs/pack.ts';
 import {
   type Descriptor,
   dockerLayerOf,

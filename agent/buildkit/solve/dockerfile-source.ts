@@ -122,7 +122,7 @@ function textsOf({ texts, line, bytes }: FetchedTexts, vertex: Vertex): Map<stri
 }
 
 /** Returns the patterns of a .dockerignore file as paths relative to the context. `!` begins an exception. */
-export function patternsIn(text: string): string[] {
+function patternsIn(text: string): string[] {
   const lines = text.replace(/^\ufeff/, '').split('\n');
   const written = lines.filter((line) => !line.startsWith('#')).map((line) => line.trim());
   return written.filter((line) => line !== '').map(cleaned);

@@ -2,7 +2,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
 
 /** Privileges that clients may ask for without a setting of the daemon, as in dockerd. */
-export const DEFAULT_ENTITLEMENTS: readonly string[] = ['network.host'];
+const DEFAULT_ENTITLEMENTS: readonly string[] = ['network.host'];
 
 /** Returns the privileges of a build's steps. FORBIDDEN if the daemon does not grant one that the client wants. */
 export function privilegesOf(

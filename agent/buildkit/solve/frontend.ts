@@ -26,7 +26,7 @@ export function checkSyntaxLine(file: SourceFile, options: FrontendOptions): voi
 }
 
 /** Finds the directive `# syntax=` in the comments at the start of a Dockerfile. */
-export function syntaxLine(text: string): { image: string; line: number } | undefined {
+function syntaxLine(text: string): { image: string; line: number } | undefined {
   const lines = text.replace(/^\ufeff/, '').split('\n');
   for (const [index, content] of lines.entries()) {
     const [, name = '', value = ''] = /^\s*(?:#|\/\/)\s*([a-z]+)\s*=\s*(.+?)\s*$/i.exec(content) ?? [];

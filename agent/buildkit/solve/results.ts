@@ -82,7 +82,7 @@ function digestOf(bytes: Uint8Array): string {
 }
 
 /** Returns the only source of a definition; undefined if it has build steps of other kinds. */
-export function sourceOf({ def }: BuildMessages['Definition']): BuildMessages['SourceOp'] | undefined {
+function sourceOf({ def }: BuildMessages['Definition']): BuildMessages['SourceOp'] | undefined {
   const [first, ...rest] = def.map((bytes) => buildkitCodec.decode('Op', bytes));
   return rest.length <= 1 ? (first?.source ?? undefined) : undefined;
 }

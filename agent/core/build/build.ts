@@ -18,6 +18,7 @@ import type { BuildReport } from './report.ts';
 import type { Stages } from './stages.ts';
 import type { StepResults } from './step-results.ts';
 import type { StepRunner } from './steps/step-runner.ts';
+import type { BuildStyle } from './style.ts';
 
 /** The options of a `docker build`. */
 export interface BuildOptions {
@@ -69,12 +70,6 @@ export interface BuilderModules {
   /** Whether this machine runs programs of an architecture with an emulator; default: as binfmt_misc says. */
   readonly hasEmulatorFor?: (architecture: string) => boolean;
 }
-
-/**
- * `classic`: all stages up to the target, one after the other, with an image for each instruction. `buildkit`: only the
- * stages that the target needs, independent ones at the same time, and the image history of BuildKit.
- */
-export type BuildStyle = 'classic' | 'buildkit';
 
 /** The state that all steps of one build share. */
 export interface Build {

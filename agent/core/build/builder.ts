@@ -4,7 +4,7 @@ import type { StoredImage } from '../image/image-table.ts';
 import type { Platform } from '../image/oci.ts';
 import { formatPlatform, HOST_PLATFORM, parsePlatform } from '../image/platform.ts';
 import { familiarName, type Reference, withDefaultTag } from '../image/reference.ts';
-import { type BuilderModules, type BuildOptions, type BuildStyle, randomId } from './build.ts';
+import { type BuilderModules, type BuildOptions, randomId } from './build.ts';
 import { type BuildSources, NO_SOURCES } from './build-sources.ts';
 import type { ImportedCaches } from './cache/imported-caches.ts';
 import { CacheSources } from './cache-sources.ts';
@@ -19,6 +19,7 @@ import { localImage } from './platform-images.ts';
 import type { BuildReport } from './report.ts';
 import { runStages } from './run-stages.ts';
 import { StepResults } from './step-results.ts';
+import type { BuildStyle } from './style.ts';
 import { withoutLaterStages } from './target.ts';
 
 export { remoteContext } from './remote-context.ts';
@@ -82,7 +83,7 @@ export async function build(
 }
 
 /** Names an image and returns the name in the form that users type. */
-export async function tagAs(
+async function tagAs(
   { images: { store } }: Pick<BuilderModules, 'images'>,
   tag: Reference,
   image: StoredImage,

@@ -1,5 +1,5 @@
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
-import type { RunConfig } from '../image/oci.ts';
+import type { RunConfig } from '../image/run-config.ts';
 import { expandInstruction } from './language/expand.ts';
 import { parseInstruction } from './language/instruction-parser.ts';
 import type { Instruction } from './language/instructions.ts';

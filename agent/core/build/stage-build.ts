@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
+import { shortId } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import { BUILDKIT_COMMENT, type HistoryEntry, type RunConfig } from '../image/oci.ts';
+import { BUILDKIT_COMMENT, type HistoryEntry } from '../image/oci.ts';
 import { formatPlatform, HOST_PLATFORM, samePlatform } from '../image/platform.ts';
+import type { RunConfig } from '../image/run-config.ts';
 import {
   type NewImage,
   type NewLayer,
@@ -10,12 +12,11 @@ import {
   writeImage,
   writeLayer,
 } from '../image/write.ts';
-import type { Build } from './build.ts';
+import { type Build, randomId } from './build.ts';
 import { environmentOf } from './changes.ts';
 import type { StageArgs } from './language/build-args.ts';
 import type { Environment } from './language/shell-words.ts';
 import { type StepReport, UNSEEN_STEP } from './report.ts';
-import { withContainerMessages } from './steps/container-messages.ts';
 import { type StageConfig, shellOf, withEnv } from './steps/metadata.ts';
 
 type NewStep = Pick<NewImage, 'layer' | 'history' | 'created' | 'author'>;
@@ -105,7 +106,27 @@ export class StageBuild {
     }
     const command = this.metadataCommand('#(nop) ', comment);
     if (await this.fromCache(command)) return;
-    await withContainerMessages(this, () => this.commit(command, comment));
+    await this.withContainerMessages(() => this.commit(command, comment));
+  }
+
+  /**
+   * Prints the messages of Docker's classic builder about a step's intermediate container. `--rm` and `--force-rm` decide
+   * whether its removal is reported.
+   */
+  async withContainerMessages(work: (id: string) => Promise<void>): Promise<void> {
+    const { report } = this;
+    const { options, modules, signal } = this.build;
+    const id = randomId(modules.random);
+    await report.note(` ---> Running in ${shortId(id)}\n`);
+    const reportRemoved = (): Promise<void> =>
+      report.note(` ---> Removed intermediate container ${shortId(id)}\n`);
+    try {
+      await work(id);
+    } catch (error) {
+      if (options.forceRemove && !signal.aborted) await reportRemoved();
+      throw error;
+    }
+    if (options.remove || options.forceRemove) await reportRemoved();
   }
 
   /** Writes an image for the last configuration changes, if they have none yet. Returns the image of the stage. */

@@ -10,8 +10,8 @@ import {
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
-import type { CoreModules, EngineOpts } from '../core-modules.ts';
-import { engineGroup, resolverOf } from '../defaults.ts';
+import type { CoreModules } from '../core-modules.ts';
+import { type EngineOpts, engineGroup, resolverOf } from '../defaults.ts';
 import { accountsIn } from '../files/accounts.ts';
 import type { MountSource } from '../files/mount-sources.ts';
 import { openWithoutWaiting } from '../linux/files/handle.ts';

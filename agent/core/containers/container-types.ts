@@ -41,7 +41,7 @@ export interface ContainerConfig {
   readonly Shell?: readonly string[] | null;
 }
 
-export interface PortBindingConfig {
+interface PortBindingConfig {
   readonly HostIp?: string;
   readonly HostPort?: string;
 }
@@ -75,7 +75,7 @@ export interface MountConfig {
 }
 
 /** Rate in bytes or operations per second. */
-export interface DeviceThrottle {
+interface DeviceThrottle {
   readonly Path: string;
   readonly Rate: number;
 }

@@ -7,6 +7,7 @@ import type {
   Containers,
   LogOpts,
   LogRecord,
+  MemoryFile,
   TaskExtras,
   WaitCondition,
 } from '../engine.ts';
@@ -24,7 +25,6 @@ import { emitContainer } from './container-events.ts';
 import type { CreateRequest } from './container-types.ts';
 import type { Creator } from './creator.ts';
 import type { ExitHandler } from './exits.ts';
-import type { MemoryFile } from './memory-files.ts';
 import type { Remover } from './remover.ts';
 import { STOPPED_FOR_SHUTDOWN, stopDefaults } from './restart.ts';
 import type { Starter } from './starter.ts';

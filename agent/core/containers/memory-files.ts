@@ -1,19 +1,10 @@
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { MemoryFile } from '../engine.ts';
 import { toHostId } from '../linux/security/id-map.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
 import { bindMount } from '../oci/mounts.ts';
 import type { OciMount } from '../oci/types.ts';
-
-/** A file that a container sees read-only, and that never reaches the disk of the machine: a secret or config. */
-export interface MemoryFile {
-  /** Absolute path in the container. */
-  readonly destination: string;
-  readonly data: Uint8Array;
-  readonly uid: number;
-  readonly gid: number;
-  readonly mode: number;
-}
 
 const OPTIONS = ['bind', 'ro', 'nosuid', 'nodev', 'rprivate'];
 const ANY_EXECUTE = 0o111;

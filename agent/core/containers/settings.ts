@@ -133,7 +133,7 @@ export function completedHostConfig(
 }
 
 /** Returns true for options such as `--security-opt seccomp=unconfined`. */
-export function isUnconfined(config: HostConfig, what: string): boolean {
+function isUnconfined(config: HostConfig, what: string): boolean {
   return (config.SecurityOpt ?? []).some(
     (option) => option === `${what}=unconfined` || option === `${what}:unconfined`,
   );

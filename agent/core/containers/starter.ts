@@ -5,7 +5,7 @@ import { type FailureCode, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Sandbox, SandboxRequest } from '../../net/node-network.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { resolverOf, storedCgroupParent } from '../defaults.ts';
-import type { ClusterAttachment } from '../engine.ts';
+import type { ClusterAttachment, MemoryFile } from '../engine.ts';
 import { STARTING } from '../execs/health-state.ts';
 import { prepareSources } from '../files/mount-sources.ts';
 import { Cgroup } from '../linux/cgroups/cgroup.ts';
@@ -33,7 +33,7 @@ import type { BundleWriter } from './bundle.ts';
 import { cgroupPath } from './bundle.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
-import { type MemoryFile, writeMemoryFiles } from './memory-files.ts';
+import { writeMemoryFiles } from './memory-files.ts';
 import { needsSandbox, userNamespaceOf } from './namespaces.ts';
 import { type ContainerSpec, timestamp, ZERO_TIME } from './record.ts';
 

@@ -3,7 +3,7 @@ import { PacketSocket } from '../linux/processes/seqpacket.ts';
 /** Unread output of one client, in bytes, from which on the container's output is paused. */
 const BEHIND_BYTES_MAX = 1024 * 1024;
 
-export interface OutputChunk {
+interface OutputChunk {
   readonly stream: 'stdout' | 'stderr';
   readonly data: Buffer;
 }

@@ -80,7 +80,7 @@ function maybeFindImage(table: ImageTable, nameOrId: string): StoredImage | unde
  * Finds an image by reference. A reference with a digest matches any image with this digest, even under another
  * repository name.
  */
-export function findByReference(table: ImageTable, reference: Reference): StoredImage | undefined {
+function findByReference(table: ImageTable, reference: Reference): StoredImage | undefined {
   const wanted = withoutTagIfDigest(withDefaultTag(reference));
   const named = table.name(fullName(wanted));
   if (named) return table.get(named.image);

@@ -1,7 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import type { ContainerConfig } from '../containers/container-types.ts';
 import { type Digest, isDigest } from './digest.ts';
-import { parseRunConfig } from './run-config.ts';
+import { parseRunConfig, type RunConfig } from './run-config.ts';
 
 /*
  * Manifests, indexes and image configs: OCI image-spec 1.1 and Docker's "image manifest version 2, schema 2", which
@@ -71,9 +70,6 @@ export interface HistoryEntry {
   readonly comment?: string;
   readonly empty_layer?: boolean;
 }
-
-/** Defaults for containers of the image, such as command and environment. */
-export type RunConfig = Partial<ContainerConfig>;
 
 /** The image config. Its digest is the image id. */
 export interface ImageConfig {

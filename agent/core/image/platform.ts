@@ -48,7 +48,7 @@ export function parsePlatform(text: string): Platform {
 }
 
 /** Returns one spelling for each platform: `aarch64` becomes `arm64`, and default variants are removed. */
-export function normalizePlatform(platform: Platform): Platform {
+function normalizePlatform(platform: Platform): Platform {
   const { os } = platform;
   switch (platform.architecture) {
     case 'x86_64':

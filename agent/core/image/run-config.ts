@@ -1,10 +1,13 @@
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
-import type { RunConfig } from './oci.ts';
+import type { ContainerConfig } from '../containers/container-types.ts';
 
 /*
  * Validates the container defaults in an image config when the image arrives, so that code that creates containers can
  * rely on the types.
  */
+
+/** Defaults for containers of the image, such as command and environment. */
+export type RunConfig = Partial<ContainerConfig>;
 
 type Check = (value: unknown) => boolean;
 

@@ -6,7 +6,7 @@ import { chainIds, type Digest, EMPTY_DIFF_ID, sha256Of } from './digest.ts';
 import { DiskReserve, throwWriteFailure } from './disk.ts';
 import type { ImageStore } from './image-store.ts';
 import type { StoredImage } from './image-table.ts';
-import type { PackedTree, PackResult } from './jobs/jobs.ts';
+import type { PackedTree, PackResult } from './jobs/job-context.ts';
 import {
   type Descriptor,
   type HistoryEntry,
@@ -14,9 +14,9 @@ import {
   MEDIA_TYPES,
   ociLayerOf,
   type Platform,
-  type RunConfig,
 } from './oci.ts';
 import { HOST_PLATFORM } from './platform.ts';
+import type { RunConfig } from './run-config.ts';
 
 export interface NewImage {
   /** The image to extend; undefined for an image without a base. */
@@ -44,7 +44,7 @@ export interface NewImage {
   readonly container?: CommittedContainer | undefined;
 }
 
-export interface CommittedContainer {
+interface CommittedContainer {
   readonly id: string;
   readonly config: RunConfig;
 }

@@ -16,7 +16,6 @@ const native = {
   lsetxattr: libc.func('int lsetxattr(const char*, const char*, const void*, size_t, int)'),
   lgetxattr: libc.func('int64_t lgetxattr(const char*, const char*, _Out_ void*, size_t)'),
   llistxattr: libc.func('int64_t llistxattr(const char*, _Out_ void*, size_t)'),
-  lremovexattr: libc.func('int lremovexattr(const char*, const char*)'),
   flock: libc.func('int flock(int, int)'),
   syncfs: libc.func('int syncfs(int)'),
   unshare: libc.func('int unshare(int)'),
@@ -27,7 +26,6 @@ const native = {
   connect: libc.func('int connect(int, const void*, uint32_t)'),
   send: libc.func('int64_t send(int, const void*, size_t, int)'),
   recv: libc.func('int64_t recv(int, _Out_ void*, size_t, int)'),
-  shutdown: libc.func('int shutdown(int, int)'),
   ioctl: libc.func('int ioctl(int, unsigned long, _Inout_ void*)'),
   ioctlNumber: libc.func('int ioctl(int, unsigned long, unsigned long)'),
   listen: libc.func('int listen(int, int)'),
@@ -173,10 +171,6 @@ export function listXattrs(path: SysPath): string[] {
     .filter((name) => name !== '');
 }
 
-export function removeXattr(path: string, name: string): void {
-  checked('lremovexattr', native.lremovexattr(path, name), `${path} ${name}`);
-}
-
 const LOCK_EX = 2;
 const LOCK_NB = 4;
 
@@ -286,9 +280,6 @@ export const rawSocket = {
     const errno = koffi.errno();
     if (errno === constants.errno.EAGAIN) return false;
     throw new SyscallError('recvmsg', errno, `descriptor ${fd}`);
-  },
-  shutdownWrite(fd: number): void {
-    checked('shutdown', native.shutdown(fd, 1), `descriptor ${fd}`);
   },
 } as const;
 

@@ -1,5 +1,4 @@
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
-import type { BundleWriter } from '../containers/bundle.ts';
 import type { Container } from '../containers/container.ts';
 import type { ContainerSet } from '../containers/container-set.ts';
 import type { ContainerConfig, HostConfig } from '../containers/container-types.ts';
@@ -152,11 +151,13 @@ export function linkNamesById(containers: Pick<ContainerSet, 'all'>): Map<string
   return names;
 }
 
+interface LinkedHostsModules {
+  readonly containers: ContainerSet;
+  readonly bundles: { writeEtcFiles(spec: Container['spec'], sandbox: Container['run']['sandbox']): void };
+}
+
 /** Rewrites /etc/hosts in the containers that link to a started one, because its address may have changed. */
-export function updateLinkedHosts(
-  started: Container,
-  { containers, bundles }: { containers: ContainerSet; bundles: Pick<BundleWriter, 'writeEtcFiles'> },
-): void {
+export function updateLinkedHosts(started: Container, { containers, bundles }: LinkedHostsModules): void {
   for (const { spec, run, hasProcess } of containers.all())
     if (hasProcess && spec.links?.some(({ containerId }) => containerId === started.id))
       bundles.writeEtcFiles(spec, run.sandbox);

@@ -236,7 +236,7 @@ async function systemLookup(name: string): Promise<string[]> {
 }
 
 /** Returns a repository as a source of image content. `root` is a manifest that was already fetched. */
-export function fromRegistry(client: RegistryClient, root?: FetchedManifest): ContentSource {
+function fromRegistry(client: RegistryClient, root?: FetchedManifest): ContentSource {
   return {
     async document(digest: Digest, isManifest: boolean, signal) {
       if (root?.descriptor.digest === digest) return root.bytes;

@@ -4,7 +4,7 @@ import { executeTemplate, type TemplateFunctions } from '#proto/types/go-templat
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ContainerSpec, SecretOrConfigReference } from '#proto/types/specs.ts';
 import { templateData } from '#proto/types/task-template.ts';
-import type { MemoryFile } from '../../core/containers/memory-files.ts';
+import type { MemoryFile } from '../../core/engine.ts';
 import { type TaskContext, TemporaryError } from '../executor.ts';
 import { templateFactsOf } from './spec.ts';
 

@@ -1,7 +1,7 @@
 /* Positions in an encoded DNS message (RFC 1035, 4.1). Its records stay encoded, so that unknown types are kept. */
 
 /** A resource record, except the EDNS record, whose TTL field has another meaning. */
-export interface RecordPlace {
+interface RecordPlace {
   readonly section: 'answer' | 'authority' | 'additional';
   readonly type: number;
   readonly ttlAt: number;

@@ -18,7 +18,7 @@ export interface EspFacts {
   readonly keys: readonly NetworkKey[];
 }
 
-export interface EspNode {
+interface EspNode {
   readonly address: string;
   readonly meshIndex: number;
   /** Random id that the node changes before it could use a key a second time from the start. Absent without ESP. */

@@ -6,7 +6,7 @@
 import type { InstanceNames } from './names.ts';
 import { RESOLVER_ADDRESS } from './sandbox.ts';
 
-export type FirewallHook = 'forward' | 'input';
+type FirewallHook = 'forward' | 'input';
 type Family = 'ip' | 'ip6' | 'inet';
 
 /** A base chain of another program, as `nft -j list chains` shows it. */

@@ -14,7 +14,7 @@ import { addressesOfTask, type TaskAddresses } from './state/task-addresses.ts';
 import { isTranslated, translated } from './translator.ts';
 
 /** Entries of all protocols or of one; `closed tcp` are those of connections that have ended. */
-export type FlowKind = 'all' | 'udp' | 'closed tcp';
+type FlowKind = 'all' | 'udp' | 'closed tcp';
 
 /** Connection tracking entries to delete: those of one kind to these addresses in one namespace. */
 export interface StaleFlows {

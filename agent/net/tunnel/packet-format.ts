@@ -41,8 +41,6 @@ export const DESCRIPTION = {
   bytes: 8,
 } as const;
 
-/** Bytes that the tunnel adds to an IP packet: IP, UDP, and the parts of the datagram. */
-export const TUNNEL_BYTES = 20 + 8 + DATAGRAM.content + 16;
 /** Room for the largest frame or batch of datagrams, of 64 KiB, with all headers. */
 export const MEMORY_BYTES = 1 << 17;
 

@@ -11,7 +11,7 @@ export interface CommandWords {
   readonly takesFiles: boolean;
 }
 
-export interface Word {
+interface Word {
   readonly name: string;
   readonly description: string;
 }

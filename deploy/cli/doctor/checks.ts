@@ -3,6 +3,7 @@ import type { TableSupport } from '#agent/net/kernel/probe.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { ProgramFault } from '../../node/program-versions.ts';
 import type { LinuxProgram } from '../../node/programs.ts';
+import type { Finding } from './finding.ts';
 import { checkMeshRange, type RouteFacts } from './mesh-range.ts';
 import { checkTables } from './tables.ts';
 
@@ -52,14 +53,6 @@ export interface NodeFacts {
   readonly version: string;
   /** Ports of the node that did not answer from here. */
   readonly closedPorts: readonly number[];
-}
-
-export interface Finding {
-  /** `error`: Shoal does not work. `warning`: it works less well. */
-  readonly level: 'error' | 'warning' | 'ok';
-  readonly what: string;
-  /** What to do. */
-  readonly advice?: string;
 }
 
 const KERNEL_MIN = [5, 10] as const;

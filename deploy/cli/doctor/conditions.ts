@@ -1,7 +1,7 @@
 import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { isBarring } from '#scheduler/conditions.ts';
 import type { EngineClient } from '../engine-client.ts';
-import type { Finding } from './checks.ts';
+import type { Finding } from './finding.ts';
 
 interface Info {
   readonly Conditions?: readonly { readonly Kind: string; readonly Message: string }[];

@@ -1,8 +1,9 @@
 import { Command } from 'commander';
 import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
-import { diagnose, type Finding } from './checks.ts';
+import { diagnose } from './checks.ts';
 import { findConditions } from './conditions.ts';
+import type { Finding } from './finding.ts';
 
 const MARKS = { error: 'ERROR  ', warning: 'WARNING', ok: 'ok     ' } as const;
 

@@ -1,5 +1,5 @@
 import { overlaps, subnetOf } from '#agent/net/plan/ipv4.ts';
-import type { Finding } from './checks.ts';
+import type { Finding } from './finding.ts';
 
 export interface RouteFacts {
   /** In CIDR notation. */

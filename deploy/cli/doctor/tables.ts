@@ -1,6 +1,6 @@
 import type { TableSupport } from '#agent/net/kernel/probe.ts';
 import { remedyFor } from '#agent/net/plan/state/kernel-features.ts';
-import type { Finding } from './checks.ts';
+import type { Finding } from './finding.ts';
 
 /** Returns what loading Shoal's nftables tables in an empty network namespace has shown; nothing if it was not tried. */
 export function checkTables(support: TableSupport | undefined): Finding[] {

@@ -40,7 +40,7 @@ async function importDocker(opts: ImportOpts, command: Command): Promise<void> {
 }
 
 /** Returns the lines that say what an import will do. */
-export function linesOf(
+function linesOf(
   { images, volumes, networks, containers, starts, lost }: ImportPlan,
   start: boolean,
 ): string[] {

@@ -53,7 +53,7 @@ export function composeNetwork(
   return { network: composed ?? null };
 }
 
-export function isPredefined(name: string): boolean {
+function isPredefined(name: string): boolean {
   return ['host', 'bridge', 'none'].includes(name);
 }
 

@@ -50,7 +50,7 @@ async function writeFiles(folder: string, files: ImportedStack['files'], force: 
 }
 
 /** Returns the lines that say what was written, what to do and what is missing. */
-export function reportOf(folder: string, stacks: readonly ImportedStack[]): string[] {
+function reportOf(folder: string, stacks: readonly ImportedStack[]): string[] {
   const before = [...new Set(stacks.flatMap((stack) => stack.before))];
   const lost = stacks.flatMap((stack) => stack.lost.map((what) => `${stack.name}: ${what}`));
   const section = (title: string, lines: readonly string[]): string[] =>

@@ -1,7 +1,7 @@
 /* Compares two service specs in the form of the Engine API. */
 
 /** A value that only one of two specs has. */
-export interface SpecValue {
+interface SpecValue {
   /** The names of the fields that lead to the value. */
   readonly path: readonly string[];
   readonly value: string;

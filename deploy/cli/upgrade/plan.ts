@@ -1,4 +1,5 @@
-import { checkNode, type Finding } from '../doctor/checks.ts';
+import { checkNode } from '../doctor/checks.ts';
+import type { Finding } from '../doctor/finding.ts';
 
 /** What a plan for an upgrade depends on. */
 export interface UpgradeFacts {
@@ -17,7 +18,7 @@ export interface UpgradeNode {
   readonly isReachable: boolean;
 }
 
-export interface UpgradeService {
+interface UpgradeService {
   readonly name: string;
   /** Undefined for global services and jobs. */
   readonly replicas?: number;

@@ -1,6 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
-import type { AddressPool } from './flags.ts';
 import { IGNORED_SETTINGS } from './ignored-settings.ts';
 import {
   COUNT,
@@ -13,6 +12,12 @@ import {
   SWITCH,
   ULIMITS,
 } from './settings.ts';
+
+/** An address range from which subnets for this machine's networks are taken. */
+export interface AddressPool {
+  readonly base: string;
+  readonly size: number;
+}
 
 export const CONFIG_FILE = '/etc/shoal/daemon.json';
 

@@ -6,22 +6,18 @@ import type { EngineDefaults } from '#agent/core/defaults.ts';
 import type { ProxyOpts } from '#agent/core/registry/proxies.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { type BuilderSetting, buildCacheRules } from './build-cache-rules.ts';
-import { readCommandLine } from './command-line.ts';
+import { type AddressPool, readCommandLine } from './command-line.ts';
 import { readConfigFile } from './config-file.ts';
 import { bridgeSettingsOf, containerOpts } from './engine-opts.ts';
-import { parseHost } from './hosts.ts';
+import { type HostOpts, parseHost } from './hosts.ts';
 import { IGNORED_SETTINGS } from './ignored-settings.ts';
 import { proxiesOf } from './proxies.ts';
 
 /** Configuration of a daemon. Paths are absolute. */
-export interface DaemonOpts {
+export interface DaemonOpts extends HostOpts {
   readonly dataRoot: string;
   readonly execRoot: string;
   readonly pidFile: string;
-  /** At least one of `unix:///path`, `tcp://host:port` or `fd://`. */
-  readonly hosts: readonly string[];
-  /** Group that may use the Unix sockets. */
-  readonly group: string;
   readonly registryMirrors: readonly string[];
   /** `host[:port]` or CIDR. */
   readonly insecureRegistries: readonly string[];
@@ -55,12 +51,6 @@ export interface DaemonOpts {
   readonly cgroupParent?: string;
   readonly genericResources: readonly string[];
   readonly swarmDefaultAdvertiseAddr?: string;
-  readonly tls?: {
-    readonly caFile?: string;
-    readonly certFile: string;
-    readonly keyFile: string;
-    readonly verify: boolean;
-  };
   /** `default` or `user[:group]`: containers run with the subordinate ids of that user. */
   readonly usernsRemap?: string;
   /** The release that this node reports and whose state it reads, if not its own. Only tests set it. */
@@ -68,7 +58,7 @@ export interface DaemonOpts {
 }
 
 /** Tasks that `shoald` performs instead of running a node. */
-export interface Commands {
+interface Commands {
   /** Check the configuration and exit. */
   readonly validate: boolean;
   /** Remove every container, interface and file of this daemon and exit. */
@@ -80,12 +70,6 @@ export interface Commands {
 }
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'fatal';
-
-/** An address range from which subnets for this machine's networks are taken. */
-export interface AddressPool {
-  readonly base: string;
-  readonly size: number;
-}
 
 const DEFAULTS = {
   dataRoot: '/var/lib/shoal',

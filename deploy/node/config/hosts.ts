@@ -3,7 +3,20 @@ import { isAbsolute } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Listen } from '#proto/http/server.ts';
 import { passedDescriptors, STORED_PREFIX } from '../passed-descriptors.ts';
-import type { DaemonOpts } from './flags.ts';
+
+/** Where the Engine API listens, and for whom. */
+export interface HostOpts {
+  /** At least one of `unix:///path`, `tcp://host:port` or `fd://`. */
+  readonly hosts: readonly string[];
+  /** Group that may use the Unix sockets. */
+  readonly group: string;
+  readonly tls?: {
+    readonly caFile?: string;
+    readonly certFile: string;
+    readonly keyFile: string;
+    readonly verify: boolean;
+  };
+}
 
 const USUAL_SOCKET = '/run/shoal/docker.sock';
 
@@ -37,7 +50,7 @@ function tcpAddress(text: string, tls: boolean): string | undefined {
 }
 
 /** Returns the sockets on which the API listens. FAILED_PRECONDITION for `fd://` if systemd passed no such socket. */
-export function listensOf(opts: Pick<DaemonOpts, 'hosts' | 'tls' | 'group'>): Listen[] {
+export function listensOf(opts: HostOpts): Listen[] {
   const tls = tlsOf(opts);
   return opts.hosts.flatMap((host): Listen[] => {
     const [scheme, address = ''] = host.split('://');
@@ -54,7 +67,7 @@ export function hostAndPort(address: string): { readonly host: string; readonly 
   return { host: address.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(address.slice(colon + 1)) };
 }
 
-function tlsOf({ tls }: Pick<DaemonOpts, 'tls'>): Pick<Extract<Listen, { kind: 'tcp' }>, 'tls'> {
+function tlsOf({ tls }: HostOpts): Pick<Extract<Listen, { kind: 'tcp' }>, 'tls'> {
   if (tls === undefined) return {};
   const read = (path: string): string => readFileSync(path, 'utf8');
   const ca = tls.verify && tls.caFile !== undefined ? { ca: read(tls.caFile) } : {};
@@ -92,7 +105,7 @@ const ATTACK_SURFACE = `
          more information: https://docs.docker.com/go/attack-surface/`;
 
 /** Returns dockerd's warnings about TCP addresses without client verification, as `docker info` shows them. */
-export function hostWarnings({ hosts, tls }: Pick<DaemonOpts, 'hosts' | 'tls'>): string[] {
+export function hostWarnings({ hosts, tls }: Omit<HostOpts, 'group'>): string[] {
   if (tls?.verify) return [];
   const how = tls === undefined ? 'encryption' : 'TLS client verification';
   return hosts

@@ -6,7 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 
 /** Port of a manager's control service, as in Swarm. Raft uses the next port. */
-export const CONTROL_PORT = 2377;
+const CONTROL_PORT = 2377;
 /** Port on which every node serves image content and logs. Swarms have it open between nodes already. */
 export const PEER_PORT = 7946;
 
@@ -109,7 +109,7 @@ async function sourceAddress({ host, port }: HostPort): Promise<string | undefin
 }
 
 /** Returns an IPv4 address, or the only address of an interface. */
-export function addressOf(name: string, flag: string): string {
+function addressOf(name: string, flag: string): string {
   if (isIPv4(name)) return unspecified(name, flag);
   if (isIPv6(name))
     throw new ShoalError(

@@ -37,7 +37,7 @@ export async function packImages(repo: string, folder: string, architecture: Arc
 }
 
 /** Builds the images with the builder of a running daemon, and returns their names. */
-export async function buildImages(repo: string, client: EngineClient): Promise<readonly string[]> {
+async function buildImages(repo: string, client: EngineClient): Promise<readonly string[]> {
   const context = mkdtempSync(join(tmpdir(), 'shoal-image-'));
   try {
     writeContext(repo, context);

@@ -20,7 +20,7 @@ import { SEGMENT, SEGMENT_START, segmentNumbers, segmentPath } from './segments.
  */
 
 /** The valid part of a segment file. */
-export interface ScannedSegment {
+interface ScannedSegment {
   readonly number: number;
   readonly path: string;
   readonly bytes: number;

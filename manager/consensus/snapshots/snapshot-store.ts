@@ -24,14 +24,14 @@ import { decodeSnapshotInfo, encodeSnapshotInfo, type SnapshotInfo } from './sna
  * file without the temporary suffix is complete.
  */
 
-export const SNAPSHOT: FileKind = { magic: 'SHOALSNP', name: 'Raft snapshot' };
+const SNAPSHOT: FileKind = { magic: 'SHOALSNP', name: 'Raft snapshot' };
 
 const SUFFIX = '.snapshot';
 const TEMPORARY = '.tmp';
 /** A snapshot is synced in steps of this size, because one sync of the whole file would delay writes of the log. */
 const SYNC_EVERY_BYTES = 1024 * 1024;
 /** Upper limit of the data in one record. */
-export const PIECE_BYTES_MAX = 1024 * 1024;
+const PIECE_BYTES_MAX = 1024 * 1024;
 
 export interface SnapshotStoreOpts {
   readonly directory: string;

@@ -12,10 +12,10 @@ import {
   type Snapshot,
 } from '../src/index.ts';
 import { describeEntry, describeMessageType, describeProgress, describeRole } from './describe.ts';
-import type { InteractionEnv, OutputLevel } from './interaction-env.ts';
 import type { ScriptCase } from './script.ts';
+import type { OutputLevel, ScriptGroup } from './script-group.ts';
 
-type Command = (env: InteractionEnv, script: ScriptCase) => void;
+type Command = (env: ScriptGroup, script: ScriptCase) => void;
 
 const ELECTION_TICKS = 3;
 const HEARTBEAT_TICKS = 1;
@@ -88,7 +88,7 @@ function isSet(script: ScriptCase, key: string): boolean {
 }
 
 /** Adds members that start from the same snapshot, or without one if they join later. */
-function addNodes(env: InteractionEnv, script: ScriptCase): void {
+function addNodes(env: ScriptGroup, script: ScriptCase): void {
   const index = numberOf(script, 'index');
   const members = (key: string): PeerId[] => valuesOf(script, key).map(Number);
   const confState: ConfState = {
@@ -149,7 +149,7 @@ const TRANSITIONS: Readonly<Record<string, ConfChangeTransition>> = {
 };
 
 /** `v1`: as an entry that changes one member. */
-function proposeConfChange(env: InteractionEnv, script: ScriptCase): void {
+function proposeConfChange(env: ScriptGroup, script: ScriptCase): void {
   const { node } = env.node(idOf(script));
   const transition = TRANSITIONS[firstOf(script, 'transition') ?? 'auto'] ?? 'auto';
   const change: ConfChange = { transition, changes: parseChanges(script.input), context: new Uint8Array() };
@@ -163,19 +163,19 @@ function proposeConfChange(env: InteractionEnv, script: ScriptCase): void {
   if (!taken) throw new ProposalDroppedError();
 }
 
-function ticks(env: InteractionEnv, script: ScriptCase, count: number): void {
+function ticks(env: ScriptGroup, script: ScriptCase, count: number): void {
   for (let done = 0; done < count; done += 1) env.node(idOf(script)).node.tick();
 }
 
 /** What is durable. */
-function printLog(env: InteractionEnv, script: ScriptCase): void {
+function printLog(env: ScriptGroup, script: ScriptCase): void {
   const { storage } = env.node(idOf(script));
   const [first, last] = [storage.firstIndex(), storage.lastIndex()];
   if (last < first) env.print([`log is empty: first index=${first}, last index=${last}`]);
   else env.print(storage.entries(first, last + 1, Number.POSITIVE_INFINITY).map(describeEntry));
 }
 
-function printStates(env: InteractionEnv): void {
+function printStates(env: ScriptGroup): void {
   for (const { node } of env.nodes) {
     const { id, role, term, leader, confState } = node.status();
     const votes = confState.voters.includes(id) || confState.votersOutgoing.includes(id);
@@ -185,7 +185,7 @@ function printStates(env: InteractionEnv): void {
   }
 }
 
-function deliverMessages(env: InteractionEnv, script: ScriptCase): void {
+function deliverMessages(env: ScriptGroup, script: ScriptCase): void {
   const name = firstOf(script, 'type');
   const type = Object.values(MessageType).find((value) => describeMessageType(value) === name);
   const narrowed = type === undefined ? {} : { type };
@@ -197,7 +197,7 @@ function deliverMessages(env: InteractionEnv, script: ScriptCase): void {
 }
 
 /** With several members, each part of the output gets a headline. */
-function each(env: InteractionEnv, script: ScriptCase, what: string, carryOut: (id: PeerId) => void): void {
+function each(env: ScriptGroup, script: ScriptCase, what: string, carryOut: (id: PeerId) => void): void {
   const ids = idsOf(script);
   for (const id of ids) {
     if (ids.length === 1) carryOut(id);
@@ -206,7 +206,7 @@ function each(env: InteractionEnv, script: ScriptCase, what: string, carryOut: (
 }
 
 /** Runs these members, or all, until no work is left. */
-function stabilize(env: InteractionEnv, chosen: readonly PeerId[]): void {
+function stabilize(env: ScriptGroup, chosen: readonly PeerId[]): void {
   const ids = chosen.length > 0 ? chosen : env.nodes.map((_, at) => at + 1);
   while (ids.some((id) => isBusy(env, id))) {
     const phase = (what: string, isDue: (id: PeerId) => boolean, carryOut: (id: PeerId) => void): void => {
@@ -239,7 +239,7 @@ function stabilize(env: InteractionEnv, chosen: readonly PeerId[]): void {
   }
 }
 
-function isBusy(env: InteractionEnv, id: PeerId): boolean {
+function isBusy(env: ScriptGroup, id: PeerId): boolean {
   const { node, appends, applies } = env.node(id);
   return node.hasReady() || env.hasMessages(id) || appends.length > 0 || applies.length > 0;
 }

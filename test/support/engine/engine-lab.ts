@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerConfig, HostConfig } from '#agent/core/containers/container-types.ts';
-import type { EngineOpts } from '#agent/core/core-modules.ts';
+import type { EngineOpts } from '#agent/core/defaults.ts';
 import type { ImageSource } from '#agent/core/files/rootfs.ts';
 import { HOST_PLATFORM } from '#agent/core/image/platform.ts';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';

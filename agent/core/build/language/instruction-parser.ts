@@ -1,7 +1,7 @@
 import { parseDuration } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { HealthConfig } from '../../containers/container-types.ts';
-import type { BuildStyle } from '../build.ts';
+import type { BuildStyle } from '../style.ts';
 import { type FlagKind, readFlags } from './flags.ts';
 import { heredocOf } from './heredoc.ts';
 import type { CommandLine, CopySource, Dockerfile, Instruction, KeyValue, Stage } from './instructions.ts';

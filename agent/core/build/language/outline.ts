@@ -28,7 +28,7 @@ export function targetsOf(text: string): Target[] {
   }));
 }
 
-export interface OutlineArg {
+interface OutlineArg {
   readonly name: string;
   readonly description: string;
   readonly value: string;

@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { invalid } from '#proto/base/errors.ts';
-import type { RunConfig } from '../../image/oci.ts';
+import type { RunConfig } from '../../image/run-config.ts';
 import { quotedHealthcheck, quotedList } from '../language/format.ts';
 import type { CommandLine, Instruction, KeyValue } from '../language/instructions.ts';
 

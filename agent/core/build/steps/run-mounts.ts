@@ -1,6 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
-import type { MemoryFile } from '../../containers/memory-files.ts';
 import type { MountPoint } from '../../containers/record.ts';
+import type { MemoryFile } from '../../engine.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { RunMount, SecretMount, SshMount } from '../language/run-mounts.ts';
 import { contextFolder, filesFrom } from '../sources.ts';

@@ -1,12 +1,11 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { MemoryFile } from '../../containers/memory-files.ts';
+import type { MemoryFile } from '../../engine.ts';
 import { canRunOn, configPlatform, formatPlatform, HOST_PLATFORM } from '../../image/platform.ts';
 import { hasEmulatorFor } from '../../linux/emulators.ts';
 import { contentOf, type Heredoc } from '../language/heredoc.ts';
 import type { CommandLine, RunInstruction } from '../language/instructions.ts';
 import { StepFailed } from '../output.ts';
 import type { StageBuild } from '../stage-build.ts';
-import { withContainerMessages } from './container-messages.ts';
 import { commandArguments, shellOf } from './metadata.ts';
 import { missingMountPoints, removeMountPoints } from './mount-points.ts';
 import { mountKeys, prepareMounts } from './run-mounts.ts';
@@ -29,7 +28,7 @@ export async function runStep(stage: StageBuild, instruction: RunInstruction): P
   const key = [...(await mountKeys(stage, instruction.mounts)), ...hostKey, ...scriptKey, ...command];
   if (await stage.fromCache(key)) return;
   checkArchitecture(stage);
-  await withContainerMessages(stage, async (id) => {
+  await stage.withContainerMessages(async (id) => {
     const { folders } = stage.build;
     const overlay = await folders.writable(stage.image);
     using prepared = await prepareMounts(stage, instruction.mounts);

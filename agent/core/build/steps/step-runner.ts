@@ -1,7 +1,7 @@
 import type { HostConfig } from '../../containers/container-types.ts';
-import type { MemoryFile } from '../../containers/memory-files.ts';
 import type { MountPoint } from '../../containers/record.ts';
-import type { RunConfig } from '../../image/oci.ts';
+import type { MemoryFile } from '../../engine.ts';
+import type { RunConfig } from '../../image/run-config.ts';
 
 /** The command of a RUN instruction and its environment. */
 export interface RunStep {

@@ -6,7 +6,6 @@ import type { Instruction } from '../language/instructions.ts';
 import { parseDockerfile } from '../language/parser.ts';
 import type { StageBuild } from '../stage-build.ts';
 import { withBuildkitHistory } from './buildkit-metadata.ts';
-import { withContainerMessages } from './container-messages.ts';
 import { copyStep } from './copy-step.ts';
 import { applyMetadata, type MetadataInstruction } from './metadata.ts';
 import { runStep } from './run-step.ts';
@@ -54,7 +53,7 @@ async function workdirStep(stage: StageBuild, requested: string): Promise<void> 
   if (stage.build.style === 'buildkit' && path === '/') return await stage.commitMetadata(`WORKDIR ${path}`);
   const command = stage.metadataCommand(`#(nop) WORKDIR ${path}`);
   if (await stage.fromCache(command)) return;
-  await withContainerMessages(stage, async () => {
+  await stage.withContainerMessages(async () => {
     const { folders, modules, signal, style } = stage.build;
     const { store } = modules.images;
     const files = await folders.writable(stage.image);

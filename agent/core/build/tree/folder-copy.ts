@@ -1,8 +1,8 @@
 import { lstatSync, readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
-import { packChunks } from '../../image/jobs/archive-jobs.ts';
-import type { JobContext, PackedTree } from '../../image/jobs/jobs.ts';
+import type { JobContext, PackedTree } from '../../image/jobs/job-context.ts';
+import { packChunks } from '../../image/jobs/pack.ts';
 import { nameOf, type TarEntry, textOf } from '../../image/tar/entry.ts';
 import { headerOf, paddingOf, TAR_END } from '../../image/tar/writer.ts';
 import { clampedTime, lstatIfExists, setTime, xattrsOf } from '../../image/tree/attributes.ts';

@@ -2,7 +2,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { lstatSync, readdirSync, type Stats } from 'node:fs';
 import { join, normalize, relative } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import type { JobContext } from '../../image/jobs/jobs.ts';
+import type { JobContext } from '../../image/jobs/job-context.ts';
 import { patternOf } from '../../image/pattern.ts';
 import { nameOf } from '../../image/tar/entry.ts';
 import {

@@ -1,13 +1,10 @@
 import { readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { JobContext, JobTable } from '../../image/jobs/jobs.ts';
+import type { JobContext } from '../../image/jobs/job-context.ts';
 import { type CopyPart, copyAsLayer, type LayerFolder } from './folder-copy.ts';
 import { IgnorePatterns } from './ignore.ts';
 import { copyFiles } from './tree-copy.ts';
-import { hashSources } from './tree-hash.ts';
-
-export type { CopyArgs, CopyResult } from './tree-copy.ts';
-export type { HashArgs, HashResult } from './tree-hash.ts';
+import { type HashArgs, hashSources } from './tree-hash.ts';
 
 export interface IgnoreArgs {
   readonly root: string;
@@ -21,14 +18,14 @@ export interface CopyPartArgs {
 }
 
 /** The jobs that worker threads run for the builder. */
-export const treeJobs: Pick<JobTable, 'ignore' | 'hash' | 'copy' | 'copyPart'> = {
-  ignore({ root, patterns }, context) {
+export const treeJobs = {
+  ignore({ root, patterns }: IgnoreArgs, context: JobContext): Promise<undefined> {
     removeIgnored(root, '', new IgnorePatterns(patterns), context);
     return Promise.resolve(undefined);
   },
-  hash: (args, context) => Promise.resolve(hashSources(args, context)),
+  hash: (args: HashArgs, context: JobContext) => Promise.resolve(hashSources(args, context)),
   copy: copyFiles,
-  copyPart: ({ folder, part }, context) => copyAsLayer(folder, part, context),
+  copyPart: ({ folder, part }: CopyPartArgs, context: JobContext) => copyAsLayer(folder, part, context),
 };
 
 /** Removes the files that `.dockerignore` excludes. An excluded folder stays if it contains an exception. */

@@ -15,7 +15,7 @@ export interface JobContext {
   readonly retire: () => void;
 }
 
-export interface Bind {
+interface Bind {
   readonly source: string;
   readonly subpath?: string | undefined;
   readonly destination: string;

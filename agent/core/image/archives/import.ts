@@ -1,8 +1,8 @@
 import type { ContentLease } from '../content-leases.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
-import type { RunConfig } from '../oci.ts';
 import type { Reference } from '../reference.ts';
+import type { RunConfig } from '../run-config.ts';
 import { writeArchiveLayer, writeImage } from '../write.ts';
 import { spoolToFile } from './spool.ts';
 

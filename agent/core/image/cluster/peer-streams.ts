@@ -3,7 +3,7 @@ import type { Client } from '#proto/rpc/types.ts';
 import type { PeerReadOpts } from '../../engine.ts';
 import type { RangeReader } from './parallel-read.ts';
 
-export type ContentClient = Client<'Content'>;
+type ContentClient = Client<'Content'>;
 
 /** A node with its content service. */
 export interface ContentNode {

@@ -17,7 +17,7 @@ const MAGIC_BYTES_MAX = 6;
 const CHUNK_BYTES = 256 * 1024;
 
 /** Detects the compression format of a file from its first bytes. */
-export function compressionOf(path: string): Compression {
+function compressionOf(path: string): Compression {
   const head = Buffer.alloc(MAGIC_BYTES_MAX);
   const fd = openSync(path, 'r');
   try {

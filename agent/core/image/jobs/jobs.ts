@@ -1,19 +1,16 @@
-import type {
-  CopyArgs,
-  CopyPartArgs,
-  CopyResult,
-  HashArgs,
-  HashResult,
-  IgnoreArgs,
-} from '../../build/tree/tree-jobs.ts';
+import type { CopyArgs, CopyResult } from '../../build/tree/tree-copy.ts';
+import type { HashArgs, HashResult } from '../../build/tree/tree-hash.ts';
+import type { CopyPartArgs, IgnoreArgs } from '../../build/tree/tree-jobs.ts';
 import type { Digest } from '../digest.ts';
+import type { JobContext, PackedTree, PackResult } from './job-context.ts';
+import type { CompressArgs } from './pack.ts';
 
 /*
  * The jobs of the worker threads: all work of the image store and the builder that reads or writes many files or much
  * data. If a job fails, its target may be incomplete; the caller removes it.
  */
 
-export interface UnpackArgs {
+interface UnpackArgs {
   /** Path of the layer's blob, compressed or not. */
   readonly blob: string;
   /** Path of an empty folder to unpack into. */
@@ -22,14 +19,14 @@ export interface UnpackArgs {
   readonly lowers: readonly string[];
 }
 
-export interface UnpackResult {
+interface UnpackResult {
   /** Digest of the uncompressed archive. */
   readonly diffId: Digest;
   /** Total size of the unpacked files in bytes. */
   readonly contentBytes: number;
 }
 
-export interface PackArgs {
+interface PackArgs {
   readonly tree: string;
   /** Path of the gzip-compressed archive to write. */
   readonly target: string;
@@ -37,33 +34,7 @@ export interface PackArgs {
   readonly whiteouts: boolean;
 }
 
-export interface PackResult {
-  readonly diffId: Digest;
-  /** Digest of the compressed archive. */
-  readonly digest: Digest;
-  readonly size: number;
-}
-
-export interface PackedTree extends PackResult {
-  /** Total size of the packed files in bytes. */
-  readonly contentBytes: number;
-}
-
-export type LayerCompression = 'gzip' | 'zstd' | 'uncompressed';
-
-export interface CompressArgs {
-  /** Path of an archive, compressed or not. */
-  readonly archive: string;
-  readonly target: string;
-  /** Default: gzip. */
-  readonly compression?: LayerCompression;
-  /** Default: the fastest. */
-  readonly level?: number;
-  /** Latest time of modification that files keep, in seconds since the epoch. */
-  readonly mtimeMax?: number;
-}
-
-export interface ExtractArgs {
+interface ExtractArgs {
   readonly archive: string;
   readonly target: string;
   readonly owner?: { readonly uid: number; readonly gid: number };
@@ -87,14 +58,6 @@ export interface JobTypes {
 }
 
 export type JobKind = keyof JobTypes;
-
-/** Lets a running job report its progress and notice its cancellation. */
-export interface JobContext {
-  /** Throws if the job was cancelled. Jobs call this between long steps. */
-  check(): void;
-  /** Reports the total number of input bytes read so far. */
-  progress(bytes: number): void;
-}
 
 export type JobTable = {
   readonly [K in JobKind]: (args: JobTypes[K]['args'], context: JobContext) => Promise<JobTypes[K]['result']>;

@@ -2,7 +2,8 @@ import { parentPort } from 'node:worker_threads';
 import { assert } from '#proto/base/assert.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { writeFailure } from '../disk.ts';
-import type { JobContext, JobKind, JobMessage, JobRequest, JobTable } from './jobs.ts';
+import type { JobContext } from './job-context.ts';
+import type { JobKind, JobMessage, JobRequest, JobTable } from './jobs.ts';
 
 /*
  * Entry point of a worker thread. It runs the jobs that pool.ts sends, one at a time, and loads the code of a job at

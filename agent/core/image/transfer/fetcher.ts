@@ -1,6 +1,6 @@
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { ContentLease } from '../content-leases.ts';
-import { chainIds, type Digest, isDigest, sha256Of, shortId } from '../digest.ts';
+import { chainIds, type Digest, isDigest, shortId } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
 import {
@@ -250,7 +250,3 @@ async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield bytes;
 }
 
-/** Returns a descriptor with the digest and size of `bytes`. */
-export function descriptorOf(bytes: Uint8Array, mediaType: string): Descriptor {
-  return { mediaType, digest: sha256Of(bytes), size: bytes.length };
-}

@@ -1,6 +1,6 @@
 import type { Cgroup } from './cgroup.ts';
 
-export interface BlockIo {
+interface BlockIo {
   readonly major: number;
   readonly minor: number;
   readonly op: string;

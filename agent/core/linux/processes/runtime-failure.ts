@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 
 /** Exit codes of shells and Docker for a command that cannot be started. */
-export const NOT_EXECUTABLE = 126;
-export const NOT_FOUND = 127;
+const NOT_EXECUTABLE = 126;
+const NOT_FOUND = 127;
 const OTHER = 128;
 
 /** Reports that the OCI runtime could not start a process. The message has the text that Docker clients search for. */

@@ -12,7 +12,7 @@ export interface IdMaps {
 }
 
 /** The id that the kernel shows for owners without an id in the namespace. */
-export const OVERFLOW_ID = 65_534;
+const OVERFLOW_ID = 65_534;
 
 /** Returns the host id for an id of the namespace; undefined if it has none. */
 export function toHostId(map: readonly IdRange[], id: number): number | undefined {

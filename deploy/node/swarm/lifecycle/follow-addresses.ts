@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { type InterfaceAddresses, withCurrentAddresses } from '../current-addresses.ts';
+import { type InterfaceAddresses, withCurrentAddresses } from '../swarm-settings.ts';
 import { CopiedNodeError } from './copied-node.ts';
 import { startAgain } from './restart.ts';
 import { type SwarmState, settingsOf } from './state.ts';

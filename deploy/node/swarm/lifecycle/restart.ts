@@ -2,10 +2,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { type AloneSettings, aloneChanges } from '#manager/leader/force-new-cluster.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { interfaceAddresses } from '../addresses.ts';
-import { withCurrentAddresses } from '../current-addresses.ts';
 import type { ManagerStart } from '../manager.ts';
 import type { SwarmServicesModules } from '../swarm-services.ts';
-import type { SwarmSettings } from '../swarm-settings.ts';
+import { type SwarmSettings, withCurrentAddresses } from '../swarm-settings.ts';
 import { refuseCopy } from './copied-node.ts';
 import type { SwarmMembership } from './swarm-membership.ts';
 

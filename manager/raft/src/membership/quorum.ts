@@ -13,7 +13,7 @@ export interface Voters {
  * Returns the highest number that a majority has reached. Infinity without voters, so that an empty side of a joint
  * configuration has no influence.
  */
-export function majorityReached(voters: readonly PeerId[], reached: (id: PeerId) => number): number {
+function majorityReached(voters: readonly PeerId[], reached: (id: PeerId) => number): number {
   const count = voters.length;
   if (count === 0) return Number.POSITIVE_INFINITY;
   const sorted: number[] = [];
@@ -43,10 +43,7 @@ export function quorumReached(conf: Voters, reached: (id: PeerId) => number): nu
 /**
  * Returns the state of a vote; `vote` returns undefined for a voter that has not answered. Without voters it is won.
  */
-export function majorityVote(
-  voters: readonly PeerId[],
-  vote: (id: PeerId) => boolean | undefined,
-): VoteResult {
+function majorityVote(voters: readonly PeerId[], vote: (id: PeerId) => boolean | undefined): VoteResult {
   let granted = 0;
   let silent = 0;
   for (const id of voters) {

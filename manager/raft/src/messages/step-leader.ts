@@ -165,7 +165,7 @@ function handleHeartbeatResponse(raft: Raft, progress: Progress, message: Messag
  * Transfers leadership to a voter once its log is complete. Until then, for at most electionTicks, no proposals are
  * accepted.
  */
-export function transferLeadership(raft: Raft, to: PeerId): void {
+function transferLeadership(raft: Raft, to: PeerId): void {
   const progress = raft.tracker.get(to);
   if (progress === undefined || progress.isLearner) {
     raft.trace?.({ kind: 'transfer-ignored', to, why: 'learner' });

@@ -1,8 +1,27 @@
 import { ConfChangeType, type ConfChangeSingle as Single } from 'raft-ts';
+import type { Member } from '#manager/consensus/consensus.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { SimGroup } from '../group/group.ts';
 import type { SimManager } from '../group/manager.ts';
+import type { SimTime } from '../time.ts';
+
+/** What membership changes need of a SimGroup. */
+interface ChangedGroup {
+  readonly managers: readonly SimManager[];
+  readonly absent: { readonly manager: SimManager; readonly start: StartOpts }[];
+  readonly time: SimTime;
+  readonly isClosed: boolean;
+  note(text: string): void;
+  leader(): SimManager | undefined;
+  members(): readonly Member[];
+  voters(): Member[];
+  make(): SimManager;
+  end(manager: SimManager, power: boolean): void;
+  restart(manager: SimManager): void;
+  propose(leader: SimManager, changes: readonly Single[]): void;
+  letGo(manager: SimManager): void;
+  takeIn(manager: SimManager): void;
+}
 
 export interface ChangesOpts {
   /** Maximum number of managers. */
@@ -27,13 +46,13 @@ const LOOK_EVERY_MS = 20;
 /** Changes the membership of the group, one change at a time, while everything else continues. */
 export class MemberChanges {
   readonly #opts: ChangesOpts;
-  readonly #group: SimGroup;
+  readonly #group: ChangedGroup;
   readonly #random: Random;
   #changing = false;
   #ended = false;
   count = 0;
 
-  constructor(opts: ChangesOpts, group: SimGroup, random: Random) {
+  constructor(opts: ChangesOpts, group: ChangedGroup, random: Random) {
     this.#opts = opts;
     this.#group = group;
     this.#random = random;

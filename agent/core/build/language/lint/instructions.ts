@@ -100,7 +100,7 @@ export function* checkWorkdirs({ stages }: LintFile): Iterable<LintWarning> {
 }
 
 /** Returns the indexes of a stage and of those that it continues. */
-export function stageAndItsBases(stages: readonly LintStage[], index: number): number[] {
+function stageAndItsBases(stages: readonly LintStage[], index: number): number[] {
   const parent = stages[index]?.parent;
   return [index, ...(parent === undefined ? [] : stageAndItsBases(stages, parent))];
 }

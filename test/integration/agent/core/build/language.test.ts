@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: Dockerfiles have placeholders of their own
 import test from 'ava';
 import type { BuildOptions } from '#agent/core/build/build.ts';
-import type { RunConfig } from '#agent/core/image/oci.ts';
+import type { RunConfig } from '#agent/core/image/run-config.ts';
 import { tarOf } from '../image/support.ts';
 import { buildOf, contextOf, type Files, fileIn, openBench } from './support.ts';
 

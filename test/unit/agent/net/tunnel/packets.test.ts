@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import test from 'ava';
 import { DerivationLimit } from '#agent/net/tunnel/derivation-limit.ts';
 import { Opener } from '#agent/net/tunnel/opener.ts';
-import { DATAGRAM, FRAME, labelOf, TUNNEL_BYTES } from '#agent/net/tunnel/packet-format.ts';
+import { DATAGRAM, FRAME, labelOf } from '#agent/net/tunnel/packet-format.ts';
 import { labelsInUse, ReplayMemory } from '#agent/net/tunnel/replay-memory.ts';
 import { Sealer } from '#agent/net/tunnel/sealer.ts';
 import { type NetworkKeys, PeerSessions, type SessionsModules } from '#agent/net/tunnel/sessions.ts';
@@ -117,7 +117,8 @@ test('packets: one that needs no segments arrives unchanged, and is unreadable o
   frame.writeUInt16LE(0, FRAME.segmentSize);
   const [batch = []] = lab.send(frame);
   t.is(batch.length, 1);
-  t.is((batch[0]?.length ?? 0) + 28, frame.length - FRAME.packet + TUNNEL_BYTES);
+  // A datagram adds its header and the tag of AES-GCM to an IP packet.
+  t.is(batch[0]?.length, frame.length - FRAME.packet + DATAGRAM.content + 16);
   t.false(Buffer.concat(batch).includes('planted'));
   t.deepEqual(lab.receive(batch), [true]);
   t.deepEqual(lab.frames[0]?.subarray(FRAME.packet), frame.subarray(FRAME.packet));
@@ -261,3 +262,4 @@ test('remembered sessions: end when their key is replaced, not while their netwo
   const isInUse = labelsInUse([{ vni: 4_100, keys: [{ id: 2, secret: '' }] }]);
   t.deepEqual([labelOf(2, 4_100), labelOf(1, 4_100), labelOf(1, 4_101)].map(isInUse), [true, false, true]);
 });
+

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { withCurrentAddresses } from '#deploy/node/swarm/current-addresses.ts';
-import type { SwarmSettings } from '#deploy/node/swarm/swarm-settings.ts';
+import { type SwarmSettings, withCurrentAddresses } from '#deploy/node/swarm/swarm-settings.ts';
 
 const ANYWHERE = { host: '0.0.0.0', port: 2377 };
 
