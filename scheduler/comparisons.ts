@@ -1,5 +1,5 @@
 import type { Node } from '#proto/types/objects.ts';
-import { inSubnet, isSubnet, sameAddress } from './addresses.ts';
+import { matchesAddress } from './addresses.ts';
 
 /** A comparison of one property of a node, such as `node.labels.zone != east`. */
 export interface Comparison {
@@ -68,7 +68,7 @@ function equals(node: Node, key: string, value: string): boolean | undefined {
   const name = key.toLowerCase();
   if (name === ADDRESS_KEY) {
     const actual = node.status.addr ?? '';
-    return isSubnet(value) ? inSubnet(actual, value) : sameAddress(actual, value);
+    return matchesAddress(actual, value);
   }
   const actual = actualValue(node, key);
   if (actual === undefined) return undefined;

@@ -26,6 +26,7 @@ interface Module {
 /** By path prefix; the longest prefix of a file applies. */
 const MODULES: Readonly<Record<string, Module>> = {
   'proto/base': { sees: ['proto/base'], packages: [] },
+  'proto/base/ip.ts': { sees: ['proto/base'], packages: ['ip-address'], pure: true },
   'proto/gen': { sees: [], packages: [] },
   'proto/types': { sees: ['proto/types', 'proto/base'], packages: [], pure: true },
   // Not pure by itself, because it remembers the labels that it has parsed.

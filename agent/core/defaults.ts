@@ -1,12 +1,19 @@
 import { isIP } from 'node:net';
 import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import {
+  firstFreeSubnet,
+  formatAddress,
+  parseCidrAddress,
+  parseSubnet,
+  type Subnet,
+  subnetOf,
+} from '#proto/base/ip.ts';
 import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
 import type { IdMaps } from './linux/security/id-map.ts';
 import { checkLogOptions, LOG_DRIVERS, logOptions } from './logs/options.ts';
 import { checkBridge, checkIpamRanges } from './networks/network-record.ts';
-import { formatAddress, parseAddress, parseSubnet, type Subnet, subnetsIn } from './networks/subnet.ts';
 
 export interface EngineOpts {
   /** Folder for persistent data: state, volumes, container files. The path must not contain colons or commas. */
@@ -111,7 +118,7 @@ function checkNetworkDefaults({ bridge = {}, addressPools = [], mtu }: EngineDef
     throw invalid(`mtu: found ${mtu}, expected ${MTU_MIN} to ${MTU_MAX}`);
   for (const { base, size } of addressPools) {
     const pool = parseSubnet(base);
-    if (pool === undefined || size < pool.prefix || size > 30)
+    if (pool === undefined || size < pool.bits || size > 30)
       throw invalid(`invalid default address pool ${base} in subnets of /${size}`);
   }
 }
@@ -149,16 +156,25 @@ function checkUlimit({ Name, Soft, Hard }: NonNullable<HostConfig['Ulimits']>[nu
 /** Splits an address such as `192.168.5.1/24` into the subnet of the network `bridge` and its gateway. */
 export function bridgeAddress(cidr: string): { subnet: Subnet; gateway: string } {
   const subnet = parseSubnet(cidr);
-  const address = parseAddress(cidr.split('/')[0] ?? '');
-  if (subnet === undefined || address === undefined || address === subnet.base)
+  const address = parseCidrAddress(cidr);
+  if (subnet === undefined || address === undefined || address === subnet.first)
     throw invalid(`invalid address of the bridge ${cidr}: ADDRESS/PREFIX is expected`);
   return { subnet, gateway: formatAddress(address) };
 }
 
-/** Returns the configured pool of subnets, in order; undefined if none is configured and Docker's pools apply. */
-export function configuredPools({ addressPools }: EngineDefaults): Iterable<Subnet> | undefined {
-  if (addressPools === undefined || addressPools.length === 0) return undefined;
-  return addressPools.values().flatMap(({ base, size }) => subnetsIn(parseSubnet(base) as Subnet, size));
+/** Docker's pools, in its order. */
+const DEFAULT_POOLS = [
+  ...['172.17.0.0/16', '172.18.0.0/15', '172.20.0.0/14', '172.24.0.0/13'].map((base) => ({ base, size: 16 })),
+  { base: '192.168.0.0/16', size: 20 },
+];
+
+/** Returns the first subnet of the address pools that overlaps none of `taken`; undefined if the pools are full. */
+export function freePoolSubnet(
+  { addressPools = [] }: EngineDefaults,
+  taken: readonly Subnet[],
+): Subnet | undefined {
+  const pools = addressPools.length > 0 ? addressPools : DEFAULT_POOLS;
+  return pools.flatMap(({ base, size }) => firstFreeSubnet(subnetOf(base), size, taken) ?? [])[0];
 }
 
 /** Returns the path of the engine's control group below the root of each hierarchy. */

@@ -1,8 +1,8 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { addressNumber, formatAddress, formatSubnet, overlaps, subnetOf } from '#proto/base/ip.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork, Sandbox } from './node-network.ts';
 import type { NodeFacts } from './plan/context.ts';
-import { addressOf, cidrOf, numberOf, overlaps, subnetOf } from './plan/ipv4.ts';
 import type { PlanInput } from './plan/plan.ts';
 import { recordOf, type SandboxRecord } from './plan/sandbox-record.ts';
 import type { NetworkRecords } from './records.ts';
@@ -114,7 +114,7 @@ export class DesiredNetworkState {
           'invalid pool request: Pool overlaps with other one on this address space',
         );
     }
-    const gateway = numberOf(network.gateway ?? addressOf(subnet.first + 1));
-    return { ...network, subnet: cidrOf(subnet), gateway: addressOf(gateway) };
+    const gateway = addressNumber(network.gateway ?? formatAddress(subnet.first + 1));
+    return { ...network, subnet: formatSubnet(subnet), gateway: formatAddress(gateway) };
   }
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { Coalescer } from '#proto/base/coalescer.ts';
 import { codeOf, type FailureCode, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { Log } from '#proto/base/log.ts';
 import { assignedNetwork } from '#proto/convert/assignments.ts';
 import type { AttachReply } from '#proto/gen/shoal.ts';
@@ -71,7 +72,7 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
       return {
         networkId,
         networkName,
-        address: address.split('/')[0] as string,
+        address: withoutPrefixLength(address),
         aliases: request.aliases,
       };
     } finally {
@@ -142,7 +143,7 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
       if (
         info === undefined ||
         !isSame ||
-        (address !== undefined && found.split('/')[0] !== ipv4For(info, address))
+        (address !== undefined && withoutPrefixLength(found) !== ipv4For(info, address))
       )
         continue;
       return { networkId: info.id, networkName: info.name, address: found };
@@ -225,7 +226,7 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
     const { networkId, request, address } = container;
     const id = idOf(container);
     try {
-      await this.#ask({ ...request, network: networkId, address: address.split('/')[0] as string });
+      await this.#ask({ ...request, network: networkId, address: withoutPrefixLength(address) });
       await this.#until(() => this.#assigned.endpoints.has(id), ARRIVAL_MS_MAX);
     } catch (err) {
       if (TEMPORARY.includes(codeOf(err))) throw err;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EngineClient } from './engine-client.ts';
-import type { ApiService } from './service.ts';
+import type { ApiService } from './service-spec.ts';
 
 const POLL_MS = 100;
 const BAR_CHARS = 40;

@@ -4,6 +4,38 @@ import { mountOf } from './mount-option.ts';
 import { parseFields, parseFileMode } from './option-values.ts';
 import { withSettingOptions } from './setting-options.ts';
 
+export interface ApiService {
+  readonly ID: string;
+  readonly Version: { readonly Index: number };
+  readonly Spec: ApiServiceSpec;
+  readonly Endpoint?: { readonly Ports?: readonly ApiPort[] };
+  readonly ServiceStatus?: {
+    readonly RunningTasks: number;
+    readonly DesiredTasks: number;
+    readonly CompletedTasks?: number;
+  };
+  readonly UpdateStatus?: { readonly State: string; readonly Message: string };
+}
+
+export interface ApiServiceSpec {
+  readonly Name: string;
+  readonly Labels?: Record<string, string>;
+  readonly TaskTemplate: { readonly ContainerSpec: Record<string, unknown> & { readonly Image: string } };
+  readonly Mode: {
+    readonly Replicated?: { readonly Replicas: number };
+    readonly Global?: object;
+    readonly ReplicatedJob?: { readonly MaxConcurrent: number; readonly TotalCompletions: number };
+    readonly GlobalJob?: object;
+  };
+}
+
+export interface ApiPort {
+  readonly Protocol: string;
+  readonly TargetPort: number;
+  readonly PublishedPort: number;
+  readonly PublishMode: string;
+}
+
 /** The options of `shoal service create`. */
 export interface CreateOpts {
   readonly name?: string;

@@ -11,41 +11,9 @@ import { addLoad } from './service/load.ts';
 import { addSchedule } from './service/schedule.ts';
 import { addCreate } from './service-create.ts';
 import { addRebalance } from './service-rebalance.ts';
-import { NOT_GLOBAL } from './service-spec.ts';
+import { type ApiPort, type ApiService, type ApiServiceSpec, NOT_GLOBAL } from './service-spec.ts';
 import { addSettingOptions, withSettingOptions } from './setting-options.ts';
 import { printTasks } from './tasks.ts';
-
-export interface ApiService {
-  readonly ID: string;
-  readonly Version: { readonly Index: number };
-  readonly Spec: ApiServiceSpec;
-  readonly Endpoint?: { readonly Ports?: readonly ApiPort[] };
-  readonly ServiceStatus?: {
-    readonly RunningTasks: number;
-    readonly DesiredTasks: number;
-    readonly CompletedTasks?: number;
-  };
-  readonly UpdateStatus?: { readonly State: string; readonly Message: string };
-}
-
-interface ApiServiceSpec {
-  readonly Name: string;
-  readonly Labels?: Record<string, string>;
-  readonly TaskTemplate: { readonly ContainerSpec: Record<string, unknown> & { readonly Image: string } };
-  readonly Mode: {
-    readonly Replicated?: { readonly Replicas: number };
-    readonly Global?: object;
-    readonly ReplicatedJob?: { readonly MaxConcurrent: number; readonly TotalCompletions: number };
-    readonly GlobalJob?: object;
-  };
-}
-
-interface ApiPort {
-  readonly Protocol: string;
-  readonly TargetPort: number;
-  readonly PublishedPort: number;
-  readonly PublishMode: string;
-}
 
 /** `shoal service …`. */
 export function serviceCommand(): Command {

@@ -2,6 +2,7 @@
  * Mesh addresses, through which published ports reach a task on another node. Managers assign a small index to each
  * node; every node derives the addresses from it.
  */
+import { addressNumber, formatAddress, macOf, subnetOf } from '../base/ip.ts';
 
 /** Each node has 2^12 mesh addresses: 16 for itself, and 16 for each of up to 255 containers. */
 const NODE_BITS = 12;
@@ -15,23 +16,22 @@ export const MESH_SLOTS_MAX = 255;
 
 /** Returns the highest node index that fits in the pool: 1,023 for 100.64.0.0/10. Index 0 is not used. */
 export function meshIndexMax(pool: string): number {
-  const bits = Number(pool.split('/')[1]);
-  return 2 ** (32 - bits - NODE_BITS) - 1;
+  return 2 ** (32 - subnetOf(pool).bits - NODE_BITS) - 1;
 }
 
 /** Returns the first address of the node's /20, in CIDR notation. */
 export function meshSubnet(pool: string, index: number): string {
-  return `${fromNumber(meshBase(pool, index))}/${32 - NODE_BITS}`;
+  return `${formatAddress(meshBase(pool, index))}/${32 - NODE_BITS}`;
 }
 
 /** Returns the mesh address of the node itself. */
 export function meshNodeAddress(pool: string, index: number): string {
-  return fromNumber(meshBase(pool, index) + 1);
+  return formatAddress(meshBase(pool, index) + 1);
 }
 
 /** Returns the first of the 16 addresses of the container in `slot` (1 to MESH_SLOTS_MAX). */
 export function meshContainerAddress(pool: string, index: number, slot: number): string {
-  return fromNumber(meshBase(pool, index) + slot * MESH_BUCKETS);
+  return formatAddress(meshBase(pool, index) + slot * MESH_BUCKETS);
 }
 
 /**
@@ -39,27 +39,14 @@ export function meshContainerAddress(pool: string, index: number, slot: number):
  * always uses the first address.
  */
 export function meshBucketAddress(containerAddress: string, ingressIndex: number): string {
-  return fromNumber(toNumber(containerAddress) + (ingressIndex % MESH_BUCKETS));
+  return formatAddress(addressNumber(containerAddress) + (ingressIndex % MESH_BUCKETS));
 }
 
 /** Returns the MAC address of a node's VXLAN devices: 02:5a followed by its data-path address. */
 export function vtepMac(dataPathAddr: string): string {
-  return [
-    '02',
-    '5a',
-    ...dataPathAddr.split('.').map((part) => Number(part).toString(16).padStart(2, '0')),
-  ].join(':');
+  return macOf(dataPathAddr, '02:5a');
 }
 
 function meshBase(pool: string, index: number): number {
-  return toNumber(pool.split('/')[0] as string) + index * 2 ** NODE_BITS;
-}
-
-/** Converts an IPv4 address to a number. */
-function toNumber(address: string): number {
-  return address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
-}
-
-function fromNumber(value: number): string {
-  return [24, 16, 8, 0].map((shift) => Math.floor(value / 2 ** shift) % 256).join('.');
+  return subnetOf(pool).first + index * 2 ** NODE_BITS;
 }

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { Container } from '../../core/containers/container.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
 import type { MountPoint } from '../../core/containers/record.ts';
@@ -281,7 +282,7 @@ export function networksView(container: Container): Record<string, NetworkOfCont
 
 /** As in Docker, an address from the managers is shown like one that the user chose. */
 function allocatedAddress(info: AttachmentInfo | undefined): { IPv4Address: string } | null {
-  return info ? { IPv4Address: info.address.split('/')[0] as string } : null;
+  return info ? { IPv4Address: withoutPrefixLength(info.address) } : null;
 }
 
 function networkView(

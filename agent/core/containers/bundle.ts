@@ -9,6 +9,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
+import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { type EngineOpts, engineGroup, resolverOf } from '../defaults.ts';
@@ -207,7 +208,7 @@ export class BundleWriter {
 
 /** Returns IPv4 and IPv6 address without their prefix lengths. */
 function addressesOf({ address, ipv6 }: AttachmentInfo): string[] {
-  return [address, ...(ipv6 ? [ipv6.address] : [])].map((cidr) => cidr.split('/')[0] as string);
+  return [address, ...(ipv6 ? [ipv6.address] : [])].map((cidr) => withoutPrefixLength(cidr));
 }
 
 function machineFile(path: string): string {

@@ -1,7 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { containsAddress, containsSubnet, parseAddress, parseSubnet } from '#proto/base/ip.ts';
 import type { LocalNetwork } from '../../net/node-network.ts';
 import { MACVLAN_MODES } from '../../net/plan/local.ts';
-import { containsAddress, parseAddress, parseSubnet } from './subnet.ts';
 
 /** A subnet of a network as the client sent it. */
 export interface IpamConfig {
@@ -62,10 +62,7 @@ export function checkIpamRanges({
 }: Pick<NetworkRequest, 'subnet' | 'ipRange' | 'auxiliary'>): void {
   const subnet = parseSubnet(cidr ?? '');
   const range = ipRange === undefined ? undefined : parseSubnet(ipRange);
-  if (
-    ipRange !== undefined &&
-    (!subnet || !range || !containsAddress(subnet, range.base) || range.prefix < subnet.prefix)
-  )
+  if (ipRange !== undefined && (!subnet || !range || !containsSubnet(subnet, range)))
     throw invalid(`no matching subnet for range ${ipRange}`);
   for (const address of Object.values(auxiliary ?? {})) {
     const number = parseAddress(address);

@@ -1,11 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import {
+  containsAddress,
+  formatAddress,
+  formatSubnet,
+  overlaps,
+  parseAddress,
+  parseAddress6,
+  parseSubnet,
+  parseSubnets,
+  type Subnet,
+  subnet6Of,
+} from '#proto/base/ip.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
-import { address6Of, cidr6Of, holds6, maybeNumber6, overlaps6, subnet6Of } from '../../net/plan/ipv6.ts';
 import { timestamp } from '../containers/record.ts';
-import { bridgeAddress, configuredPools, type EngineDefaults } from '../defaults.ts';
+import { bridgeAddress, type EngineDefaults, freePoolSubnet } from '../defaults.ts';
 import type { EventBus } from '../events.ts';
 import { randomId } from '../names.ts';
 import type { JsonTable } from '../state.ts';
@@ -18,16 +29,6 @@ import {
   type NetworkRecord,
   type NetworkRequest,
 } from './network-record.ts';
-import {
-  containsAddress,
-  defaultPools,
-  formatAddress,
-  formatSubnet,
-  overlaps,
-  parseAddress,
-  parseSubnet,
-  type Subnet,
-} from './subnet.ts';
 
 const BUILT_IN = { bridge: 'bridge', host: 'host', none: 'null' } as const;
 
@@ -194,7 +195,7 @@ export class LocalNetworks {
     const { subnet, gateway } = bridgeAddress(cidr);
     const others = this.list().filter((record) => record.id !== id);
     const conflicting = others.find((record) =>
-      subnets(record.subnet ? [record.subnet] : []).some((own) => overlaps(own, subnet)),
+      parseSubnets(record.subnet ? [record.subnet] : []).some((own) => overlaps(own, subnet)),
     );
     if (conflicting)
       throw new ShoalError('CONFLICT', `bridge address ${cidr} overlaps with network ${conflicting.name}`);
@@ -249,7 +250,7 @@ export class LocalNetworks {
         'FORBIDDEN',
         'invalid pool request: Pool overlaps with other one on this address space',
       );
-    const address = gateway === undefined ? subnet.base + 1 : parseAddress(gateway);
+    const address = gateway === undefined ? subnet.first + 1 : parseAddress(gateway);
     if (address === undefined || !containsAddress(subnet, address))
       throw invalid(`no matching subnet for gateway ${gateway ?? ''}`);
     return { subnet: formatSubnet(subnet), gateway: formatAddress(address) };
@@ -264,23 +265,21 @@ export class LocalNetworks {
     const own = `fd${digits.slice(0, 2)}:${digits.slice(2, 6)}:${digits.slice(6, 10)}::/64`;
     const subnet = subnet6Of(cidr ?? own);
     const others = [...this.#byId.values()].flatMap(({ ipv6 }) => (ipv6 ? [subnet6Of(ipv6.subnet)] : []));
-    if (others.some((other) => overlaps6(other, subnet)))
+    if (others.some((other) => overlaps(other, subnet)))
       throw new ShoalError(
         'FORBIDDEN',
         'invalid pool request: Pool overlaps with other one on this address space',
       );
-    const address = gateway === undefined ? subnet.first + 1n : maybeNumber6(gateway);
-    if (address === undefined || !holds6(subnet, address))
+    const address = gateway === undefined ? subnet.first + 1n : parseAddress6(gateway);
+    if (address === undefined || !containsAddress(subnet, address))
       throw invalid(`no matching subnet for gateway ${gateway ?? ''}`);
-    return { subnet: cidr6Of(subnet), gateway: address6Of(address) };
+    return { subnet: formatSubnet(subnet), gateway: formatAddress(address) };
   }
 
   #freeSubnet(): { subnet: string; gateway: string } {
-    const used = [...this.#used(), ...subnets(this.#modules.machineSubnets())];
-    for (const pool of configuredPools(this.#modules.defaults ?? {}) ?? defaultPools()) {
-      if (!used.some((other) => overlaps(other, pool)))
-        return { subnet: formatSubnet(pool), gateway: formatAddress(pool.base + 1) };
-    }
+    const used = [...this.#used(), ...parseSubnets(this.#modules.machineSubnets())];
+    const free = freePoolSubnet(this.#modules.defaults ?? {}, used);
+    if (free !== undefined) return { subnet: formatSubnet(free), gateway: formatAddress(free.first + 1) };
     throw new ShoalError(
       'FORBIDDEN',
       'all predefined address pools have been fully subnetted: name a subnet for the network',
@@ -288,10 +287,8 @@ export class LocalNetworks {
   }
 
   #used(): Subnet[] {
-    return subnets([...this.#byId.values()].flatMap(({ subnet }) => (subnet === undefined ? [] : [subnet])));
+    return parseSubnets(
+      [...this.#byId.values()].flatMap(({ subnet }) => (subnet === undefined ? [] : [subnet])),
+    );
   }
-}
-
-function subnets(cidrs: readonly string[]): Subnet[] {
-  return cidrs.map(parseSubnet).filter((subnet) => subnet !== undefined);
 }

@@ -5,7 +5,7 @@ import packet, {
   type Packet,
   type Question,
 } from 'dns-packet';
-import { address6Of } from '../plan/ipv6.ts';
+import { formatAddress } from '#proto/base/ip.ts';
 import type { PortServer } from '../plan/ports.ts';
 import { HEADER_BYTES } from './message.ts';
 
@@ -110,7 +110,7 @@ function reversed(name: string): string | undefined {
   if (match !== null) return [match[4], match[3], match[2], match[1]].join('.');
   if (!/^([0-9a-f]\.){32}ip6\.arpa$/.test(name)) return undefined;
   const digits = name.slice(0, 64).split('.').reverse().join('');
-  return address6Of(BigInt(`0x${digits}`));
+  return formatAddress(BigInt(`0x${digits}`));
 }
 
 /** Builds an answer to a query. */

@@ -1,12 +1,5 @@
-import {
-  AF_INET,
-  AF_INET6,
-  attribute,
-  cString,
-  ipBytes,
-  NLM_F,
-  uint16,
-} from '../../core/linux/net/netlink.ts';
+import { ipBytes } from '#proto/base/ip.ts';
+import { AF_INET, AF_INET6, attribute, cString, NLM_F, uint16 } from '../../core/linux/net/netlink.ts';
 import { nftablesMessage } from '../../core/linux/net/nftables.ts';
 import { AFFINITY_SEED, type Destinations } from '../plan/balancing.ts';
 import type { Chain } from '../plan/table.ts';

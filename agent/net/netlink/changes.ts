@@ -1,5 +1,5 @@
+import { formatAddress } from '#proto/base/ip.ts';
 import { AF_INET, attributesIn, HEADER_BYTES } from '../../core/linux/net/netlink.ts';
-import { address6Of } from '../plan/ipv6.ts';
 import { forwarding, type Item, LINK, neighbour, policyRule, route } from '../plan/items.ts';
 
 /*
@@ -195,5 +195,5 @@ function ruleIn(body: Buffer): Item | undefined {
 }
 
 function ipText(bytes: Buffer): string {
-  return bytes.length === 4 ? [...bytes].join('.') : address6Of(BigInt(`0x${bytes.toString('hex')}`));
+  return bytes.length === 4 ? [...bytes].join('.') : formatAddress(BigInt(`0x${bytes.toString('hex')}`));
 }

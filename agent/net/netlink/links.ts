@@ -1,12 +1,5 @@
-import {
-  attribute,
-  cString,
-  ipBytes,
-  NLM_F,
-  netlinkMessage,
-  uint16,
-  uint32,
-} from '../../core/linux/net/netlink.ts';
+import { ipBytes } from '#proto/base/ip.ts';
+import { attribute, cString, NLM_F, netlinkMessage, uint16, uint32 } from '../../core/linux/net/netlink.ts';
 import type { NamespaceNumbers, NetlinkRequest } from '../../core/linux/net/rtnetlink.ts';
 import type { Link, LinkDriver, LinkEnd, LinkGroup, NetworkCommand } from '../plan/network-command.ts';
 

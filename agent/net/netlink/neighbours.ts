@@ -1,4 +1,5 @@
-import { attribute, familyOf, ipBytes, NLM_F, netlinkMessage, uint32 } from '../../core/linux/net/netlink.ts';
+import { ipBytes } from '#proto/base/ip.ts';
+import { attribute, familyOf, NLM_F, netlinkMessage, uint32 } from '../../core/linux/net/netlink.ts';
 import type { NetlinkRequest } from '../../core/linux/net/rtnetlink.ts';
 import type { ForwardingEntry, Neighbour, NetworkCommand } from '../plan/network-command.ts';
 import { macBytes } from './links.ts';

@@ -1,10 +1,10 @@
 import { closeSync } from 'node:fs';
+import { ipBytes } from '#proto/base/ip.ts';
 import {
   AF_NETLINK,
   attribute,
   cString,
   errnoIn,
-  ipBytes,
   NLM_F,
   netlinkMessage,
   SOCK_RAW_CLOEXEC,

@@ -1,12 +1,5 @@
-import {
-  AF_INET,
-  attribute,
-  familyOf,
-  ipBytes,
-  NLM_F,
-  netlinkMessage,
-  uint32,
-} from '../../core/linux/net/netlink.ts';
+import { ipBytes } from '#proto/base/ip.ts';
+import { AF_INET, attribute, familyOf, NLM_F, netlinkMessage, uint32 } from '../../core/linux/net/netlink.ts';
 import type { NetlinkRequest } from '../../core/linux/net/rtnetlink.ts';
 import type { NetworkCommand, PolicyRule, Route } from '../plan/network-command.ts';
 

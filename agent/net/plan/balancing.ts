@@ -1,8 +1,8 @@
+import { isIpv6 } from '#proto/base/ip.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { EndpointInfo, ServiceInfo } from '#proto/types/assignments.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { MeshContext } from './context.ts';
-import { isIpv6 } from './ipv6.ts';
 import { hash } from './names.ts';
 
 /* How nftables chooses the task of a new connection. */

@@ -1,8 +1,8 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { formatAddress, isIpv6, parseAddress, parseAddress6 } from '#proto/base/ip.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork, PortBinding, SandboxRequest } from '../node-network.ts';
-import { maybeNumber } from './ipv4.ts';
-import { address6Of, isIpv6, maybeNumber6, UNSPECIFIED_IPV6 } from './ipv6.ts';
+import { UNSPECIFIED_IPV6 } from './ipv6.ts';
 import { isUnspecifiedAddress, publishedAddress6 } from './sandbox.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
 
@@ -117,8 +117,8 @@ class PortChoice {
   #isOfThisNode(ip: string): boolean {
     const { addresses, addresses6 } = this.#facts;
     if (isUnspecifiedAddress(ip)) return true;
-    if (isIpv6(ip)) return maybeNumber6(ip) !== undefined && (ip === '::1' || addresses6.includes(ip));
-    return maybeNumber(ip) !== undefined && (ip.startsWith('127.') || addresses.includes(ip));
+    if (isIpv6(ip)) return parseAddress6(ip) !== undefined && (ip === '::1' || addresses6.includes(ip));
+    return parseAddress(ip) !== undefined && (ip.startsWith('127.') || addresses.includes(ip));
   }
 
   /** Whether a container of this node or a service of the cluster publishes the port. */
@@ -139,8 +139,8 @@ class PortChoice {
 function hostIpsOf(requestedIp: string, withIpv6: boolean): string[] {
   if (requestedIp === '') return withIpv6 ? ['', UNSPECIFIED_IPV6] : [''];
   if (requestedIp === '0.0.0.0') return [''];
-  const number = isIpv6(requestedIp) ? maybeNumber6(requestedIp) : undefined;
-  return [number === undefined ? requestedIp : address6Of(number)];
+  const number = isIpv6(requestedIp) ? parseAddress6(requestedIp) : undefined;
+  return [number === undefined ? requestedIp : formatAddress(number)];
 }
 
 function onlyIpv4(written: string): string {

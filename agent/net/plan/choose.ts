@@ -1,20 +1,22 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import {
+  addressNumber,
+  containsAddress,
+  formatAddress,
+  macOf,
+  parseAddress,
+  parseAddress6,
+  type Subnet,
+  subnet6Of,
+  subnetOf,
+  withoutPrefixLength,
+} from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { MESH_SLOTS_MAX } from '#proto/types/mesh.ts';
 import type { AttachmentRequest, LocalNetwork, SandboxRequest } from '../node-network.ts';
 import { choosePorts, type PortFacts } from './choose-ports.ts';
-import {
-  addressCount,
-  addressOf,
-  macOf,
-  maybeNumber,
-  numberOf,
-  type Subnet,
-  subnetOf,
-  withoutPrefixLength,
-} from './ipv4.ts';
-import { address6Of, holds6, ipv6For, maybeNumber6, subnet6Of } from './ipv6.ts';
+import { ipv6For } from './ipv6.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
 
 const MAC = /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/i;
@@ -123,11 +125,11 @@ function linkLocalOf(
   { ipv6 }: LocalNetwork,
 ): Pick<AttachmentRecord, 'linkLocal'> {
   const applied = linkLocal.flatMap((ip) => {
-    const number6 = maybeNumber6(ip);
-    if (number6 === undefined && maybeNumber(ip) === undefined)
+    const number6 = parseAddress6(ip);
+    if (number6 === undefined && parseAddress(ip) === undefined)
       throw invalid(`invalid link-local IP address: ${ip}`);
     if (number6 === undefined) return [`${ip}/${LINK_LOCAL_BITS}`];
-    return ipv6 === undefined ? [] : [`${address6Of(number6)}/${LINK_LOCAL_BITS6}`];
+    return ipv6 === undefined ? [] : [`${formatAddress(number6)}/${LINK_LOCAL_BITS6}`];
   });
   return applied.length === 0 ? {} : { linkLocal: applied };
 }
@@ -138,25 +140,27 @@ function chooseIpv6(
   used: readonly string[],
   wanted: string | undefined,
 ): Pick<AttachmentRecord, 'ipv6'> {
-  const requestedAddress = wanted === undefined ? undefined : maybeNumber6(wanted);
+  const requestedAddress = wanted === undefined ? undefined : parseAddress6(wanted);
   const subnet = ipv6 && subnet6Of(ipv6.subnet);
   if (
     wanted !== undefined &&
-    (requestedAddress === undefined || !subnet || !holds6(subnet, requestedAddress))
+    (requestedAddress === undefined || !subnet || !containsAddress(subnet, requestedAddress))
   )
     throw invalid(`no configured subnet contains IP address ${wanted}`);
   if (!ipv6 || !subnet) return {};
-  const taken = new Set([ipv6.gateway, ...used].map((address) => maybeNumber6(withoutPrefixLength(address))));
+  const taken = new Set(
+    [ipv6.gateway, ...used].map((address) => parseAddress6(withoutPrefixLength(address))),
+  );
   let number = requestedAddress ?? subnet.first + 1n;
   if (requestedAddress !== undefined && taken.has(requestedAddress))
     throw new ShoalError('FORBIDDEN', 'Address already in use');
   while (taken.has(number)) number += 1n;
-  if (!holds6(subnet, number))
+  if (!containsAddress(subnet, number))
     throw new ShoalError(
       'RESOURCE_EXHAUSTED',
       `no available IPv6 addresses on this network's address pools: ${name}`,
     );
-  return { ipv6: { address: `${address6Of(number)}/${subnet.bits}`, gateway: ipv6.gateway } };
+  return { ipv6: { address: `${formatAddress(number)}/${subnet.bits}`, gateway: ipv6.gateway } };
 }
 
 function chooseOverlay(wanted: AttachmentRequest, cluster: NetworkState | undefined) {
@@ -169,7 +173,7 @@ function chooseOverlay(wanted: AttachmentRequest, cluster: NetworkState | undefi
     throw invalid(`network ${overlay.name}: managers choose its addresses, and none was given`);
   if ((cluster?.self.meshIndex ?? 0) <= 0)
     throw new ShoalError('UNAVAILABLE', `network ${overlay.name}: this node has no mesh addresses yet`);
-  const address = addressOf(numberOf(withoutPrefixLength(wanted.address)));
+  const address = formatAddress(addressNumber(withoutPrefixLength(wanted.address)));
   const { bits } = subnetOf(overlay.subnet);
   return {
     overlay,
@@ -187,7 +191,7 @@ function overlayIpv6(
   requested: string | undefined,
 ): Pick<AttachmentRecord, 'ipv6'> {
   const own = ipv6For(overlay, address);
-  if (requested !== undefined && maybeNumber6(requested) !== maybeNumber6(own ?? ''))
+  if (requested !== undefined && parseAddress6(requested) !== parseAddress6(own ?? ''))
     throw invalid(
       own === undefined
         ? `no configured subnet contains IP address ${requested}`
@@ -205,19 +209,19 @@ function chooseAddress(
   used: readonly string[],
   wanted: string | undefined,
 ): string {
-  const taken = new Set(used.map(numberOf));
-  const last = subnet.first + addressCount(subnet) - 2;
+  const taken = new Set(used.map(addressNumber));
+  const last = subnet.last - 1;
   if (wanted !== undefined) {
-    const number = maybeNumber(wanted) ?? -1;
+    const number = parseAddress(wanted) ?? -1;
     if (number <= subnet.first || number > last)
       throw invalid(`no configured subnet contains IP address ${wanted}`);
     if (taken.has(number)) throw new ShoalError('FORBIDDEN', 'Address already in use');
     return wanted;
   }
   const range = network.ipRange === undefined ? subnet : subnetOf(network.ipRange);
-  const end = Math.min(last, range.first + addressCount(range) - 1);
+  const end = Math.min(last, range.last);
   for (let number = Math.max(range.first, subnet.first + 1); number <= end; number++)
-    if (!taken.has(number)) return addressOf(number);
+    if (!taken.has(number)) return formatAddress(number);
   throw new ShoalError(
     'RESOURCE_EXHAUSTED',
     `no available IPv4 addresses on this network's address pools: ${network.name} (${network.id})`,

@@ -1,7 +1,7 @@
+import { parseAddress, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import { meshNodeAddress, vtepMac } from '#proto/types/mesh.ts';
-import { maybeNumber, withoutPrefixLength } from './ipv4.ts';
 import type { InstanceNames } from './names.ts';
 import type { SandboxRecord } from './sandbox-record.ts';
 import type { FeatureName } from './state/kernel-features.ts';
@@ -165,8 +165,8 @@ export function overlaysInUse(
       if (overlay === undefined || found.has(networkId)) continue;
       const info = cluster?.networks.get(overlay.id) ?? overlay;
       if (
-        maybeNumber(info.gateway) === undefined ||
-        maybeNumber(withoutPrefixLength(info.subnet)) === undefined
+        parseAddress(info.gateway) === undefined ||
+        parseAddress(withoutPrefixLength(info.subnet)) === undefined
       )
         continue;
       found.set(networkId, info);

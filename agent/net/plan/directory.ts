@@ -1,10 +1,10 @@
+import { isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { EndpointInfo } from '#proto/types/assignments.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { LocalNetwork } from '../node-network.ts';
 import { balancedEndpoints } from './balancing.ts';
 import { type MeshContext, planContextOf } from './context.ts';
-import { withoutPrefixLength } from './ipv4.ts';
-import { bothFamilies, type DualStack, ipv4For, isIpv6 } from './ipv6.ts';
+import { bothFamilies, type DualStack, ipv4For } from './ipv6.ts';
 import type { PlanInput } from './plan.ts';
 import { type PortServer, portNumber } from './ports.ts';
 import { meshAddressOf } from './sandbox.ts';

@@ -2,7 +2,8 @@
  * The objects of a network namespace as values. Wanted objects and objects read from the kernel have the same keys and
  * values, so the plan compares them as strings.
  */
-import { isIpv6 } from './ipv6.ts';
+
+import { isIpv6 } from '#proto/base/ip.ts';
 import {
   type Link,
   type NetworkCommand,

@@ -1,9 +1,8 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { addressNumber, formatSubnet, macOf, subnet6Of, subnetOf } from '#proto/base/ip.ts';
 import type { LocalNetwork } from '../node-network.ts';
 import type { PlanContext } from './context.ts';
 import { type Fragment, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
-import { cidrOf, macOf, numberOf, subnetOf } from './ipv4.ts';
-import { subnet6Of } from './ipv6.ts';
 import {
   addLink,
   address,
@@ -85,7 +84,7 @@ export function localFragment(context: PlanContext, network: LocalNetwork): Frag
     // Needed if the packet filter also handles bridged frames (bridge-nf-call-iptables).
     { set: 'bridges', key: `"${device}" . "${device}"` },
     ...(network.routed ? [{ set: 'routed', key: `"${device}"` }] : []),
-    ...(network.internal ? [{ set: 'inside', key: cidrOf(subnet) }] : []),
+    ...(network.internal ? [{ set: 'inside', key: formatSubnet(subnet) }] : []),
   ];
   return new Map([[NODE_NAMESPACE, fragmentPart({ items, elements })]]);
 }
@@ -100,7 +99,7 @@ function ipv6Items(
     deviceSetting(device, 'accept_ra', 0, 'ipv6'),
     address6(device, `${gateway}/${subnet6Of(subnet).bits}`),
     // The gateway's address is different for every bridge.
-    loopback6(device, numberOf(gateway4)),
+    loopback6(device, addressNumber(gateway4)),
   ];
 }
 

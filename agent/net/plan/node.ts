@@ -1,8 +1,8 @@
+import { isIpv4 } from '#proto/base/ip.ts';
 import type { NetworkPeer } from '#proto/types/assignments.ts';
 import { meshNodeAddress, meshSubnet, vtepMac } from '#proto/types/mesh.ts';
 import { encryptedPorts, type MeshContext, type PlanContext } from './context.ts';
 import { type Fragment, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
-import { isAddress } from './ipv4.ts';
 import {
   addLink,
   address,
@@ -129,7 +129,7 @@ export function addressesFragment(
 ): Fragment {
   const all = new Set([...own, ...(local === undefined ? [] : [local])]);
   for (const peer of peers) {
-    for (const ip of [peer.dataPathAddr, ...peer.addresses]) if (isAddress(ip)) all.add(ip);
+    for (const ip of [peer.dataPathAddr, ...peer.addresses]) if (isIpv4(ip)) all.add(ip);
   }
   const elements = [...all].sort().map((key) => ({ set: 'nodeips', key }));
   return new Map([[NODE_NAMESPACE, fragmentPart({ elements })]]);

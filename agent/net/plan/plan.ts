@@ -1,9 +1,9 @@
 import { changedRows, tableWith } from '#proto/base/changed-rows.ts';
+import { isIpv6 } from '#proto/base/ip.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork } from '../node-network.ts';
 import { type NodeFacts, type PlanContext, planContextOf } from './context.ts';
 import type { Fragment, Fragments } from './fragment.ts';
-import { isIpv6 } from './ipv6.ts';
 import { hasIpv6, localFragment } from './local.ts';
 import { addressesFragment, meshFragment, nodeFragment, peerFragment, translatorFragment } from './node.ts';
 import type { ProxyListeners } from './published/proxied.ts';

@@ -1,7 +1,7 @@
+import { addressNumber } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { MESH_BUCKETS } from '#proto/types/mesh.ts';
 import type { PortBinding, Sandbox } from '../node-network.ts';
-import { numberOf } from './ipv4.ts';
 
 /** A container's connection to one network, with all assigned values. */
 export interface AttachmentRecord {
@@ -55,5 +55,5 @@ export function recordOf(sandbox: Sandbox, cluster: NetworkState | undefined): S
 
 /** Returns the slot to which a mesh address belongs. */
 function slotOf(meshAddr: string): number {
-  return Math.floor(numberOf(meshAddr) / MESH_BUCKETS) % 2 ** SLOT_BITS;
+  return Math.floor(addressNumber(meshAddr) / MESH_BUCKETS) % 2 ** SLOT_BITS;
 }

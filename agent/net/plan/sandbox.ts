@@ -1,9 +1,9 @@
+import { formatSubnet, isIpv6, macOf, subnet6Of, subnetOf, withoutPrefixLength } from '#proto/base/ip.ts';
 import { MESH_BUCKETS, meshContainerAddress } from '#proto/types/mesh.ts';
 import type { LocalNetwork, PortBinding } from '../node-network.ts';
 import type { MeshContext, PlanContext, RouterContext } from './context.ts';
 import { type Fragment, type FragmentPart, type NamespaceId, NODE_NAMESPACE } from './fragment.ts';
-import { cidrOf, macOf, subnetOf, withoutPrefixLength } from './ipv4.ts';
-import { cidr6Of, isIpv6, subnet6Of, UNSPECIFIED_IPV6 } from './ipv6.ts';
+import { UNSPECIFIED_IPV6 } from './ipv6.ts';
 import {
   addLink,
   address,
@@ -263,7 +263,7 @@ function addOverlay(
       address(device, on.address, true),
       route({ to: router.gateway, device }),
       neighbour(device, router.gateway, GATEWAY_MAC),
-      route({ to: cidrOf(subnetOf(router.subnet)), via: router.gateway, device, source: ip }),
+      route({ to: formatSubnet(subnetOf(router.subnet)), via: router.gateway, device, source: ip }),
       ...(on.ipv6 === undefined ? [] : overlayItems6(device, on.ipv6.address)),
     ],
   });
@@ -277,7 +277,7 @@ function overlayItems6(device: string, cidr: string): Item[] {
   return [
     address6(device, cidr, true),
     neighbour(device, GATEWAY6, GATEWAY_MAC),
-    route6(cidr6Of(subnet6Of(cidr)), device, GATEWAY6),
+    route6(formatSubnet(subnet6Of(cidr)), device, GATEWAY6),
   ];
 }
 

@@ -1,3 +1,4 @@
+import { isIpv4, isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { EndpointInfo, NetworkState, ServiceInfo } from '#proto/types/assignments.ts';
 import { meshBucketAddress } from '#proto/types/mesh.ts';
 import type { NetworkAttachment } from '#proto/types/objects.ts';
@@ -11,8 +12,7 @@ import {
   type NamespaceId,
   NODE_NAMESPACE,
 } from './fragment.ts';
-import { isAddress, withoutPrefixLength } from './ipv4.ts';
-import { bothFamilies, ipv6For, isIpv6 } from './ipv6.ts';
+import { bothFamilies, ipv6For } from './ipv6.ts';
 import { type Item, route } from './items.ts';
 import { routerNamespace } from './names.ts';
 import { nextHop, nextHop6, ROUTER_DEVICE } from './node.ts';
@@ -112,7 +112,7 @@ export function addressesOn(networkId: string, attachments: readonly NetworkAtta
 /** Returns the address of a CIDR, or undefined if it is invalid: invalid text must not reach an nftables command. */
 function addressIn(cidr: string): string | undefined {
   const address = withoutPrefixLength(cidr);
-  return isAddress(address) ? address : undefined;
+  return isIpv4(address) ? address : undefined;
 }
 
 function remoteRoutes(context: PlanContext, router: RouterContext, endpoint: EndpointInfo): Item[] {

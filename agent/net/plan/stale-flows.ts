@@ -1,11 +1,11 @@
 import { changedRows } from '#proto/base/changed-rows.ts';
+import { addressNumber, formatAddress, isIpv4, isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { EndpointInfo, NetworkState } from '#proto/types/assignments.ts';
 import { MESH_BUCKETS } from '#proto/types/mesh.ts';
 import type { PortProtocol } from '#proto/types/specs.ts';
 import type { PlanContext } from './context.ts';
 import { type NamespaceId, NODE_NAMESPACE } from './fragment.ts';
-import { addressOf, isAddress, numberOf, withoutPrefixLength } from './ipv4.ts';
-import { bothFamilies, isIpv6 } from './ipv6.ts';
+import { bothFamilies } from './ipv6.ts';
 import { routerNamespace } from './names.ts';
 import { meshAddressOf } from './sandbox.ts';
 import type { SandboxRecord } from './sandbox-record.ts';
@@ -108,7 +108,7 @@ function reachedAt(
       ),
     );
   const { meshAddr = '' } = endpoint;
-  if (mesh === undefined || !isAddress(meshAddr)) return overlay;
+  if (mesh === undefined || !isIpv4(meshAddr)) return overlay;
   const protocols = kind === 'all' ? ['udp', 'tcp'] : [kind === 'udp' ? 'udp' : 'tcp'];
   const targets = protocols.map((protocol) => meshTarget(mesh, protocol, meshAddr));
   const published = translates ? [...targets, ...targets.map(translated)] : targets;
@@ -159,7 +159,7 @@ export function flowsToContainer(
   const nodeAddresses = new Set<string>();
   const exit = meshAddressOf(context.mesh, sandbox);
   if (exit !== undefined)
-    for (let i = 0; i < MESH_BUCKETS; i++) nodeAddresses.add(addressOf(numberOf(exit) + i));
+    for (let i = 0; i < MESH_BUCKETS; i++) nodeAddresses.add(formatAddress(addressNumber(exit) + i));
   for (const on of sandbox.attachments) {
     if (on.overlay === undefined) {
       nodeAddresses.add(withoutPrefixLength(on.address));

@@ -1,6 +1,5 @@
+import { addressNumber, formatAddress, parseAddress6 } from '#proto/base/ip.ts';
 import type { PlanContext } from './context.ts';
-import { numberOf } from './ipv4.ts';
-import { address6Of, maybeNumber6 } from './ipv6.ts';
 import {
   addLink,
   deviceSetting,
@@ -38,7 +37,7 @@ export const SEGMENT_BYTES_MAX = 1_220;
 
 /** Returns the IPv6 address that stands for an IPv4 address. */
 export function translated(address: string): string {
-  return address6Of((maybeNumber6(TRANSLATED_PREFIX) as bigint) + BigInt(numberOf(address)));
+  return formatAddress((parseAddress6(TRANSLATED_PREFIX) as bigint) + BigInt(addressNumber(address)));
 }
 
 /** Whether an address stands for an IPv4 address. */
@@ -70,7 +69,7 @@ export function translatorItems({ names }: PlanContext): Item[] {
     deviceSetting(ipv6, 'accept_ra', 0, 'ipv6'),
     neighbour(ipv6, GATEWAY, IPV4_MAC),
     route6(`${TRANSLATED_PREFIX}/${TRANSLATED_BITS}`, ipv6, GATEWAY),
-    loopback6(ipv6, numberOf(client)),
+    loopback6(ipv6, addressNumber(client)),
     route({ to: client, device: ipv4 }),
     neighbour(ipv4, client, IPV6_MAC),
   ];

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { Address6 } from 'ip-address';
+import { ipBytes } from '#proto/base/ip.ts';
 import type { ProxyVersion } from '#proto/types/assignments.ts';
 
 /* The header of the PROXY protocol: https://www.haproxy.org/download/3.2/doc/proxy-protocol.txt */
@@ -35,14 +35,9 @@ function binaryHeader(client: End, server: End): Buffer {
   const ports = Buffer.alloc(4);
   ports.writeUInt16BE(client.port, 0);
   ports.writeUInt16BE(server.port, 2);
-  const body = Buffer.concat([bytesOf(client.address), bytesOf(server.address), ports]);
+  const body = Buffer.concat([ipBytes(client.address), ipBytes(server.address), ports]);
   const start = Buffer.from([VERSION_AND_COMMAND, v6 ? FAMILY.ip6 : FAMILY.ip, 0, body.length]);
   return Buffer.concat([SIGNATURE, start, body]);
-}
-
-function bytesOf(address: string): Buffer {
-  if (!isIPv6(address)) return Buffer.from(address.split('.').map(Number));
-  return Buffer.from(new Address6(address).bigInt().toString(16).padStart(32, '0'), 'hex');
 }
 
 const MAPPED = '::ffff:';

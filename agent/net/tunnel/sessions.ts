@@ -1,10 +1,10 @@
 import { hkdfSync, randomBytes } from 'node:crypto';
-import { ipBytes } from '../../core/linux/net/netlink.ts';
 import { AesGcm, KEY_BYTES } from './aes-gcm.ts';
 import type { DerivationLimit } from './derivation-limit.ts';
 import { labelOf } from './packet-format.ts';
 import type { ReplayMemory, SessionName } from './replay-memory.ts';
 import { ReplayWindow } from './replay-window.ts';
+import { socketAddress } from './udp.ts';
 
 /** The keys of a network. Nodes send with one of them and accept all. */
 export interface NetworkKeys {
@@ -84,7 +84,7 @@ export class PeerSessions implements Disposable {
   constructor(local: string, remote: string, keys: NetworkKeys, modules: SessionsModules) {
     this.#local = local;
     this.#remote = remote;
-    this.#from = ipBytes(remote).readUInt32BE();
+    this.#from = socketAddress(remote, 0).readUInt32BE(4);
     this.#modules = modules;
     this.#keys = keys;
   }

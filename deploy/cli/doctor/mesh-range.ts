@@ -1,4 +1,4 @@
-import { overlaps, subnetOf } from '#agent/net/plan/ipv4.ts';
+import { overlaps, subnetOf } from '#proto/base/ip.ts';
 import type { Finding } from './finding.ts';
 
 export interface RouteFacts {

@@ -1,4 +1,4 @@
-import { Address4 } from 'ip-address';
+import { containsSubnet, parseSubnets } from '#proto/base/ip.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { ApiNetwork } from '../docker-source.ts';
 import { type Compose, filled, given, type Report } from './compose-values.ts';
@@ -78,11 +78,12 @@ function settingsOf(network: ApiNetwork, addressPools: readonly string[], report
 
 /** Returns the IPv4 subnets that a user chose: those outside the ranges from which the swarm chooses. */
 function chosenSubnets({ IPAM }: ApiNetwork, addressPools: readonly string[]): string[] {
-  const pools = addressPools.filter(Address4.isValid).map((pool) => new Address4(pool));
+  const pools = parseSubnets(addressPools);
   return (IPAM?.Config ?? [])
     .map(({ Subnet = '' }) => Subnet)
-    .filter((subnet) => Address4.isValid(subnet))
-    .filter((subnet) => !pools.some((pool) => new Address4(subnet).isInSubnet(pool)));
+    .filter((cidr) =>
+      parseSubnets([cidr]).some((subnet) => !pools.some((pool) => containsSubnet(pool, subnet))),
+    );
 }
 
 function creation(name: string, settings: Settings): string {

@@ -1,5 +1,5 @@
-import { isIPv4 } from 'node:net';
 import { invalid } from '#proto/base/errors.ts';
+import { parseSubnet } from '#proto/base/ip.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
 import { SWARM_DEFAULTS } from '../../control/cluster-defaults.ts';
 import {
@@ -203,12 +203,7 @@ function checkedSubnetBits(bits: number): number {
 }
 
 function checkedPools(pools: readonly string[]): readonly string[] {
-  const broken = pools.find((pool) => !isPool(pool));
+  const broken = pools.find((pool) => parseSubnet(pool) === undefined);
   if (broken === undefined) return pools;
   throw invalid(`Invalid default address pool ${broken}: expected an IPv4 subnet`);
-}
-
-function isPool(pool: string): boolean {
-  const [address = '', bits = ''] = pool.split('/');
-  return isIPv4(address) && /^\d{1,2}$/.test(bits) && Number(bits) <= 32;
 }

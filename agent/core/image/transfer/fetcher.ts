@@ -249,4 +249,3 @@ function checkShape(digest: Digest, content: ImageManifest, config: ImageConfig)
 async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield bytes;
 }
-

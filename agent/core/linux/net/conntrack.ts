@@ -7,9 +7,10 @@ import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setImmediate as breathe } from 'node:timers/promises';
 import type { Clock } from '#proto/base/clock.ts';
+import { ipBytes } from '#proto/base/ip.ts';
 import { inNetworkNamespace, rawSocket, SyscallError } from '../sys.ts';
 import { runProgram } from './net-program.ts';
-import { AF_NETLINK, attribute, errnoIn, ipBytes, netlinkMessage, SOCK_RAW_CLOEXEC } from './netlink.ts';
+import { AF_NETLINK, attribute, errnoIn, netlinkMessage, SOCK_RAW_CLOEXEC } from './netlink.ts';
 import { readSetting } from './netns.ts';
 
 /** The answers of a connection tracking entry. */

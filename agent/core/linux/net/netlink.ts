@@ -61,24 +61,6 @@ export function familyOf(address: string): number {
   return address.includes(':') ? AF_INET6 : AF_INET;
 }
 
-/** Returns an IPv4 or IPv6 address in network byte order. */
-export function ipBytes(address: string): Buffer {
-  return address.includes(':') ? ip6Bytes(address) : Buffer.from(address.split('.').map(Number));
-}
-
-/** Accepts hexadecimal groups only; the kernel and its tools write a dotted end just for IPv4-mapped addresses. */
-function ip6Bytes(address: string): Buffer {
-  const bytes = Buffer.alloc(16);
-  const [head = [], tail = []] = address.split('::').map((part) => part.split(':').filter(Boolean));
-  for (const [i, group] of [...head.entries(), ...fromEnd(tail)])
-    bytes.writeUInt16BE(Number.parseInt(group, 16), 2 * i);
-  return bytes;
-}
-
-function fromEnd(groups: readonly string[]): [number, string][] {
-  return groups.map((group, i) => [8 - groups.length + i, group]);
-}
-
 /** The flags in the type of an attribute: nested, and network byte order. */
 const TYPE_MASK = 0x3fff;
 

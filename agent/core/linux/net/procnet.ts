@@ -1,7 +1,7 @@
 /** Reads the sockets of a process's network namespace from /proc/PID/net. */
 import { closeSync, readFileSync } from 'node:fs';
+import { ipBytes } from '#proto/base/ip.ts';
 import { rawSocket, SyscallError } from '../sys.ts';
-import { ipBytes } from './netlink.ts';
 
 /** ESTABLISHED, SYN_RECV, and CLOSE_WAIT: a client that has closed its half may still wait for the answer. */
 const OPEN_STATES: readonly number[] = [0x01, 0x03, 0x08];

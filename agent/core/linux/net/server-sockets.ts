@@ -1,6 +1,7 @@
 import { closeSync } from 'node:fs';
+import { ipBytes } from '#proto/base/ip.ts';
 import { rawSocket, SOCKET_CONSTANTS } from '../sys.ts';
-import { AF_INET, ipBytes } from './netlink.ts';
+import { AF_INET } from './netlink.ts';
 
 const SOCK_STREAM = 1;
 const SOCK_DGRAM = 2;

@@ -1,6 +1,6 @@
+import { formatAddress, subnetOf } from '#proto/base/ip.ts';
 import type { NetworkState, ProxyVersion, ServiceInfo } from '#proto/types/assignments.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
-import { addressOf, subnetOf } from '../ipv4.ts';
 import type { InstanceNames } from '../names.ts';
 import type { Family, SetElement } from '../table.ts';
 
@@ -56,7 +56,7 @@ export function isProxied(
 
 /** Returns the address that stands for the tasks behind a published port. */
 export function balancedAddress({ balancedSubnet }: InstanceNames, publishedPort: number): string {
-  return addressOf(subnetOf(balancedSubnet).first + publishedPort);
+  return formatAddress(subnetOf(balancedSubnet).first + publishedPort);
 }
 
 /**

@@ -1,5 +1,5 @@
+import { parseAddress } from '#proto/base/ip.ts';
 import type { NetworkPeer, NetworkState } from '#proto/types/assignments.ts';
-import { isMachineAddress } from '../ipv4.ts';
 import { MARK_INDEX_BITS } from '../names.ts';
 
 /*
@@ -57,4 +57,10 @@ function bestFirst(a: Claim, b: Claim): number {
 
 function byId(a: Claim, b: Claim): number {
   return a.nodeId < b.nodeId ? -1 : 1;
+}
+
+/** Whether the text is a unicast IPv4 address: neither in 0.0.0.0/8, nor multicast or above. */
+function isMachineAddress(text: string): boolean {
+  const address = parseAddress(text) ?? 0;
+  return address >= 0x01000000 && address < 0xe0000000;
 }

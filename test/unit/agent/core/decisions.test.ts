@@ -6,7 +6,6 @@ import { planMounts } from '#agent/core/files/mount-points.ts';
 import { checkedContainerName, randomId } from '#agent/core/names.ts';
 import { hostsFile, resolvFile } from '#agent/core/networks/etc-files.ts';
 import { publishedPorts } from '#agent/core/networks/ports.ts';
-import { defaultPools, formatSubnet, overlaps, parseSubnet } from '#agent/core/networks/subnet.ts';
 import { accessOption } from '#agent/core/oci/mounts.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { randomName } from '#proto/base/random-name.ts';
@@ -269,17 +268,6 @@ test('names: random names are unique, ids are hexadecimal, invalid names are ref
   t.is(checkedContainerName('/a.b-c_d'), 'a.b-c_d');
   for (const wrong of ['b@d', '-x', 'x', ''])
     t.throws(() => checkedContainerName(wrong), { message: /Invalid container name/ });
-});
-
-test('subnets: parsing, overlap and the order of the default pools', (t) => {
-  const of = (cidr: string) => parseSubnet(cidr) ?? { base: -1, prefix: 32 };
-  t.true(overlaps(of('10.0.0.0/8'), of('10.9.0.0/16')));
-  t.false(overlaps(of('10.0.0.0/24'), of('10.0.1.0/24')));
-  t.is(formatSubnet(of('10.1.2.3/16')), '10.1.0.0/16');
-  for (const wrong of ['10.0.0.0', '10.0.0/8', '10.0.0.0/33', '256.0.0.0/8'])
-    t.is(parseSubnet(wrong), undefined);
-  t.deepEqual([...defaultPools()].slice(0, 2).map(formatSubnet), ['172.17.0.0/16', '172.18.0.0/16']);
-  t.is([...defaultPools()].length, 31);
 });
 
 test('timestamps: RFC 3339 without trailing zeros', (t) => {

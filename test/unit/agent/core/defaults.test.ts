@@ -2,13 +2,13 @@ import test from 'ava';
 import {
   bridgeAddress,
   checkDefaults,
-  configuredPools,
   type EngineDefaults,
   engineGroup,
+  freePoolSubnet,
   logConfigOf,
   nameserversOf,
 } from '#agent/core/defaults.ts';
-import { formatSubnet } from '#agent/core/networks/subnet.ts';
+import { formatSubnet, type Subnet } from '#proto/base/ip.ts';
 
 test("logs: the container's driver and options take precedence over the engine's", (t) => {
   const defaults = { logDriver: 'local', logOpts: { 'max-size': '5m', 'max-file': '2' } };
@@ -34,14 +34,20 @@ test('control groups: below the configured parent, with or without slashes aroun
     t.is(engineGroup({ instance: 'i', defaults: { cgroupParent } }), '/a/b/shoal/i');
 });
 
-test('address pools: split into subnets in order; undefined without a configured pool', (t) => {
+test('address pools: subnets are taken in order, from Docker’s pools if none is configured', (t) => {
   const addressPools = [
     { base: '10.1.0.0/23', size: 24 },
     { base: '10.9.0.0/24', size: 24 },
   ];
-  const subnets = [...(configuredPools({ addressPools }) ?? [])].map(formatSubnet);
-  t.deepEqual(subnets, ['10.1.0.0/24', '10.1.1.0/24', '10.9.0.0/24']);
-  t.is(configuredPools({ addressPools: [] }), undefined);
+  const allSubnets = (defaults: EngineDefaults, taken: Subnet[] = []): string[] => {
+    const free = freePoolSubnet(defaults, taken);
+    return free === undefined ? taken.map(formatSubnet) : allSubnets(defaults, [...taken, free]);
+  };
+  t.deepEqual(allSubnets({ addressPools }), ['10.1.0.0/24', '10.1.1.0/24', '10.9.0.0/24']);
+  t.deepEqual(allSubnets({ addressPools: [] }), [
+    ...Array.from({ length: 15 }, (_, i) => `172.${17 + i}.0.0/16`),
+    ...Array.from({ length: 16 }, (_, i) => `192.168.${16 * i}.0/20`),
+  ]);
 });
 
 test('bridge: its address is the gateway of its subnet', (t) => {

@@ -3,7 +3,6 @@ import type { LocalNetwork } from '#agent/net/node-network.ts';
 import { dnatRule } from '#agent/net/plan/balancing.ts';
 import { planDifference } from '#agent/net/plan/change.ts';
 import { type ChoiceFacts, chooseSandbox } from '#agent/net/plan/choose.ts';
-import { cidr6Of, maybeNumber6, overlaps6, subnet6Of } from '#agent/net/plan/ipv6.ts';
 import { commandText } from '#agent/net/plan/network-command.ts';
 import { makePlan, type Plan } from '#agent/net/plan/plan.ts';
 import type { SandboxRecord } from '#agent/net/plan/sandbox-record.ts';
@@ -52,15 +51,6 @@ function commandsOf(plan: Plan, namespace: string): string[] {
     ]),
   );
 }
-
-test('IPv6 subnets: parsed into the kernel’s notation, compared for overlaps, refused if invalid', (t) => {
-  t.is(cidr6Of(subnet6Of('FD00:0a::9/64')), 'fd00:a::/64');
-  t.true(overlaps6(subnet6Of('fd00::/16'), subnet6Of('fd00:a::/64')));
-  t.false(overlaps6(subnet6Of('fd00:b::/64'), subnet6Of('fd00:a::/64')));
-  t.is(maybeNumber6('fd00::1/64'), undefined);
-  for (const wrong of ['10.0.0.0/8', 'fd00::', 'fd00::/200', 'x/64'])
-    t.throws(() => subnet6Of(wrong), { message: `invalid CIDR address: ${wrong}` });
-});
 
 test('IPv6 addresses: the requested one of the subnet, by default the lowest free one', (t) => {
   const first = chosen(SIX);

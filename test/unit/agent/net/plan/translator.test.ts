@@ -1,9 +1,9 @@
 import test from 'ava';
-import { ipBytes } from '#agent/core/linux/net/netlink.ts';
 import { dnatRule } from '#agent/net/plan/balancing.ts';
 import { makePlan, type Plan, type PlanInput } from '#agent/net/plan/plan.ts';
 import type { SandboxRecord } from '#agent/net/plan/sandbox-record.ts';
 import { TRANSLATED_PREFIX, translated } from '#agent/net/plan/translator.ts';
+import { ipBytes } from '#proto/base/ip.ts';
 import { Cluster } from '#test/support/net/cluster.ts';
 import { BRIDGE, containerOnBridge, planInputOf } from '#test/support/net/plan-input.ts';
 

@@ -262,4 +262,3 @@ test('remembered sessions: end when their key is replaced, not while their netwo
   const isInUse = labelsInUse([{ vni: 4_100, keys: [{ id: 2, secret: '' }] }]);
   t.deepEqual([labelOf(2, 4_100), labelOf(1, 4_100), labelOf(1, 4_101)].map(isInUse), [true, false, true]);
 });
-
