@@ -28,7 +28,8 @@ const MODULES: Readonly<Record<string, Module>> = {
   'proto/base': { sees: ['proto/base'], packages: [] },
   'proto/base/ip.ts': { sees: ['proto/base'], packages: ['ip-address'], pure: true },
   'proto/gen': { sees: [], packages: [] },
-  'proto/types': { sees: ['proto/types', 'proto/base'], packages: [], pure: true },
+  'proto/go-template': { sees: ['proto/go-template', 'proto/base'], packages: [], pure: true },
+  'proto/types': { sees: ['proto/types', 'proto/go-template', 'proto/base'], packages: [], pure: true },
   // Not pure by itself, because it remembers the labels that it has parsed.
   'proto/types/settings/read.ts': { sees: ['proto/types'], packages: [] },
   'proto/convert': { sees: ['proto'], packages: [] },

@@ -1,5 +1,5 @@
 import { invalid, messageOf } from '../base/errors.ts';
-import { executeTemplate, type TemplateValue } from './go-template.ts';
+import { executeTemplate, type TemplateValue } from '../go-template/execute.ts';
 import type { LabelMap, Mount } from './specs.ts';
 
 /*

@@ -1,6 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { executeTemplate, type TemplateFunctions } from '#proto/go-template/execute.ts';
 import type { AssignedSecretOrConfig } from '#proto/types/assignments.ts';
-import { executeTemplate, type TemplateFunctions } from '#proto/types/go-template.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ContainerSpec, SecretOrConfigReference } from '#proto/types/specs.ts';
 import { templateData } from '#proto/types/task-template.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { codeOf } from '#proto/base/errors.ts';
-import { executeTemplate } from '#proto/types/go-template.ts';
+import { executeTemplate } from '#proto/go-template/execute.ts';
 import { expandTemplate, expandTemplates, type TemplateFacts } from '#proto/types/task-template.ts';
 import fc from '#test/support/fast-check.ts';
 

@@ -6,7 +6,7 @@ import {
   type TemplateNode,
   type TemplateOperand,
   type TemplatePipeline,
-} from './go-template-parser.ts';
+} from './parse.ts';
 
 /*
  * The subset of Go's text/template that service specs use: fields, variables, `index`, pipelines, `if`, `with`, `range`,

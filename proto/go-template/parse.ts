@@ -1,6 +1,6 @@
 import { invalid, type ShoalError } from '../base/errors.ts';
 
-/* Parses the text of a template into nodes for go-template.ts. Language: https://pkg.go.dev/text/template. */
+/* Parses the text of a template into nodes for execute.ts. Language: https://pkg.go.dev/text/template. */
 
 export type TemplateNode = { readonly text: string } | TemplateAction | TemplateBlock;
 
