@@ -6,13 +6,18 @@ import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import { type AssignmentDiff, concernsNetwork } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
-import type { StoreView } from '../store/view.ts';
 import { UnacknowledgedVersions } from './applied-versions.ts';
-import { changedAssignments, completeAssignments, isEmpty, type SentState } from './assignments.ts';
-import { DirtyRows } from './dirty-rows.ts';
+import {
+  type AssignmentSource,
+  changedAssignments,
+  completeAssignments,
+  DirtyRows,
+  isEmpty,
+  type SentState,
+} from './assignments.ts';
 import { splitDiff } from './parts.ts';
 import type { Resumption } from './resume.ts';
-import type { RowKind } from './touched.ts';
+import type { ChangedRow } from './touched.ts';
 
 type ClusterInfo = NonNullable<EncodableMessage<ManagerMessage>['cluster']>;
 
@@ -31,7 +36,7 @@ export interface AgentSessionOpts {
 }
 
 export interface AgentSessionModules {
-  readonly view: () => StoreView;
+  readonly source: () => AssignmentSource;
   /** Returns the current managers, root certificates and role for this node. */
   readonly clusterInfo: (nodeId: NodeId) => ClusterInfo;
   /** Called when the node joins or leaves overlay networks. */
@@ -47,7 +52,7 @@ export interface AgentSessionModules {
 export class AgentSession {
   readonly opts: AgentSessionOpts;
   readonly #modules: AgentSessionModules;
-  readonly #dirty = new DirtyRows();
+  #dirty = new DirtyRows();
   readonly #versions = new UnacknowledgedVersions();
   readonly #wake = new WakeSignal();
   readonly #ended = new AbortController();
@@ -82,7 +87,8 @@ export class AgentSession {
     this.#sent = sent;
     this.#modules.networksChanged(NO_NETWORKS, sent.networks);
     this.#versions.sent(sent.version, 1);
-    this.#dirty.addAll(missed, sent.version + 1);
+    this.#dirty = missed;
+    missed.since = sent.version + 1;
   }
 
   /** The networks that were sent to the node. */
@@ -95,9 +101,9 @@ export class AgentSession {
     return this.#sent === undefined ? 0 : this.#versions.appliedVersion(this.#dirty.since);
   }
 
-  /** Marks a row that may have changed for this node. It is sent after the next `wake`. */
-  touch(topic: RowKind, id: string, version: number): void {
-    this.#dirty.add(topic, id, version);
+  /** Marks rows that may have changed for this node. They are sent after the next `wake`. */
+  touch(rows: readonly ChangedRow[], version: number): void {
+    for (const { topic, id } of rows) this.#dirty.add(topic, id, version);
   }
 
   /** Tells the agent why it should move to another manager; with undefined, that it may stay. */
@@ -184,13 +190,14 @@ export class AgentSession {
   #nextAssignments(): AssignmentDiff[] {
     const since = this.#sent === undefined ? 1 : this.#dirty.since;
     if (since === undefined) return [];
-    const view = this.#modules.view();
-    const dirty = this.#dirty.take();
+    const source = this.#modules.source();
+    const dirty = this.#dirty;
+    this.#dirty = new DirtyRows();
     const { nodeId } = this.opts;
     const { diff, sent } =
       this.#sent === undefined
-        ? completeAssignments(view, nodeId)
-        : changedAssignments(view, nodeId, this.#sent, dirty);
+        ? completeAssignments(source, nodeId)
+        : changedAssignments(source, nodeId, this.#sent, dirty);
     if (!isEmpty(diff)) this.#recordSent(diff, sent, since);
     this.#modules.appliedVersionChanged();
     return isEmpty(diff) ? [] : splitDiff(diff);

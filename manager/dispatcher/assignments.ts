@@ -3,7 +3,6 @@ import {
   type AssignmentDiff,
   concernsNetwork,
   type EndpointId,
-  type EndpointInfo,
   type RevisionKey,
   revisionKey,
 } from '#proto/types/assignments.ts';
@@ -15,27 +14,23 @@ import {
   type ServiceId,
   type TaskId,
 } from '#proto/types/ids.ts';
-import type { Revision, Service, Task } from '#proto/types/objects.ts';
+import type { Revision, Task } from '#proto/types/objects.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../store/view.ts';
+import type { DataPlaneRows, SharedTable } from './data-plane.ts';
 import {
   assignedSecretOrConfig,
   assignedTask,
-  attachedEndpoint,
   attachmentsOfNode,
   drainOf,
-  endpointInfo,
   isAssigned,
-  isIngress,
   networkInfo,
-  networkPeerOf,
   networksOfNode,
-  networksOfService,
   nodeSelfOf,
   revisionForNodes,
   secretAndConfigIdsOf,
-  serviceInfo,
 } from './rows.ts';
+import type { RowKind } from './touched.ts';
 
 /*
  * Computes the assignments of a node, and their changes since the last message. Pure.
@@ -44,7 +39,7 @@ import {
  * containers, with every service and endpoint on them; every service with published ports, with its endpoints; and every other node.
  */
 
-/** The part of a node's last assignments that the store no longer contains: enough to compute the changes since. */
+/** What the store no longer tells about a node's last assignments: enough to compute the changes since. */
 export interface SentState {
   readonly version: number;
   readonly networks: ReadonlySet<NetworkId>;
@@ -52,39 +47,49 @@ export interface SentState {
   readonly secretsAndConfigs: ReadonlySet<SecretOrConfigId>;
 }
 
-/** Ids of the rows that may have changed since they were sent to the node. */
-export interface DirtyRowIds {
-  readonly self: boolean;
-  readonly tasks: ReadonlySet<TaskId>;
-  readonly peers: ReadonlySet<NodeId>;
-  readonly networks: ReadonlySet<NetworkId>;
-  readonly services: ReadonlySet<ServiceId>;
-  readonly endpoints: ReadonlySet<EndpointId>;
+/** Collects the rows that may have changed for one node since the last message to it. */
+export class DirtyRows {
+  self = false;
+  readonly tasks = new Set<TaskId>();
+  readonly peers = new Set<NodeId>();
+  readonly networks = new Set<NetworkId>();
+  readonly services = new Set<ServiceId>();
+  readonly endpoints = new Set<EndpointId>();
+  /** Store version of the oldest change; undefined if there is none. */
+  since: number | undefined;
+
+  add(topic: RowKind, id: string, version: number): void {
+    this.since ??= version;
+    if (topic === 'self') this.self = true;
+    else this[topic].add(id as never);
+  }
+}
+
+/** The store, and the rows of the data plane at the same version. */
+export interface AssignmentSource {
+  readonly view: StoreView;
+  readonly dataPlane: DataPlaneRows;
 }
 
 /** Returns the complete assignments of a node. */
 export function completeAssignments(
-  view: StoreView,
+  source: AssignmentSource,
   nodeId: NodeId,
 ): { diff: AssignmentDiff; sent: SentState } {
+  const { view, dataPlane } = source;
   const nothing: SentState = {
     version: 0,
     networks: new Set(),
     revisions: new Map(),
     secretsAndConfigs: new Set(),
   };
-  const ingress = [...view.services.all()].filter(isIngress).map(({ id }) => id);
-  const { diff, sent } = changedAssignments(view, nodeId, nothing, {
-    self: true,
-    tasks: new Set(view.tasks.byNode(nodeId).map(({ id }) => id)),
-    peers: new Set([...view.nodes.peers.all()].map(({ id }) => id)),
-    networks: new Set(),
-    services: new Set(ingress),
-    endpoints: new Set<EndpointId>([
-      ...ingress.flatMap((id) => view.tasks.byService(id).map((task) => task.id)),
-      ...attachmentsOfNode(view, nodeId).map(({ id }) => id),
-    ]),
-  });
+  const all = new DirtyRows();
+  all.self = true;
+  for (const { id } of view.tasks.byNode(nodeId)) all.tasks.add(id);
+  for (const { id } of attachmentsOfNode(view, nodeId)) all.endpoints.add(id);
+  for (const topic of ['peers', 'services', 'endpoints'] as const)
+    for (const id of dataPlane[topic].idsOn('all')) all.add(topic, id, 1);
+  const { diff, sent } = changedAssignments(source, nodeId, nothing, all);
   return { diff: { ...diff, complete: true, ...NO_REMOVALS }, sent };
 }
 
@@ -100,19 +105,14 @@ const NO_REMOVALS = {
 
 /** Returns the changes for a node that was sent `sent`, if only the rows in `dirty` have changed since. May be empty. */
 export function changedAssignments(
-  view: StoreView,
+  { view, dataPlane }: AssignmentSource,
   nodeId: NodeId,
   sent: SentState,
-  dirty: DirtyRowIds,
+  dirty: DirtyRows,
 ): { diff: AssignmentDiff; sent: SentState } {
   const tasks = ownTasks(view, nodeId, dirty);
   const { networks, revisions, secretsAndConfigs } = neededAfter(view, nodeId, sent, tasks, dirty);
-  const moved = movedWith(view, sent.networks, networks);
-  const network = networkDiff(view, nodeId, networks, {
-    ...dirty,
-    services: dirty.services.union(moved.services),
-    endpoints: dirty.endpoints.union(moved.endpoints),
-  });
+  const self = dirty.self ? view.nodes.get(nodeId) : undefined;
   const diff: AssignmentDiff = {
     complete: false,
     appliesTo: sent.version,
@@ -121,7 +121,8 @@ export function changedAssignments(
     ...revisionDiff(view, sent.revisions, revisions),
     ...secretAndConfigRows(view, sent.secretsAndConfigs, secretsAndConfigs),
     ...networkRows(view, sent.networks, networks, dirty.networks),
-    ...network,
+    ...(self && { self: nodeSelfOf(self, view.cluster) }),
+    ...dataPlaneDiff(dataPlane, nodeId, sent.networks, networks, dirty),
   };
   return { diff, sent: { version: view.version, networks, revisions, secretsAndConfigs } };
 }
@@ -134,12 +135,12 @@ function neededAfter(
   nodeId: NodeId,
   sent: Needs,
   { putTasks, removeTasks }: Pick<AssignmentDiff, 'putTasks' | 'removeTasks'>,
-  { endpoints }: DirtyRowIds,
+  { endpoints }: DirtyRows,
 ): Needs {
   const mayNeedLess =
     removeTasks.length > 0 ||
     putTasks.some(({ state }) => isTerminal(state)) ||
-    [...endpoints].some(isAttachmentId);
+    endpoints.values().some(isAttachmentId);
   if (mayNeedLess) return neededByNode(view, nodeId);
   if (putTasks.length === 0) return sent;
   const added = neededBy(view, nodeId, putTasks);
@@ -188,10 +189,10 @@ export function isEmpty(diff: AssignmentDiff): boolean {
 function ownTasks(
   view: StoreView,
   nodeId: NodeId,
-  dirty: DirtyRowIds,
+  dirty: DirtyRows,
 ): Pick<AssignmentDiff, 'putTasks' | 'removeTasks'> {
   const isOwnTask = (task: Task | undefined): task is Task => task?.nodeId === nodeId && isAssigned(task);
-  const [put, remove] = parted(dirty.tasks, (id) => {
+  const [put, remove] = putOrRemoved(dirty.tasks, (id) => {
     const task = view.tasks.get(id);
     return isOwnTask(task) ? { ...assignedTask(task), ...drainOf(view, task) } : undefined;
   });
@@ -229,7 +230,7 @@ function secretAndConfigRows(
   was: ReadonlySet<SecretOrConfigId>,
   is: ReadonlySet<SecretOrConfigId>,
 ): Pick<AssignmentDiff, 'putFiles' | 'removeFiles'> {
-  const [put, remove] = parted(differing(was, is), (id) =>
+  const [put, remove] = putOrRemoved(differing(was, is), (id) =>
     is.has(id) ? assignedSecretOrConfig(view, id) : undefined,
   );
   return { putFiles: put, removeFiles: remove };
@@ -241,107 +242,46 @@ function networkRows(
   is: ReadonlySet<NetworkId>,
   dirty: ReadonlySet<NetworkId>,
 ): Pick<AssignmentDiff, 'putNetworks' | 'removeNetworks'> {
-  const [put, remove] = parted(new Set([...differing(previousNetworks, is), ...dirty]), (id) => {
+  const [put, remove] = putOrRemoved(new Set([...differing(previousNetworks, is), ...dirty]), (id) => {
     const network = is.has(id) ? view.networks.get(id) : undefined;
     return network && networkInfo(network);
   });
   return { putNetworks: put, removeNetworks: remove };
 }
 
-type NetworkRows = Omit<
-  AssignmentDiff,
-  'complete' | 'appliesTo' | 'version' | `${'put' | 'remove'}${'Tasks' | 'Revisions' | 'Files' | 'Networks'}`
->;
-
-function networkDiff(
-  view: StoreView,
+/** Returns the changed rows, and those that the node needs, or no longer needs, because it joined or left networks. */
+function dataPlaneDiff(
+  { peers, services, endpoints }: DataPlaneRows,
   nodeId: NodeId,
-  networks: ReadonlySet<NetworkId>,
-  dirty: DirtyRowIds,
-): NetworkRows {
-  const self = dirty.self ? view.nodes.get(nodeId) : undefined;
-  const [putPeers, removePeers] = parted(dirty.peers, (id) => {
-    const node = id === nodeId ? undefined : view.nodes.get(id);
-    return node && networkPeerOf(node);
-  });
-  const [putServices, removeServices] = parted(dirty.services, (id) => {
-    const service = view.services.get(id);
-    return service && concerns(service, networks) ? serviceInfo(service) : undefined;
-  });
-  const [putEndpoints, removeEndpoints] = parted(dirty.endpoints, (id) => endpointOn(view, id, networks));
-  return {
-    ...(self && { self: nodeSelfOf(self, view.cluster) }),
-    putPeers,
-    removePeers: removePeers.filter((id) => id !== nodeId),
-    putServices,
-    removeServices,
-    putEndpoints,
-    removeEndpoints,
-  };
-}
-
-/** Returns the endpoint if a node on these networks needs it. */
-function endpointOn(
-  view: StoreView,
-  id: EndpointId,
-  networks: ReadonlySet<NetworkId>,
-): EndpointInfo | undefined {
-  if (isAttachmentId(id)) {
-    const attachment = view.attachments.get(id);
-    return attachment && networks.has(attachment.networkId) ? attachedEndpoint(attachment) : undefined;
-  }
-  const task = view.tasks.get(id);
-  return task && reaches(view, task, networks) ? endpointInfo(view, task) : undefined;
-}
-
-/** Whether a node on these networks needs the service. */
-function concerns(service: Service, networks: ReadonlySet<NetworkId>): boolean {
-  return isIngress(service) || !networksOfService(service).isDisjointFrom(networks);
-}
-
-/** Whether a node on these networks needs the task's endpoint. */
-function reaches(view: StoreView, task: Task, networks: ReadonlySet<NetworkId>): boolean {
-  const service = view.services.get(task.serviceId);
-  if (service === undefined || !concerns(service, networks)) return false;
-  return isIngress(service) || task.networks.some(({ networkId }) => networks.has(networkId));
-}
-
-/** Returns the services and endpoints that a node needs, or no longer needs, because it joined or left networks. */
-function movedWith(
-  view: StoreView,
   previousNetworks: ReadonlySet<NetworkId>,
-  is: ReadonlySet<NetworkId>,
-): Pick<DirtyRowIds, 'services' | 'endpoints'> {
-  const moved = { services: new Set<ServiceId>(), endpoints: new Set<EndpointId>() };
-  const differ = differing(previousNetworks, is);
-  if (differ.size === 0) return moved;
-  const either = previousNetworks.union(is);
-  for (const service of view.services.all()) {
-    const on = networksOfService(service);
-    if (on.isDisjointFrom(either)) continue;
-    const all = !on.isDisjointFrom(differ);
-    if (all) moved.services.add(service.id);
-    // A task may still be on a network that its service has left.
-    for (const { id, networks } of view.tasks.byService(service.id)) {
-      if (all || networks.some(({ networkId }) => differ.has(networkId))) moved.endpoints.add(id);
-    }
-  }
-  for (const { id, networkId } of view.attachments.all()) if (differ.has(networkId)) moved.endpoints.add(id);
-  return moved;
+  networks: ReadonlySet<NetworkId>,
+  dirty: DirtyRows,
+): Pick<AssignmentDiff, `${'put' | 'remove'}${'Peers' | 'Services' | 'Endpoints'}`> {
+  const moved = [...differing(previousNetworks, networks)];
+  const rowsOf = <Id, Row>(table: SharedTable<Id, Row>, changed: ReadonlySet<Id>): [Row[], Id[]] => {
+    const ids =
+      moved.length === 0 ? changed : new Set([...changed, ...moved.flatMap((id) => [...table.idsOn(id)])]);
+    return putOrRemoved(ids, (id) => table.get(id, networks));
+  };
+  const others = dirty.peers.values().filter((id) => id !== nodeId);
+  const [putPeers, removePeers] = putOrRemoved(others, (id) => peers.get(id, networks));
+  const [putServices, removeServices] = rowsOf(services, dirty.services);
+  const [putEndpoints, removeEndpoints] = rowsOf(endpoints, dirty.endpoints);
+  return { putPeers, removePeers, putServices, removeServices, putEndpoints, removeEndpoints };
 }
 
 function differing<T>(a: ReadonlySet<T>, b: ReadonlySet<T>): ReadonlySet<T> {
   return a === b ? new Set() : a.symmetricDifference(b);
 }
 
-/** Splits the ids into the rows that exist (`put`) and the ids without a row (`remove`), both in ascending order of id. */
-function parted<Id extends string, Row>(
-  ids: ReadonlySet<Id>,
+/** Splits the ids into the rows that exist (`put`) and the ids without a row (`remove`). */
+function putOrRemoved<Id, Row>(
+  ids: Iterable<Id>,
   rowOf: (id: Id) => Row | undefined,
 ): [put: Row[], remove: Id[]] {
   const put: Row[] = [];
   const remove: Id[] = [];
-  for (const id of [...ids].sort()) {
+  for (const id of ids) {
     const row = rowOf(id);
     if (row === undefined) remove.push(id);
     else put.push(row);

@@ -28,13 +28,14 @@ import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AgentSession } from './agent-session.ts';
 import { clusterInfoFor, clusterInfoTouched } from './cluster-info.ts';
-import { gatheringMs, isMassChange } from './gathering.ts';
+import { DataPlaneRows } from './data-plane.ts';
+import { gatheringMs } from './gathering.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import type { Reporter } from './reporter.ts';
 import { type AgentState, Resumptions } from './resume.ts';
 import type { Sessions } from './sessions.ts';
 import { SharedBarrier } from './shared-barrier.ts';
-import { changedRows } from './touched.ts';
+import { type ChangedRow, changedRows } from './touched.ts';
 import { WakeQueue } from './wake-queue.ts';
 
 export interface DispatcherModules {
@@ -71,6 +72,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   readonly #unsubscribe: () => void;
   #cancelSweep: () => void = () => undefined;
   readonly #wakeQueue: WakeQueue;
+  readonly #dataPlane: DataPlaneRows;
   readonly #resumptions: Resumptions;
   #stopped = false;
   #canServe = true;
@@ -80,9 +82,8 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     this.#barrier = new SharedBarrier(modules.store, modules.clock, () =>
       gatheringMs(modules.store.view().nodes.size),
     );
-    this.#wakeQueue = new WakeQueue(modules.clock, modules.sessions, () =>
-      isMassChange(modules.store.view()),
-    );
+    this.#wakeQueue = new WakeQueue(modules.clock);
+    this.#dataPlane = new DataPlaneRows(modules.store.view());
     this.#resumptions = new Resumptions(modules.store, modules.livenessClock);
     this.#unsubscribe = modules.store.subscribe((batch) => this.#applied(batch));
     const gauge = modules.metrics.gauge(
@@ -141,7 +142,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       beganMs: this.#modules.livenessClock.nowMs(),
     };
     const session: AgentSession = new AgentSession(opts, description, opts.beganMs, {
-      view: () => this.#modules.store.view(),
+      source: () => ({ view: this.#modules.store.view(), dataPlane: this.#dataPlane }),
       clusterInfo: (id) => clusterInfoFor(this.#modules.store.view(), id, opts.periodMs),
       networksChanged: (was, is) => this.#modules.sessions.move(session, was, is),
       appliedVersionChanged: () => this.#modules.reporter.appliedVersionChanged(nodeId),
@@ -247,17 +248,12 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   }
 
   #applied(batch: EventBatch): void {
-    const rows = changedRows(batch, this.#modules.store.view());
+    const view = this.#modules.store.view();
+    const rows = changedRows(batch, view);
+    this.#dataPlane.update(view, rows);
     this.#resumptions.record(rows);
-    for (const { scope, topic, id, mayWait } of rows) {
-      for (const session of this.#modules.sessions.in(scope)) {
-        session.touch(topic, id, batch.version);
-        this.#modules.reporter.appliedVersionChanged(session.opts.nodeId);
-        if (topic === 'peers') this.#wakeQueue.later(session);
-        else if (mayWait) this.#wakeQueue.paced(session);
-        else this.#wakeQueue.soon(session);
-      }
-    }
+    const byScope = Map.groupBy(rows, ({ scope }) => (scope.kind === 'all' ? scope.kind : scope.id));
+    for (const some of byScope.values()) this.#touch(some, batch.version);
     const affected = clusterInfoTouched(batch);
     const sessions =
       affected === 'all'
@@ -265,10 +261,21 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
         : affected.map((id) => this.#modules.sessions.get(id));
     for (const session of sessions) {
       session?.clusterInfoChanged();
-      if (session) this.#wakeQueue.soon(session);
+      if (session) this.#wakeQueue.urgent(session);
     }
     for (const event of batch.events) {
       if (event.table === 'node' && event.row === undefined) this.#removed(event.id as NodeId);
+    }
+  }
+
+  /** All rows have the same scope. */
+  #touch(rows: readonly ChangedRow[], version: number): void {
+    const isUrgent = rows.some((row) => row.isUrgent);
+    for (const session of this.#modules.sessions.in((rows[0] as ChangedRow).scope)) {
+      session.touch(rows, version);
+      this.#modules.reporter.appliedVersionChanged(session.opts.nodeId);
+      if (isUrgent) this.#wakeQueue.urgent(session);
+      else this.#wakeQueue.paced(session);
     }
   }
 

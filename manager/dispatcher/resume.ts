@@ -1,8 +1,7 @@
 import { type RevisionKey, revisionKey } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { EventBatch, Store, StoreView } from '../store/view.ts';
-import { type DirtyRowIds, neededByNode, type SentState } from './assignments.ts';
-import { DirtyRows } from './dirty-rows.ts';
+import { DirtyRows, neededByNode, type SentState } from './assignments.ts';
 import { LatestChanges } from './latest-changes.ts';
 import { isIngress } from './rows.ts';
 import { type ChangedRow, changedRows } from './touched.ts';
@@ -24,7 +23,7 @@ export interface AgentState {
 /** The state that an agent received from another manager, and the rows that may have changed since. */
 export interface Resumption {
   readonly sent: SentState;
-  readonly missed: DirtyRowIds;
+  readonly missed: DirtyRows;
 }
 
 /** How long resumed sessions share what was read of the latest log entries. */
@@ -63,8 +62,8 @@ export class Resumptions {
       this.#missed = undefined;
   }
 
-  #missedBy(nodeId: NodeId, { networks, version }: AgentState): DirtyRowIds | undefined {
-    if (this.#latestChanges.isCurrent(nodeId, networks, version)) return new DirtyRows().take();
+  #missedBy(nodeId: NodeId, { networks, version }: AgentState): DirtyRows | undefined {
+    if (this.#latestChanges.isCurrent(nodeId, networks, version)) return new DirtyRows();
     this.#missed ??= { rows: new MissedRows(this.#store), sinceMs: this.#clock.nowMs() };
     return this.#missed.rows.since(version, nodeId);
   }
@@ -116,7 +115,7 @@ class MissedRows {
    * Returns the rows that may have changed for a node after this version; undefined if the store has dropped some of the events.
    * Includes every changed task that may have been an endpoint, because the store no longer shows which nodes it concerned.
    */
-  since(version: number, nodeId: NodeId): DirtyRowIds | undefined {
+  since(version: number, nodeId: NodeId): DirtyRows | undefined {
     if (!this.#read(version)) return undefined;
     const missed = new DirtyRows();
     for (const entry of this.#entries) {
@@ -127,7 +126,7 @@ class MissedRows {
         if (serviceId === undefined || this.#ingress.has(serviceId))
           for (const id of ids) missed.add('endpoints', id, entry.version);
     }
-    return missed.take();
+    return missed;
   }
 
   /** Makes `#entries` hold all entries after `version`. Returns false if that is not possible. */

@@ -38,8 +38,8 @@ export interface ChangedRow {
   readonly scope: NodeScope;
   readonly topic: RowKind;
   readonly id: string;
-  /** The row is a task of the node that is new or to be removed, which may wait while thousands of others are. */
-  readonly mayWait?: boolean;
+  /** The row is sent ahead of others, because a service lacks a task until its node has it. */
+  readonly isUrgent?: boolean;
 }
 
 const ALL: NodeScope = { kind: 'all' };
@@ -75,11 +75,19 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
 function taskTouches({ id, row, previous }: RowEvent<'task', Task>, view: StoreView): ChangedRow[] {
   const touched: ChangedRow[] = [];
   if (!isSameForOwnNode(previous, row)) {
-    const mayWait = previous === undefined || !isAssigned(previous) || row?.desired === TaskState.Remove;
-    for (const scope of ownScopes(previous, row)) touched.push({ scope, topic: 'tasks', id, mayWait });
+    const isUrgent = row !== undefined && isAwaited(row, previous, view);
+    for (const scope of ownScopes(previous, row)) touched.push({ scope, topic: 'tasks', id, isUrgent });
   }
   for (const scope of otherScopes(previous, row, view)) touched.push({ scope, topic: 'endpoints', id });
   return touched;
+}
+
+/** Whether the task replaces another one, or an update waits for it to start or stop. Thousands of others may come or go at once. */
+function isAwaited(task: Task, previous: Task | undefined, { services, tasks }: StoreView): boolean {
+  if (task.desired === TaskState.Remove || isTerminal(task.status.state)) return false;
+  if (previous !== undefined && isAssigned(previous)) return true;
+  const mode = services.get(task.serviceId)?.spec.mode;
+  return mode?.kind === 'replicated' && tasks.serviceTaskCount(task.serviceId) > mode.replicas;
 }
 
 /**
@@ -199,7 +207,9 @@ function networkTouches({ id, row, previous }: RowEvent<'network', Network>): Ch
 function nodeTouches({ id, row, previous }: RowEvent<'node', Node>, view: StoreView): ChangedRow[] {
   const [was, is] = [previous && networkPeerOf(previous), row && networkPeerOf(row)];
   const self = sameValue(previous && nodeSelfOf(previous, undefined), row && nodeSelfOf(row, undefined));
-  const tasks = wentUpOrDown(previous, row) ? view.tasks.byNode(id as NodeId) : [];
+  const tasks = !sameValue(endpointFactsOf(previous), endpointFactsOf(row))
+    ? view.tasks.byNode(id as NodeId)
+    : [];
   return [
     ...(self ? [] : [{ scope: { kind: 'node', id: id as NodeId }, topic: 'self', id } as const]),
     ...(sameValue(was, is) ? [] : [{ scope: ALL, topic: 'peers', id } as const]),
@@ -209,8 +219,9 @@ function nodeTouches({ id, row, previous }: RowEvent<'node', Node>, view: StoreV
   ];
 }
 
-function wentUpOrDown(previous: Node | undefined, row: Node | undefined): boolean {
-  return isUp(previous) !== isUp(row);
+/** Returns what the endpoints of a node's tasks take from the node: templates of hostnames can name its description. */
+function endpointFactsOf(node: Node | undefined): object {
+  return { isUp: isUp(node), hostname: node?.description?.hostname, platform: node?.description?.platform };
 }
 
 function clusterTouches({ id, row, previous }: RowEvent<'cluster', Cluster>): ChangedRow[] {

@@ -1,86 +1,83 @@
 import type { Clock } from '#proto/base/clock.ts';
 
 /**
- * Each node that joins is news for all others. Such news wait this long for each session of the manager, so that one message
- * has several: 600 agents join in half the time.
+ * A message costs much more than one more row in it, and a change of the data plane concerns hundreds of nodes. So after this
+ * many messages, sessions take turns at 250 messages a second, and each message holds more changes.
  */
-const PEERS_WAIT_MS = 1;
-/** The longest wait, however many sessions there are. */
-const PEERS_WAIT_MS_MAX = 1_000;
-
-/**
- * A message costs much more than one more task in it. So when thousands of nodes get or lose tasks, only this many messages go out at
- * once. After them, sessions take turns.
- */
-const PACED_BURST = 1_000;
-/** Sessions that have their turn in one tick: while a mass of tasks comes or goes, and otherwise. */
-const MASS_TURNS = 25;
-const CALM_TURNS = 250;
-const TICK_MS = 250;
+const BURST_MAX = 1_000;
+const MESSAGES_PER_TICK = 10;
+const TICK_MS = 40;
+/** Sessions woken before the event loop runs again: some milliseconds of work. */
+const SLICE_SESSIONS = 10;
 
 interface Waiting {
   wake(): void;
 }
 
-/** Wakes sessions with pending changes together, so that one message holds several changes. */
+/** Decides when sessions with pending changes send them. A session that is woken sends all its changes, urgent or not. */
 export class WakeQueue implements Disposable {
   readonly #clock: Pick<Clock, 'timer'>;
-  readonly #sessions: { readonly size: number };
-  readonly #isMassChange: () => boolean;
-  readonly #soon = new Set<Waiting>();
-  readonly #later = new Set<Waiting>();
-  /** In the order of their first waiting task. */
+  readonly #urgent = new Set<Waiting>();
+  /** In the order of their oldest change. */
   readonly #paced = new Set<Waiting>();
-  #credit = PACED_BURST;
-  #cancel: () => void = () => undefined;
+  #credit = BURST_MAX;
+  #isScheduled = false;
   #cancelTick: (() => void) | undefined;
 
-  constructor(clock: Pick<Clock, 'timer'>, sessions: { readonly size: number }, isMassChange: () => boolean) {
-    this.#isMassChange = isMassChange;
+  constructor(clock: Pick<Clock, 'timer'>) {
     this.#clock = clock;
-    this.#sessions = sessions;
   }
 
-  /** After the current turn of the event loop. */
-  soon(session: Waiting): void {
-    if (this.#soon.size === 0) setImmediate(() => wakeAll(this.#soon));
-    this.#soon.add(session);
-    this.#paced.delete(session);
+  /** Wakes the session after the current turn of the event loop, ahead of the paced ones. */
+  urgent(session: Waiting): void {
+    this.#urgent.add(session);
+    this.#schedule();
   }
 
-  /** For a task that is new or to be removed: like `soon`, unless many sessions had one just before. Any other change of the session takes the task along. */
+  /** Wakes the session as soon as the rate of messages allows it. */
   paced(session: Waiting): void {
-    if (this.#soon.has(session)) return;
-    this.#cancelTick ??= this.#clock.timer(TICK_MS, () => this.#tick());
-    if (this.#credit === 0) return void this.#paced.add(session);
-    this.#credit--;
-    this.soon(session);
-  }
-
-  #tick(): void {
-    const turns = this.#isMassChange() ? MASS_TURNS : CALM_TURNS;
-    const due = this.#paced.values().take(turns).toArray();
-    for (const session of due) this.soon(session);
-    this.#credit = Math.min(PACED_BURST, this.#credit + turns - due.length);
-    this.#cancelTick =
-      this.#credit < PACED_BURST ? this.#clock.timer(TICK_MS, () => this.#tick()) : undefined;
-  }
-
-  /** For news of other nodes alone. Any other change of the session takes them along. */
-  later(session: Waiting): void {
-    const waitMs = Math.min(this.#sessions.size * PEERS_WAIT_MS, PEERS_WAIT_MS_MAX);
-    if (this.#later.size === 0) this.#cancel = this.#clock.timer(waitMs, () => wakeAll(this.#later));
-    this.#later.add(session);
+    this.#paced.add(session);
+    this.#schedule();
   }
 
   [Symbol.dispose](): void {
-    this.#cancel();
     this.#cancelTick?.();
+    this.#paced.clear();
   }
-}
 
-function wakeAll(sessions: Set<Waiting>): void {
-  const all = [...sessions];
-  sessions.clear();
-  for (const session of all) session.wake();
+  #schedule(): void {
+    const isDue = this.#urgent.size > 0 || (this.#paced.size > 0 && this.#credit > 0);
+    if (this.#isScheduled || !isDue) return;
+    this.#isScheduled = true;
+    setImmediate(() => this.#wakeSome());
+  }
+
+  #wakeSome(): void {
+    const urgent = this.#wakeFirst(this.#urgent, SLICE_SESSIONS);
+    const paced = this.#wakeFirst(this.#paced, Math.min(SLICE_SESSIONS - urgent, this.#credit));
+    if (paced > 0) this.#changeCredit(-paced);
+    this.#isScheduled = false;
+    this.#schedule();
+  }
+
+  /** Returns the number of sessions that were woken. */
+  #wakeFirst(sessions: Set<Waiting>, max: number): number {
+    const first = sessions.values().take(max).toArray();
+    for (const session of first) {
+      this.#urgent.delete(session);
+      this.#paced.delete(session);
+      session.wake();
+    }
+    return first.length;
+  }
+
+  #changeCredit(messages: number): void {
+    this.#credit = Math.min(BURST_MAX, this.#credit + messages);
+    if (this.#credit === BURST_MAX) return;
+    this.#cancelTick ??= this.#clock.timer(TICK_MS, () => {
+      this.#cancelTick = undefined;
+      this.#changeCredit(MESSAGES_PER_TICK);
+      this.#schedule();
+    });
+  }
 }

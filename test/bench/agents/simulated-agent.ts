@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { Managers } from '#agent/session/managers.ts';
 import { Session } from '#agent/session/session.ts';
 import { systemClock } from '#proto/base/clock.ts';
@@ -89,7 +89,7 @@ export class SimulatedAgent {
   #start(task: AssignedTask, { self, services }: NodeAssignments, atMs: number): Partial<TaskStatus> {
     this.#totals.running++;
     this.#totals.started++;
-    const started = { startedAtMs: atMs, container: { id: randomBytes(32).toString('hex'), pid: 1_000 } };
+    const started = { startedAtMs: atMs, container: { id: hash('sha256', task.id), pid: 1_000 } };
     if ((services.get(task.serviceId)?.endpoint.ports.length ?? 0) === 0) return started;
     return { ...started, meshAddr: meshContainerAddress(self.meshPool, self.meshIndex, ++this.#meshSlots) };
   }

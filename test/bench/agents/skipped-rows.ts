@@ -7,6 +7,7 @@ import { serviceOf } from '#proto/rpc/codec.ts';
  * to decode and keep millions of them here would take more time and memory than all managers need.
  */
 export function skipPeersAndEndpoints(): void {
+  // For comparisons with 0.3.0, whose codec decodes these rows together with their message.
   for (const name of ['NetworkPeer', 'EndpointInfo'])
     typeOf(name).decode = (reader, length) => (reader as Reader).skip(length) as never;
   const type = typeOf('Assignments');

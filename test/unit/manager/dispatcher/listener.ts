@@ -2,10 +2,11 @@ import { applyDiff, NOTHING_ASSIGNED, networksOf } from '#agent/session/assigned
 import {
   changedAssignments,
   completeAssignments,
+  DirtyRows,
   isEmpty,
   type SentState,
 } from '#manager/dispatcher/assignments.ts';
-import { DirtyRows } from '#manager/dispatcher/dirty-rows.ts';
+import { DataPlaneRows } from '#manager/dispatcher/data-plane.ts';
 import { Resumptions } from '#manager/dispatcher/resume.ts';
 import { changedRows } from '#manager/dispatcher/touched.ts';
 import type { Change } from '#manager/store/changes.ts';
@@ -33,7 +34,8 @@ export class Listener {
   readonly heard: AssignmentDiff[] = [];
   readonly #store: TestStore['store'];
   readonly #resumptions: Resumptions;
-  readonly #dirty = new DirtyRows();
+  readonly #dataPlane: DataPlaneRows;
+  #dirty = new DirtyRows();
   #sent: SentState;
   #lost = false;
 
@@ -41,11 +43,17 @@ export class Listener {
     this.#store = store;
     this.#resumptions = resumptionsOf(store);
     this.nodeId = node as NodeId;
-    const { diff, sent } = completeAssignments(store.view(), this.nodeId);
+    this.#dataPlane = new DataPlaneRows(store.view());
+    const { diff, sent } = completeAssignments(
+      { view: store.view(), dataPlane: this.#dataPlane },
+      this.nodeId,
+    );
     this.#sent = sent;
     this.#hear(diff);
     store.subscribe((batch) => {
-      for (const { scope, topic, id } of changedRows(batch, store.view())) {
+      const rows = changedRows(batch, store.view());
+      this.#dataPlane.update(store.view(), rows);
+      for (const { scope, topic, id } of rows) {
         const isInScope =
           scope.kind === 'all' ||
           (scope.kind === 'node' ? scope.id === this.nodeId : this.#sent.networks.has(scope.id));
@@ -57,12 +65,9 @@ export class Listener {
   /** Sends the next diff to the node; undefined if nothing that concerns it has changed. */
   next(): AssignmentDiff | undefined {
     if (this.#lost || this.#dirty.since === undefined) return undefined;
-    const { diff, sent } = changedAssignments(
-      this.#store.view(),
-      this.nodeId,
-      this.#sent,
-      this.#dirty.take(),
-    );
+    const source = { view: this.#store.view(), dataPlane: this.#dataPlane };
+    const { diff, sent } = changedAssignments(source, this.nodeId, this.#sent, this.#dirty);
+    this.#dirty = new DirtyRows();
     if (isEmpty(diff)) return undefined;
     this.#sent = sent;
     this.#hear(diff);
@@ -89,8 +94,8 @@ export class Listener {
     const resumption = this.#resumptions.of(this.nodeId, known);
     if (resumption === undefined) return false;
     this.#sent = resumption.sent;
-    this.#dirty.take();
-    this.#dirty.addAll(resumption.missed, version + 1);
+    this.#dirty = resumption.missed;
+    this.#dirty.since = version + 1;
     return true;
   }
 
