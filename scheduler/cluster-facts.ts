@@ -5,7 +5,6 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { hostPortsOf } from './demand.ts';
 import type { DemandFacts } from './demands.ts';
 import type { Services } from './neighbours.ts';
-import { isActive } from './slots.ts';
 
 /** The nodes, tasks and revisions that placement reads. Every StoreView has this form. */
 export interface ClusterFacts extends DemandFacts {
@@ -14,8 +13,6 @@ export interface ClusterFacts extends DemandFacts {
   readonly services: Services;
   readonly tasks: {
     lazyByService(serviceId: ServiceId): readonly LazyTask[];
-    /** All tasks in this state, Pending or Assigned, of all or some services; may include other tasks. */
-    unsettled(state: TaskState, services?: ReadonlySet<ServiceId>): readonly Task[];
     /** The tasks that a draft has changed; may include others. */
     drafted(): readonly Task[];
     /** The revisions of all stored tasks. */
@@ -24,14 +21,9 @@ export interface ClusterFacts extends DemandFacts {
 }
 
 /** Returns the tasks of these services that wait for placement. */
-export function pendingTasks({ tasks }: ClusterFacts, services: 'all' | ReadonlySet<ServiceId>): Task[] {
-  const some = services === 'all' ? undefined : services;
-  return tasks
-    .unsettled(TaskState.Pending, some)
-    .filter(
-      (task) =>
-        task.status.state === TaskState.Pending && isActive(task) && (some?.has(task.serviceId) ?? true),
-    );
+export function pendingTasks({ tasks }: ClusterFacts, services: ReadonlySet<ServiceId>): Task[] {
+  const isPending = (task: LazyTask): boolean => task.state === TaskState.Pending && !isAskedToStop(task);
+  return [...services].flatMap((id) => tasks.lazyByService(id).filter(isPending)).map(({ task }) => task);
 }
 
 /** Returns the tasks of a service that run on a node or are about to. */

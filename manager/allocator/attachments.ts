@@ -9,7 +9,6 @@ import { AddressBook, type AddressPool } from './address-book.ts';
  */
 export const attachmentAllocator: Controller = {
   name: 'attachments',
-  watches: ['attachment', 'node', 'network'],
   plan(view, { usage }) {
     const addresses = new AddressBook(view, usage);
     const changes: Change[] = [];

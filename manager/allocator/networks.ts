@@ -27,7 +27,6 @@ const PREFIX_BITS_MAX = 29;
  */
 export const networkAllocator: Controller = {
   name: 'networks',
-  watches: ['cluster', 'network'],
   plan(view) {
     const networks = waiting(view);
     if (networks.length === 0) return { changes: [] };

@@ -8,10 +8,8 @@ import type { Change } from '../store/changes.ts';
  */
 export const nodeAllocator: Controller = {
   name: 'nodes',
-  watches: ['cluster', 'node'],
   plan(view, { scope }) {
-    const hasNodes = scope === 'all' || scope.nodes.size > 0;
-    if (view.cluster === undefined || !hasNodes) return { changes: [] };
+    if (view.cluster === undefined || scope.nodes.size === 0) return { changes: [] };
     const indexMax = meshIndexMax(view.cluster.meshPool);
     const waiting = view.nodes.withoutMeshIndex;
     if (waiting.size === 0 || view.nodes.size - waiting.size >= indexMax) return { changes: [] };

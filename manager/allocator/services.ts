@@ -15,7 +15,6 @@ import { choosePorts, readPorts } from './ports.ts';
  */
 export const serviceAllocator: Controller = {
   name: 'services',
-  watches: ['service', 'network'],
   plan(view, { scope, usage }) {
     const endpoints = new Endpoints(view, usage);
     const changes: Change[] = [];
@@ -31,7 +30,6 @@ export const serviceAllocator: Controller = {
 
 /** Services without an endpoint are checked in every pass: an address or a port may have become free. */
 function servicesToCheck({ services }: StoreView, scope: Scope): Iterable<Service> {
-  if (scope === 'all') return services.all();
   const ids = new Set([...services.withoutEndpoint()].map(({ id }) => id)).union(scope.services);
   return [...ids].sort().flatMap((id) => services.get(id) ?? []);
 }

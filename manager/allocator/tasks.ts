@@ -1,9 +1,8 @@
 import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type { NetworkAttachment, Service, Task } from '#proto/types/objects.ts';
 import type { NetworkAttachmentConfig } from '#proto/types/specs.ts';
-import { TaskState } from '#proto/types/states.ts';
-import { isActive } from '#scheduler/slots.ts';
-import { type Controller, servedServices, type Usage } from '../orchestrator/controller.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import type { Controller, Usage } from '../orchestrator/controller.ts';
 import { whyWaiting } from '../orchestrator/dependencies/waiting.ts';
 import { type Change, withReason } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
@@ -17,14 +16,13 @@ import { whyNoEndpoint } from './services.ts';
  */
 export const taskAllocator: Controller = {
   name: 'tasks',
-  watches: ['service', 'network', 'task'],
-  plan(view, context) {
-    const { nowMs, usage } = context;
-    const services = servedServices(context);
+  plan(view, { nowMs, scope, usage }) {
     const attachments = new Attachments(view, usage);
     const changes: Change[] = [];
-    for (const task of view.tasks.unsettled(TaskState.New, services === 'all' ? undefined : services)) {
-      if (!isActive(task)) continue;
+    const created = [...scope.services].flatMap((id) =>
+      view.tasks.lazyByService(id).filter((task) => task.state === TaskState.New && !isAskedToStop(task)),
+    );
+    for (const { task } of created) {
       const networks = attachments.choose(task);
       if (typeof networks !== 'string') changes.push({ kind: 'allocateTask', taskId: task.id, networks });
       else if (networks !== task.status.error) changes.push(withReason(task, networks, nowMs));

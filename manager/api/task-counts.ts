@@ -16,13 +16,13 @@ export function taskCounts(view: StoreView, service: Service): TaskCounts {
   let running = 0;
   let wanted = 0;
   let completed = 0;
-  view.tasks.forEachSummary(service.id, (task) => {
+  for (const task of view.tasks.lazyByService(service.id)) {
     const { state, specVersion } = task;
-    if (isOfJob && specVersion !== run) return;
+    if (isOfJob && specVersion !== run) continue;
     if (state === TaskState.Running && !isUnconfirmed(task, view.nodes)) running++;
     if (isOfJob && state === TaskState.Complete) completed++;
     else if (!isAskedToStop(task) && !isLost(task, view.nodes)) wanted++;
-  });
+  }
   return { running, desired: desiredTasks(service, wanted), completed };
 }
 

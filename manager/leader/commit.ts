@@ -2,8 +2,8 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import type { Store, StoreView } from '../store/view.ts';
 
-/** Changes per entry: far below the size limit of an entry, and applied within some milliseconds. */
-export const CHANGES_MAX = 800;
+/** Far below the size limit of a log entry. A pass that creates, allocates and assigns tasks fits, so each is stored once. */
+const ENTRY_CHANGES_MAX = 1_600;
 
 /**
  * Commits a plan and resolves when this manager has applied it. `services` are those from which the plan was made; if
@@ -16,10 +16,10 @@ export async function commit(
   changes: readonly Change[],
   signal: AbortSignal,
 ): Promise<void> {
-  for (let from = 0; from < changes.length; from += CHANGES_MAX) {
+  for (let from = 0; from < changes.length; from += ENTRY_CHANGES_MAX) {
     signal.throwIfAborted();
-    const part = changes.slice(from, from + CHANGES_MAX);
-    await store.update({ expects: expectations(services, store.view().tasks, part), changes: part });
+    const entry = changes.slice(from, from + ENTRY_CHANGES_MAX);
+    await store.update({ expects: expectations(services, store.view().tasks, entry), changes: entry });
   }
 }
 

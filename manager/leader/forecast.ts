@@ -1,27 +1,23 @@
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import { isActive } from '#scheduler/slots.ts';
-import type { ReconcileContext } from '../orchestrator/controller.ts';
 import { scheduledJobController } from '../orchestrator/schedules/controller.ts';
 import { updateConfigOf } from '../orchestrator/service-state.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreCopy } from '../store/store-copy.ts';
 import type { StoreView } from '../store/view.ts';
 import { CONTROLLERS } from './controllers.ts';
-import { LEADER_LOOP_OPTS, type LeaderLoopOpts } from './loop.ts';
+import { RECONCILE_OPTS } from './loop.ts';
 import { PendingWork } from './pending-work.ts';
-import { reconcileInSteps } from './reconcile.ts';
+import { type ReconcileOpts, reconcile } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
 
 /** Passes of one forecast. An update takes about 5 for each batch of tasks. */
 const PASSES_MAX = 10_000;
 /** An update has at most this many batches in a forecast: 1,000 tasks one by one would take most of a minute. */
 const BATCHES_MAX = 10;
-/** The states from which a node takes a task further. */
-const ON_NODE = Object.values(TaskState).filter(
-  (state) => state >= TaskState.Assigned && state <= TaskState.Running,
-);
 
 /**
  * Applies changes to a copy of the store and runs the controllers on it until every service has converged, as if each task
@@ -39,7 +35,8 @@ export async function forecast(
   copy.write(largerBatches(before, copy.view()));
   for (let passes = 0; passes < PASSES_MAX; passes++) {
     signal.throwIfAborted();
-    if (!(await cluster.step())) return true;
+    if (!cluster.step()) return true;
+    await yieldToEventLoop();
   }
   return false;
 }
@@ -64,46 +61,57 @@ function largerBatches(before: StoreView, { services, tasks }: StoreView): Chang
 }
 
 /** Jobs whose scheduled time comes during a forecast are no effect of the change. */
-const OPTS: LeaderLoopOpts = {
-  ...LEADER_LOOP_OPTS,
+const OPTS: ReconcileOpts = {
+  ...RECONCILE_OPTS,
   controllers: CONTROLLERS.filter((controller) => controller !== scheduledJobController),
 };
 
 class ForecastCluster {
   readonly #copy: StoreCopy;
-  readonly #work = new PendingWork(OPTS);
+  readonly #work = new PendingWork(OPTS.tasksMax);
   readonly #usage: UsageCounters;
+  /** Services whose nodes may have something to report. */
+  readonly #unreported = new Set<ServiceId>();
 
   constructor(copy: StoreCopy) {
     this.#copy = copy;
     this.#usage = new UsageCounters((id, version) => copy.view().revision(id, version));
   }
 
-  /** Counts the present tasks, and follows all later writes to the copy. */
+  /** Reads the present tasks, and follows all later writes to the copy. */
   async start(): Promise<void> {
     const view = this.#copy.view();
     while (this.#usage.countSome(view)) await yieldToEventLoop();
-    this.#work.changes.take(view);
-    this.#work.changes.dataPlanesChanged();
+    for (const { id } of view.services.all()) {
+      this.#work.findWaiting(view, [id]);
+      if (view.tasks.lazyByService(id).some(isChangingOnNode)) this.#unreported.add(id);
+      await yieldToEventLoop();
+    }
+    this.#work.add('stopping');
     this.#copy.subscribe((batch) => {
       this.#usage.record(batch);
-      this.#work.changes.record(batch);
+      this.#work.record(batch);
+      for (const event of batch.events)
+        if (event.table === 'task' && event.row !== undefined) this.#unreported.add(event.row.serviceId);
     });
   }
 
-  /** Lets the controllers act, else the nodes, else the time pass. Returns false if nothing is left to happen. */
-  async step(): Promise<boolean> {
-    const planned = await this.#reconcile();
+  /** Runs a pass; if none is due, lets the nodes report; else advances the time. Returns false if nothing is left to happen. */
+  step(): boolean {
+    const planned = this.#reconcile();
     // Tasks that find no node would let the update fail by its deadline: the plan shows them instead.
     if (planned.some(stopsUpdate)) return false;
     if (planned.length > 0) return this.#write(planned);
-    if (this.#work.hasParts) return true;
+    if (!this.#work.isEmpty) return true;
     const view = this.#copy.view();
-    const onNodes = ON_NODE.flatMap((state) => view.tasks.unsettled(state));
-    const reported = onNodes.flatMap((task) => reportOf(view, task, this.#copy.nowMs));
+    const changing = [...this.#unreported].flatMap((id) =>
+      view.tasks.lazyByService(id).filter(isChangingOnNode),
+    );
+    const reported = changing.flatMap(({ task }) => reportOf(view, task, this.#copy.nowMs));
+    this.#unreported.clear();
     if (reported.length > 0) return this.#write(reported);
-    if (!isConverging(view) || !Number.isFinite(this.#work.nextAtMs)) return false;
-    this.#copy.nowMs = Math.max(this.#copy.nowMs, this.#work.nextAtMs);
+    if (!Number.isFinite(this.#work.nextAtMs) || !isConverging(view)) return false;
+    this.#copy.nowMs = Math.max(this.#copy.nowMs, Math.ceil(this.#work.nextAtMs));
     return true;
   }
 
@@ -112,28 +120,23 @@ class ForecastCluster {
     return true;
   }
 
-  async #reconcile(): Promise<readonly Change[]> {
+  #reconcile(): readonly Change[] {
     const draft = this.#copy.draft();
-    const context = this.#nextContext(draft);
-    const steps = reconcileInSteps(OPTS, draft, context, (_controller, error) => {
+    const nowMs = Math.floor(this.#copy.nowMs);
+    const scope = this.#work.take(draft, nowMs);
+    const context = { nowMs, scope, appliedVersions: { get: () => draft.version }, usage: this.#usage };
+    const result = reconcile(OPTS, draft, context, (_controller, error) => {
       throw error;
     });
-    let step = steps.next();
-    for (; !step.done; step = steps.next()) await yieldToEventLoop();
-    this.#work.passEnded(context.scope, step.value);
-    return step.value.changes;
+    this.#work.passEnded(draft, scope, result);
+    return result.changes;
   }
+}
 
-  #nextContext(draft: StoreView): ReconcileContext {
-    const { nowMs } = this.#copy;
-    return {
-      nowMs: Math.floor(nowMs),
-      ...this.#work.take(draft, nowMs),
-      appliedVersions: { get: () => draft.version },
-      silentMachines: new Set(),
-      usage: this.#usage,
-    };
-  }
+/** Whether the node of a task is starting or stopping it. */
+function isChangingOnNode(task: LazyTask): boolean {
+  if (task.state === TaskState.Running) return isAskedToStop(task);
+  return task.state >= TaskState.Assigned && task.state < TaskState.Running;
 }
 
 function stopsUpdate(change: Change): boolean {
@@ -162,7 +165,11 @@ function reportOf(view: StoreView, task: Task, nowMs: number): Change[] {
 
 /** Whether an update is in progress, or a task waits for its start. */
 function isConverging({ services, tasks }: StoreView): boolean {
-  for (const { update } of services.all())
-    if (update?.state === 'updating' || update?.state === 'rollback_started') return true;
-  return tasks.unsettled().some((task) => isActive(task) && task.desired === TaskState.Ready);
+  const all = [...services.all()];
+  const isHeld = ({ state, desired }: LazyTask): boolean =>
+    desired === TaskState.Ready && state < TaskState.Running;
+  return (
+    all.some(({ update }) => update?.state === 'updating' || update?.state === 'rollback_started') ||
+    all.some(({ id }) => tasks.lazyByService(id).some(isHeld))
+  );
 }

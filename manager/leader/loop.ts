@@ -1,188 +1,161 @@
+import { assert } from '#proto/base/assert.ts';
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import type { Histogram, Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import type { NodeId } from '#proto/types/ids.ts';
-import type { ReconcileContext, Scope, TaskLoads } from '../orchestrator/controller.ts';
-import type { Store, StoreView } from '../store/view.ts';
+import type { Observations, Scope } from '../orchestrator/controller.ts';
+import type { Store } from '../store/view.ts';
 import type { ClockSteps } from './clock-steps.ts';
-import { CHANGES_MAX, commit } from './commit.ts';
+import { commit } from './commit.ts';
 import { CONTROLLERS } from './controllers.ts';
-import { PendingWork } from './pending-work.ts';
-import { type ReconcileOpts, type ReconcileResult, reconcileInSteps } from './reconcile.ts';
-import type { ScaleAdvisor } from './scale-advisor.ts';
+import { type Affected, PendingWork } from './pending-work.ts';
+import { type ReconcileOpts, type ReconcileResult, reconcile } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
-import { workOf } from './work.ts';
-import type { WorkQueueOpts } from './work-queue.ts';
 
-/** What the leader knows of the nodes' data planes. */
-export interface DataPlanes {
-  /** The version that each node has applied, as the dispatcher learns it from the agents. */
-  versions(): ReadonlyMap<NodeId, number>;
-  /** See SilentMachines. */
-  silentMachines(): ReadonlySet<NodeId>;
-  /** Calls `changed` after a version has grown or a silent machine was found. The returned function ends the subscription. */
-  subscribe(changed: () => void): () => void;
+export const RECONCILE_OPTS: ReconcileOpts = { controllers: CONTROLLERS, tasksMax: 4_000, changesMax: 500 };
+
+/** After this long without a pass the whole cluster is reconciled, in case an event was missed. */
+const RESYNC_MS = 60_000;
+const BACKOFF = { firstMs: 50, maxMs: 5_000 };
+
+/** A source of what controllers must know and the store does not hold. */
+export interface LeaderInput {
+  /** Called before each pass. */
+  observations(): Observations;
+  /** Calls `changed` when services need a pass because of new observations. The returned function ends the subscription. */
+  subscribe(changed: (affected: Affected) => void): () => void;
 }
-
-export interface LeaderLoopOpts extends ReconcileOpts, WorkQueueOpts {
-  /** The whole cluster is reconciled at least this often, in case an event was missed. */
-  readonly resyncEveryMs: number;
-  readonly backoff: { readonly firstMs: number; readonly maxMs: number };
-}
-
-export const LEADER_LOOP_OPTS: LeaderLoopOpts = {
-  controllers: CONTROLLERS,
-  roundsMax: 20,
-  changesMax: CHANGES_MAX,
-  tasksMax: 1_000,
-  nodesMax: 20,
-  resyncEveryMs: 60_000,
-  backoff: { firstMs: 50, maxMs: 5_000 },
-};
 
 export interface LeaderLoopModules {
   readonly store: Pick<Store, 'view' | 'draft' | 'update' | 'subscribe' | 'readBarrier'>;
-  readonly network: DataPlanes;
-  /** Without it, no service follows its load. */
-  readonly scaling?: Pick<ScaleAdvisor, 'advice' | 'subscribe'>;
-  /** Without it, canaries are judged by their health alone. */
-  readonly loads?: TaskLoads;
-  /** Returns the processors that the tasks of a node use, as measured. */
+  readonly inputs: readonly LeaderInput[];
   readonly measuredCpus?: UsageCounters['measuredCpus'];
   /** Without it, a step of the clock changes the length of delays. */
   readonly clockSteps?: Pick<ClockSteps, 'maybeShift'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+  readonly metrics: Metrics;
 }
 
 /**
- * Reconciles the cluster while this manager leads. After a change or an expired timer, it runs the controllers, commits
- * their plan and runs them again, until there is nothing left to plan. Its fields are caches: the next leader builds them
- * again from the store.
+ * Reconciles the cluster while this manager leads: runs the controllers on one scope after another, and commits each plan.
+ * The next leader builds all fields again from the store.
  */
 export class LeaderLoop {
-  readonly #opts: LeaderLoopOpts;
+  readonly #opts: ReconcileOpts;
   readonly #modules: LeaderLoopModules;
   readonly #work: PendingWork;
   readonly #usage: UsageCounters;
-  /**
-   * Consecutive failures: times that the queue ran empty after a controller or a commit had failed. Sets the backoff.
-   */
-  #failuresInRow = 0;
-  /** Whether a controller has failed since the queue was last empty. */
-  #hasFailed = false;
+  readonly #passSeconds: Histogram;
+  #wake = (): void => undefined;
 
-  constructor(opts: LeaderLoopOpts, modules: LeaderLoopModules) {
+  constructor(opts: ReconcileOpts, modules: LeaderLoopModules) {
+    const { store, measuredCpus, log, metrics } = modules;
     this.#opts = opts;
-    this.#modules = { ...modules, log: modules.log.child('leader') };
-    this.#work = new PendingWork(opts);
-    const { store, measuredCpus } = modules;
+    this.#modules = { ...modules, log: log.child('leader') };
+    this.#work = new PendingWork(opts.tasksMax);
     this.#usage = new UsageCounters((id, version) => store.view().revision(id, version), measuredCpus);
+    this.#passSeconds = metrics.histogram(
+      'shoal_reconcile_pass_seconds',
+      'Time in which the leader planned one reconcile pass',
+      [0.001, 0.005, 0.025, 0.1, 0.25, 1],
+    );
   }
 
   /** Runs until the signal aborts, which happens when this manager stops leading. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const { store, network, scaling, clockSteps } = this.#modules;
-    using stack = new DisposableStack();
-    stack.defer(
-      store.subscribe((batch) => {
-        this.#usage.record(batch);
-        this.#work.changes.record(batch);
-      }),
-    );
-    stack.defer(network.subscribe(() => this.#work.changes.dataPlanesChanged()));
-    stack.defer(
-      scaling?.subscribe((services) => this.#work.changes.addServices(services)) ?? (() => undefined),
-    );
+    const { store, clockSteps } = this.#modules;
+    using _ = this.#subscribe(signal);
     // The view must include every write acknowledged so far, also those of earlier leaders.
     await this.#untilDone(() => store.readBarrier(signal), signal);
     while (!signal.aborted && this.#usage.countSome(store.view())) await yieldToEventLoop();
-    while (!signal.aborted) {
-      if (clockSteps !== undefined && (await clockSteps.maybeShift())) this.#work.changes.addAll();
-      if (await this.#reconcileNext(signal)) continue;
-      await this.#waitForWork(signal);
+    this.#work.add('all');
+    for (let failures = 0; !signal.aborted; ) {
+      if (await clockSteps?.maybeShift()) this.#work.add('all');
+      failures = (await this.#runPass(signal)) ? 0 : failures + 1;
+      // A single failure is usually a conflict with a user's write.
+      if (failures > 1) await this.#backOff(failures - 2, signal);
+      else await this.#waitForWork(signal);
     }
   }
 
-  /** Reconciles one scope and commits the plan. Returns true if the next pass must follow at once. */
-  async #reconcileNext(signal: AbortSignal): Promise<boolean> {
-    const { store } = this.#modules;
-    if (!this.#work.hasParts) this.#hasFailed = false;
+  #subscribe(signal: AbortSignal): Disposable {
+    const { store, inputs } = this.#modules;
+    const stack = new DisposableStack();
+    const wakeIfDue = (): void => {
+      if (signal.aborted || !this.#work.isEmpty) this.#wake();
+    };
+    stack.defer(
+      store.subscribe((batch) => {
+        this.#usage.record(batch);
+        this.#work.record(batch);
+        wakeIfDue();
+      }),
+    );
+    for (const input of inputs)
+      stack.defer(
+        input.subscribe((affected) => {
+          this.#work.add(affected);
+          wakeIfDue();
+        }),
+      );
+    signal.addEventListener('abort', wakeIfDue, { once: true });
+    return stack;
+  }
+
+  /** Reconciles one scope and commits the plan. Returns false if the scope was queued again because of a failure. */
+  async #runPass(signal: AbortSignal): Promise<boolean> {
+    const { store, log } = this.#modules;
     // Keeps only the services: a whole view would make the store keep old rows of tasks until the commit ends.
     const { services } = store.view();
-    const { scope, ...result } = await this.#planNext();
-    if (!result.converged)
-      this.#recordFailure('all', new Error(`still planning changes after ${this.#opts.roundsMax} rounds`));
-    this.#work.passEnded(scope, result);
+    const { scope, changes, outcome } = this.#plan();
+    if (outcome === 'endless') log.error('controllers do not stop planning changes');
     try {
-      await commit(store, services, result.changes, signal);
-    } catch (error) {
-      return this.#handleCommitError(error, signal);
-    }
-    if (this.#work.hasParts) {
-      await yieldToEventLoop();
-      return true;
-    }
-    this.#failuresInRow = this.#hasFailed ? this.#failuresInRow + 1 : 0;
-    return result.changes.length > 0 && !this.#hasFailed;
-  }
-
-  /** Yields to the event loop between steps only if more than `tasksMax` stored tasks of a single service must be read. */
-  async #planNext(): Promise<ReconcileResult & { readonly scope: Scope }> {
-    const draft = this.#modules.store.draft();
-    const context = this.#nextContext(draft);
-    const { scope } = context;
-    // The queue gives such a service a pass of its own.
-    const [first] = scope === 'all' ? [] : scope.services;
-    const isLarge =
-      first !== undefined &&
-      Math.min(workOf(draft, first), draft.tasks.serviceTaskCount(first)) > this.#opts.tasksMax;
-    // Entries applied meanwhile do not change the draft, so they must not change the counters either.
-    using _ = this.#usage.freeze();
-    const steps = reconcileInSteps(this.#opts, draft, context, (name, err) => this.#recordFailure(name, err));
-    for (;;) {
-      const step = steps.next();
-      if (step.done) return { ...step.value, scope };
-      if (isLarge) await yieldToEventLoop();
+      await commit(store, services, changes, signal);
+      return outcome !== 'endless';
+    } catch (err) {
+      this.#work.putBack(scope);
+      if (signal.aborted || codeOf(err) === 'OUT_OF_SEQUENCE') return false;
+      log.warn('cannot commit planned changes, planning again', { err });
+      // The write may still be committed, and planning again would repeat it. The log keeps the order, so wait for a later write.
+      await this.#untilDone(() => store.update({ changes: [] }), signal);
+      return false;
     }
   }
 
-  #nextContext(draft: StoreView): ReconcileContext {
-    const { clock, network, scaling, loads } = this.#modules;
-    const nowMs = clock.wallMs();
-    return {
-      nowMs: Math.floor(nowMs),
-      ...this.#work.take(draft, nowMs),
-      appliedVersions: network.versions(),
-      silentMachines: network.silentMachines(),
-      usage: this.#usage,
-      ...(scaling && { scaleAdvice: scaling.advice }),
-      ...(loads && { loads }),
-    };
+  #plan(): ReconcileResult & { readonly scope: Scope } {
+    const { store, inputs, clock, log } = this.#modules;
+    const startedMs = clock.monotonicMs();
+    const draft = store.draft();
+    assert(this.#usage.version === draft.version, 'the usage counters have followed every entry');
+    const nowMs = Math.floor(clock.wallMs());
+    const scope = this.#work.take(draft, nowMs);
+    const context = { nowMs, scope, usage: this.#usage };
+    for (const input of inputs) Object.assign(context, input.observations());
+    const result = reconcile(this.#opts, draft, context, (controller, err) =>
+      log.error('controller failed', { controller, err }),
+    );
+    this.#work.passEnded(draft, scope, result);
+    this.#passSeconds.observe((clock.monotonicMs() - startedMs) / 1_000);
+    return { ...result, scope };
   }
 
-  #recordFailure(controller: string, err: unknown): void {
-    this.#hasFailed = true;
-    this.#modules.log.error('controller failed', { controller, err });
-  }
-
-  /**
-   * After a first conflict with another write, returns true: plan again at once. After any other error the write may still be
-   * committed, and planning again would do it twice, such as starting the task of a job. The log keeps the order of writes, so
-   * this waits for a later one.
-   */
-  async #handleCommitError(err: unknown, signal: AbortSignal): Promise<boolean> {
-    this.#work.changes.addAll();
-    if (signal.aborted) return false;
-    this.#failuresInRow++;
-    if (codeOf(err) === 'OUT_OF_SEQUENCE') return this.#failuresInRow === 1;
-    this.#modules.log.warn('cannot commit planned changes, planning again', { err });
-    await this.#untilDone(() => this.#modules.store.update({ changes: [] }), signal);
-    return false;
+  /** Waits for a change, a timer or the next resync. Lets the event loop answer requests between two passes. */
+  async #waitForWork(signal: AbortSignal): Promise<void> {
+    if (signal.aborted || !this.#work.isEmpty) return await yieldToEventLoop();
+    const { clock } = this.#modules;
+    const { promise, resolve } = Promise.withResolvers<'changed' | 'expired'>();
+    this.#wake = () => resolve('changed');
+    const timerMs = Math.max(0, Math.ceil(this.#work.nextAtMs) - clock.wallMs());
+    const cancel = clock.timer(Math.min(timerMs, RESYNC_MS), () => resolve('expired'));
+    const reason = await promise;
+    cancel();
+    if (reason === 'changed') await yieldToEventLoop();
+    else if (timerMs >= RESYNC_MS) this.#work.add('all');
   }
 
   async #untilDone(run: () => Promise<unknown>, signal: AbortSignal): Promise<void> {
@@ -190,40 +163,14 @@ export class LeaderLoop {
       try {
         return void (await run());
       } catch (err) {
-        if (signal.aborted) return;
         this.#modules.log.debug('the store does not answer, retrying', { err });
-        await this.#sleep(backoffMs(this.#opts.backoff, attempt, this.#modules.random), signal);
+        await this.#backOff(attempt, signal);
       }
     }
   }
 
-  /** Waits for a change, a timer or the next resync. After a failure, waits for the backoff and queues everything. */
-  async #waitForWork(signal: AbortSignal): Promise<void> {
+  async #backOff(attempt: number, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#modules;
-    if (this.#failuresInRow > 0) {
-      await this.#sleep(backoffMs(this.#opts.backoff, this.#failuresInRow - 1, random), signal);
-      this.#work.changes.addAll();
-      return;
-    }
-    const { resyncEveryMs } = this.#opts;
-    const timerMs = Math.max(0, this.#work.nextAtMs - clock.wallMs());
-    using stack = new DisposableStack();
-    let hasExpired = false;
-    const expire = (): void => {
-      hasExpired = true;
-      if (timerMs < resyncEveryMs) this.#work.changes.requestPass();
-      else this.#work.changes.addAll();
-    };
-    stack.defer(clock.timer(Math.min(timerMs, resyncEveryMs), expire));
-    const stop = (): void => this.#work.changes.requestPass();
-    signal.addEventListener('abort', stop, { once: true });
-    stack.defer(() => signal.removeEventListener('abort', stop));
-    if (!signal.aborted) await this.#work.changes.changed;
-    // A pass takes some milliseconds: first answer the requests that were waiting for this change.
-    if (!hasExpired) await yieldToEventLoop();
-  }
-
-  async #sleep(ms: number, signal: AbortSignal): Promise<void> {
-    await this.#modules.clock.sleep(ms, signal).catch(() => undefined);
+    await clock.sleep(backoffMs(BACKOFF, attempt, random), signal).catch(() => undefined);
   }
 }

@@ -1,48 +1,150 @@
-import type { ReconcileContext, Scope } from '../orchestrator/controller.ts';
-import type { StoreView } from '../store/view.ts';
-import { ChangeTracker } from './change-tracker.ts';
-import type { ReconcileOpts, ReconcileResult } from './reconcile.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { isRebalanced } from '#scheduler/placement-labels.ts';
+import type { Scope } from '../orchestrator/controller.ts';
+import { tasksAwaitingRelease } from '../orchestrator/release.ts';
+import { isGone } from '../orchestrator/slots.ts';
+import type { TableName } from '../store/changes.ts';
+import type { EventBatch, StoreEvent, StoreView } from '../store/view.ts';
+import type { ReconcileResult } from './reconcile.ts';
 import { RequeueTimers } from './requeue-timers.ts';
-import { WorkQueue, type WorkQueueOpts } from './work-queue.ts';
+import { WorkQueue } from './work-queue.ts';
 
-/** What needs a pass because of changes, timers or an unfinished pass, divided into scopes of limited size. */
+/** Changes of these tables need no pass. */
+const IGNORED_TABLES: ReadonlySet<TableName> = new Set(['revision', 'secret', 'config']);
+
+/** Which services need a pass: the named ones, all, or those whose tasks wait to be released. */
+export type Affected = ReadonlySet<ServiceId> | 'all' | 'stopping';
+
+/** Collects what needs a pass because of changes, timers or an unfinished pass, and divides it into scopes. */
 export class PendingWork {
-  readonly changes: ChangeTracker;
-  readonly #queue: WorkQueue;
-  readonly #timers = new RequeueTimers();
+  readonly #tasksMax: number;
+  readonly #queue = new WorkQueue();
+  /** Lost nodes and their services, which are served before `#queue`. */
+  readonly #urgent = new WorkQueue();
+  /** The queue from which the latest scope was taken. */
+  #source = this.#queue;
+  readonly #serviceTimers = new RequeueTimers<ServiceId>();
+  readonly #nodeTimers = new RequeueTimers<NodeId>();
+  /** Services with tasks that have no address or node. What they wait for may come with any change. */
+  readonly #unplaced = new Set<ServiceId>();
+  /** Services with tasks that wait to be released. */
+  readonly #stopping = new Set<ServiceId>();
+  readonly #changedNodes = new Set<NodeId>();
+  readonly #lostNodes = new Set<NodeId>();
+  #isAllChanged = false;
+  /** Some controllers, such as the allocator of attachments, have work also in a pass with an empty scope. */
+  #isPassDue = false;
 
-  constructor(opts: WorkQueueOpts & Pick<ReconcileOpts, 'controllers'>) {
-    this.changes = new ChangeTracker(new Set(opts.controllers.flatMap(({ watches }) => watches)));
-    this.#queue = new WorkQueue(opts);
+  constructor(tasksMax: number) {
+    this.#tasksMax = tasksMax;
   }
 
-  /** Whether parts of earlier changes wait for their pass. */
-  get hasParts(): boolean {
-    return !this.#queue.isEmpty;
+  get isEmpty(): boolean {
+    return !this.#isPassDue && this.#urgent.isEmpty && this.#queue.isEmpty;
   }
 
   /** Wall-clock time of the earliest timer; Infinity when none is set. */
   get nextAtMs(): number {
-    return this.#timers.nextAtMs;
+    return Math.min(this.#serviceTimers.nextAtMs, this.#nodeTimers.nextAtMs);
   }
 
-  /** Queues recorded changes and expired timers, and takes what the next pass covers. */
-  take(draft: StoreView, nowMs: number): Pick<ReconcileContext, 'scope' | 'morePartsFollow'> {
-    const expired = this.#timers.takeExpired(nowMs);
-    if (expired === 'all') this.changes.addAll();
-    else this.changes.addServices(expired);
-    this.#queue.add(this.changes.take(draft));
-    // When the whole cluster is divided, each part sets its own timers again.
-    const scope = this.#queue.next(draft, () => this.#timers.setForAll(Number.POSITIVE_INFINITY));
-    return { scope, morePartsFollow: !this.#queue.takeWaiting(draft) };
+  /** Queues what the events of a log entry affect. */
+  record(batch: EventBatch): void {
+    const events = batch.events.filter(isRelevant);
+    for (const event of events) this.#recordEvent(event);
+    if (events.length === 0) return;
+    this.#queue.add(this.#unplaced);
+    this.#isPassDue = true;
   }
 
-  /** Must be called after each pass. */
-  passEnded(scope: Scope, { truncated, requeueAtMs }: ReconcileResult): void {
-    if (truncated) this.#queue.add(scope);
-    if (scope === 'all') return this.#timers.setForAll(requeueAtMs);
-    this.#timers.setForServices(scope.services, requeueAtMs);
-    // There are no timers for single nodes.
-    if (scope.nodes.size > 0) this.#timers.addForAll(requeueAtMs);
+  add(affected: Affected): void {
+    if (affected === 'all') this.#isPassDue = this.#isAllChanged = true;
+    else this.#queue.add(affected === 'stopping' ? this.#stopping : affected);
   }
+
+  /** Takes the scope of the next pass. */
+  take(view: StoreView, nowMs: number): Scope {
+    this.#queue.add(this.#serviceTimers.takeExpired(nowMs), this.#nodeTimers.takeExpired(nowMs));
+    if (this.#changedNodes.size > 0) this.#queueChangedNodes(view);
+    if (this.#isAllChanged) {
+      const { services, nodes } = wholeCluster(view);
+      this.#queue.add(services, nodes);
+    }
+    this.#isPassDue = this.#isAllChanged = false;
+    this.#source = this.#urgent.isEmpty ? this.#queue : this.#urgent;
+    return this.#source.take(view, this.#tasksMax);
+  }
+
+  /** Sets the timers of a scope after its pass. `draft` includes the changes of the pass. */
+  passEnded(draft: StoreView, scope: Scope, { outcome, requeueAtMs }: ReconcileResult): void {
+    if (outcome !== 'done') this.putBack(scope);
+    this.#serviceTimers.set(scope.services, requeueAtMs);
+    this.#nodeTimers.set(scope.nodes, requeueAtMs);
+    this.findWaiting(draft, scope.services);
+  }
+
+  /** Returns the latest scope to the end of its queue. */
+  putBack({ services, nodes }: Scope): void {
+    this.#source.add(services, nodes);
+    this.#isPassDue = true;
+  }
+
+  /** Notes which of these services have tasks that wait for something outside their service. */
+  findWaiting(view: StoreView, services: Iterable<ServiceId>): void {
+    for (const id of services) {
+      const tasks = view.tasks.lazyByService(id);
+      const isUnplaced = tasks.some((task) => task.state < TaskState.Assigned && !isAskedToStop(task));
+      this.#unplaced[isUnplaced ? 'add' : 'delete'](id);
+      this.#stopping[tasksAwaitingRelease(view, id).length > 0 ? 'add' : 'delete'](id);
+    }
+  }
+
+  #recordEvent(event: StoreEvent): void {
+    if (event.table === 'task') this.#queue.add([(event.row ?? (event.previous as Task)).serviceId]);
+    else if (event.table === 'service' && event.row !== undefined) this.#queue.add([event.row.id]);
+    else if (event.table === 'node') {
+      this.#changedNodes.add(event.id as NodeId);
+      if (isGone(event.row) && !isGone(event.previous)) this.#lostNodes.add(event.id as NodeId);
+    } else if (event.table !== 'attachment') this.#isAllChanged = true;
+  }
+
+  /** A node affects the services with tasks on it, those that may get some, and those whose stopping tasks may wait for it. */
+  #queueChangedNodes({ services, tasks }: StoreView): void {
+    for (const id of this.#changedNodes)
+      (this.#lostNodes.has(id) ? this.#urgent : this.#queue).add(tasks.servicesOn(id), [id]);
+    this.#queue.add([...services.all()].filter(usesNewNodes).map(({ id }) => id));
+    this.add('stopping');
+    this.#changedNodes.clear();
+    this.#lostNodes.clear();
+  }
+}
+
+/** Returns all services and nodes, also removed ones that still have tasks, which controllers must clean up. */
+export function wholeCluster({ services, nodes, tasks }: StoreView): Scope {
+  const withTasks = [...tasks.revisions()].map(({ serviceId }) => serviceId);
+  return {
+    services: new Set([...[...services.all()].map(({ id }) => id), ...withTasks]),
+    nodes: new Set([...[...nodes.all()].map(({ id }) => id), ...tasks.nodeIds()]),
+  };
+}
+
+function usesNewNodes(service: Service): boolean {
+  const { kind } = service.spec.mode;
+  return kind === 'global' || kind === 'global-job' || isRebalanced(service);
+}
+
+/** False also if a task keeps running and only details of its status changed, which no controller reads. */
+function isRelevant(event: StoreEvent): boolean {
+  if (event.table !== 'task') return !IGNORED_TABLES.has(event.table);
+  const { row, previous } = event;
+  return !(
+    row?.status.state === TaskState.Running &&
+    previous?.status.state === TaskState.Running &&
+    row.desired === previous.desired &&
+    row.released === previous.released &&
+    row.nodeId === previous.nodeId &&
+    row.status.startedAtMs === previous.status.startedAtMs
+  );
 }

@@ -5,8 +5,9 @@ import type { Service, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { type Recommendation, recommend, stabilised } from '../orchestrator/autoscale/recommend.ts';
 import { type Autoscaling, autoscalingOf } from '../orchestrator/autoscale/settings.ts';
-import type { ScaleAdvice } from '../orchestrator/controller.ts';
+import type { Observations, ScaleAdvice } from '../orchestrator/controller.ts';
 import type { Store } from '../store/view.ts';
+import type { LeaderInput } from './loop.ts';
 
 export interface ScaleAdvisorModules {
   readonly store: Pick<Store, 'view'>;
@@ -30,7 +31,7 @@ type Services = ReadonlySet<ServiceId>;
  * Advises the leader how many tasks services need that follow their load. Remembers the recommendations of each
  * service's stabilisation time. A new leader begins with the present number of tasks, so that it does not scale in early.
  */
-export class ScaleAdvisor {
+export class ScaleAdvisor implements LeaderInput {
   readonly #modules: ScaleAdvisorModules;
   readonly #histories = new Map<ServiceId, DatedRecommendation[]>();
   readonly #advice = new Map<ServiceId, ScaleAdvice>();
@@ -40,11 +41,11 @@ export class ScaleAdvisor {
     this.#modules = modules;
   }
 
-  get advice(): ReadonlyMap<ServiceId, ScaleAdvice> {
-    return this.#advice;
+  observations(): Pick<Required<Observations>, 'scaleAdvice'> {
+    return { scaleAdvice: this.#advice };
   }
 
-  /** Calls `changed` with the services that need another number of tasks. The returned function ends the subscription. */
+  /** Calls `changed` with the services that need another number of tasks. */
   subscribe(changed: (services: Services) => void): () => void {
     this.#listeners.add(changed);
     return () => void this.#listeners.delete(changed);

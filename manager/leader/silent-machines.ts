@@ -2,7 +2,9 @@ import type { Clock } from '#proto/base/clock.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
+import type { Observations } from '../orchestrator/controller.ts';
 import type { Store } from '../store/view.ts';
+import type { LeaderInput } from './loop.ts';
 
 /** Pause before a machine that has answered is asked again: it may be shutting down. */
 const RETRY_MS = 3_000;
@@ -18,7 +20,7 @@ export interface SilentMachinesModules {
  * Finds the nodes that are down because their machine is off or cut off, and not only their daemon. Such a node sends no
  * requests to tasks, so ending tasks need not wait for it.
  */
-export class SilentMachines {
+export class SilentMachines implements LeaderInput {
   readonly #modules: SilentMachinesModules;
   readonly #listeners = new Set<() => void>();
   readonly #silent = new Set<NodeId>();
@@ -28,13 +30,13 @@ export class SilentMachines {
     this.#modules = modules;
   }
 
-  get nodes(): ReadonlySet<NodeId> {
-    return this.#silent;
+  observations(): Pick<Required<Observations>, 'silentMachines'> {
+    return { silentMachines: this.#silent };
   }
 
-  /** Calls `changed` when another silent machine was found. Returns a function that ends the subscription. */
-  subscribe(changed: () => void): () => void {
-    const listener = (): void => changed();
+  /** Calls `changed` when another silent machine was found. */
+  subscribe(changed: (affected: 'stopping') => void): () => void {
+    const listener = (): void => changed('stopping');
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }

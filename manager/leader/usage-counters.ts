@@ -1,3 +1,4 @@
+import { assert } from '#proto/base/assert.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { type CountedTask, type FindRevision, NodeCounters } from '#scheduler/node-counters.ts';
@@ -21,8 +22,6 @@ export class UsageCounters implements Usage {
   /** Tasks with ids up to this one are counted. Events of later ones are ignored until the first count reaches them. */
   #countedTo: TaskId | undefined;
   #isComplete = false;
-  /** Events received while the counters are frozen. */
-  #pending: EventBatch[] | undefined;
 
   constructor(findRevision: FindRevision, measuredCpus?: UsageCounters['measuredCpus']) {
     this.nodes = new NodeCounters(findRevision);
@@ -39,38 +38,25 @@ export class UsageCounters implements Usage {
     return this.#isComplete;
   }
 
-  /** Updates the counters with the events of one entry. Must be called for every entry since the first `countSome`. */
-  record(batch: EventBatch): void {
-    if (this.#pending === undefined) this.#apply(batch);
-    else this.#pending.push(batch);
-  }
-
-  /** Keeps the counters unchanged until the result is disposed of. Events of that time are applied then. */
-  freeze(): Disposable {
-    const pending: EventBatch[] = [];
-    this.#pending = pending;
-    return {
-      [Symbol.dispose]: () => {
-        this.#pending = undefined;
-        for (const batch of pending) this.#apply(batch);
-      },
-    };
+  /** Updates the counters with the events of one log entry. */
+  record({ version, events }: EventBatch): void {
+    this.#version = version;
+    for (const event of events)
+      if (event.table === 'task' && this.#isCounted(event.id)) this.#update(event.previous, event.row);
   }
 
   /** Counts the next stored tasks, at most `max`. Returns false when all are counted. */
   countSome(view: StoreView, max = TASKS_PER_SLICE): boolean {
+    assert(
+      this.#countedTo === undefined || this.#version === view.version,
+      'every entry since the first count was recorded',
+    );
     const tasks = view.tasks.pageAfter(this.#countedTo, max);
     for (const task of tasks) this.#update(undefined, task);
     this.#countedTo = tasks.at(-1)?.id ?? this.#countedTo;
     this.#version = view.version;
     this.#isComplete = tasks.length === 0;
     return !this.#isComplete;
-  }
-
-  #apply({ version, events }: EventBatch): void {
-    this.#version = version;
-    for (const event of events)
-      if (event.table === 'task' && this.#isCounted(event.id)) this.#update(event.previous, event.row);
   }
 
   #isCounted(id: string): boolean {

@@ -2,39 +2,30 @@ import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { CountedNodes } from '#scheduler/place.ts';
-import type { Change, TableName } from '../store/changes.ts';
+import type { Change } from '../store/changes.ts';
 import type { Draft } from '../store/view.ts';
 import type { Recommendation } from './autoscale/recommend.ts';
 
-/**
- * What a pass covers: the whole cluster, or only some services and nodes. A controller may skip objects outside the scope
- * if they cannot need changes; it does not have to.
- */
-export type Scope = 'all' | PartialScope;
-
-export interface PartialScope {
+/** The services and nodes that a pass covers. They may have been removed from the store. */
+export interface Scope {
   readonly services: ReadonlySet<ServiceId>;
   readonly nodes: ReadonlySet<NodeId>;
 }
 
-/** Input of a controller that is not in the store. The next leader builds it again. */
-export interface ReconcileContext {
+/** What the leader knows apart from the store. Each field comes from a `LeaderInput`; forecasts have none of the real ones. */
+export interface Observations {
+  /** For each node, the version of the data plane that it has applied. */
+  readonly appliedVersions?: Pick<ReadonlyMap<NodeId, number>, 'get'>;
+  /** Nodes that are down and whose machine does not answer: they send no requests to tasks. */
+  readonly silentMachines?: ReadonlySet<NodeId>;
+  readonly scaleAdvice?: ReadonlyMap<ServiceId, ScaleAdvice>;
+  readonly loads?: TaskLoads;
+}
+
+export interface ReconcileContext extends Observations {
   readonly nowMs: number;
   readonly scope: Scope;
-  /**
-   * True if other passes serve the waiting tasks of services outside the scope: the last of those that follow at once, or one
-   * for each such service.
-   */
-  readonly morePartsFollow: boolean;
-  /** For each node, the version of the data plane that it has applied. */
-  readonly appliedVersions: Pick<ReadonlyMap<NodeId, number>, 'get'>;
-  /** Nodes that are down and whose machine does not answer: they send no requests to tasks. */
-  readonly silentMachines: ReadonlySet<NodeId>;
   readonly usage: Usage;
-  /** Absent in forecasts, which know no load. */
-  readonly scaleAdvice?: ReadonlyMap<ServiceId, ScaleAdvice>;
-  /** Absent in forecasts. */
-  readonly loads?: TaskLoads;
 }
 
 /** What nodes have measured. */
@@ -45,7 +36,7 @@ export interface TaskLoads {
   of(task: Task): TaskLoad | undefined;
 }
 
-/** How many tasks a service needs that has `current` tasks and follows its load. */
+/** The number of tasks recommended for an autoscaled service at a time when it had `current` tasks. */
 export interface ScaleAdvice extends Recommendation {
   readonly current: number;
 }
@@ -74,16 +65,9 @@ export interface Plan {
 /**
  * Compares desired with actual state and plans changes. A controller is pure and level-triggered: the same view gives the
  * same plan, and after the plan has been applied there is nothing left to plan. It only reads the draft; the caller applies
- * the changes before the next controller runs.
+ * the changes before the next controller runs. Of a long plan only the beginning is applied, so urgent changes come first.
  */
 export interface Controller {
   readonly name: string;
-  /** Tables whose changes require a run of this controller. */
-  readonly watches: readonly TableName[];
   plan(view: Draft, context: ReconcileContext): Plan;
-}
-
-/** Returns the services whose new and pending tasks a pass serves: what they wait for may have changed in any scope. */
-export function servedServices({ scope, morePartsFollow }: ReconcileContext): 'all' | ReadonlySet<ServiceId> {
-  return scope === 'all' || !morePartsFollow ? 'all' : scope.services;
 }

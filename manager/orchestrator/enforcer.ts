@@ -13,7 +13,6 @@ import { nodesInScope } from './in-scope.ts';
  */
 export const enforcer: Controller = {
   name: 'enforcer',
-  watches: ['node'],
   plan(view, context) {
     // The scheduler never reserves more than a node has, so only a change of the node can cause a shortage.
     const nodes = nodesInScope(view, context.scope);

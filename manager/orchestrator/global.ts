@@ -14,7 +14,6 @@ import { replacementTask } from './succession.ts';
  */
 export const globalController: Controller = {
   name: 'global',
-  watches: ['service', 'task', 'node'],
   plan(view, context) {
     const states = serviceStates(view, context.scope).filter((state) => state.isGlobal);
     if (states.length === 0) return EMPTY_PLAN;
@@ -24,7 +23,7 @@ export const globalController: Controller = {
 };
 
 function shutDownMisfits(state: ServiceState): Change[] {
-  return state.restless.flatMap(activeOf).flatMap((task): Change[] => {
+  return state.slotsToCheck.flatMap(activeOf).flatMap((task): Change[] => {
     const misfit = state.misfitOf(task);
     if (misfit !== 'drained' && misfit !== 'unsuitable') return [];
     return [{ kind: 'setDesired', taskId: task.id, desired: TaskState.Shutdown }];

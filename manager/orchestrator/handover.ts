@@ -17,11 +17,10 @@ import { fitTask, isUp } from './update-progress.ts';
  */
 export const handoverController: Controller = {
   name: 'handover',
-  watches: ['service', 'task', 'node'],
   plan(view, context) {
     const states = serviceStates(view, context.scope);
     return joinPlans(
-      states.flatMap((state) => state.restless.map((slot) => planSlot(state, slot, context.nowMs))),
+      states.flatMap((state) => state.slotsToCheck.map((slot) => planSlot(state, slot, context.nowMs))),
     );
   },
 };

@@ -25,29 +25,26 @@ function statesWhere(
     .map((service) => stateOf(view, service));
 }
 
-/** Holds the latest states of the services in a draft, so that several controllers share what they have read. */
 function newStates(): Map<ServiceId, ServiceState> {
   return new Map();
 }
 
-/** Returns the state of a service in a draft. */
+/** Returns the state of a service in a draft. Controllers share it until the service or one of its tasks changes. */
 export function stateOf(draft: StoreView, service: Service): ServiceState {
   const states = draft.cached(newStates);
   const known = states.get(service.id);
   if (known?.isCurrent(service)) return known;
-  const state = new ServiceState(draft, service, known);
+  const state = new ServiceState(draft, service);
   states.set(service.id, state);
   return state;
 }
 
 /** The stored services in scope, in order of their ids. */
 export function servicesInScope(view: StoreView, scope: Scope): Service[] {
-  if (scope === 'all') return [...view.services.all()];
   return [...scope.services].sort().flatMap((id) => view.services.get(id) ?? []);
 }
 
 /** The stored nodes in scope, in order of their ids. */
 export function nodesInScope(view: StoreView, scope: Scope): Node[] {
-  if (scope === 'all') return [...view.nodes.all()];
   return [...scope.nodes].sort().flatMap((id) => view.nodes.get(id) ?? []);
 }

@@ -18,14 +18,10 @@ import { mayStartAtMs, replacementTask, restartOf, successorTask } from './succe
  */
 export const jobController: Controller = {
   name: 'jobs',
-  watches: ['service', 'task', 'node'],
   plan(view, { nowMs, scope }) {
     return joinPlans(jobStates(view, scope).map((state) => planJob(state, nowMs)));
   },
 };
-
-/** Tasks created for a job by one plan; the next pass creates more. */
-const CREATED_MAX = 1_000;
 
 function planJob(state: ServiceState, nowMs: number): Plan {
   const slots = jobSlots(state);
@@ -129,7 +125,7 @@ function startHeld(state: ServiceState, slot: Slot, nowMs: number): Plan {
 function fillSlots(state: ServiceState, slots: readonly Slot[], nowMs: number): Plan {
   const runs = slots.map((slot) => ({ slot, tasks: tasksOfRun(state, slot) }));
   const active = runs.filter(({ tasks }) => tasks.some(isActive)).length;
-  let free = Math.min(concurrencyOf(state) - active, CREATED_MAX);
+  let free = concurrencyOf(state) - active;
   const plans: Plan[] = [];
   for (const { slot, tasks } of runs) {
     if (free <= 0) break;

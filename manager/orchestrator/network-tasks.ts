@@ -1,8 +1,8 @@
 import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
-import type { TaskSummary } from '#proto/types/lazy-task.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { isDead, isOver } from '#scheduler/slots.ts';
+import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*
@@ -24,8 +24,8 @@ function revisionsOn(view: StoreView, network: NetworkId): Map<ServiceId, Set<nu
 /** Whether the network has tasks that have not ended. */
 export function hasTasksOn(view: StoreView, network: NetworkId): boolean {
   for (const serviceId of revisionsOn(view, network).keys())
-    for (const task of view.tasks.byService(serviceId))
-      if (!isDead(task) && task.networks.some(({ networkId }) => networkId === network)) return true;
+    for (const each of view.tasks.lazyByService(serviceId))
+      if (!isOver(each) && each.task.networks.some(({ networkId }) => networkId === network)) return true;
   return false;
 }
 
@@ -33,15 +33,14 @@ export function hasTasksOn(view: StoreView, network: NetworkId): boolean {
 export function nodesOn(view: StoreView, network: NetworkId): ReadonlySet<NodeId> {
   const nodes = new Set<NodeId>();
   for (const [serviceId, versions] of revisionsOn(view, network))
-    view.tasks.forEachSummary(serviceId, (task) => {
+    for (const task of view.tasks.lazyByService(serviceId))
       if (task.nodeId !== undefined && versions.has(task.specVersion) && hasAddresses(task))
         nodes.add(task.nodeId);
-    });
   for (const { networkId, nodeId } of view.attachments.all()) if (networkId === network) nodes.add(nodeId);
   return nodes;
 }
 
 /** A task has addresses from state Pending until it ends. */
-function hasAddresses(task: TaskSummary): boolean {
+function hasAddresses(task: LazyTask): boolean {
   return task.state > TaskState.New && !isOver(task);
 }

@@ -22,7 +22,6 @@ const ORPHANED_AFTER_MS = 24 * 3_600_000;
  */
 export const nodeDownController: Controller = {
   name: 'node-down',
-  watches: ['node', 'task'],
   plan(view, context) {
     const down = nodesInScope(view, context.scope).filter((node) => node.status.state === 'down');
     return joinPlans([
@@ -54,8 +53,7 @@ function mayContinue(view: StoreView, task: Task): boolean {
 }
 
 function planRemoved(view: StoreView, { scope, nowMs }: ReconcileContext): Change[] {
-  const nodeIds = scope === 'all' ? view.tasks.nodeIds() : scope.nodes;
-  const removed = [...nodeIds].filter((id) => view.nodes.get(id) === undefined);
+  const removed = [...scope.nodes].filter((id) => view.nodes.get(id) === undefined);
   const tasks = removed.sort().flatMap((id) => view.tasks.byNode(id));
   return tasks
     .filter((task) => !isDead(task))

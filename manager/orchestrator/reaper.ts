@@ -20,7 +20,6 @@ import { isFailure, type Progress } from './update-progress.ts';
  */
 export const reaper: Controller = {
   name: 'reaper',
-  watches: ['cluster', 'service', 'network', 'node', 'task'],
   plan(view, context) {
     const changes = servicesInScope(view, context.scope).flatMap((service) =>
       planService(view, service, context.nowMs),
@@ -31,7 +30,7 @@ export const reaper: Controller = {
 
 function planService(view: StoreView, service: Service, nowMs: number): Change[] {
   const state = stateOf(view, service);
-  const removed = state.survey.others
+  const removed = state.tasks
     .filter((task) => task.desired === TaskState.Remove && isOver(task))
     .map(({ task }) => drop(task));
   if (!service.pendingDelete) return [...removed, ...history(state, nowMs)];
@@ -44,8 +43,10 @@ function history(state: ServiceState, nowMs: number): Change[] {
   const { view, service } = state;
   const progress: Progress = { state, config: updateConfigOf(service), nowMs };
   const limit = view.cluster?.spec.taskHistoryPerSlot ?? LIMITS.taskHistoryPerSlot;
-  const isSteadyAbove = limit >= 0 && state.survey.steady.endedMax > limit;
-  return (isSteadyAbove ? state.slots : state.restless).flatMap((slot) => {
+  const slots = state.slotsWhere(
+    (tasks) => state.isGlobal || (limit >= 0 && tasks.length > limit && tasks.filter(isOver).length > limit),
+  );
+  return slots.flatMap((slot) => {
     if (state.isGlobal && state.node(slot) === undefined) return slot.tasks.map(markForRemoval);
     const dead = slot.tasks.filter((task) => isDead(task) && !isStillNeeded(progress, slot, task));
     const excess = limit < 0 ? [] : dead.slice(0, Math.max(0, dead.length - limit));
@@ -67,9 +68,7 @@ function isStillNeeded(progress: Progress, slot: Slot, task: Task): boolean {
 
 /** Removes tasks whose service no longer exists. */
 function tasksWithoutService(view: StoreView, scope: Scope): Change[] {
-  const services =
-    scope === 'all' ? new Set([...view.tasks.revisions()].map(({ serviceId }) => serviceId)) : scope.services;
-  const removedServices = [...services].filter((id) => view.services.get(id) === undefined);
+  const removedServices = [...scope.services].filter((id) => view.services.get(id) === undefined);
   const tasks = removedServices.sort().flatMap((id) => view.tasks.byService(id));
   return tasks.flatMap((task) => {
     if (isDead(task)) return [drop(task)];

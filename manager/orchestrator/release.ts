@@ -1,5 +1,5 @@
 import { LIMITS } from '#proto/base/limits.ts';
-import type { NetworkId } from '#proto/types/ids.ts';
+import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type { Node, Task } from '#proto/types/objects.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
@@ -16,11 +16,8 @@ import { EMPTY_PLAN, waitUntil } from './plans.ts';
  */
 export const releaseController: Controller = {
   name: 'release',
-  watches: ['node', 'task'],
   plan(view, context) {
-    const { scope } = context;
-    const stopping = view.tasks.unsettled(TaskState.Running, scope === 'all' ? undefined : scope.services);
-    const leaving = stopping.filter(waitsForRelease);
+    const leaving = [...context.scope.services].flatMap((id) => tasksAwaitingRelease(view, id));
     if (leaving.length === 0) return EMPTY_PLAN;
     const balancers = new BalancingNodes(view, context);
     const released = leaving.filter((task) => balancers.haveRemoved(task));
@@ -29,9 +26,12 @@ export const releaseController: Controller = {
   },
 };
 
-/** Only running tasks receive requests. A task that never ran stops without being released. */
-function waitsForRelease(task: Task): boolean {
-  return isAskedToStop(task) && !task.released && task.status.state === TaskState.Running;
+/** Returns the tasks of a service that wait to be released. A task that never ran gets no requests, and stops without that. */
+export function tasksAwaitingRelease(view: StoreView, id: ServiceId): Task[] {
+  const stopping = view.tasks
+    .lazyByService(id)
+    .filter((task) => task.state === TaskState.Running && isAskedToStop(task));
+  return stopping.map(({ task }) => task).filter((task) => !task.released);
 }
 
 function releaseTask(task: Task): Change {
@@ -71,7 +71,8 @@ class BalancingNodes {
   get #all(): readonly Node[] {
     const { silentMachines, nowMs } = this.#context;
     this.#nodes ??= [...this.#view.nodes.all()].filter(
-      (node) => node.meshIndex !== undefined && !silentMachines.has(node.id) && balancesUntilMs(node) > nowMs,
+      (node) =>
+        node.meshIndex !== undefined && !silentMachines?.has(node.id) && balancesUntilMs(node) > nowMs,
     );
     return this.#nodes;
   }
@@ -82,7 +83,7 @@ class BalancingNodes {
     if (known !== undefined) return known;
     const users = network && nodesOn(this.#view, network);
     const nodes = users === undefined ? this.#all : this.#all.filter(({ id }) => users.has(id));
-    const version = lowest(nodes, ({ id }) => this.#context.appliedVersions.get(id) ?? 0);
+    const version = lowest(nodes, ({ id }) => this.#context.appliedVersions?.get(id) ?? 0);
     this.#lowestVersions.set(network, version);
     return version;
   }

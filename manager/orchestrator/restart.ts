@@ -15,25 +15,20 @@ import { hasEnded, mayStartAtMs, restartOf, successorTask } from './succession.t
  */
 export const restartController: Controller = {
   name: 'restart',
-  watches: ['service', 'task', 'node'],
   plan(view, { nowMs, scope }) {
     const states = serviceStates(view, scope);
-    return joinPlans(states.flatMap((state) => state.restless.map((slot) => planSlot(state, slot, nowMs))));
+    return joinPlans(
+      states.flatMap((state) => state.slotsToCheck.map((slot) => planSlot(state, slot, nowMs))),
+    );
   },
 };
 
 function planSlot(state: ServiceState, slot: Slot, nowMs: number): Plan {
-  if (isStarting(slot)) return EMPTY_PLAN;
   return joinPlans([
     { changes: retireEnded(slot) },
     restartEnded(state, slot, nowMs),
     startHeld(state, slot, nowMs),
   ]);
-}
-
-/** Checked first: true for all slots of a new service. */
-function isStarting({ only }: Slot): boolean {
-  return only?.desired === TaskState.Running && !isTerminal(only.state);
 }
 
 function retireEnded(slot: Slot): Change[] {

@@ -25,7 +25,6 @@ import {
  */
 export const rollingController: Controller = {
   name: 'rolling',
-  watches: ['service', 'task', 'node'],
   plan(view, context) {
     return joinPlans(serviceStates(view, context.scope).map((state) => planService(state, context)));
   },
@@ -41,7 +40,7 @@ function planService(state: ServiceState, { nowMs, usage }: ReconcileContext): P
 
 function planMoves(progress: Progress): Plan {
   if (progress.state.isGlobal) return EMPTY_PLAN;
-  const misplaced = progress.state.restless.filter((slot) => isMisplaced(progress.state, slot));
+  const misplaced = progress.state.slotsToCheck.filter((slot) => isMisplaced(progress.state, slot));
   return replaceSlots(progress, inOrder(misplaced), false, (slot) => inMoveUntilMs(progress, slot));
 }
 
@@ -70,8 +69,6 @@ function planRebalancing(progress: Progress, usage: CountedNodes): Plan {
 
 /** Whether a slot has a task that must leave its node, and no successor for it yet. */
 function isMisplaced(state: ServiceState, slot: Slot): boolean {
-  // Checked first: true for all slots of a new service.
-  if (slot.only !== undefined && state.misfitOf(slot.only) === undefined) return false;
   if (fitTask(state, slot) !== undefined) return false;
   const misfits = activeOf(slot).map((task) => state.misfitOf(task));
   return misfits.includes('drained') || misfits.includes('unsuitable');

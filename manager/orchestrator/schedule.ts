@@ -2,7 +2,7 @@ import { pendingTasks } from '#scheduler/cluster-facts.ts';
 import { NodeLoads } from '#scheduler/node-loads.ts';
 import { place } from '#scheduler/place.ts';
 import { type Change, withReason } from '../store/changes.ts';
-import { type Controller, servedServices } from './controller.ts';
+import type { Controller } from './controller.ts';
 
 /**
  * Assigns pending tasks to nodes. If a task finds no node, writes the reason to its status, and again only when the
@@ -10,10 +10,8 @@ import { type Controller, servedServices } from './controller.ts';
  */
 export const scheduleController: Controller = {
   name: 'schedule',
-  watches: ['node', 'service', 'task'],
-  plan(view, context) {
-    const { nowMs, usage } = context;
-    const pending = pendingTasks(view, servedServices(context));
+  plan(view, { nowMs, scope, usage }) {
+    const pending = pendingTasks(view, scope.services);
     if (pending.length === 0) return { changes: [] };
     const { placed, waiting } = place(view, pending, new NodeLoads(view.nodes.all(), usage), nowMs);
     return {

@@ -11,14 +11,13 @@ import {
   type UpdateOrder,
   withPinnedImage,
 } from '#proto/types/specs.ts';
-import { TaskState } from '#proto/types/states.ts';
-import { steadySlotsOn, type TaskSurvey } from '#proto/types/task-survey.ts';
+import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { type Canary, canaryOf, deadlineMsOf } from '#proto/types/update-labels.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
-import { isGone, newestOf, type Slot, slotsOf, withLost } from './slots.ts';
-import { nodesInDoubt, type Placement, placementIn, satisfies, unfitNodes } from './unfit-nodes.ts';
+import { type Placement, placementOf, satisfies } from './placement.ts';
+import { decodeSlot, groupBySlot, isGone, newestOf, type Slot } from './slots.ts';
 import { Deadline } from './updates/deadline.ts';
 
 /**
@@ -30,102 +29,72 @@ export type ReplaceReason = 'lost' | 'drained' | 'unsuitable' | 'outdated';
 /** The fields of a task that tell where it runs, and what. */
 type Placed = Pick<LazyTask, 'slot' | 'specVersion'> & { readonly nodeId?: NodeId | undefined };
 
-/** A service with its slots, and the checks of its tasks against the current spec, as long as `isCurrent`. */
+/** A service with its slots, and the checks of its tasks against the current spec. Tasks are read when first needed. */
 export class ServiceState {
   readonly view: StoreView;
   readonly service: Service;
-  readonly #nodes: object;
-  #survey: TaskSurvey | undefined;
-  #otherSlots: readonly Slot[] | undefined;
+  #tasks: readonly LazyTask[] | undefined;
+  #groups: readonly (readonly LazyTask[])[] | undefined;
+  #slotKeys: readonly SlotKey[] | undefined;
   #slots: readonly Slot[] | undefined;
-  #restless: readonly Slot[] | undefined;
+  #slotsToCheck: readonly Slot[] | undefined;
   #deadline: Deadline | undefined;
   #waiting: ReadonlyMap<SlotKey, Slot> | undefined;
-  readonly #differences: Map<number, Difference>;
+  /** Both by spec version. */
+  readonly #differences = new Map<number, Difference>();
+  readonly #placements = new Map<number, Placement>();
 
-  /** `earlier` is a state of the same service in the same view, whose comparisons of specs may still hold. */
-  constructor(view: StoreView, service: Service, earlier?: ServiceState) {
-    this.#differences = earlier?.service.spec === service.spec ? earlier.#differences : new Map();
+  constructor(view: StoreView, service: Service) {
     this.view = view;
     this.service = service;
-    this.#nodes = view.nodes.edition;
   }
 
-  /** Whether the service, its tasks and the nodes are the same as when they were read. */
+  /** Whether a draft has changed neither the service nor its tasks since they were read. */
   isCurrent(service: Service): boolean {
-    const { tasks, nodes } = this.view;
-    if (service !== this.service || nodes.edition !== this.#nodes) return false;
-    return this.#survey === undefined || this.#survey === tasks.survey(service.id);
+    return service === this.service && this.tasks === this.view.tasks.lazyByService(service.id);
   }
 
-  /** Read when it is needed: most controllers look at few of the services that changed. */
-  get survey(): TaskSurvey {
-    this.#survey ??= this.view.tasks.survey(this.service.id);
-    return this.#survey;
-  }
-
-  /** All tasks. Like `slots`, this takes time for each of them. */
   get tasks(): readonly LazyTask[] {
-    const { steady, others } = this.survey;
-    return steady.size === 0 ? others : this.view.tasks.lazyByService(this.service.id);
+    this.#tasks ??= this.view.tasks.lazyByService(this.service.id);
+    return this.#tasks;
   }
 
+  /** The keys of all slots in order. Decodes no task. */
+  get slotKeys(): readonly SlotKey[] {
+    this.#slotKeys ??= this.#tasksBySlot.map(([first]) => slotKeyOf(first as LazyTask));
+    return this.#slotKeys;
+  }
+
+  /** All slots in order. Decodes every task, which takes longer than most decisions. */
   get slots(): readonly Slot[] {
-    this.#slots ??= this.survey.steady.size === 0 ? this.#others : this.#slotsOf(this.tasks);
+    this.#slots ??= this.slotsWhere(() => true);
     return this.#slots;
   }
 
-  get slotCount(): number {
-    const { steady, changed } = this.survey;
-    return steady.size - changed.size + this.#others.length;
+  /** The slots that may need a change, usually few. They are other objects than those of `slots`: compare their keys. */
+  get slotsToCheck(): readonly Slot[] {
+    this.#slotsToCheck ??= this.slotsWhere((tasks) => !this.#needsNoChange(tasks));
+    return this.#slotsToCheck;
   }
 
-  /** Whether the numbers of the slots are known to be 1 to `slotCount`. */
-  get isGapless(): boolean {
-    return Math.max(this.survey.steady.last, Number(this.#others.at(-1)?.key ?? 0)) === this.slotCount;
+  /** Returns the slots whose tasks pass a test, and decodes only their tasks. */
+  slotsWhere(test: (tasks: readonly LazyTask[]) => boolean): Slot[] {
+    return this.#tasksBySlot.filter(test).map((tasks) => decodeSlot(tasks, this.view.nodes));
   }
 
-  /**
-   * The slots that may need a change, in order: at least all but the steady ones with the current spec on a suitable node. In a
-   * large service they are few. Compare them with `slots` by their keys.
-   */
-  get restless(): readonly Slot[] {
-    this.#restless ??= this.#slotsInDoubt().filter(
-      ({ only }) => only === undefined || !this.#runsAsItShould(only),
+  get #tasksBySlot(): readonly (readonly LazyTask[])[] {
+    this.#groups ??= groupBySlot(this.tasks);
+    return this.#groups;
+  }
+
+  /** Whether one task of a slot starts or runs with the current spec on a suitable node, and all others are history. */
+  #needsNoChange(tasks: readonly LazyTask[]): boolean {
+    const task = tasks.find(({ desired }) => desired === TaskState.Running);
+    if (task === undefined || isTerminal(task.state)) return false;
+    const isAlone = tasks.every(
+      (other) => other === task || (isAskedToStop(other) && isTerminal(other.state)),
     );
-    return this.#restless;
-  }
-
-  /** The number of steady slots whose node `restless` has yet to check. */
-  get uncheckedSlots(): number {
-    const { steady } = this.survey;
-    return nodesInDoubt(steady, this.view.nodes, this.#placementOf())?.length ?? steady.size;
-  }
-
-  #slotsInDoubt(): readonly Slot[] {
-    const { steady } = this.survey;
-    const hasOldSpec = steady.specVersions.some((version) => this.#differenceOf(version) === 'all');
-    if (hasOldSpec || openCanaryOf(this.service) !== undefined) return this.slots;
-    const unfit = unfitNodes(steady, this.view.nodes, this.#placementOf());
-    const numbers = unfit.flatMap((nodeId) => steadySlotsOn(this.survey, nodeId));
-    if (numbers.length === 0) return this.#others;
-    const misplaced = this.#slotsOf(numbers.flatMap((slot) => steady.tasksIn(slot)));
-    return [...this.#others, ...misplaced].sort((a, b) => Number(a.key) - Number(b.key));
-  }
-
-  /** The slots that the survey lists one by one. */
-  get #others(): readonly Slot[] {
-    this.#otherSlots ??= this.#slotsOf(this.survey.others);
-    return this.#otherSlots;
-  }
-
-  #slotsOf(tasks: readonly LazyTask[]): Slot[] {
-    return slotsOf(tasks).map((slot) => withLost(slot, this.view.nodes));
-  }
-
-  #runsAsItShould(task: LazyTask): boolean {
-    const isRunning = task.state === TaskState.Running && task.desired === TaskState.Running;
-    return isRunning && !this.isOutdated(task) && this.misfitOf(task) === undefined;
+    return isAlone && !this.isOutdated(task) && this.misfitOf(task) === undefined;
   }
 
   /** Undefined if the task need not be replaced. A task without a node can only be outdated. */
@@ -141,9 +110,7 @@ export class ServiceState {
   }
 
   /** Whether all active tasks of a slot or, without any, its last task run an old spec. */
-  isOutdatedSlot(slot: Slot): boolean {
-    if (slot.only !== undefined) return this.isOutdated(slot.only);
-    const { tasks } = slot;
+  isOutdatedSlot({ tasks }: Slot): boolean {
     const active = tasks.filter(isActive);
     return (active.length > 0 ? active : tasks.slice(-1)).every((task) => this.isOutdated(task));
   }
@@ -207,9 +174,13 @@ export class ServiceState {
   }
 
   #placementOf(specVersion = taskVersionOf(this.service)): Placement {
+    const cached = this.#placements.get(specVersion);
+    if (cached !== undefined) return cached;
     const { service, view } = this;
     const revision = specVersion === service.specVersion ? undefined : view.revision(service.id, specVersion);
-    return placementIn(revision?.task ?? service.spec.task);
+    const placement = placementOf(revision?.task ?? service.spec.task);
+    this.#placements.set(specVersion, placement);
+    return placement;
   }
 
   node(slot: Slot): Node | undefined {

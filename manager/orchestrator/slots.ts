@@ -1,7 +1,7 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
-import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { compareAge, isActive, isDead, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 
 /**
@@ -12,67 +12,39 @@ export interface Slot {
   readonly key: SlotKey;
   /** Tasks of the slot, oldest first, with ended ones but without those to be removed. Never empty. */
   readonly tasks: readonly Task[];
-  /** The task if there is only one. Reading `tasks` decodes them: for a large service that takes longer than any decision. */
-  readonly only?: LazyTask | undefined;
   /**
-   * Tasks that run on nodes that are down. `tasks` has them as asked to stop, so that they are replaced. They are asked when a
-   * successor runs; until then they continue if their node returns.
+   * Running tasks on nodes that are down. In `tasks` they appear as asked to stop, so that they get successors. The store asks
+   * them to stop only when a successor runs: until then they continue if their node returns.
    */
   readonly lost?: readonly Task[];
 }
 
-/** A slot whose tasks are the items `from` to `to` of a list. */
-class StoredSlot implements Slot {
-  readonly key: SlotKey;
-  readonly only: LazyTask | undefined;
-  readonly #list: readonly LazyTask[];
-  readonly #from: number;
-  readonly #to: number;
-  #tasks: readonly Task[] | undefined;
-
-  constructor(key: SlotKey, list: readonly LazyTask[], from = 0, to = list.length) {
-    this.key = key;
-    this.only = to - from === 1 ? list[from] : undefined;
-    this.#list = list;
-    this.#from = from;
-    this.#to = to;
-  }
-
-  get tasks(): readonly Task[] {
-    this.#tasks ??= this.#list
-      .slice(this.#from, this.#to)
-      .map(({ task }) => task)
-      .sort(compareAge);
-    return this.#tasks;
-  }
-}
-
-/** The slots of a service in order, from all its tasks, ordered by slot. */
-export function slotsOf(tasks: readonly LazyTask[]): readonly Slot[] {
+/** Groups the tasks of a service, which are ordered by slot, into its slots in order. Omits tasks that are being removed. */
+export function groupBySlot(tasks: readonly LazyTask[]): LazyTask[][] {
   const remaining = tasks.filter((task) => task.desired < TaskState.Remove);
   // The tasks of a global service all have slot 0.
   if (remaining[0]?.slot === 0)
     return [...Map.groupBy(remaining, slotKeyOf)]
-      .map(([key, inSlot]) => new StoredSlot(key, inSlot))
-      .sort((a, b) => (a.key < b.key ? -1 : 1));
-  const slots: Slot[] = [];
-  for (let from = 0, to = 1; from < remaining.length; from = to++) {
-    const { slot } = remaining[from] as LazyTask;
-    while (remaining[to]?.slot === slot) to++;
-    slots.push(new StoredSlot(slot, remaining, from, to));
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([, group]) => group);
+  const groups: LazyTask[][] = [];
+  for (const task of remaining) {
+    const last = groups.at(-1);
+    if (last?.[0]?.slot === task.slot) last.push(task);
+    else groups.push([task]);
   }
-  return slots;
+  return groups;
 }
 
-/** Returns the slot with its running tasks on nodes that are down as `lost`. */
-export function withLost(slot: Slot, nodes: NodeLookup): Slot {
-  const { only } = slot;
-  if (only !== undefined && (only.state !== TaskState.Running || !isLost(only, nodes))) return slot;
-  const lost = slot.tasks.filter((task) => isRunning(task) && isLost(task, nodes));
-  if (lost.length === 0) return slot;
+/** Decodes the tasks of one slot. */
+export function decodeSlot(group: readonly LazyTask[], nodes: NodeLookup): Slot {
+  const tasks = group.map(({ task }) => task).sort(compareAge);
+  const key = slotKeyOf(tasks[0] as Task);
+  const lost = tasks.filter((task) => isRunning(task) && isLost(task, nodes));
+  if (lost.length === 0) return { key, tasks };
   const asStopped = (task: Task): Task =>
     lost.includes(task) ? { ...task, desired: TaskState.Shutdown } : task;
-  return { key: slot.key, tasks: slot.tasks.map(asStopped), lost };
+  return { key, tasks: tasks.map(asStopped), lost };
 }
 
 /** Whether a task runs and was not asked to stop. */
@@ -105,8 +77,6 @@ export function endedByItself(task: Task): boolean {
  * is filled at once.
  */
 export function isVacant(slot: Slot): boolean {
-  const { only } = slot;
-  if (only !== undefined && !isAskedToStop(only) && !isTerminal(only.state)) return false;
   return activeOf(slot).length === 0 && !endedByItself(newestOf(slot));
 }
 

@@ -5,7 +5,7 @@ import { TaskState } from '#proto/types/states.ts';
 import { isRebalanced } from '#scheduler/placement-labels.ts';
 import { compareAge, endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import type { ServiceState } from './service-state.ts';
-import { activeOf, endedByItself, isAccepting, isRunning, isUnplaced, type Slot } from './slots.ts';
+import { activeOf, endedByItself, isAccepting, isRunning, isUnplaced, isVacant, type Slot } from './slots.ts';
 
 /*
  * Measures the progress of an update from the stored tasks alone. The tasks of an update are those that match the
@@ -40,7 +40,7 @@ export function isOpenSlot(state: ServiceState, slot: Slot): boolean {
 
 /** Slots in which all active tasks or, without any, the last task run an old spec. */
 export function outdatedSlots(state: ServiceState): Slot[] {
-  return state.restless.filter((slot) => isOpenSlot(state, slot) && state.isOutdatedSlot(slot));
+  return state.slotsToCheck.filter((slot) => isOpenSlot(state, slot) && state.isOutdatedSlot(slot));
 }
 
 /** Slots that the update has changed, or did not have to. */
@@ -148,6 +148,8 @@ export function hasNeverRun(slot: Slot): boolean {
  * have ended, fail repeatedly or find no node: they could stay down for any time.
  */
 export function downUntilMs(state: ServiceState, slot: Slot): number {
+  // The slot gets its task in a later pass if this one had too many changes.
+  if (!state.isGlobal && isVacant(slot)) return Number.POSITIVE_INFINITY;
   const active = activeOf(slot);
   if (active.length === 0 || isUp(slot) || hasNeverRun(slot) || !isOpenSlot(state, slot)) return 0;
   if (active.some((task) => task.attempt || isUnplaced(task))) return 0;

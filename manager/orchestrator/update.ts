@@ -35,7 +35,6 @@ const IN_PROGRESS = 'update in progress';
  */
 export const updateController: Controller = {
   name: 'update',
-  watches: ['service', 'task', 'node'],
   plan(view, context) {
     const states = serviceStates(view, context.scope)
       // A spec version newer than the view exists only in this draft; the committed one may be higher. Handle it after
@@ -59,7 +58,7 @@ function planService(state: ServiceState, context: ReconcileContext): Plan {
   return { changes: [setStatus(state, withStable(state, continued, stableVersionOf(state, status)))] };
 }
 
-export function isUnfinished({ state }: UpdateStatus): boolean {
+function isUnfinished({ state }: UpdateStatus): boolean {
   return state !== 'completed' && state !== 'rollback_completed';
 }
 

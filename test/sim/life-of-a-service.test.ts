@@ -12,11 +12,12 @@ import { handlersOf } from '#manager/api/handlers.ts';
 import type { ManagerApiModules } from '#manager/api/manager.ts';
 import { serviceRoutes } from '#manager/api/services.ts';
 import { openControl } from '#manager/control/control.ts';
-import { LEADER_LOOP_OPTS, LeaderLoop } from '#manager/leader/loop.ts';
+import { LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import type { Store } from '#manager/store/view.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { nullMetrics } from '#proto/base/metrics.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { callApi } from '#proto/http/call.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
@@ -77,18 +78,11 @@ function watchedController(controller: Controller): Controller {
 }
 
 /** Runs the leader's controllers until the result is disposed of. */
-function startLeader(store: Store, [manager]: TestCluster['managers']): AsyncDisposable {
-  const dispatching = manager!.running;
-  const controllers = LEADER_LOOP_OPTS.controllers.map(watchedController);
-  const network = {
-    versions: () => dispatching.appliedVersions,
-    silentMachines: () => new Set<NodeId>(),
-    subscribe: (changed: () => void) => dispatching.onAppliedVersions(changed),
-  };
+function startLeader(store: Store): AsyncDisposable {
+  const controllers = RECONCILE_OPTS.controllers.map(watchedController);
   const stop = new AbortController();
-  const running = new LeaderLoop({ ...LEADER_LOOP_OPTS, controllers }, { ...shared, store, network }).run(
-    stop.signal,
-  );
+  const modules = { ...shared, store, inputs: [], metrics: nullMetrics };
+  const running = new LeaderLoop({ ...RECONCILE_OPTS, controllers }, modules).run(stop.signal);
   return {
     async [Symbol.asyncDispose]() {
       stop.abort();
@@ -174,7 +168,7 @@ test('life of a service: ARCHITECTURE.md lists the calls that lead to a running 
   const agent = await cluster.join({ worker: { assign, statuses: () => worker.statuses() } });
   const view = () => opened.store.view();
   await until('the node is ready', () => view().nodes.get(agent.nodeId)?.status.state === 'ready');
-  await using _leader = startLeader(opened.store, cluster.managers);
+  await using _leader = startLeader(opened.store);
   calls.clear();
   t.is(await createService(cluster), 201);
   await until('the task runs', () => [...view().tasks.all()][0]?.status.state === TaskState.Running);

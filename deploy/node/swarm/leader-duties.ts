@@ -1,7 +1,7 @@
 import type { Consensus, Leadership, Membership } from '#manager/consensus/consensus.ts';
 import type { RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { ClockSteps } from '#manager/leader/clock-steps.ts';
-import { type DataPlanes, LEADER_LOOP_OPTS, LeaderLoop } from '#manager/leader/loop.ts';
+import { type LeaderInput, LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import { keepNetworkKeys } from '#manager/leader/network-keys.ts';
 import { keepRoles } from '#manager/leader/role-keeper.ts';
 import { keepRoot } from '#manager/leader/root-keeper.ts';
@@ -9,6 +9,7 @@ import { ScaleAdvisor } from '#manager/leader/scale-advisor.ts';
 import { SilentMachines, type SilentMachinesModules } from '#manager/leader/silent-machines.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
 import type { Log } from '#proto/base/log.ts';
+import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 
 export interface LeaderDutyModules {
@@ -21,6 +22,7 @@ export interface LeaderDutyModules {
 export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
   readonly random: Random;
   readonly log: Log;
+  readonly metrics: Metrics;
 }
 
 /** Runs the leader's work whenever this manager leads. */
@@ -38,15 +40,12 @@ export function leadWhenElected(
     if (term === undefined) return;
     const { signal } = term;
     const machines = new SilentMachines({ ...modules, store });
-    const network = dataPlanes(dispatcher, machines);
     const scaling = new ScaleAdvisor({ ...modules, store, loads: dispatcher.loads });
-    const loop = new LeaderLoop(LEADER_LOOP_OPTS, {
+    const loop = new LeaderLoop(RECONCILE_OPTS, {
       ...modules,
       store,
-      network,
-      scaling,
+      inputs: [agentReports(dispatcher), machines, scaling],
       clockSteps: new ClockSteps({ ...modules, store }),
-      loads: dispatcher.loads,
       measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
     });
     const duties = (): Promise<unknown> =>
@@ -56,7 +55,7 @@ export function leadWhenElected(
         machines.run(signal),
         keepRoles({ ...modules, store, consensus, membership }, signal),
         keepRoot({ ...modules, store }, signal),
-        keepNetworkKeys({ ...modules, store, appliedVersions: network.versions }, signal),
+        keepNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
       ]);
     working = working.then(duties);
   };
@@ -71,16 +70,11 @@ export function leadWhenElected(
   };
 }
 
-/** Joins what agents report of their data planes with what the leader finds out about machines. */
-function dataPlanes(dispatcher: RunningDispatcher, machines: SilentMachines): DataPlanes {
+/** What agents report to the leader: the data planes that they have applied, and the load of their tasks. */
+function agentReports(dispatcher: RunningDispatcher): LeaderInput {
   return {
-    versions: () => dispatcher.appliedVersions,
-    silentMachines: () => machines.nodes,
-    subscribe(changed) {
-      const unfollow = [dispatcher.onAppliedVersions(changed), machines.subscribe(changed)];
-      return () => {
-        for (const end of unfollow) end();
-      };
-    },
+    observations: () => ({ appliedVersions: dispatcher.appliedVersions, loads: dispatcher.loads }),
+    // Managers report at least every 2 seconds, so stopping tasks also learn that a node has left their network.
+    subscribe: (changed) => dispatcher.onAppliedVersions(() => changed('stopping')),
   };
 }

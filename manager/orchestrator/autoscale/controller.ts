@@ -11,7 +11,6 @@ import { autoscalingOf } from './settings.ts';
  */
 export const autoscaleController: Controller = {
   name: 'autoscale',
-  watches: ['service'],
   plan(view, { scope, scaleAdvice }) {
     // Set once no manager runs a release before 0.3.0, which could not read the change.
     if (scaleAdvice === undefined || !view.cluster?.keepsRevisions) return EMPTY_PLAN;

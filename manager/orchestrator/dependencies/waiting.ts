@@ -1,5 +1,5 @@
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
-import type { TaskSummary } from '#proto/types/lazy-task.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { findByNames } from '#proto/types/stacks.ts';
@@ -34,13 +34,11 @@ export function whyWaiting(view: StoreView, service: Service): string | undefine
 /** Whether a task has already passed the check. */
 function hasBegun({ tasks }: StoreView, service: Service): boolean {
   const run = isJob(service.spec.mode) ? taskVersionOf(service) : undefined;
-  let hasPassed = false;
-  tasks.forEachSummary(service.id, ({ state, specVersion }) => {
+  return tasks.lazyByService(service.id).some(({ state, specVersion }) => {
     // The task of a global service can be orphaned with its node while it waits.
     const isNew = state === TaskState.New || state === TaskState.Orphaned;
-    hasPassed ||= !isNew && (run === undefined || specVersion === run);
+    return !isNew && (run === undefined || specVersion === run);
   });
-  return hasPassed;
 }
 
 function whyUnmet(view: StoreView, dependency: Dependency): string | undefined {
@@ -57,18 +55,18 @@ function isMet(view: StoreView, service: Service, condition: Condition): boolean
   const run = isJob(mode) ? taskVersionOf(service) : undefined;
   const met = new Set<number | string>();
   const unmet = new Set<number | string>();
-  view.tasks.forEachSummary(service.id, (task) => {
-    if (run !== undefined && task.specVersion !== run) return;
+  for (const task of view.tasks.lazyByService(service.id)) {
+    if (run !== undefined && task.specVersion !== run) continue;
     const slot = task.slot || (task.nodeId ?? '');
     const isKnown = task.state === TaskState.Complete || !isUnconfirmed(task, view.nodes);
     if (isKnown && meets(task, condition)) met.add(slot);
     else if (!isAskedToStop(task) && !isLost(task, view.nodes)) unmet.add(slot);
-  });
+  }
   if (mode.kind === 'global') return met.size > 0 && unmet.isSubsetOf(met);
   return met.size >= (mode.kind === 'replicated' ? Math.max(1, mode.replicas) : 1);
 }
 
-function meets(task: TaskSummary, condition: Condition): boolean {
+function meets(task: LazyTask, condition: Condition): boolean {
   if (task.state === TaskState.Complete) return condition !== 'healthy';
   if (isAskedToStop(task)) return false;
   if (task.state === TaskState.Running) return condition !== 'completed';

@@ -14,7 +14,6 @@ import { type ScheduleSettings, scheduleOf } from './settings.ts';
  */
 export const scheduledJobController: Controller = {
   name: 'scheduled-jobs',
-  watches: ['service', 'task', 'node'],
   plan(view, { nowMs, scope }) {
     // Set once no manager runs a release before 0.3.0, which could not read the changes.
     if (!view.cluster?.keepsRevisions) return EMPTY_PLAN;

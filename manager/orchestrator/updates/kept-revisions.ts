@@ -11,7 +11,6 @@ const SINCE = '0.3.0';
  */
 export const revisionController: Controller = {
   name: 'kept revisions',
-  watches: ['cluster', 'node'],
   plan({ cluster, nodes }) {
     if (cluster === undefined || cluster.keepsRevisions) return EMPTY_PLAN;
     for (const { description } of nodes.all())

@@ -13,10 +13,7 @@ const ASKED: Readonly<Record<string, readonly Sample[]>> = {
     { figure: 'full-pass-stall-max-ms', value: 30 },
     { figure: 'full-pass-work-max-ms', value: 30 },
   ],
-  decide: [
-    { figure: 'scale-decided-p99-ms', value: 1 },
-    { figure: 'lost-node-placed-max-ms', value: 10 },
-  ],
+  decide: [],
   snapshot: [
     { figure: 'snapshot-stall-max-ms', value: 30 },
     { figure: 'snapshot-work-max-ms', value: 30 },

@@ -38,7 +38,6 @@ export function clusterOf({ nodes, services, replicas, specs, labels }: Shape): 
     ]),
   );
   const byId = new Map(revisions.map((revision) => [revision.serviceId, revision]));
-  const pending = [...byService.values()].flat();
   const lazy = new Map([...byService].map(([id, tasks]) => [id, tasks.map(lazyTaskOf)]));
   return {
     version: 1,
@@ -46,7 +45,6 @@ export function clusterOf({ nodes, services, replicas, specs, labels }: Shape): 
     services: { get: () => undefined, byName: () => undefined },
     tasks: {
       lazyByService: (id) => lazy.get(id) ?? [],
-      unsettled: (state) => (state === TaskState.Pending ? pending : []),
       drafted: () => [],
       revisions: () => revisions,
     },
@@ -117,13 +115,19 @@ const ROUNDS_MIN = 3;
  * garbage collection. Wall-clock time would measure other programs on a shared machine.
  */
 export function placementsPerSecond(facts: ClusterFacts): number {
-  const tasks = facts.tasks.unsettled(TaskState.Pending).length;
+  const services = new Set([...facts.tasks.revisions()].map(({ serviceId }) => serviceId));
+  const tasks = pendingTasks(facts, services).length;
   const usage = usageOf(facts);
   const rates: number[] = [];
   const start = process.cpuUsage();
   while (rates.length < ROUNDS_MIN || total(process.cpuUsage(start)) < ROUNDS_US) {
     const before = process.cpuUsage();
-    const { placed } = place(facts, pendingTasks(facts, 'all'), new NodeLoads(facts.nodes.all(), usage), 0);
+    const { placed } = place(
+      facts,
+      pendingTasks(facts, services),
+      new NodeLoads(facts.nodes.all(), usage),
+      0,
+    );
     rates.push((tasks * 1e6) / total(process.cpuUsage(before)));
     if (placed.length < tasks) throw new Error(`of ${tasks} tasks, only ${placed.length} found a node`);
   }

@@ -1,16 +1,16 @@
-import { type DataPlanes, LEADER_LOOP_OPTS, LeaderLoop } from '#manager/leader/loop.ts';
+import { LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import type { Controller, Plan, ReconcileContext } from '#manager/orchestrator/controller.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
 import type { Draft } from '#manager/store/view.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { nullMetrics } from '#proto/base/metrics.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 
 /** Runs after all other controllers, so its scope shows what they have reconciled. */
 class LastController implements Controller {
   readonly name = 'last';
-  readonly watches = [];
   readonly #services = new Set<ServiceId>();
   readonly #nodes = new Set<NodeId>();
   readonly #all = Promise.withResolvers<void>();
@@ -21,22 +21,12 @@ class LastController implements Controller {
   }
 
   plan(view: Draft, { scope }: ReconcileContext): Plan {
-    if (scope !== 'all') {
-      for (const id of scope.services) this.#services.add(id);
-      for (const id of scope.nodes) this.#nodes.add(id);
-    }
-    const isAll = this.#services.size >= view.services.size && this.#nodes.size >= view.nodes.size;
-    if (scope === 'all' || isAll) this.#all.resolve();
+    for (const id of scope.services) this.#services.add(id);
+    for (const id of scope.nodes) this.#nodes.add(id);
+    if (this.#services.size >= view.services.size && this.#nodes.size >= view.nodes.size) this.#all.resolve();
     return { changes: [] };
   }
 }
-
-/** No service of this cluster has a network. */
-const NO_NETWORK: DataPlanes = {
-  versions: () => new Map(),
-  silentMachines: () => new Set(),
-  subscribe: () => () => undefined,
-};
 
 /** A leader's loop over the store, which writes through `update`. */
 export class BenchLeader implements AsyncDisposable {
@@ -48,7 +38,7 @@ export class BenchLeader implements AsyncDisposable {
     store: ReplicatedStore,
     update: ReplicatedStore['update'] = (changes) => store.update(changes),
   ) {
-    const opts = { ...LEADER_LOOP_OPTS, controllers: [...LEADER_LOOP_OPTS.controllers, this.#last] };
+    const opts = { ...RECONCILE_OPTS, controllers: [...RECONCILE_OPTS.controllers, this.#last] };
     const observed = {
       view: () => store.view(),
       draft: () => store.draft(),
@@ -56,10 +46,8 @@ export class BenchLeader implements AsyncDisposable {
       readBarrier: store.readBarrier.bind(store),
       update,
     };
-    const base = { clock: systemClock, random: systemRandom, log: nullLog };
-    this.#ended = new LeaderLoop(opts, { ...base, store: observed, network: NO_NETWORK }).run(
-      this.#leading.signal,
-    );
+    const base = { clock: systemClock, random: systemRandom, log: nullLog, metrics: nullMetrics };
+    this.#ended = new LeaderLoop(opts, { ...base, store: observed, inputs: [] }).run(this.#leading.signal);
   }
 
   /** Resolves when everything was reconciled once. */

@@ -77,7 +77,6 @@ class ChangingCluster {
       tasks: {
         lazyByService: (id) =>
           [...this.tasks, ...pending].filter((task) => task.serviceId === id).map(lazyTaskOf),
-        unsettled: () => pending,
         drafted: () => [],
         revisions: () => [],
       },

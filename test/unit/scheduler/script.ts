@@ -117,7 +117,8 @@ export class Script {
     }
     const facts = this.#facts();
     const loads = new NodeLoads(facts.nodes.all(), this.#usage());
-    const { placed, waiting } = place(facts, pendingTasks(facts, 'all'), loads, NOW_MS);
+    const services = new Set(this.#tasks.map(({ serviceId }) => serviceId));
+    const { placed, waiting } = place(facts, pendingTasks(facts, services), loads, NOW_MS);
     for (const { task, nodeId } of placed) this.#assign(task, nodeId);
     const lines = [
       ...placed.map(({ task, nodeId }) => `${nameOf(task)} -> ${nodeId}`),
@@ -144,7 +145,6 @@ export class Script {
       services: { get: serviceOf, byName: (name) => serviceOf(name as ServiceId) },
       tasks: {
         lazyByService: (id) => this.#tasks.filter(({ serviceId }) => serviceId === id).map(lazyTaskOf),
-        unsettled: () => this.#tasks,
         drafted: () => this.#tasks,
         revisions: () => this.#tasks,
       },

@@ -7,6 +7,7 @@ import { type Random, seededRandom } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { type NodeAvailability, taskStateName } from '#proto/types/states.ts';
+import { watchLeaderShortcuts } from '../checks/leader-shortcuts.ts';
 import { SimGroup } from '../group/group.ts';
 import type { ProcessState, SimManager } from '../group/manager.ts';
 import { type Owner, SkewedClock } from '../time.ts';
@@ -296,6 +297,7 @@ export class SimCluster {
     const answers = (address: string): Promise<boolean> => this.#answers(node, address);
     const plane = startControlPlane(node.controlAddr as string, process, { calls, random, log, answers });
     this.#planes.set(life, plane);
+    watchLeaderShortcuts(plane.store, (violation) => this.group.checker.violate(violation));
     const kept = new KeptRunning((violation) => this.group.checker.violate(violation));
     plane.store.subscribe((batch) => {
       kept.check(plane.store.view(), batch);

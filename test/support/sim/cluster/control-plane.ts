@@ -39,7 +39,7 @@ export function startControlPlane(
   const dispatcher = openDispatcher({ ...shared, nodeId, dialer, metrics: nullMetrics });
   const { dispatcher: Dispatcher, leaderReports: LeaderReports } = dispatcher;
   calls.serve(addr, process, { Dispatcher, LeaderReports });
-  leadWhenElected({ ...shared, dispatcher }, { ...shared, answers });
+  leadWhenElected({ ...shared, dispatcher }, { ...shared, answers, metrics: nullMetrics });
   const images = { resolve: () => Promise.reject(new ShoalError('UNAVAILABLE', 'there is no registry')) };
   const control = openControl({ pinImages: false }, { ...shared, images, identity: rootsOnlyIdentity('') });
   return { store, control };

@@ -1,12 +1,14 @@
 import test from 'ava';
 import { isMassChange } from '#manager/dispatcher/gathering.ts';
-import { LEADER_LOOP_OPTS } from '#manager/leader/loop.ts';
-import { workOf } from '#manager/leader/work.ts';
+import { RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import type { Change, ChangeOf } from '#manager/store/changes.ts';
+import { assert } from '#proto/base/assert.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
+import { settlePromises } from '#test/support/virtual-clock.ts';
 import { type Led, lead, quiet, service, WEB, web } from './leading.ts';
 import { nodeRow } from './rows.ts';
 
@@ -24,43 +26,57 @@ async function entriesAfter({ opened }: Led, ...changes: Change[]): Promise<numb
   return opened.store.view().version - version;
 }
 
-test('large cluster: a node is lost, its tasks of several large services are replaced in one entry', async (t) => {
-  const led = await lead({ tasksMax: 50 }, [...NODES, ...SERVICES]);
-  t.teardown(led.stop);
-  await entriesAfter(led);
-  t.is(
-    await entriesAfter(led, { kind: 'setNodeStatus', nodeId: 'a' as NodeId, status: { state: 'down' } }),
-    1,
-  );
-  t.is(led.opened.store.view().tasks.countByState().get(TaskState.Assigned), 404);
-});
+const LOSS: Change = { kind: 'setNodeStatus', nodeId: 'a' as NodeId, status: { state: 'down' } };
 
-test('large cluster: the work of a service counts its steady slots only if controllers read them', async (t) => {
-  const led = await lead({}, [...NODES, web(100)]);
+/** Adds services to a running cluster and loses node `a` while they start. Returns the passes until its tasks are replaced. */
+async function passesToReplace(running: readonly Change[], starting: readonly Change[]): Promise<number> {
+  const controllers = [...RECONCILE_OPTS.controllers];
+  const led = await lead({ controllers }, [...NODES, ...running]);
   await entriesAfter(led);
+  const { store } = led.opened;
+  await store.update({ changes: starting });
+  await settlePromises();
+  await store.update({ changes: [LOSS] });
+  const lost = store.view().tasks.byNode('a' as NodeId);
+  assert(lost.length >= running.length, 'every running service has a task on the node');
+  const hasSuccessor = ({ serviceId, slot, nodeId }: Task): boolean =>
+    store
+      .view()
+      .tasks.lazyByService(serviceId)
+      .some((other) => other.slot === slot && other.state === TaskState.Assigned && other.nodeId !== nodeId);
+  const versions = new Set<number>();
+  controllers.push({
+    name: 'counting',
+    plan({ version }) {
+      if (!lost.every(hasSuccessor)) versions.add(version);
+      return { changes: [] };
+    },
+  });
+  for (let turns = 0; turns < 20 && !lost.every(hasSuccessor); turns++) await settlePromises();
   await led.stop();
-  const workAfter = (change: Change): number => {
-    const draft = led.opened.store.draft();
-    draft.apply(change);
-    return Math.floor(workOf(draft, WEB));
-  };
-  t.deepEqual(
-    [web(101), web(99), web(100, 'web:2'), availability('drain')].map(workAfter),
-    [4, 100, 100, 100],
-  );
+  return lost.every(hasSuccessor) ? versions.size : Number.POSITIVE_INFINITY;
+}
+
+test('large cluster: a node is lost while 1,000 services start 100,000 tasks, the next pass replaces its tasks', async (t) => {
+  const starting = Array.from({ length: 1_000 }, (_, at) => service(`new-${at}`, 100));
+  t.is(await passesToReplace(SERVICES, starting), 1);
 });
 
-test('large cluster: many tasks wait for a node, each pass serves one service, and then the loop rests', async (t) => {
+test('large cluster: a node is lost while its own services grow to 20,000 tasks, one pass for the node and one for each service replace its tasks', async (t) => {
+  const growing = ['web', 'db', 'cache', 'queue'].map((name) => service(name, 20_000));
+  t.is(await passesToReplace(SERVICES, growing), 1 + growing.length);
+});
+
+test('large cluster: many tasks wait for a node, each pass serves one service, and then no pass follows', async (t) => {
   const changedInPass: number[] = [];
   const last: Controller = {
     name: 'last',
-    watches: [],
     plan(draft) {
       changedInPass.push(draft.tasks.drafted().length);
       return { changes: [] };
     },
   };
-  const controllers = [...LEADER_LOOP_OPTS.controllers, last];
+  const controllers = [...RECONCILE_OPTS.controllers, last];
   const led = await lead({ controllers, tasksMax: 150 }, [availability('drain'), ...SERVICES]);
   t.teardown(led.stop);
   await entriesAfter(led);

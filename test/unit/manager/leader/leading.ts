@@ -1,12 +1,15 @@
 import { freshNetworks } from '#manager/leader/bootstrap.ts';
 import {
-  LEADER_LOOP_OPTS,
+  type LeaderInput,
   LeaderLoop,
   type LeaderLoopModules,
-  type LeaderLoopOpts,
+  RECONCILE_OPTS,
 } from '#manager/leader/loop.ts';
+import type { ReconcileOpts } from '#manager/leader/reconcile.ts';
+import type { Observations } from '#manager/orchestrator/controller.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { nullMetrics } from '#proto/base/metrics.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
@@ -29,26 +32,22 @@ export function service(name: string, replicas: number, image = `${name}:1`): Ch
   return { kind: 'putService', service: { id: `service-${name}` as ServiceId, spec } };
 }
 
-export class FakeVersions {
+class FakeVersions implements LeaderInput {
   readonly known = new Map<NodeId, number>();
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<(affected: 'stopping') => void>();
 
-  versions(): ReadonlyMap<NodeId, number> {
-    return this.known;
+  observations(): Observations {
+    return { appliedVersions: this.known };
   }
 
-  silentMachines(): ReadonlySet<NodeId> {
-    return new Set();
-  }
-
-  subscribe(changed: () => void): () => void {
+  subscribe(changed: (affected: 'stopping') => void): () => void {
     this.#listeners.add(changed);
     return () => void this.#listeners.delete(changed);
   }
 
   report(node: string, version: number): void {
     this.known.set(node as NodeId, version);
-    for (const changed of this.#listeners) changed();
+    for (const changed of this.#listeners) changed('stopping');
   }
 
   get listeners(): number {
@@ -64,7 +63,7 @@ export interface Led {
 
 /** Starts the leader loop on a new store. `beforeWrite` runs after each plan, before it is written. */
 export async function lead(
-  opts: Partial<LeaderLoopOpts> = {},
+  opts: Partial<ReconcileOpts> & Partial<Pick<LeaderLoopModules, 'metrics'>> = {},
   changes: readonly Change[] = [web(2)],
   beforeWrite: (opened: TestStore, leading: AbortController) => Promise<unknown> = async () => undefined,
 ): Promise<Led> {
@@ -74,6 +73,7 @@ export async function lead(
     { kind: 'putNode', node: nodeRow('a') },
     ...changes,
   ]);
+  const { metrics = nullMetrics } = opts;
   const network = new FakeVersions();
   const { store, clock } = opened;
   const leading = new AbortController();
@@ -87,8 +87,8 @@ export async function lead(
       return store.update(transaction);
     },
   };
-  const modules = { store: raced, network, clock, random: seededRandom(1), log: nullLog };
-  const ended = new LeaderLoop({ ...LEADER_LOOP_OPTS, ...opts }, modules).run(leading.signal);
+  const modules = { store: raced, inputs: [network], clock, random: seededRandom(1), log: nullLog, metrics };
+  const ended = new LeaderLoop({ ...RECONCILE_OPTS, ...opts }, modules).run(leading.signal);
   await quiet();
   return {
     opened,

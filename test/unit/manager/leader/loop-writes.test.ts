@@ -48,6 +48,7 @@ test('leader loop: a write is lost with the leadership, plans the same changes a
   t.is(tasks(led).length, 0);
   led.opened.log.lead();
   await led.opened.clock.advance(5_000);
+  await quiet();
   led.opened.log.lead();
   await led.opened.clock.advance(20_000);
   t.is(tasks(led).length, 4);

@@ -1,13 +1,14 @@
 import test from 'ava';
 import { PREDEFINED_LABEL } from '#manager/leader/bootstrap.ts';
-import { LEADER_LOOP_OPTS, LeaderLoop } from '#manager/leader/loop.ts';
+import { LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { nullMetrics } from '#proto/base/metrics.ts';
 import { seededRandom } from '#proto/base/random.ts';
-import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import type { NodeId, SecretOrConfigId, TaskId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
-import { FakeVersions, lead, quiet, service, tasks, WEB, web } from './leading.ts';
+import { lead, quiet, service, tasks, WEB, web } from './leading.ts';
 import { clusterRow, nodeRow } from './rows.ts';
 
 /** A controller that counts its runs and returns the plan of `plan`. */
@@ -15,7 +16,6 @@ function counting(plan: Controller['plan'] = () => ({ changes: [] })): Controlle
   return {
     runs: 0,
     name: 'counting',
-    watches: ['service'],
     plan(view, context) {
       this.runs++;
       return plan(view, context);
@@ -59,29 +59,30 @@ test('leader loop: several entries are applied at once, reconciles them in one p
   await led.stop();
 });
 
-test('leader loop: a table changed that no controller watches, runs no controller', async (t) => {
+test('leader loop: a secret or config changed, runs no controller', async (t) => {
   const controller = counting();
   const led = await lead({ controllers: [controller] });
   const before = controller.runs;
-  await led.opened.store.update({ changes: [{ kind: 'putNode', node: nodeRow('b') }] });
+  const config = { id: 'config' as SecretOrConfigId, spec: { name: 'config', data: new Uint8Array(1) } };
+  await led.opened.store.update({ changes: [{ kind: 'putConfig', config }] });
   await quiet();
   t.is(controller.runs, before);
   await led.stop();
 });
 
 test('leader loop: a service changed, the scope is that service; a network changed, the scope is everything', async (t) => {
-  const scopes: ('all' | readonly string[])[] = [];
+  const scopes: string[][] = [];
   const controller = counting((_view, { scope }) => {
-    scopes.push(scope === 'all' ? scope : [...scope.services]);
+    scopes.push([...scope.services, ...scope.nodes]);
     return { changes: [] };
   });
-  const led = await lead({ controllers: [{ ...controller, watches: ['service', 'network'] }] });
+  const led = await lead({ controllers: [controller] });
   await led.opened.store.update({ changes: [web(3)] });
   await quiet();
   const [network] = led.opened.store.view().networks.all();
   await led.opened.store.update({ changes: [{ kind: 'delete', table: 'network', id: network?.id ?? '' }] });
   await quiet();
-  t.deepEqual(scopes, ['all', [WEB], 'all']);
+  t.deepEqual(scopes, [[WEB, 'a'], [WEB], [WEB, 'a']]);
   await led.stop();
 });
 
@@ -97,9 +98,9 @@ test('leader loop: a controller asks for a requeue time, runs the controllers th
   await led.stop();
 });
 
-test('leader loop: a pass over one service follows, keeps the requeue time of the pass over everything', async (t) => {
+test('leader loop: a pass over one service follows, keeps the requeue time of a node', async (t) => {
   const controller = counting((_view, { nowMs, scope }) => {
-    return { changes: [], ...(scope === 'all' ? { requeueAtMs: nowMs + 5_000 } : {}) };
+    return { changes: [], ...(scope.nodes.size > 0 ? { requeueAtMs: nowMs + 5_000 } : {}) };
   });
   const led = await lead({ controllers: [controller] });
   await led.opened.store.update({ changes: [web(3)] });
@@ -112,20 +113,32 @@ test('leader loop: a pass over one service follows, keeps the requeue time of th
 
 test('leader loop: nothing changes, reconciles everything once per resync interval', async (t) => {
   const controller = counting();
-  const led = await lead({ controllers: [controller], resyncEveryMs: 60_000 });
+  const led = await lead({ controllers: [controller] });
   const before = controller.runs;
   await led.opened.clock.advance(180_000);
   t.is(controller.runs, before + 3);
   await led.stop();
 });
 
-test('leader loop: a node has applied a newer data plane, runs the controllers', async (t) => {
+test('leader loop: a node has applied a newer data plane and no task waits for it, runs no controller', async (t) => {
   const controller = counting();
   const led = await lead({ controllers: [controller] });
   const before = controller.runs;
   led.network.report('a', 7);
   await quiet();
-  t.is(controller.runs, before + 1);
+  t.is(controller.runs, before);
+  await led.stop();
+});
+
+test('leader loop: records the duration of each pass', async (t) => {
+  const controller = counting();
+  const observed: string[] = [];
+  const histogram = (name: string) => ({ observe: () => void observed.push(name) });
+  const led = await lead({ controllers: [controller], metrics: { ...nullMetrics, histogram } });
+  await led.opened.store.update({ changes: [web(3)] });
+  await quiet();
+  t.is(controller.runs, 2);
+  t.deepEqual(observed, ['shoal_reconcile_pass_seconds', 'shoal_reconcile_pass_seconds']);
   await led.stop();
 });
 
@@ -135,7 +148,7 @@ test('leader loop: a controller throws, the others go on and it is run again lat
     if (broken) throw new Error('controller failure');
     return { changes: [] };
   });
-  const led = await lead({ controllers: [controller, ...LEADER_LOOP_OPTS.controllers] });
+  const led = await lead({ controllers: [controller, ...RECONCILE_OPTS.controllers] });
   t.is(tasks(led).length, 2);
   const before = controller.runs;
   broken = false;
@@ -147,10 +160,11 @@ test('leader loop: a controller throws, the others go on and it is run again lat
   await led.stop();
 });
 
-test('leader loop: a controller plans changes without end, stops after roundsMax and retries with backoff', async (t) => {
-  let image = 0;
-  const endless = counting(() => ({ changes: [web(1, `web:${++image}`)] }));
-  const led = await lead({ controllers: [endless], roundsMax: 5 });
+test('leader loop: a controller plans changes without end, ends the pass and retries with backoff', async (t) => {
+  const endless = counting(() => ({
+    changes: [{ kind: 'createTask', serviceId: WEB, slot: 1, desired: TaskState.Running }],
+  }));
+  const led = await lead({ controllers: [endless] });
   const runs = endless.runs;
   await quiet();
   t.is(endless.runs, runs);
@@ -176,7 +190,7 @@ test('leader loop: the manager stops leading, ends without another write and rem
 
 test('leader loop: the manager stops leading during a long plan, does not write the rest', async (t) => {
   let writes = 0;
-  const led = await lead({}, [web(1_500)], async (_opened, leading) => {
+  const led = await lead({ changesMax: 1_500 }, [web(1_500)], async (_opened, leading) => {
     writes++;
     leading.abort(new Error('the manager stops leading'));
   });
@@ -192,9 +206,9 @@ test('leader loop: the read barrier fails, retries it before the first pass', as
   ]);
   opened.log.loseLeadership();
   const { store, clock } = opened;
-  const modules = { store, network: new FakeVersions(), clock, random: seededRandom(1), log: nullLog };
+  const modules = { store, inputs: [], clock, random: seededRandom(1), log: nullLog, metrics: nullMetrics };
   const leading = new AbortController();
-  const ended = new LeaderLoop(LEADER_LOOP_OPTS, modules).run(leading.signal);
+  const ended = new LeaderLoop(RECONCILE_OPTS, modules).run(leading.signal);
   await clock.advance(1_000);
   t.is(store.view().tasks.size, 0);
   opened.log.lead();
@@ -204,12 +218,12 @@ test('leader loop: the read barrier fails, retries it before the first pass', as
   await ended;
 });
 
-test('leader loop: a plan is too long for one entry, commits it in several', async (t) => {
+test('leader loop: a service needs more than changesMax tasks, each entry creates and assigns that many', async (t) => {
   const led = await lead({}, [web(1_500)]);
   for (let turns = 0; turns < 20; turns++) await quiet();
   t.is(tasks(led).length, 1_500);
   t.true(tasks(led).every(({ status }) => status.state === TaskState.Assigned));
-  t.is(new Set(tasks(led).map(({ version }) => version)).size, 6, 'each entry has 250 tasks');
+  t.is(new Set(tasks(led).map(({ version }) => version)).size, 3);
   await led.stop();
 });
 
@@ -223,63 +237,52 @@ test('leader loop: a stored service has more replicas than allowed, creates no t
   await led.stop();
 });
 
-test('leader loop: more than tasksMax tasks of a service must be read, lets the event loop run between controllers', async (t) => {
-  let turns = 0;
-  let turnsOfPlan = 0;
-  const first = counting(() => {
-    turnsOfPlan = turns;
+test('leader loop: several passes are due, lets the event loop run between them', async (t) => {
+  let hasRun = true;
+  const controller = counting(() => {
+    t.true(hasRun);
+    hasRun = false;
+    setImmediate(() => {
+      hasRun = true;
+    });
     return { changes: [] };
   });
-  const longest: number[] = [];
-  const last = counting(() => {
-    longest.push(turns - turnsOfPlan);
-    return { changes: [] };
-  });
-  const controllers = [first, ...LEADER_LOOP_OPTS.controllers, last];
-  const led = await lead({ controllers, tasksMax: 50 }, [web(60)]);
-  const count = (): void => {
-    turns++;
-    if (turns < 1_000) setImmediate(count);
-  };
-  count();
-  await led.opened.store.update({ changes: [web(59)] });
-  for (let waits = 0; waits < 30; waits++) await quiet();
-  t.is(tasks(led).filter(({ desired }) => desired === TaskState.Running).length, 59);
-  t.true(Math.max(...longest) >= LEADER_LOOP_OPTS.controllers.length, `${longest}`);
+  const led = await lead({ controllers: [controller], tasksMax: 1 }, [web(2), service('db', 2)]);
+  t.is(controller.runs, 3);
   await led.stop();
 });
 
-test('leader loop: the cluster is too large for one pass, reconciles it in parts with the same result', async (t) => {
+test('leader loop: the cluster is too large for one pass, reconciles it in several with the same result', async (t) => {
   const names = Array.from({ length: 12 }, (_, number) => `s${number}`);
   const sizes: number[] = [];
   const counter = counting((_view, { scope }) => {
-    sizes.push(scope === 'all' ? -1 : scope.services.size);
+    sizes.push(scope.services.size);
     return { changes: [] };
   });
-  const controllers = [...LEADER_LOOP_OPTS.controllers, counter];
+  const controllers = [...RECONCILE_OPTS.controllers, counter];
   const made = names.map((name) => service(name, 3));
-  const led = await lead({ controllers, tasksMax: 7, nodesMax: 1, changesMax: 5 }, made);
+  const led = await lead({ controllers, tasksMax: 7, changesMax: 5 }, made);
   for (let turns = 0; turns < 20; turns++) await quiet();
   const { tasks: all } = led.opened.store.view();
   t.is(all.size, 36);
   t.is(all.countByState().get(TaskState.Assigned), 36);
   t.true(
-    sizes.every((size) => size >= 0 && size <= 7),
+    sizes.every((size) => size <= 2),
     `${sizes}`,
   );
-  await led.opened.clock.advance(LEADER_LOOP_OPTS.resyncEveryMs);
+  await led.opened.clock.advance(60_000);
   await led.opened.store.update({ changes: [service('s3', 1), { kind: 'delete', table: 'node', id: 'a' }] });
   for (let turns = 0; turns < 20; turns++) await quiet();
   t.is(all.size, 36);
   const now = led.opened.store.view().tasks;
-  t.is(now.unsettled(TaskState.Assigned).length, 0);
+  t.is(now.countByState().get(TaskState.Assigned), undefined);
   t.is(now.byNode('a' as NodeId).filter(({ status }) => status.state !== TaskState.Orphaned).length, 0);
   await led.stop();
 });
 
 test('leader loop: only status details of a running task change, runs no controller', async (t) => {
-  const controller = Object.assign(counting(), { watches: ['task'] });
-  const led = await lead({ controllers: [controller as Controller] }, [
+  const controller = counting();
+  const led = await lead({ controllers: [controller] }, [
     web(1),
     { kind: 'createTask', serviceId: WEB, slot: 1, desired: TaskState.Running },
   ]);

@@ -11,19 +11,16 @@ const WEB = 'web' as ServiceId;
 const SPEC = { name: 'web', task: { container: { image: 'web:1' } }, mode: { kind: 'global' } } as const;
 const CONTEXT: ReconcileContext = {
   nowMs: 0,
-  scope: 'all',
-  morePartsFollow: false,
-  appliedVersions: new Map(),
-  silentMachines: new Set(),
+  scope: { services: new Set([WEB, 'db' as ServiceId]), nodes: new Set() },
   usage: new UsageCounters(() => undefined),
 };
-const LIMITS = { roundsMax: 5, changesMax: 1_000, tasksMax: 1_000 };
+const LIMITS = { changesMax: 1_000, tasksMax: 1_000 };
 const failTest = (name: string, error: unknown): void => {
   throw new Error(`${name} failed`, { cause: error });
 };
 
 function controller(plan: Controller['plan']): Controller {
-  return { name: 'one', watches: [], plan };
+  return { name: 'one', plan };
 }
 
 const createTask: Change = { kind: 'createTask', serviceId: WEB, slot: 1, desired: TaskState.Running };
@@ -42,39 +39,40 @@ test('reconcile: a controller plans a change, the later ones see it and all run 
   t.deepEqual(result, {
     changes: [createTask],
     requeueAtMs: Number.POSITIVE_INFINITY,
-    converged: true,
-    truncated: false,
+    outcome: 'done',
   });
   t.is(store.view().tasks.size, 0);
 });
 
 test('reconcile: a round changed a service, the next round covers only that service', async (t) => {
   const { store } = await openTestStoreWith([{ kind: 'putService', service: { id: WEB, spec: SPEC } }]);
-  const seen: ('all' | readonly string[])[] = [];
+  const seen: string[][] = [];
   const maker = controller((view, { scope }) => {
-    seen.push(scope === 'all' ? scope : [...scope.services]);
+    seen.push([...scope.services]);
     if (view.tasks.size === 0) return { changes: [createTask] };
     const [task] = view.tasks.byService(WEB);
     if (task === undefined || task.desired === TaskState.Remove) return { changes: [] };
     return { changes: [{ kind: 'setDesired', taskId: task.id, desired: TaskState.Remove }] };
   });
   reconcile({ controllers: [maker], ...LIMITS }, store.draft(), CONTEXT, failTest);
-  t.deepEqual(seen, ['all', [WEB], [WEB]]);
+  t.deepEqual(seen, [[WEB, 'db'], [WEB], [WEB]]);
 });
 
-test('reconcile: the plan reaches changesMax, ends there and is reported as truncated', async (t) => {
+test('reconcile: a controller reaches changesMax, the later ones still run and the pass is truncated', async (t) => {
   const { store } = await openTestStoreWith([{ kind: 'putService', service: { id: WEB, spec: SPEC } }]);
   const maker = controller((view) => {
     const missing = 10 - view.tasks.size;
     return { changes: Array.from({ length: missing }, (_, slot) => ({ ...createTask, slot }) as Change) };
   });
-  const later = controller(() => t.fail('runs after the plan was truncated') as never);
+  const later = controller(({ tasks }) => ({
+    changes: [...tasks.all()].map(({ id }): Change => ({ kind: 'allocateTask', taskId: id, networks: [] })),
+  }));
   const opts = { controllers: [maker, later], ...LIMITS, changesMax: 4 };
   const draft = store.draft();
   const result = reconcile(opts, draft, CONTEXT, failTest);
-  t.is(result.changes.length, 4);
+  t.is(result.changes.length, 8);
   t.is(draft.tasks.size, 4);
-  t.true(result.truncated && result.converged);
+  t.is(result.outcome, 'truncated');
 });
 
 test('reconcile: the changed services have more than tasksMax tasks, ends after that round', async (t) => {
@@ -89,7 +87,7 @@ test('reconcile: the changed services have more than tasksMax tasks, ends after 
   const result = reconcile(opts, store.draft(), CONTEXT, failTest);
   t.is(rounds, 1);
   t.is(result.changes.length, 3);
-  t.true(result.converged && !result.truncated);
+  t.is(result.outcome, 'done');
 });
 
 test('reconcile: one controller fails, the others run and the earliest requeue time is returned', async (t) => {

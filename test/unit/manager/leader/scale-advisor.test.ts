@@ -58,7 +58,7 @@ class ScaledService {
       return { taskId, nanoCpus: Math.min(1, share) * 1e9, memoryBytes: 0 };
     };
     const advisor = new ScaleAdvisor({ store: { view: () => sim.view }, loads: { of }, clock });
-    advisor.subscribe((services) => sim.advise(advisor.advice, services));
+    advisor.subscribe((services) => sim.advise(advisor.observations().scaleAdvice, services));
     return advisor;
   }
 }

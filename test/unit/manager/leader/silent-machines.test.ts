@@ -43,10 +43,10 @@ test('silent machine: found when its node goes down, forgotten when the node ret
   const { machines, asked, becomes, changes } = await watch(t, () => false);
   t.deepEqual(asked, []);
   await becomes('down');
-  t.deepEqual([...machines.nodes], [NODE]);
+  t.deepEqual([...machines.observations().silentMachines], [NODE]);
   t.deepEqual([asked.length, changes()], [1, 1]);
   await becomes('ready');
-  t.is(machines.nodes.size, 0);
+  t.is(machines.observations().silentMachines.size, 0);
 });
 
 test('machine that answers: asked again, because it may be shutting down', async (t) => {
@@ -54,10 +54,10 @@ test('machine that answers: asked again, because it may be shutting down', async
   const { machines, becomes, clock } = await watch(t, () => answers);
   await becomes('down');
   await clock.advance(10_000);
-  t.is(machines.nodes.size, 0);
+  t.is(machines.observations().silentMachines.size, 0);
   answers = false;
   await clock.advance(10_000);
-  t.deepEqual([...machines.nodes], [NODE]);
+  t.deepEqual([...machines.observations().silentMachines], [NODE]);
 });
 
 test('machine that answers: not asked once ending tasks no longer wait for it', async (t) => {

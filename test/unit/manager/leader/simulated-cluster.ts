@@ -1,26 +1,23 @@
-import { deepStrictEqual } from 'node:assert';
 import { failedStatus, statusInState } from '#agent/task/status.ts';
 import { nextStep } from '#agent/task/step.ts';
-import { ChangeTracker } from '#manager/leader/change-tracker.ts';
-import { CONTROLLERS } from '#manager/leader/controllers.ts';
-import { LEADER_LOOP_OPTS } from '#manager/leader/loop.ts';
+import { RECONCILE_OPTS } from '#manager/leader/loop.ts';
+import { PendingWork, wholeCluster } from '#manager/leader/pending-work.ts';
 import { type ReconcileResult, reconcile } from '#manager/leader/reconcile.ts';
-import { RequeueTimers } from '#manager/leader/requeue-timers.ts';
 import { UsageCounters } from '#manager/leader/usage-counters.ts';
 import type { ReconcileContext, Scope, TaskLoads } from '#manager/orchestrator/controller.ts';
 import { applyTransaction } from '#manager/store/apply/transaction.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { Tables } from '#manager/store/tables.ts';
 import { TablesDraft, TablesView } from '#manager/store/tables-view.ts';
-import type { StoreView } from '#manager/store/view.ts';
+import type { Draft, StoreView } from '#manager/store/view.ts';
 import { assert } from '#proto/base/assert.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node, Service, Task, TaskStatus } from '#proto/types/objects.ts';
 import type { NodeSpec, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
-import { surveyOfAll } from '#proto/types/task-survey.ts';
-import { checkUsageCounters } from './check-usage-counters.ts';
+import { checkSkippedSlots } from '#test/support/sim/checks/skipped-slots.ts';
+import { checkUsageCounters } from '#test/support/sim/checks/usage-counters.ts';
 import { clusterRow, networkRow, nodeRow } from './rows.ts';
 
 /** The outcome of one step that an agent takes with a task. */
@@ -52,10 +49,9 @@ export class SimulatedCluster {
   /** What nodes measure; without it, nothing is known of loads, as in forecasts. */
   loads: TaskLoads | undefined;
   readonly #tables = new Tables();
-  readonly #changes = new ChangeTracker(new Set(CONTROLLERS.flatMap(({ watches }) => watches)));
+  readonly #work = new PendingWork(RECONCILE_OPTS.tasksMax);
   #version = 1;
   #scaleAdvice: ReconcileContext['scaleAdvice'];
-  readonly #timers = new RequeueTimers();
   readonly #usage = new UsageCounters((id, version) => this.view.revision(id, version));
 
   constructor() {
@@ -72,7 +68,7 @@ export class SimulatedCluster {
   }
 
   get requeueAtMs(): number {
-    return this.#timers.nextAtMs;
+    return this.#work.nextAtMs;
   }
 
   commit(changes: readonly Change[]): void {
@@ -80,7 +76,7 @@ export class SimulatedCluster {
     this.#version++;
     const outcome = applyTransaction(this.#tables, { atMs: this.nowMs, expects: [], changes }, this.#version);
     assert('events' in outcome, 'the store accepts the changes');
-    this.#changes.record({ version: this.#version, events: outcome.events });
+    this.#work.record({ version: this.#version, events: outcome.events });
     this.#usage.record({ version: this.#version, events: outcome.events });
     this.invariant(this.view);
   }
@@ -177,19 +173,18 @@ export class SimulatedCluster {
   reconcile(): Change[] {
     const all: Change[] = [];
     for (let passes = 0; passes < STEPS_MAX; passes++) {
-      const expired = this.#timers.takeExpired(this.nowMs);
-      if (expired === 'all') this.#changes.addAll();
-      else this.#changes.addServices(expired);
       // As after a report of a manager.
-      this.#changes.dataPlanesChanged();
-      const scope = this.#changes.take(this.view);
-      const { changes, requeueAtMs } = this.#pass(scope);
-      this.#setTimers(scope, requeueAtMs);
+      this.#work.add('stopping');
+      const draft = this.#draft();
+      const scope = this.#work.take(draft, this.nowMs);
+      const result = this.#pass(draft, scope);
+      this.#work.passEnded(draft, scope, result);
+      const { changes } = result;
       this.commit(changes);
       all.push(...changes);
-      if (changes.length > 0) continue;
+      if (changes.length > 0 || !this.#work.isEmpty) continue;
       // A pass over the whole cluster must not find anything that the smaller scopes missed.
-      const missed = this.#pass('all');
+      const missed = this.#pass(this.#draft(), wholeCluster(this.view));
       assert(missed.changes.length === 0, `a partial scope missed ${JSON.stringify(missed.changes)}`);
       assert(missed.requeueAtMs >= this.requeueAtMs, 'no partial scope missed a requeue time');
       checkUsageCounters(this.#usage, this.view);
@@ -199,40 +194,23 @@ export class SimulatedCluster {
     throw new Error(`controllers still plan changes after ${STEPS_MAX} passes`);
   }
 
-  #setTimers(scope: Scope, atMs: number): void {
-    if (scope === 'all') return this.#timers.setForAll(atMs);
-    this.#timers.setForServices(scope.services, atMs);
-    if (scope.nodes.size > 0) this.#timers.addForAll(atMs);
+  #draft(): Draft {
+    return new TablesDraft(this.#tables.copy(), this.#version, this.nowMs);
   }
 
-  /** A plan must equal the one that reads every task and keeps nothing of earlier placements. */
-  #checkShortcuts(result: ReconcileResult, context: ReconcileContext): void {
-    const draft = new TablesDraft(this.#tables.copy(), this.#version, this.nowMs);
-    draft.tasks.survey = (id) => surveyOfAll(draft.tasks.lazyByService(id));
-    const { version, nodes, addresses } = this.#usage;
-    const usage = {
-      version,
-      addresses,
-      nodes: { of: nodes.of.bind(nodes), antiAffinities: [...nodes.antiAffinities] },
-    };
-    deepStrictEqual(result, reconcile(LEADER_LOOP_OPTS, draft, { ...context, usage }, fail));
-  }
-
-  #pass(scope: Scope): ReconcileResult {
-    const draft = new TablesDraft(this.#tables.copy(), this.#version, this.nowMs);
+  #pass(draft: Draft, scope: Scope): ReconcileResult {
     const context: ReconcileContext = {
       nowMs: this.nowMs,
       scope,
-      morePartsFollow: false,
       appliedVersions: this.#appliedVersions(),
       silentMachines: this.silentMachines,
       usage: this.#usage,
       ...(this.#scaleAdvice && { scaleAdvice: this.#scaleAdvice }),
       ...(this.loads && { loads: this.loads }),
     };
-    const result = reconcile(LEADER_LOOP_OPTS, draft, context, fail);
-    this.#checkShortcuts(result, context);
-    assert(result.converged, 'the controllers converge');
+    checkSkippedSlots(() => this.#draft(), context);
+    const result = reconcile(RECONCILE_OPTS, draft, context, fail);
+    assert(result.outcome !== 'endless', 'the controllers converge');
     const rolledBack = new Set<ServiceId>();
     for (const change of result.changes) {
       if (change.kind === 'rollBackService') rolledBack.add(change.serviceId);
@@ -245,7 +223,7 @@ export class SimulatedCluster {
   /** Gives the controllers new advice on these services. */
   advise(advice: ReconcileContext['scaleAdvice'], services: ReadonlySet<ServiceId>): void {
     this.#scaleAdvice = advice;
-    this.#changes.addServices(services);
+    this.#work.add(services);
   }
 
   /** Every agent takes one step with each of its tasks. Returns false if no task changed. */

@@ -6,7 +6,7 @@ import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
-import { checkUsageCounters } from './check-usage-counters.ts';
+import { checkUsageCounters } from '#test/support/sim/checks/usage-counters.ts';
 import { clusterRow, nodeRow } from './rows.ts';
 
 const SERVICES = ['a', 'b', 'c'].map((name) => `service-${name}` as ServiceId);

@@ -1,96 +1,60 @@
 import test from 'ava';
+import { wholeCluster } from '#manager/leader/pending-work.ts';
 import { WorkQueue } from '#manager/leader/work-queue.ts';
-import type { PartialScope } from '#manager/orchestrator/controller.ts';
 import type { StoreView } from '#manager/store/view.ts';
-import { assert } from '#proto/base/assert.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
 
-const OPTS = { tasksMax: 10, nodesMax: 2 };
+const TASKS_MAX = 10;
 
-/** A view with these numbers of tasks per service, and these nodes. Tasks of `removed` services are still stored. */
-function viewOf(
-  tasksOf: Readonly<Record<string, number>>,
-  nodes: readonly string[],
-  removed: readonly string[] = [],
-) {
-  const total = Object.values(tasksOf).reduce((sum, tasks) => sum + tasks, 0);
-  const ids = Object.keys(tasksOf).filter((id) => !removed.includes(id));
-  return {
-    services: { size: ids.length, get: () => undefined, all: () => ids.map((id) => ({ id })) },
-    nodes: { size: nodes.length, all: () => nodes.map((id) => ({ id })) },
-    tasks: {
-      size: total,
-      serviceTaskCount: (id: ServiceId) => tasksOf[id] ?? 0,
-      revisions: () => Object.keys(tasksOf).map((serviceId) => ({ serviceId, specVersion: 1, tasks: 1 })),
-      nodeIds: () => new Set(nodes),
-    },
-  } as unknown as StoreView;
-}
-
-function scopeOf(services: readonly string[], nodes: readonly string[] = []): PartialScope {
-  return { services: new Set(services as ServiceId[]), nodes: new Set(nodes as NodeId[]) };
-}
-
-function nextPart(queue: WorkQueue, view: StoreView, onDivide = (): void => undefined): string[][] {
-  const scope = queue.next(view, onDivide);
-  assert(scope !== 'all', 'the scope is a part');
-  return [[...scope.services], [...scope.nodes]];
-}
-
-function allParts(queue: WorkQueue, view: StoreView): string[][][] {
-  const parts: string[][][] = [];
-  while (!queue.isEmpty) parts.push(nextPart(queue, view));
-  return parts;
-}
-
-test('work queue: the whole cluster fits one pass, returns it as one scope', (t) => {
-  const queue = new WorkQueue(OPTS);
-  queue.add('all');
-  queue.add(scopeOf(['a']));
-  t.is(
-    queue.next(viewOf({ a: 4, b: 4 }, ['n1']), () => t.fail('is divided')),
-    'all',
+function withServices(sim: SimulatedCluster, ...replicas: number[]): ServiceId[] {
+  return replicas.map((count, at) =>
+    sim.service(`s${at}`, { mode: { kind: 'replicated', replicas: count } }),
   );
-  t.true(queue.isEmpty);
+}
+
+function takeScope(queue: WorkQueue, view: StoreView): string[] {
+  const { nodes, services } = queue.take(view, TASKS_MAX);
+  return [...nodes, ...services].map((id) => id.replace('service-', ''));
+}
+
+function takeAll(queue: WorkQueue, view: StoreView): string[][] {
+  const scopes: string[][] = [];
+  while (!queue.isEmpty) scopes.push(takeScope(queue, view));
+  return scopes;
+}
+
+test('work queue: fills each scope up to tasksMax, nodes first, and gives a larger service its own', (t) => {
+  const sim = new SimulatedCluster();
+  const queue = new WorkQueue();
+  queue.add(withServices(sim, 4, 4, 20, 1), [sim.node('a'), sim.node('b')]);
+  t.deepEqual(takeAll(queue, sim.view), [['a', 'b', 's0', 's1'], ['s2'], ['s3']]);
 });
 
-test('work queue: the whole cluster is too large, divides it once into parts without repetition', (t) => {
-  const queue = new WorkQueue(OPTS);
-  queue.add('all');
-  let divisions = 0;
-  const view = viewOf({ a: 4, b: 4, c: 20, d: 1 }, ['n1', 'n2', 'n3']);
-  t.deepEqual(
-    nextPart(queue, view, () => void divisions++),
-    [
-      ['a', 'b'],
-      ['n1', 'n2'],
-    ],
-  );
-  t.is(divisions, 1);
-  t.deepEqual(allParts(queue, view), [
-    [['c'], ['n3']],
-    [['d'], []],
-  ]);
+test('work queue: a node is down, its tasks count against tasksMax', (t) => {
+  const sim = new SimulatedCluster();
+  const queue = new WorkQueue();
+  queue.add(withServices(sim, 6), [sim.node('a')]);
+  sim.settle();
+  sim.nodeState('a', 'down');
+  t.deepEqual(takeAll(queue, sim.view), [['a'], ['s0']]);
 });
 
-test('work queue: tasks of a removed service are still stored, the parts include that service', (t) => {
-  const queue = new WorkQueue(OPTS);
-  queue.add('all');
-  t.deepEqual(allParts(queue, viewOf({ a: 9, b: 9 }, [], ['b'])), [
-    [['a'], []],
-    [['b'], []],
-  ]);
+test('work queue: services are added while others wait, they come after those and none comes twice', (t) => {
+  const sim = new SimulatedCluster();
+  const queue = new WorkQueue();
+  const services = withServices(sim, 9, 9, 9);
+  queue.add(services.slice(1));
+  t.deepEqual(takeScope(queue, sim.view), ['s1']);
+  queue.add(services);
+  t.deepEqual(takeAll(queue, sim.view), [['s2'], ['s0'], ['s1']]);
 });
 
-test('work queue: services are added while others wait, come after them', (t) => {
-  const queue = new WorkQueue(OPTS);
-  const view = viewOf({ a: 9, b: 9, c: 9 }, []);
-  queue.add(scopeOf(['b', 'c']));
-  t.deepEqual(nextPart(queue, view), [['b'], []]);
-  queue.add(scopeOf(['a', 'b', 'c'], ['n9']));
-  t.deepEqual(allParts(queue, view), [
-    [['c'], ['n9']],
-    [['a'], []],
-    [['b'], []],
-  ]);
+test('whole cluster: includes a removed node that still has tasks', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a');
+  const services = new Set(withServices(sim, 1));
+  sim.settle();
+  sim.removeNode('a');
+  t.deepEqual(wholeCluster(sim.view), { services, nodes: new Set(['a' as NodeId]) });
 });

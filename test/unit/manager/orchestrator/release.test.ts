@@ -58,10 +58,8 @@ test('release: many tasks wait for a node, reads the version of each node once',
   const asked: NodeId[] = [];
   const context: ReconcileContext = {
     nowMs: 0,
-    scope: 'all',
-    morePartsFollow: false,
+    scope: { services: new Set([web]), nodes: new Set() },
     appliedVersions: { get: (id) => void asked.push(id) },
-    silentMachines: new Set(),
     usage: new UsageCounters(() => undefined),
   };
   t.deepEqual(releaseController.plan(sim.view as Draft, context).changes, []);

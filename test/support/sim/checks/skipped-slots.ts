@@ -1,0 +1,17 @@
+import { deepStrictEqual } from 'node:assert';
+import { CONTROLLERS } from '#manager/leader/controllers.ts';
+import type { ReconcileContext } from '#manager/orchestrator/controller.ts';
+import { servicesInScope, stateOf } from '#manager/orchestrator/in-scope.ts';
+import type { Draft } from '#manager/store/view.ts';
+
+/** Asserts that each controller plans the same when it skips slots as when it decodes and checks all of them. */
+export function checkSkippedSlots(newDraft: () => Draft, context: ReconcileContext): void {
+  const [usual, plain] = [newDraft(), newDraft()];
+  for (const service of servicesInScope(plain, context.scope)) {
+    const state = stateOf(plain, service);
+    const { slots } = state;
+    state.slotsWhere = () => [...slots];
+  }
+  for (const controller of CONTROLLERS)
+    deepStrictEqual(controller.plan(usual, context), controller.plan(plain, context));
+}
