@@ -1,4 +1,3 @@
-import { Edition } from '#proto/types/edition.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Node, Revision, Service } from '#proto/types/objects.ts';
 import { compareTexts, Tree } from './tree.ts';
@@ -140,7 +139,6 @@ export class NodeRows extends RowTable<Node> {
   /** The nodes that other nodes can reach. */
   readonly peers: TableView<NodeId, Node> = this.index(peers);
   readonly withoutMeshIndex: TableView<NodeId, Node> = this.index(withoutMeshIndex);
-  #edition: Edition<NodeId>;
   /**
    * The nodes found so far, shared by the copies until a node changes. Controllers look up the node of every task that they
    * read, and a map is faster than the tree.
@@ -149,13 +147,7 @@ export class NodeRows extends RowTable<Node> {
 
   constructor(from?: NodeRows) {
     super(from);
-    this.#edition = from ? from.#edition : new Edition();
     this.#found = from ? from.#found : new Map();
-  }
-
-  /** The same object in all views between which no node has changed. */
-  get edition(): Edition<NodeId> {
-    return this.#edition;
   }
 
   override get(id: NodeId): Node | undefined {
@@ -167,22 +159,17 @@ export class NodeRows extends RowTable<Node> {
   }
 
   override put(id: NodeId, node: Node): void {
-    this.#forget(id);
+    this.#found = new Map();
     super.put(id, node);
   }
 
   override remove(id: NodeId): void {
-    this.#forget(id);
+    this.#found = new Map();
     super.remove(id);
   }
 
   protected override indexKeys(): readonly IndexKey<Node>[] {
     return [managers, peers, withoutMeshIndex];
-  }
-
-  #forget(id: NodeId): void {
-    this.#found = new Map();
-    this.#edition = this.#edition.after(id);
   }
 }
 

@@ -2,18 +2,15 @@ import type { NodeId, ServiceId } from './ids.ts';
 import type { Task } from './objects.ts';
 import type { DesiredState, TaskState } from './states.ts';
 
-/** The fields of a task that are available without decoding it. */
-export interface TaskSummary {
+/** A stored task with the fields that are available without decoding it. */
+export interface LazyTask {
   readonly serviceId: ServiceId;
   readonly specVersion: number;
   readonly slot: number;
   readonly nodeId: NodeId | undefined;
   readonly state: TaskState;
   readonly desired: DesiredState;
-}
-
-/** A task that is decoded when `task` is read. */
-export interface LazyTask extends TaskSummary {
+  /** The whole task, decoded at the first access. */
   readonly task: Task;
 }
 

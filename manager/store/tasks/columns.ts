@@ -22,10 +22,6 @@ const SPEC_VERSION = 10;
 const SLOT = 12;
 const ROW_WORDS = 14;
 
-/** The states up to Running are multiples of this, at most 8 times as much. With up to 4 million services, both fit into the key of an index. */
-const STATE_STEP = 64;
-const SERVICES = 2 ** 22;
-
 /** A scratch row: a search writes its values into this row and compares it with the others. */
 export const PROBE_ROW = 0;
 
@@ -153,11 +149,6 @@ export class Columns {
   readonly bySlot: RowOrder = { key: (row) => this.service(row), compare: this.compareBySlot };
   /** By node, then row number, which needs no access to other rows. */
   readonly byNode: RowOrder = { key: (row) => this.node(row), compare: compareNumbers };
-  /** By observed state, then service, then row number. */
-  readonly byState: RowOrder = {
-    key: (row) => (this.state(row) / STATE_STEP) * SERVICES + this.service(row),
-    compare: compareNumbers,
-  };
 
   #page(row: number): Uint32Array {
     return this.#words[row >> PAGE_BITS] as Uint32Array;

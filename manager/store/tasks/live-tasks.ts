@@ -1,15 +1,13 @@
 import { assert } from '#proto/base/assert.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
-import type { TaskSummary } from '#proto/types/lazy-task.ts';
 import type { Task, TaskStatus } from '#proto/types/objects.ts';
-import { type DesiredState, TaskState } from '#proto/types/states.ts';
+import type { DesiredState, TaskState } from '#proto/types/states.ts';
 import { BeforeImages } from './before-images.ts';
 import { Columns, PROBE_ROW } from './columns.ts';
 import type { RowSource } from './packed-tasks.ts';
 import { Slab } from './slab.ts';
 import { SortedIndex } from './sorted-index.ts';
-import { LiveSteadySlots, steadyRole } from './steady-slots.ts';
 import { RefCountedStringTable, StringTable } from './string-table.ts';
 import { decodeTask, encodeBody } from './task-body.ts';
 
@@ -23,23 +21,6 @@ const BEFORE_IMAGES_MAX = 1_000;
 /** Sorts before every id. */
 const FIRST_ID = '0'.repeat(25);
 
-const UNSETTLED_STATES = Object.values(TaskState).filter((state) => state <= TaskState.Running);
-
-type MutableSummary = { -readonly [Key in keyof TaskSummary]: TaskSummary[Key] };
-
-const EMPTY_SUMMARY: Omit<TaskSummary, 'serviceId'> = {
-  specVersion: 0,
-  slot: 0,
-  nodeId: undefined,
-  state: TaskState.New,
-  desired: TaskState.Running,
-};
-
-/** See TaskTable.unsettled(). */
-export function isUnsettled(state: number, desired: number): boolean {
-  return state < TaskState.Running || (state === TaskState.Running && desired >= TaskState.Shutdown);
-}
-
 /** The task table that log entries change in place: columns, encoded bodies and indexes. */
 export class LiveTasks implements RowSource {
   readonly columns = new Columns();
@@ -51,18 +32,14 @@ export class LiveTasks implements RowSource {
   readonly sortedBySlot = new SortedIndex(this.columns.bySlot);
   /** Rows with a node. */
   readonly sortedByNode = new SortedIndex(this.columns.byNode);
-  /** Rows for which isUnsettled() is true. */
-  readonly unsettledByState = new SortedIndex(this.columns.byState);
   /** Number of tasks by revision key. */
   readonly #revisionCounts = new Map<string, number>();
   readonly #stateCounts = new Map<TaskState, number>();
-  /** By the number of the service; undefined until they are asked for. */
-  readonly #steadySlots: (LiveSteadySlots | undefined)[] = [];
   readonly #cachedTasks: (Task | undefined)[] = [];
   readonly #cachedRows = new Uint32Array(SMALL_TABLE_CACHE_ROWS);
   #beforeImages = new BeforeImages(this.strings);
   #size = 0;
-  #edition = 0;
+  #changeCount = 0;
   /** The latest result of #find(). */
   #lastId = '';
   #lastRow = 0;
@@ -71,9 +48,9 @@ export class LiveTasks implements RowSource {
     return this.#size;
   }
 
-  /** Grows with every change of a task. */
-  get edition(): number {
-    return this.#edition;
+  /** The number of times that a task was put or removed. */
+  get changeCount(): number {
+    return this.#changeCount;
   }
 
   /** Returns the segment that records all before-images from now on. */
@@ -87,27 +64,14 @@ export class LiveTasks implements RowSource {
     return row === 0 ? undefined : this.taskOf(row);
   }
 
-  byService(serviceId: ServiceId): Task[] {
-    return this.rowsOf(serviceId).map((row) => this.taskOf(row));
-  }
-
-  steadySlotsOf(serviceId: ServiceId): LiveSteadySlots {
-    const service = this.services.idOf(serviceId);
-    const slots = this.#steadySlots[service] ?? new LiveSteadySlots(this, serviceId);
-    if (service !== 0) this.#steadySlots[service] = slots;
-    return slots;
-  }
-
-  /** Returns the rows of a service's tasks, or those of one slot, ordered by slot, then id. */
-  rowsOf(serviceId: ServiceId, slot?: number): number[] {
+  /** Returns the rows of a service's tasks, ordered by slot, then id. */
+  rowsOf(serviceId: ServiceId): number[] {
     const service = this.services.idOf(serviceId);
     if (service === 0) return [];
     this.#setProbeId(FIRST_ID);
     this.columns.setService(PROBE_ROW, service);
-    this.columns.setSlot(PROBE_ROW, slot ?? 0);
-    const fits = (row: number): boolean =>
-      this.columns.service(row) === service && (slot === undefined || this.columns.slot(row) === slot);
-    return this.sortedBySlot.from(PROBE_ROW, fits);
+    this.columns.setSlot(PROBE_ROW, 0);
+    return this.sortedBySlot.from(PROBE_ROW, (row) => this.columns.service(row) === service);
   }
 
   /** Returns the row of a task, 0 if there is none. */
@@ -117,35 +81,13 @@ export class LiveTasks implements RowSource {
 
   /** Returns the tasks of a node in order of id. */
   byNode(nodeId: NodeId): Task[] {
-    return this.#inOrderOfId(this.#rowsOn(nodeId));
+    return this.#rowsOn(nodeId)
+      .sort(this.columns.compareIds)
+      .map((row) => this.taskOf(row));
   }
 
   servicesOn(nodeId: NodeId): Set<ServiceId> {
     return new Set(this.#rowsOn(nodeId).map((row) => this.#serviceOf(row)));
-  }
-
-  /** Returns the unsettled tasks in order of id, of one observed state and some services if these are given. */
-  allUnsettled(state?: TaskState, services?: ReadonlySet<ServiceId>): Task[] {
-    const states = state === undefined ? UNSETTLED_STATES : [state];
-    const rows = states.flatMap((each) => {
-      const ids = services ?? this.unsettledServices(each);
-      return [...ids].flatMap((id) => this.#unsettledRows(each, this.services.idOf(id)));
-    });
-    return this.#inOrderOfId(rows);
-  }
-
-  /** Returns the services that have unsettled tasks in an observed state, without reading each task. */
-  unsettledServices(state: TaskState): Set<ServiceId> {
-    const { columns } = this;
-    const found = new Set<ServiceId>();
-    columns.setState(PROBE_ROW, state);
-    columns.setService(PROBE_ROW, 0);
-    for (;;) {
-      const [row] = this.unsettledByState.from(PROBE_ROW, (each) => columns.state(each) === state, 1);
-      if (row === undefined) return found;
-      found.add(this.#serviceOf(row));
-      columns.setService(PROBE_ROW, columns.service(row) + 1);
-    }
   }
 
   #rowsOn(nodeId: NodeId): number[] {
@@ -154,41 +96,8 @@ export class LiveTasks implements RowSource {
     return this.sortedByNode.from(PROBE_ROW, (row) => this.columns.node(row) === node);
   }
 
-  #unsettledRows(state: TaskState, service: number): number[] {
-    const { columns } = this;
-    columns.setState(PROBE_ROW, state);
-    columns.setService(PROBE_ROW, service);
-    const fits = (row: number): boolean => columns.state(row) === state && columns.service(row) === service;
-    return this.unsettledByState.from(PROBE_ROW, fits);
-  }
-
-  #inOrderOfId(rows: number[]): Task[] {
-    return rows.sort(this.columns.compareIds).map((row) => this.taskOf(row));
-  }
-
   #serviceOf(row: number): ServiceId {
     return this.services.textOf(this.columns.service(row)) as ServiceId;
-  }
-
-  /** See TaskTable.forEachSummary(). Reads only the columns. */
-  forEachSummary(serviceId: ServiceId, see: (task: TaskSummary) => void): void {
-    const { columns } = this;
-    const service = this.services.idOf(serviceId);
-    if (service === 0) return;
-    this.#setProbeId(FIRST_ID);
-    columns.setService(PROBE_ROW, service);
-    columns.setSlot(PROBE_ROW, 0);
-    const summary: MutableSummary = { ...EMPTY_SUMMARY, serviceId };
-    this.sortedBySlot.forEachFrom(PROBE_ROW, (row) => {
-      if (columns.service(row) !== service) return false;
-      summary.specVersion = columns.specVersion(row);
-      summary.slot = columns.slot(row);
-      summary.nodeId = this.nodes.textOf(columns.node(row));
-      summary.state = columns.state(row) as TaskState;
-      summary.desired = columns.desired(row) as DesiredState;
-      see(summary);
-      return true;
-    });
   }
 
   startingWith(prefix: string): Task[] {
@@ -200,10 +109,6 @@ export class LiveTasks implements RowSource {
   /** Returns the keys of the revisions that have tasks. */
   revisions(): Iterable<string> {
     return this.#revisionCounts.keys();
-  }
-
-  isUnsettled(row: number): boolean {
-    return isUnsettled(this.columns.state(row), this.columns.desired(row));
   }
 
   /** Returns up to `max` rows with ids greater than `id`, in order of id; undefined starts with the first row. */
@@ -247,11 +152,10 @@ export class LiveTasks implements RowSource {
 
   /** Adds or replaces a task. It must be frozen; service, slot and spec version of an existing task must not change. */
   put(id: TaskId, task: Task): void {
-    this.#edition += 1;
+    this.#changeCount += 1;
     const row = this.#find(id);
     if (row === 0) return this.#add(id, task);
     this.#beforeImages.tasks.addRow(this, row);
-    if (!this.#keepsPlace(row, task)) this.#beforeSlotChanges(row, false);
     this.#setNode(row, task.nodeId);
     this.#setStates(row, task);
     const { bytes, length } = encodeBody(task, this.strings);
@@ -263,16 +167,14 @@ export class LiveTasks implements RowSource {
   remove(id: TaskId): void {
     const row = this.#find(id);
     if (row === 0) return;
-    this.#edition += 1;
+    this.#changeCount += 1;
     const task = this.taskOf(row);
     this.#setLastFound('', 0);
     this.#beforeImages.tasks.addRow(this, row);
-    if (this.isUnsettled(row)) this.unsettledByState.remove(row);
     this.addToStateCount(task.status.state, -1);
     this.sortedById.remove(row);
     this.sortedBySlot.remove(row);
     this.#setNode(row, undefined);
-    this.#steadySlots[this.columns.service(row)] = undefined;
     this.services.release(this.columns.service(row));
     this.bodies.remove(this.columns.body(row));
     this.columns.remove(row);
@@ -300,11 +202,9 @@ export class LiveTasks implements RowSource {
     this.columns.setService(row, this.services.acquire(task.serviceId));
     this.columns.setSpecVersion(row, task.specVersion);
     this.columns.setSlot(row, task.slot);
-    this.#beforeSlotChanges(row, true);
     this.columns.setNode(row, 0);
     this.columns.setState(row, task.status.state);
     this.columns.setDesired(row, task.desired);
-    if (this.isUnsettled(row)) this.unsettledByState.add(row);
     this.addToStateCount(task.status.state, 1);
     const { bytes, length } = encodeBody(task, this.strings);
     this.columns.setBody(row, this.bodies.add(bytes, 0, length));
@@ -317,16 +217,10 @@ export class LiveTasks implements RowSource {
   }
 
   #setStates(row: number, { status, desired }: Task): void {
-    const state = this.columns.state(row) as TaskState;
-    const before = this.isUnsettled(row);
-    const after = isUnsettled(status.state, desired);
-    const moves = before !== after || state !== status.state;
-    if (before && moves) this.unsettledByState.remove(row);
-    this.addToStateCount(state, -1);
+    this.addToStateCount(this.columns.state(row) as TaskState, -1);
     this.addToStateCount(status.state, 1);
     this.columns.setState(row, status.state);
     this.columns.setDesired(row, desired);
-    if (after && moves) this.unsettledByState.add(row);
   }
 
   #setNode(row: number, nodeId: NodeId | undefined): void {
@@ -338,18 +232,6 @@ export class LiveTasks implements RowSource {
     }
     this.columns.setNode(row, nodeId === undefined ? 0 : this.nodes.acquire(nodeId));
     if (nodeId !== undefined) this.sortedByNode.add(row);
-  }
-
-  /** Whether a task has the node and the `steadyRole` of its row. */
-  #keepsPlace(row: number, { nodeId, status, desired }: Task): boolean {
-    const { columns } = this;
-    const role = steadyRole(columns.state(row), columns.desired(row));
-    return role === steadyRole(status.state, desired) && this.nodes.textOf(columns.node(row)) === nodeId;
-  }
-
-  #beforeSlotChanges(row: number, isNew: boolean): void {
-    const service = this.columns.service(row);
-    if (!this.#steadySlots[service]?.follow(row, isNew)) this.#steadySlots[service] = undefined;
   }
 
   #addToRevisionCount({ serviceId, specVersion }: Pick<Task, 'serviceId' | 'specVersion'>, by: number): void {

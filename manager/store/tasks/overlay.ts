@@ -3,6 +3,7 @@ import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { compareTexts, Tree } from '../tree.ts';
 import type { BeforeImages } from './before-images.ts';
+import type { LiveTasks } from './live-tasks.ts';
 import { unpackId } from './packed-id.ts';
 import { PackedTasks } from './packed-tasks.ts';
 import type { StringTable } from './string-table.ts';
@@ -10,30 +11,10 @@ import type { StringTable } from './string-table.ts';
 /** A task, or null for a task that does not exist in this view. */
 export type OverlayRow = Task | null;
 
-type SlotKey = Pick<Task, 'serviceId' | 'slot' | 'id'>;
 type NodeKey = Pick<Task, 'id'> & { readonly nodeId?: NodeId };
-
-export function compareBySlot(a: SlotKey, b: SlotKey): number {
-  return compareTexts(a.serviceId, b.serviceId) || a.slot - b.slot || compareTexts(a.id, b.id);
-}
 
 function compareByNode(a: NodeKey, b: NodeKey): number {
   return compareTexts(a.nodeId ?? '', b.nodeId ?? '') || compareTexts(a.id, b.id);
-}
-
-interface SortedTasks {
-  readonly bySlot: Tree<SlotKey, Task>;
-  readonly byNode: Tree<NodeKey, Task>;
-}
-
-function replaceIn({ bySlot, byNode }: SortedTasks, before: OverlayRow | undefined, after: OverlayRow): void {
-  if (before) {
-    bySlot.delete(before);
-    byNode.delete(before);
-  }
-  if (after === null) return;
-  bySlot.set(after, after);
-  if (after.nodeId !== undefined) byNode.set(after, after);
 }
 
 /** Sort before and after every task id. */
@@ -46,24 +27,23 @@ const LAST_ID = '\uffff' as TaskId;
  */
 export class Overlay {
   readonly #rows: Tree<TaskId, OverlayRow>;
-  /** Built when it is first read: most drafts need neither order. */
-  #sorted: SortedTasks | undefined;
+  /** The ids in `#rows` by `SERVICE/TASK`. Omits a task that exists neither here nor in the live table. */
+  readonly #byService: Tree<string, TaskId>;
+  /** Built when it is first read: most views do not need it. */
+  #byNode: Tree<NodeKey, Task> | undefined;
   /**
    * Task counts by revision: the live table's count when the view was taken, and the number of tasks that the view
    * itself has added or removed.
    */
   readonly #liveCounts: Tree<string, number>;
   readonly #countDeltas: Tree<string, number>;
-  /** Services whose tasks can differ from the live table. Undefined: any service. */
-  #affectedServices: ReadonlySet<ServiceId> | undefined;
 
   constructor(from?: Overlay) {
     this.#rows = from ? from.#rows.copy() : new Tree<TaskId, OverlayRow>(compareTexts);
-    const sorted = from ? from.#sorted : undefined;
-    this.#sorted = sorted && { bySlot: sorted.bySlot.copy(), byNode: sorted.byNode.copy() };
+    this.#byService = from ? from.#byService.copy() : new Tree(compareTexts);
+    this.#byNode = from ? from.#byNode?.copy() : undefined;
     this.#liveCounts = from ? from.#liveCounts.copy() : new Tree(compareTexts);
     this.#countDeltas = from ? from.#countDeltas.copy() : new Tree(compareTexts);
-    this.#affectedServices = from ? from.#affectedServices : new Set();
   }
 
   get isEmpty(): boolean {
@@ -75,17 +55,9 @@ export class Overlay {
     return this.#rows.get(id);
   }
 
-  /** Returns false if all tasks of the service equal those in the live table. */
-  mayAffect(serviceId: ServiceId): boolean {
-    return this.#affectedServices?.has(serviceId) ?? true;
-  }
-
-  /** Returns how many more tasks the service has here than in the live table, or undefined if that is unknown. */
-  countDeltaOf(serviceId: ServiceId): number | undefined {
-    if (this.#liveCounts.size > 0) return undefined;
-    return this.#countDeltas
-      .between(`${serviceId}/`, `${serviceId}/\uffff`)
-      .reduce((sum, more) => sum + more, 0);
+  /** Returns the ids of a service's tasks that differ from the live table. */
+  changedIdsOf(serviceId: ServiceId): TaskId[] {
+    return this.#byService.between(`${serviceId}/${FIRST_ID}`, `${serviceId}/${LAST_ID}`);
   }
 
   /** Returns the keys of revisions whose task count can differ from the live table. */
@@ -96,23 +68,12 @@ export class Overlay {
     return keys;
   }
 
-  byService(serviceId: ServiceId): Task[] {
-    return this.#sortedTasks().bySlot.between(
-      { serviceId, slot: 0, id: FIRST_ID },
-      { serviceId, slot: Number.POSITIVE_INFINITY, id: LAST_ID },
-    );
-  }
-
   byNode(nodeId: NodeId): Task[] {
-    return this.#sortedTasks().byNode.between({ nodeId, id: FIRST_ID }, { nodeId, id: LAST_ID });
-  }
-
-  #sortedTasks(): SortedTasks {
-    if (this.#sorted !== undefined) return this.#sorted;
-    const sorted: SortedTasks = { bySlot: new Tree(compareBySlot), byNode: new Tree(compareByNode) };
-    for (const task of this.#rows.values()) replaceIn(sorted, undefined, task);
-    this.#sorted = sorted;
-    return sorted;
+    if (this.#byNode === undefined) {
+      this.#byNode = new Tree(compareByNode);
+      for (const task of this.tasks()) if (task.nodeId !== undefined) this.#byNode.set(task, task);
+    }
+    return this.#byNode.between({ nodeId, id: FIRST_ID }, { nodeId, id: LAST_ID });
   }
 
   /** Returns the changed tasks with ids greater than `after` and up to `last`, in order of id. */
@@ -141,19 +102,24 @@ export class Overlay {
   }
 
   /** Adds the tasks and counts that changed in the live table. Values already in the overlay are older and stay. */
-  addBeforeImages({ tasks, revisionCounts }: BeforeImages): void {
+  addBeforeImages({ tasks, revisionCounts }: BeforeImages, live: Pick<LiveTasks, 'get'>): void {
     for (const packed of tasks.all()) {
       const id = unpackId(packed.id, 0) as TaskId;
-      if (this.#rows.get(id) === undefined) this.set(id, tasks.taskOf(packed), packed.row?.serviceId);
+      const known = this.#rows.get(id);
+      // The before-image of a new task has no service.
+      const serviceId = (packed.row ?? live.get(id))?.serviceId;
+      this.set(id, known === undefined ? tasks.taskOf(packed) : known, serviceId);
     }
-    for (const [revision, addToCount] of revisionCounts)
-      if (this.#liveCounts.get(revision) === undefined) this.#liveCounts.set(revision, addToCount);
+    for (const [revision, count] of revisionCounts)
+      if (this.#liveCounts.get(revision) === undefined) this.#liveCounts.set(revision, count);
   }
 
   /** Pass `serviceId` if the service of the task is known, also for a removed task. */
   set(id: TaskId, task: OverlayRow, serviceId: ServiceId | undefined): void {
-    this.#addAffected(serviceId);
-    if (this.#sorted !== undefined) replaceIn(this.#sorted, this.#rows.get(id), task);
+    if (serviceId !== undefined) this.#byService.set(`${serviceId}/${id}`, id);
+    const before = this.#byNode && this.#rows.get(id);
+    if (before) this.#byNode?.delete(before);
+    if (task?.nodeId !== undefined) this.#byNode?.set(task, task);
     this.#rows.set(id, task);
   }
 
@@ -165,12 +131,5 @@ export class Overlay {
   count({ serviceId, specVersion }: Task, by: number): void {
     const revision = revisionKey(serviceId, specVersion);
     this.#countDeltas.set(revision, (this.#countDeltas.get(revision) ?? 0) + by);
-  }
-
-  /** Copies the set before changing it, because copies of the overlay share it. */
-  #addAffected(serviceId: ServiceId | undefined): void {
-    if (serviceId === undefined) this.#affectedServices = undefined;
-    else if (!this.mayAffect(serviceId))
-      this.#affectedServices = new Set(this.#affectedServices).add(serviceId);
   }
 }

@@ -46,11 +46,9 @@ export class PageLoader {
 
   /** Builds the indexes, yielding between steps. */
   *finish(): Generator<void> {
-    const { columns, sortedById, sortedBySlot, sortedByNode, unsettledByState } = this.#live;
+    const { columns, sortedById, sortedBySlot, sortedByNode } = this.#live;
     const byId = new Uint32Array(this.#rows).map((_, at) => this.#firstRow + at);
     yield* sortedById.load(byId);
-    const open = byId.filter((row) => this.#live.isUnsettled(row));
-    yield* unsettledByState.load(yield* sortRows(open, columns.byState.key));
     const byService = (row: number): number => columns.service(row);
     yield* sortedBySlot.load(yield* sortRows(yield* sortRows(byId, (row) => columns.slot(row)), byService));
     const placed = byId.filter((row) => columns.node(row) !== 0);

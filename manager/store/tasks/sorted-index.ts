@@ -73,23 +73,18 @@ export class SortedIndex {
   /** Returns up to `max` rows, starting with the first one not before the probe, until `fits` returns false. */
   from(probe: number, fits: (row: number) => boolean, max = Number.POSITIVE_INFINITY): number[] {
     const found: number[] = [];
-    this.forEachFrom(probe, (row) => {
-      if (found.length >= max || !fits(row)) return false;
-      found.push(row);
-      return true;
-    });
-    return found;
-  }
-
-  /** Calls `use` for the rows not before the probe, in order, until it returns false. */
-  forEachFrom(probe: number, use: (row: number) => boolean): void {
     const base = this.#baseOf(probe);
     let at = this.#leafFor(base, probe);
     let place = this.#placeIn(this.#leaves[at] as Leaf, base, probe);
     for (; at < this.#leaves.length; at++, place = 0) {
       const { entries, count } = this.#leaves[at] as Leaf;
-      for (; place < count; place++) if (!use((entries[place] as number) & (ROWS - 1))) return;
+      for (; place < count; place++) {
+        const row = (entries[place] as number) & (ROWS - 1);
+        if (found.length >= max || !fits(row)) return found;
+        found.push(row);
+      }
     }
+    return found;
   }
 
   /** Replaces the content with rows that are sorted already, yielding after some milliseconds of work. */

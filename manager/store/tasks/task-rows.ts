@@ -2,15 +2,14 @@ import { assert } from '#proto/base/assert.ts';
 import type { TaskPage } from '#proto/gen/shoal.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
-import { type LazyTask, lazyTaskOf, type TaskSummary } from '#proto/types/lazy-task.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { TaskState } from '#proto/types/states.ts';
-import { surveyOfAll, type TaskSurvey } from '#proto/types/task-survey.ts';
 import { compareTexts } from '../tree.ts';
 import type { BeforeImages } from './before-images.ts';
-import { ServiceTasks } from './lazy-tasks.ts';
-import { isUnsettled, LiveTasks } from './live-tasks.ts';
-import { compareBySlot, Overlay, type OverlayRow } from './overlay.ts';
+import { LiveRow, withOverlay } from './lazy-tasks.ts';
+import { LiveTasks } from './live-tasks.ts';
+import { Overlay, type OverlayRow } from './overlay.ts';
 import { PageLoader } from './page-loader.ts';
 import { type SnapshotStart, taskPages } from './task-pages.ts';
 import type { RevisionTaskCount, TaskTable } from './task-table.ts';
@@ -30,8 +29,10 @@ export class TaskRows implements TaskTable {
   #beforeImages: BeforeImages | undefined;
   #size: number | undefined;
   #isConsumed = false;
-  /** Only in drafts. */
-  #services: Map<ServiceId, ServiceTasks> | undefined;
+  /** Only in drafts: the tasks of each service in the live table, and with the changes of the draft. */
+  #services:
+    | Map<ServiceId, { readonly stored: readonly LiveRow[]; shown: readonly LazyTask[] | undefined }>
+    | undefined;
 
   constructor(live = new LiveTasks(), overlay?: Overlay, images?: BeforeImages, size?: number) {
     this.#live = live;
@@ -65,40 +66,18 @@ export class TaskRows implements TaskTable {
   }
 
   byService(serviceId: ServiceId): readonly Task[] {
-    return this.#cached(serviceId)?.decoded ?? this.#readService(serviceId);
+    return this.lazyByService(serviceId).map(({ task }) => task);
   }
 
   lazyByService(serviceId: ServiceId): readonly LazyTask[] {
-    return this.#cached(serviceId)?.all ?? this.#readService(serviceId).map(lazyTaskOf);
-  }
-
-  survey(serviceId: ServiceId): TaskSurvey {
-    return this.#cached(serviceId)?.survey ?? surveyOfAll(this.lazyByService(serviceId));
-  }
-
-  #cached(serviceId: ServiceId): ServiceTasks | undefined {
     const overlay = this.#currentOverlay();
-    const known = this.#services?.get(serviceId);
-    if (known !== undefined || this.#services === undefined) return known;
-    const readDifferent = overlay?.mayAffect(serviceId) ? () => this.#readService(serviceId) : undefined;
-    const tasks = new ServiceTasks(this.#live, serviceId, readDifferent);
-    this.#services.set(serviceId, tasks);
-    return tasks;
-  }
-
-  #readService(serviceId: ServiceId): readonly Task[] {
-    const overlay = this.#currentOverlay();
-    const live = this.#live.byService(serviceId);
-    return overlay === undefined
-      ? live
-      : mergeTasks(overlay, live, overlay.byService(serviceId), compareBySlot);
-  }
-
-  forEachSummary(serviceId: ServiceId, see: (task: TaskSummary) => void): void {
-    const overlay = this.#currentOverlay();
-    if (overlay === undefined || !overlay.mayAffect(serviceId))
-      return this.#live.forEachSummary(serviceId, see);
-    this.lazyByService(serviceId).forEach(see);
+    const cached = this.#services?.get(serviceId);
+    if (cached?.shown !== undefined) return cached.shown;
+    const live = this.#live;
+    const stored = cached?.stored ?? live.rowsOf(serviceId).map((row) => new LiveRow(live, serviceId, row));
+    const shown = overlay === undefined ? stored : withOverlay(stored, serviceId, overlay, live);
+    this.#services?.set(serviceId, { stored, shown });
+    return shown;
   }
 
   revisions(): RevisionTaskCount[] {
@@ -123,11 +102,8 @@ export class TaskRows implements TaskTable {
   }
 
   serviceTaskCount(serviceId: ServiceId): number {
-    const overlay = this.#currentOverlay();
-    const live = this.#live.serviceTaskCount(serviceId);
-    if (overlay === undefined || !overlay.mayAffect(serviceId)) return live;
-    const more = overlay.countDeltaOf(serviceId);
-    return more === undefined ? this.byService(serviceId).length : live + more;
+    const isChanged = this.#currentOverlay()?.changedIdsOf(serviceId).length;
+    return isChanged ? this.lazyByService(serviceId).length : this.#live.serviceTaskCount(serviceId);
   }
 
   pageAfter(id: TaskId | undefined, max: number): readonly Task[] {
@@ -149,31 +125,14 @@ export class TaskRows implements TaskTable {
     const live = this.#live.startingWith(prefix);
     if (overlay === undefined || overlay.isEmpty) return live;
     const here = overlay.tasks().filter(({ id }) => id.startsWith(prefix));
-    return mergeTasks(overlay, live, here, compareTaskIds);
+    return mergeTasks(overlay, live, here);
   }
 
   byNode(nodeId: NodeId): readonly Task[] {
     const overlay = this.#currentOverlay();
     const live = this.#live.byNode(nodeId);
     if (overlay === undefined) return live;
-    return mergeTasks(overlay, live, overlay.byNode(nodeId), compareTaskIds);
-  }
-
-  unsettled(state?: TaskState, services?: ReadonlySet<ServiceId>): readonly Task[] {
-    const overlay = this.#currentOverlay();
-    const live = this.#live.allUnsettled(state, services);
-    if (overlay === undefined || overlay.isEmpty) return live;
-    const here = overlay
-      .tasks()
-      .filter(({ status, desired }) => isUnsettled(status.state, desired))
-      .filter(({ status }) => state === undefined || status.state === state)
-      .filter(({ serviceId }) => services?.has(serviceId) ?? true);
-    return mergeTasks(overlay, live, here, compareTaskIds);
-  }
-
-  unsettledServices(state: TaskState): ReadonlySet<ServiceId> {
-    const here = this.drafted().filter(({ status }) => status.state === state);
-    return this.#live.unsettledServices(state).union(new Set(here.map(({ serviceId }) => serviceId)));
+    return mergeTasks(overlay, live, overlay.byNode(nodeId));
   }
 
   drafted(): readonly Task[] {
@@ -263,8 +222,7 @@ export class TaskRows implements TaskTable {
     const overlay = this.#currentOverlay();
     if (overlay === undefined) return this.#live.put(id, task);
     if (this.get(id) === undefined) this.#addToCount(overlay, task, 1);
-    this.#cached(task.serviceId)?.changed(task, false);
-    overlay.set(id, task, task.serviceId);
+    this.#set(overlay, id, task, task.serviceId);
   }
 
   remove(id: TaskId): void {
@@ -273,8 +231,13 @@ export class TaskRows implements TaskTable {
     const task = this.get(id);
     if (task === undefined) return;
     this.#addToCount(overlay, task, -1);
-    this.#cached(task.serviceId)?.changed(task, true);
-    overlay.set(id, null, task.serviceId);
+    this.#set(overlay, id, null, task.serviceId);
+  }
+
+  #set(overlay: Overlay, id: TaskId, task: OverlayRow, serviceId: ServiceId): void {
+    overlay.set(id, task, serviceId);
+    const cached = this.#services?.get(serviceId);
+    if (cached !== undefined) cached.shown = undefined;
   }
 
   #addToCount(overlay: Overlay, task: Task, by: number): void {
@@ -297,7 +260,7 @@ export class TaskRows implements TaskTable {
       images !== undefined && images !== now;
       images = images.next
     )
-      this.#overlay?.addBeforeImages(images);
+      this.#overlay?.addBeforeImages(images, this.#live);
     this.#beforeImages = now;
     return this.#overlay;
   }
@@ -308,20 +271,9 @@ function revisionOf(key: string): Pick<RevisionTaskCount, 'serviceId' | 'specVer
   return { serviceId: serviceId as ServiceId, specVersion: Number(specVersion) };
 }
 
-function compareTaskIds(a: Task, b: Task): number {
-  return compareTexts(a.id, b.id);
-}
-
-/**
- * Replaces tasks of the live table by those of the overlay. `changed` are the overlay's tasks that belong to the result.
- */
-function mergeTasks(
-  overlay: Overlay,
-  live: Task[],
-  changed: readonly Task[],
-  compare: (a: Task, b: Task) => number,
-): Task[] {
+/** Replaces tasks of the live table by those of the overlay, in order of id. `changed` are the overlay's tasks in the result. */
+function mergeTasks(overlay: Overlay, live: Task[], changed: readonly Task[]): Task[] {
   if (overlay.isEmpty) return live;
   const others = live.filter(({ id }) => overlay.get(id) === undefined);
-  return changed.length === 0 ? others : [...others, ...changed].sort(compare);
+  return [...others, ...changed].sort((a, b) => compareTexts(a.id, b.id));
 }

@@ -117,7 +117,8 @@ export class Script {
     }
     const facts = this.#facts();
     const loads = new NodeLoads(facts.nodes.all(), this.#usage());
-    const services = new Set(this.#tasks.map(({ serviceId }) => serviceId));
+    const pending = this.#tasks.filter(({ status }) => status.state === TaskState.Pending);
+    const services = new Set(pending.map(({ serviceId }) => serviceId));
     const { placed, waiting } = place(facts, pendingTasks(facts, services), loads, NOW_MS);
     for (const { task, nodeId } of placed) this.#assign(task, nodeId);
     const lines = [

@@ -27,7 +27,7 @@ test('files: a node has the secrets and configs of its tasks only while they run
   await at.store.update({ changes: [taskStatusIs(task, TaskState.Failed)] });
   n1.next();
   t.is(n1.known.secretsAndConfigs.size, 1);
-  const [other] = at.store.view().tasks.unsettled();
+  const [other] = [...at.store.view().tasks.all()].filter(({ status }) => status.state < TaskState.Running);
   await at.store.update({ changes: [taskStatusIs(other?.id ?? task, TaskState.Failed)] });
   n1.next();
   t.is(n1.known.secretsAndConfigs.size, 0);

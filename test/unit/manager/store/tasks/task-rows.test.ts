@@ -4,7 +4,7 @@ import { assert } from '#proto/base/assert.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import type { TaskPage } from '#proto/gen/shoal.ts';
 import { deriveTaskId, type NodeId, type ServiceId, type TaskId } from '#proto/types/ids.ts';
-import type { TaskSummary } from '#proto/types/lazy-task.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 
@@ -12,6 +12,8 @@ const SERVICES: readonly ServiceId[] = ['s1', 's2', 's3'].map((name) => name as 
 const NODES: readonly NodeId[] = ['n1', 'n2', 'n3', 'n4'].map((name) => name as NodeId);
 /** More tasks than a snapshot page holds. */
 const SERIALS = 1_500;
+
+type Columns = Omit<LazyTask, 'task'>;
 
 /** A simple model of the task table. */
 class Model {
@@ -37,14 +39,6 @@ class Model {
 
   startingWith(prefix: string): Task[] {
     return this.all().filter(({ id }) => id.startsWith(prefix));
-  }
-
-  unsettled(): Task[] {
-    return this.all().filter(
-      ({ status, desired }) =>
-        status.state < TaskState.Running ||
-        (status.state === TaskState.Running && desired > TaskState.Complete),
-    );
   }
 
   revisions(): string[] {
@@ -94,15 +88,15 @@ function taskOf(random: Random, serial: number, version: number, known: Task | u
   });
 }
 
-function glanceOf({ serviceId, specVersion, slot, nodeId, status, desired }: Task): TaskSummary {
+function columnsOf({ serviceId, specVersion, slot, nodeId, status, desired }: Task): Columns {
   return { serviceId, specVersion, slot, nodeId, state: status.state, desired };
 }
 
 /** Returns all tasks, read in pages. */
-function inParts(rows: TaskRows, max: number): Task[] {
+function inPages(rows: TaskRows, max: number): Task[] {
   const all: Task[] = [];
-  for (let part = rows.pageAfter(undefined, max); part.length > 0; part = rows.pageAfter(all.at(-1)?.id, max))
-    all.push(...part);
+  for (let page = rows.pageAfter(undefined, max); page.length > 0; page = rows.pageAfter(all.at(-1)?.id, max))
+    all.push(...page);
   return all;
 }
 
@@ -126,19 +120,15 @@ function copyOf({ rows, model }: Pair): Pair {
   return { rows: rows.copy(), model: new Model(model.tasks) };
 }
 
-/** Compares all ways to read the tasks of a service. */
 function sameTasksOf(t: ExecutionContext, id: ServiceId, { rows, model }: Pair): void {
   const lazy = rows.lazyByService(id);
   t.deepEqual(
     lazy.map(({ task }) => task),
     model.byService(id),
   );
-  t.deepEqual(lazy.map(summaryOf), model.byService(id).map(glanceOf));
+  t.deepEqual(lazy.map(onlyColumns), model.byService(id).map(columnsOf));
   t.deepEqual(rows.byService(id), model.byService(id));
   t.is(rows.serviceTaskCount(id), model.byService(id).length);
-  const seen: TaskSummary[] = [];
-  rows.forEachSummary(id, (task) => seen.push(summaryOf(task)));
-  t.deepEqual(seen, model.byService(id).map(glanceOf));
   for (const version of [1, 2]) t.is(rows.revisionTaskCount(id, version), model.countOf(id, version));
 }
 
@@ -146,18 +136,7 @@ test('tasks: views and drafts do not change when the table does', (t) => {
   const alike = ({ rows, model }: Pair): void => {
     t.is(rows.size, model.tasks.size);
     t.deepEqual([...rows.all()], model.all());
-    t.deepEqual(inParts(rows, 7), model.all());
-    t.deepEqual(rows.unsettled(), model.unsettled());
-    for (const state of [TaskState.New, TaskState.Ready, TaskState.Running, TaskState.Failed])
-      t.deepEqual(
-        rows.unsettled(state),
-        model.unsettled().filter(({ status }) => status.state === state),
-      );
-    const some = new Set(SERVICES.slice(1));
-    t.deepEqual(
-      rows.unsettled(undefined, some),
-      model.unsettled().filter(({ serviceId }) => some.has(serviceId)),
-    );
+    t.deepEqual(inPages(rows, 7), model.all());
     const revisions = rows.revisions().map((revision) => {
       t.is(revision.tasks, model.countOf(revision.serviceId, revision.specVersion));
       return `${revision.serviceId} ${revision.specVersion}`;
@@ -219,7 +198,7 @@ test('tasks: changes during an iteration over all tasks do not affect it', (t) =
 });
 
 /** Leaves out what else the object has. */
-function summaryOf({ serviceId, specVersion, slot, nodeId, state, desired }: TaskSummary): TaskSummary {
+function onlyColumns({ serviceId, specVersion, slot, nodeId, state, desired }: Columns): Columns {
   return { serviceId, specVersion, slot, nodeId, state, desired };
 }
 
@@ -229,10 +208,7 @@ function loaded(pages: readonly TaskPage[]): Task[] {
   const loader = rows.loader();
   for (const page of pages) loader.load(page);
   for (const _ of loader.finish());
-  const all = [...rows.all()];
-  const open = [TaskState.New, TaskState.Ready, TaskState.Running].flatMap((state) => rows.unsettled(state));
-  assert(open.length === rows.unsettled().length, 'what is unsettled is found by its state');
-  return all;
+  return [...rows.all()];
 }
 
 /** Writes the pages and changes the table before the first and between all others. */
