@@ -19,7 +19,7 @@ import { upgradeCommand } from './upgrade/upgrade.ts';
 export function clientCommand(): Command {
   const program = new Command('shoal')
     .description(
-      'Controls a Shoal cluster through its Engine API. Except for up and down, `docker` can do the same.',
+      'Controls a Shoal cluster through its Engine API. For containers, services and nodes, `docker` works too.',
     )
     .version(SHOAL_VERSION, '-v, --version')
     .option('-H, --host <url>', 'address of the daemon: unix:///path, tcp://host:port or ssh://user@host')

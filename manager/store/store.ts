@@ -35,11 +35,17 @@ export class ReplicatedStore implements Store, AsyncDisposable {
     this.#modules = modules;
     this.clock = new StoreClock(modules.clock);
     this.#proposer = new Proposer(opts, modules);
-    const latency = (name: string, help: string): Histogram =>
-      modules.metrics.histogram(name, help, LATENCY_BUCKETS_SECONDS);
     // Swarm's metric names. In Swarm the read latency is the wait for a lock; here it is the wait for the read barrier.
-    this.#readSeconds = latency('swarm_store_read_tx_latency_seconds', 'Wait for a view that is up to date');
-    this.#writeSeconds = latency('swarm_store_write_tx_latency_seconds', 'Time until a write is applied');
+    this.#readSeconds = modules.metrics.histogram(
+      'swarm_store_read_tx_latency_seconds',
+      'Wait for a view that is up to date',
+      LATENCY_BUCKETS_SECONDS,
+    );
+    this.#writeSeconds = modules.metrics.histogram(
+      'swarm_store_write_tx_latency_seconds',
+      'Time until a write is applied',
+      LATENCY_BUCKETS_SECONDS,
+    );
   }
 
   view(): StoreView {

@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { apiPage } from './api-page.ts';
+import { cliPage } from './cli-page.ts';
 import { configurationPage } from './configuration.ts';
 import { labelsPage } from './labels-page.ts';
 
@@ -11,6 +12,7 @@ for (const [name, text] of Object.entries({
   'configuration.md': configurationPage(),
   'api.md': apiPage(),
   'labels.md': labelsPage(),
+  'cli.md': cliPage(),
 })) {
   const file = join(DOCS, name);
   if (!process.argv.includes('--check')) writeFileSync(file, text);

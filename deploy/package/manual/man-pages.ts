@@ -16,7 +16,7 @@ function clientPage(): string {
   const client = clientCommand();
   return page('shoal', 1, 'control a Shoal cluster', [
     ...synopsis(client),
-    ...[heading('COMMANDS'), ...leaves(client).flatMap((command) => commandSection(command))],
+    ...[heading('COMMANDS'), ...leafCommands(client).flatMap((command) => commandSection(command))],
     ...[
       heading('ENVIRONMENT'),
       item(
@@ -86,8 +86,8 @@ function optionItems(command: Command): string[] {
 }
 
 /** Returns the commands that have no subcommands, without commander's `help`. */
-function leaves(command: Command): readonly Command[] {
-  return command.commands.length === 0 ? [command] : command.commands.flatMap(leaves);
+export function leafCommands(command: Command): readonly Command[] {
+  return command.commands.length === 0 ? [command] : command.commands.flatMap(leafCommands);
 }
 
 function commandSection(command: Command): string[] {

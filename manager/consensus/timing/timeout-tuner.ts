@@ -56,8 +56,10 @@ export class TimeoutTuner {
     this.#opts = opts;
     this.#modules = modules;
     this.#timeouts = opts;
-    const help = 'Time after which this manager may replace a silent leader';
-    this.#gauge = modules.metrics.gauge('shoal_raft_election_timeout_seconds', help);
+    this.#gauge = modules.metrics.gauge(
+      'shoal_raft_election_timeout_seconds',
+      'Time after which this manager may replace a silent leader',
+    );
   }
 
   /** The election timeout without the leader's grace. */
