@@ -1,5 +1,5 @@
 import { messageOf } from '#proto/base/errors.ts';
-import { siftTable } from './kernel/refused-parts.ts';
+import { withoutRefusedFragments } from './kernel/refused-parts.ts';
 import type { NetCommands, NetError, NetMachine, NetnsPath } from './net-machine.ts';
 import type { Change, ItemChange, NamespaceChange, TableChange } from './plan/change.ts';
 import { type NamespaceId, NODE_NAMESPACE } from './plan/fragment.ts';
@@ -224,7 +224,7 @@ class Application {
   /** Loads a table without the parts that the kernel refuses, and reports these. Returns false if that fails too. */
   async #loadAcceptedParts(id: NamespaceId, table: WholeTable): Promise<boolean> {
     const netns = netnsPath(this.#opts, id);
-    const sifted = await siftTable(table, this.#opts.suspects, (script) =>
+    const sifted = await withoutRefusedFragments(table, this.#opts.suspects, (script) =>
       this.#commands.checkNft(netns, script),
     );
     if (sifted === undefined || (await this.#commands.loadNft(netns, sifted.script)) !== undefined)

@@ -41,7 +41,7 @@ export class ClusterRecord {
   /** The state on disk, if this process wrote it. */
   #written: { readonly state: NetworkState; readonly dataPathAddr: string } | undefined;
   #changesBytes = 0;
-  /** Number in the name of the file of changes, which belongs to one file of the whole state. */
+  /** Serial number in the name of the file of changes. Each file of the whole state names its own file of changes. */
   #serial = 0;
 
   constructor(directory: string) {

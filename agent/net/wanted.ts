@@ -4,7 +4,7 @@ import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork, Sandbox } from './node-network.ts';
 import type { NodeFacts } from './plan/context.ts';
 import type { PlanInput } from './plan/plan.ts';
-import { recordOf, type SandboxRecord } from './plan/sandbox-record.ts';
+import { type SandboxRecord, sandboxRecordOf } from './plan/sandbox-record.ts';
 import type { NetworkRecords } from './records.ts';
 
 /** Device names that are valid for the kernel and safe in nftables rules. */
@@ -63,7 +63,7 @@ export class DesiredNetworkState {
     for (const sandbox of sandboxes) {
       if (this.sandboxes.has(sandbox.containerId) || !isThere(sandbox)) continue;
       if (sandbox.meshAddr !== undefined && this.cluster === undefined) continue;
-      this.sandboxes.set(sandbox.containerId, recordOf(sandbox, this.cluster));
+      this.sandboxes.set(sandbox.containerId, sandboxRecordOf(sandbox, this.cluster));
     }
   }
 

@@ -107,7 +107,7 @@ export class ClockWatch implements AsyncDisposable {
   }
 }
 
-/** Releases before 0.4.0 dated a root only an hour back. */
+/** Returns a message if the root certificate is not valid yet. Releases before 0.4.0 dated it only an hour back. */
 function rootProblem(validFromMs: number, nowMs: number): string | undefined {
   if (validFromMs <= nowMs) return undefined;
   return (
@@ -116,7 +116,7 @@ function rootProblem(validFromMs: number, nowMs: number): string | undefined {
   );
 }
 
-/** The only manager has no other to ask. */
+/** Returns a message for a single manager, which has no other to ask, if most nodes report that their clock is off. */
 function aloneProblem(areOthersOff: boolean): string | undefined {
   return areOthersOff
     ? `the clock of this manager differs from those of most other nodes; ${CLOCK_REMEDY}`
@@ -128,8 +128,8 @@ function agrees(aheadMs: number | undefined): boolean {
 }
 
 /**
- * Returns the message of the condition; undefined if nothing speaks against this node's clock. `validInMs` is the time until its
- * certificate becomes valid, the only sign if no manager names its time.
+ * Returns the message of ClockOff; undefined if the clock seems right. If no manager has sent its time, the only evidence
+ * is `validInMs`, the time until this node's certificate becomes valid.
  */
 function clockProblem(offsets: readonly number[], validInMs: number): string | undefined {
   const differing = offsets.filter((ms) => !agrees(ms));

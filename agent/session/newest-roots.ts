@@ -1,8 +1,9 @@
 import type { TlsIdentity } from '#proto/rpc/types.ts';
 
 /**
- * The roots that a manager named last. A root rotation can begin while a certificate is being issued, whose answer then still has
- * the roots from before. A node that trusted those again would hold up the rotation, because managers name new roots once.
+ * Remembers the root certificates that a manager sent last. If a root rotation begins while a certificate is being issued,
+ * the answer still has the old roots. Managers send new roots only once, so returning to the old ones would block the
+ * rotation.
  */
 export class NewestRoots {
   /** PEM. */

@@ -27,15 +27,18 @@ export interface WantedCertificate {
   readonly spreadMs?: number;
 }
 
-/** Swarm's own: a random moment in this part of a certificate's life, so that nodes do not all come at once. */
+/**
+ * As in Docker Swarm, renewal is at a random share of the certificate's lifetime in this range, so that nodes do not all
+ * ask at once.
+ */
 const RENEW_FROM = 0.5;
 const RENEW_UNTIL = 0.8;
 const RETRY = { firstMs: 5_000, maxMs: 3_600_000 };
-/** Between two requests while the certificate has not the role or root that it should have. */
+/** Backoff between requests while issued certificates have the wrong role or root. */
 const UNWANTED_RETRY = { firstMs: 100, maxMs: 4_000 };
 /** Longer waits are taken in pieces: timers have a limit, and the wall clock may be set in between. */
 const WAIT_MS_MAX = 3_600_000;
-/** To a node whose clock is far ahead, every new certificate looks old. */
+/** Shortest time between two renewals for age: if the clock is far ahead, every new certificate looks old. */
 const REST_MS = 600_000;
 
 /** Keeps this node's certificate valid, with the role and root that the managers want. */

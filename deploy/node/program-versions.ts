@@ -55,11 +55,11 @@ async function tryProgram(name: ProgramName, path: string | undefined): Promise<
     ({ stdout, stderr }) => stdout || stderr,
     messageOf,
   );
-  return faultIn(name, path, output);
+  return programFaultIn(name, path, output);
 }
 
 /** Returns what is wrong with a program that prints `output` for `--version`; undefined if it can be used. */
-export function faultIn(name: ProgramName, path: string, output: string): ProgramFault | undefined {
+export function programFaultIn(name: ProgramName, path: string, output: string): ProgramFault | undefined {
   const advice = remedy(name);
   const [, version] = new RegExp(`^${name}(?: version |ables v)(\\d+(?:\\.\\d+)+)`, 'm').exec(output) ?? [];
   if (version === undefined)

@@ -3,7 +3,7 @@ export interface LinuxProgram {
   readonly name: string;
   /** Debian's name of its package. */
   readonly package: string;
-  /** What does not work without it; absent if no container starts. */
+  /** The feature that needs this program. Absent if no container starts without the program. */
   readonly lost?: string;
 }
 

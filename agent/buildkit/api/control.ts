@@ -72,7 +72,7 @@ async function endWithSession(build: BuildRecord, id: string, { sessions }: Cont
   session.closed.addEventListener('abort', () => build.cancel(), { once: true });
 }
 
-/** Clients run builds of their own to learn what the daemon can do; those are marked as internal. */
+/** Adds an ended build to the history, except the internal builds by which clients probe the features of the daemon. */
 function remember(
   build: BuildRecord,
   request: BuildMessages['SolveRequest'],

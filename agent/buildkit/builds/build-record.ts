@@ -4,7 +4,7 @@ import { CANCELED } from '#proto/rpc/h2/status.ts';
 import { StatusLog } from './status-log.ts';
 import { Vertex, type VertexOpts } from './vertex.ts';
 
-/** One build as its client sees it: the calls that name its ref, and what they tell each other. */
+/** The state that the calls of one build share. They name the build by its ref. */
 export class BuildRecord {
   readonly ref: string;
   readonly log: StatusLog;

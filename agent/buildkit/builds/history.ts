@@ -17,7 +17,7 @@ export interface EndedBuild {
   readonly error?: BuildInput<'RpcStatus'> | undefined;
 }
 
-/** An event, and the one after it: a slow reader misses none. */
+/** A link in a chain of events, so that a slow reader misses none. */
 interface Change {
   readonly event: BuildInput<'HistoryEvent'>;
   readonly next: Promise<Change>;

@@ -11,7 +11,7 @@ const COLLECT_MS = 20;
 const LOG_BYTES_MAX = 2 * 1024 * 1024;
 const CLIPPED = '[output clipped, log limit 2MiB reached]\n';
 
-/** What a build reported, in order. Clients may begin to read at any time and get everything from the start. */
+/** The status updates of a build, in order. A reader that begins late gets all of them. */
 export class StatusLog {
   readonly #updates: StatusUpdate[] = [];
   readonly #logBytes = new Map<string, number>();

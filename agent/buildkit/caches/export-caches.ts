@@ -26,7 +26,7 @@ interface Place {
   readonly session: ClientSession;
 }
 
-/** What a build leaves for caches. */
+/** The results of a build that `--cache-to` can export. */
 export interface CacheableResult {
   readonly images: readonly StoredImage[];
   readonly steps: Pick<StepResults, 'images'>;

@@ -101,8 +101,8 @@ async function readCaches(
 }
 
 /**
- * Reads a cache by its manifest: an image of its own, as an index as BuildKit writes it, or inside the images for the
- * platforms. `isHere` tells which images of an index can be read.
+ * Returns the caches below a manifest. A cache is an image of its own, an index in the format of BuildKit, or inline in
+ * the image of each platform. `isHere` tells which images of an index can be read.
  */
 async function cachesIn(
   bytes: Uint8Array,

@@ -7,7 +7,7 @@ import type { ClientSession } from '../session/sessions.ts';
 import { ClientContent } from './client-content.ts';
 import { sendArchive } from './client-exporters.ts';
 import type { ExportedImage } from './exported-image.ts';
-import { type ExporterResponse, responseOf, tagsIn } from './image-exporter.ts';
+import { type ExporterResponse, exporterResponseOf, tagsIn } from './image-exporter.ts';
 
 export interface ArchiveTarget {
   readonly session: ClientSession;
@@ -45,7 +45,7 @@ export async function exportArchive(
     const bytes = await sendArchive(session, archive, opts, (soFar) => vertex.progress(line, soFar));
     vertex.progress(line, bytes, { isDone: true });
   });
-  return responseOf(exported, tags);
+  return exporterResponseOf(exported, tags);
 }
 
 async function writeTo(

@@ -62,7 +62,7 @@ export class ClientContent implements ContentSource {
   }
 }
 
-/** Returns the stream from byte `skip` on in parts that fit into a message. */
+/** Yields the stream after its first `skip` bytes, in chunks that fit into a message. */
 async function* partsOf(chunks: AsyncIterable<Uint8Array>, skip: number): AsyncGenerator<Uint8Array> {
   let left = skip;
   for await (const chunk of chunks) {

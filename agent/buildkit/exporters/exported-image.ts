@@ -5,7 +5,7 @@ import { type Descriptor, MEDIA_TYPES } from '../../core/image/oci.ts';
 import { configPlatform } from '../../core/image/platform.ts';
 import { putLeased } from '../../core/image/write.ts';
 import type { ImageOptions } from './image-options.ts';
-import { annotationsFor, type VariantModules, variantOf } from './image-variant.ts';
+import { annotationsFor, imageWithOptions, type VariantModules } from './image-variant.ts';
 
 /** What a build exports: one image, or an index with an image for each platform. */
 export interface ExportedImage {
@@ -33,7 +33,8 @@ export async function exportedImageOf(
 ): Promise<ExportedImage> {
   const images = variants.length > 0 ? variants : [image];
   const all: StoredImage[] = [];
-  for (const one of images) all.push(isPlain(options) ? one : await variantOf(one, options, isOwn, modules));
+  for (const one of images)
+    all.push(isPlain(options) ? one : await imageWithOptions(one, options, isOwn, modules));
   const main = all[Math.max(0, images.indexOf(image))] as StoredImage;
   const target = variants.length > 0 ? await writeIndex(all, options, modules) : targetOf(main, options);
   return { image: main, target, all };

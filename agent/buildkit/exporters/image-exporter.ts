@@ -52,7 +52,7 @@ export async function exportImage(
     const context = { build, vertex, session, isInsecure: isOn(attrs, 'registry.insecure') };
     if (isPushed) for (const tag of tags) await pushTag(tag, context, images);
   });
-  return responseOf(exported, tags, isPushed);
+  return exporterResponseOf(exported, tags, isPushed);
 }
 
 /** Returns the names that an image gets: its tags and, if the client wants, names with its digest. Pure. */
@@ -94,10 +94,10 @@ export function tagsIn(names = ''): Reference[] {
 }
 
 /**
- * Describes an exported image to the client. Its digest is that of the manifest if others can get it by this digest, else
- * the image id, with which `docker run` finds it.
+ * Describes an exported image to the client. The digest is that of the manifest if the image can be pulled by it.
+ * Otherwise it is the image id, which `docker run` accepts.
  */
-export function responseOf(
+export function exporterResponseOf(
   { image: { id }, target }: ExportedImage,
   tags: readonly Reference[],
   isElsewhere = true,

@@ -37,7 +37,7 @@ const LAYER_TYPES: Readonly<Record<LayerCompression, string>> = {
  * Returns an image in the form that the options want: the same image with another manifest or, if times change, another
  * image. `isOwn` tells the layers that the build made from those of base images.
  */
-export async function variantOf(
+export async function imageWithOptions(
   image: StoredImage,
   options: ImageOptions,
   isOwn: (layer: Digest) => boolean,
@@ -128,7 +128,10 @@ async function writeAgain(
   }
 }
 
-/** Returns the config of the image, or writes one with earlier times and the changed layers, which it unpacks. */
+/**
+ * Returns the descriptor of the image's config. With `epoch`, first unpacks the rewritten layers and writes a config with
+ * that time.
+ */
 async function configFor(
   image: StoredImage,
   layers: readonly Layer[],

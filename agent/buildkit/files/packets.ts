@@ -22,7 +22,7 @@ const GO_MODE = {
 const UNIX_BITS = { setuid: 0o4000, setgid: 0o2000, sticky: 0o1000 } as const;
 const PERMISSIONS = 0o777;
 const PATH_BYTES_MAX = 4096;
-/** Finds a part that is empty, `.` or `..`. */
+/** Matches a path segment that is empty, `.` or `..`. */
 const NOT_NORMAL = /(^|\/)\.{0,2}(\/|$)/;
 
 export type FileKind = 'file' | 'directory' | 'symlink' | 'other';
@@ -47,8 +47,8 @@ export function goMode(kind: Exclude<FileKind, 'other'>, permissions: number): n
 }
 
 /**
- * Checks the path of a received file. INVALID_ARGUMENT unless it is relative and normal and its folder was listed
- * before as a folder: no link that the client sent can lead out of the tree then.
+ * Throws INVALID_ARGUMENT unless a received path is relative and normal, and its parent was listed as a folder. So a link
+ * that the client sent cannot lead out of the tree.
  */
 export function checkPath(path: string, isFolder: (path: string) => boolean): void {
   const refuse = (because: string): never => {

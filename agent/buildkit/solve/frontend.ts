@@ -9,7 +9,7 @@ export type FrontendOptions = Readonly<Record<string, string>>;
 const OWN_SYNTAX = /^(docker\.io\/)?docker\/dockerfile(-upstream)?(:[\w.-]+)?(@sha256:[0-9a-f]+)?$/;
 const SYNTAX_ARG = 'build-arg:BUILDKIT_SYNTAX';
 
-/** Refuses questions without an answer, and frontends that a client names by an option. */
+/** Refuses unsupported subrequests (`docker build --call`), and frontends that a client names by an option. */
 export function checkFrontend(frontend: string, options: FrontendOptions): void {
   if (options['requestid']) checkQuestion(options['requestid']);
   const named = frontend === 'gateway.v0' ? (options['source'] ?? '') : (options[SYNTAX_ARG] ?? '');

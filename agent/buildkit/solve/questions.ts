@@ -8,7 +8,7 @@ import { neededStages } from '../../core/build/needed.ts';
 import { withoutLaterStages } from '../../core/build/target.ts';
 import { type SourceFile, subrequestError } from './source-errors.ts';
 
-/** An answer to a question that a client asks about a Dockerfile instead of building it, by BuildKit's keys. */
+/** The result of `docker build --check` or `--call`, under BuildKit's keys. */
 export type Answer = Readonly<Record<string, Buffer>>;
 
 /** Version of the answers' format. */

@@ -29,8 +29,8 @@ interface Fetched extends Disposable {
 }
 
 /**
- * Sources that clients had fetched, to read a Dockerfile or bake files from them: `docker buildx bake URL` and
- * `docker build --file URL`. They are deleted when their build is forgotten.
+ * Repositories and files that this daemon has fetched for a client, which reads a Dockerfile or bake files from them
+ * (`docker buildx bake URL`, `docker build --file URL`). They are deleted with the record of their build.
  */
 export class RemoteResults {
   readonly #fetched = new Map<string, Fetched>();

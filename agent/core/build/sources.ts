@@ -86,8 +86,8 @@ export async function filesFrom(stage: StageBuild, from: string): Promise<Copied
 }
 
 /**
- * Returns the folder with these paths of the build context. ONBUILD triggers of a base image use paths that the
- * Dockerfile does not name: they get all files.
+ * Returns a folder that has these paths of the build context. If the Dockerfile does not name one of them, as with an
+ * ONBUILD trigger of a base image, the whole context is fetched.
  */
 export async function contextFolder(
   { sources, contextPaths: known }: Build,

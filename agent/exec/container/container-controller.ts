@@ -225,7 +225,7 @@ function mountedImages({ hostConfig: { Mounts = [] } }: CreateRequest): string[]
   return Mounts.flatMap(({ Type, Source }) => (Type === 'image' && Source ? [Source] : []));
 }
 
-/** Returns the credentials of a service for another image, which only that service's registry may get. */
+/** Returns the service's credentials if the other image is in the same registry. No other registry may get them. */
 function authFor(
   other: string,
   { image, registryAuth }: Pick<ContainerSpec, 'image' | 'registryAuth'>,

@@ -21,7 +21,7 @@ export class DrainWait {
 
   /** Records the present connections. Returns false when the task may stop. */
   goesOn(now: InboundConnections, nowMs: number, limitMs?: number): boolean {
-    // A request that a node sent here before it stopped doing so may still be in a queue of a kernel: look at least twice.
+    // A request sent before the task left load balancing may still be in a kernel's queue, so poll at least twice.
     const isFirstLook = this.#before.open === Number.POSITIVE_INFINITY;
     // Data unread in two successive polls means that the program is busy: an idle one reads it in between.
     const isWorking = now.open < this.#before.open || (now.unread > 0 && this.#before.unread > 0);

@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 import type { HealthState } from '../../core/containers/container-types.ts';
 import type { ContainerExit } from '../../core/engine.ts';
 
-/** conmon and shells report the end by a signal as this plus its number. */
+/** If a signal ends a process, conmon and shells report this number plus that of the signal as exit code. */
 const BY_SIGNAL = 128;
 const KILLED = BY_SIGNAL + constants.signals.SIGKILL;
 const CODES: Readonly<Record<number, string>> = {
@@ -37,7 +37,7 @@ export function unhealthyReason(health: HealthState | undefined): string {
   return `${reason}: health check exited with ${last.ExitCode}${output === '' ? ' and no output' : `: ${output}`}`;
 }
 
-/** Removes what would change a terminal or break a table, and what was no UTF-8. */
+/** Removes control characters, line breaks and invalid UTF-8, which would disturb a terminal or a table. */
 function oneLine(text: string): string {
   return stripVTControlCharacters(text)
     .replace(/[\s\p{C}\uFFFD]+/gu, ' ')

@@ -21,7 +21,7 @@ export interface EspFacts {
 interface EspNode {
   readonly address: string;
   readonly meshIndex: number;
-  /** Random id that the node changes before it could use a key a second time from the start. Absent without ESP. */
+  /** Random id from which keys are derived. The node changes it before a packet counter would restart. Absent without ESP. */
   readonly session?: string;
 }
 

@@ -17,7 +17,7 @@ import {
 const SESSION_BYTES = 8;
 const CHECK_MS = 60_000;
 
-/** The part of the state that must outlive the daemon, but not the kernel's state. */
+/** State that must outlive the daemon, but not a reboot. */
 interface SessionRecord {
   readonly session: string;
   readonly bootId: string;

@@ -2,7 +2,7 @@ import type { NamespaceFailure } from '../apply.ts';
 import type { PlanInput } from '../plan/plan.ts';
 import type { SandboxRecord } from '../plan/sandbox-record.ts';
 
-/* Whom the failures of a change concern, and how an operator is told of them. */
+/* Maps the failures of a network change to the containers and services that they affect, and to messages. */
 
 type Wanted = Pick<PlanInput, 'sandboxes' | 'locals'> & {
   readonly cluster?: PlanInput['cluster'] | undefined;

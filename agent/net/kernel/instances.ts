@@ -16,7 +16,7 @@ import { findObstacle } from '../plan/state/obstacles.ts';
 import { deleteTable } from '../plan/table.ts';
 import { resolverPortsOf } from '../resolve.ts';
 
-/* What daemons with other data roots have on this machine. A daemon leaves its network in place when it stops. */
+/* Network objects of daemons with other data roots on this machine. A daemon leaves its network in place when it stops. */
 
 export interface InstanceModules {
   readonly clock: Clock;
@@ -71,7 +71,7 @@ export async function removeLeftovers(
   if (err !== undefined) modules.log.warn('cannot remove the network of another daemon', { err });
 }
 
-/** Clears the way for devices that could not be created, or names what is in their way. */
+/** Removes leftover devices that block the creation of a device, or names the device that blocks it. */
 export class Obstacles {
   readonly #names: InstanceNames;
   readonly #modules: InstanceModules;

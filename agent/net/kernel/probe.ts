@@ -7,10 +7,10 @@ import { nodeTables } from '../plan/node.ts';
 import { type FeatureName, KERNEL_FEATURES, type KernelFeature } from '../plan/state/kernel-features.ts';
 import { type Chain, nftErrorText, replaceTable } from '../plan/table.ts';
 
-/** What the kernel and `nft` of this machine make of Shoal's tables. */
+/** Whether the kernel and `nft` of this machine can load Shoal's tables, and which features are missing. */
 export interface TableSupport {
   readonly missing: readonly KernelFeature[];
-  /** Why the tables do not load, not even without the features that they can do without. */
+  /** The error, if the tables do not load even without their optional features. */
   readonly error?: string;
 }
 

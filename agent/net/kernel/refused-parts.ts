@@ -17,7 +17,7 @@ export interface Sifted {
  * Finds the parts of a table for which the kernel refuses the whole transaction, by checking halves. Of two parts that
  * exclude each other the earlier one stays; `suspects` come last. Returns undefined if not even the fixed part loads.
  */
-export async function siftTable(
+export async function withoutRefusedFragments(
   table: WholeTable,
   suspects: ReadonlySet<string>,
   check: TryScript,

@@ -41,7 +41,7 @@ export interface SandboxRecord {
 const SLOT_BITS = 8;
 
 /** Restores a record from the description of a sandbox. The description has no names. */
-export function recordOf(sandbox: Sandbox, cluster: NetworkState | undefined): SandboxRecord {
+export function sandboxRecordOf(sandbox: Sandbox, cluster: NetworkState | undefined): SandboxRecord {
   const networks = new Map<string, NetworkInfo>(cluster?.networks ?? []);
   const { containerId, ports, meshAddr } = sandbox;
   const attachments = sandbox.attachments.map((on, number) => {

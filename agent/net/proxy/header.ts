@@ -43,7 +43,7 @@ function binaryHeader(client: End, server: End): Buffer {
 const MAPPED = '::ffff:';
 
 /** Returns an end of a connection as a socket names it: IPv4 addresses may have the form of IPv6. */
-export function endOf(address = '', port = 0): End {
+export function connectionEndOf(address = '', port = 0): End {
   const isMapped = address.startsWith(MAPPED) && address.includes('.');
   // A link-local address names its device after a percent sign.
   const [plain = ''] = (isMapped ? address.slice(MAPPED.length) : address).split('%');

@@ -26,7 +26,7 @@ const PROGRAM = {
   nodeFlags: ['--max-semi-space-size=4', '--single-threaded-gc'],
 };
 
-/** Other services of the cluster do not wait for this one. */
+/** The cause under which failures are reported. It is local, so they do not delay the cluster's other services. */
 const CAUSE = 'local:proxy';
 
 /** Controls the process that sends headers of the PROXY protocol (main.ts). */

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { hash } from '../plan/names.ts';
 import type { ProxiedPort } from '../plan/published/proxied.ts';
-import { endOf, proxyHeader } from './header.ts';
+import { connectionEndOf, proxyHeader } from './header.ts';
 
 /** Tasks that are tried for a connection before its client is refused. */
 const TRIES = 5;
@@ -21,8 +21,8 @@ export const SOCKET_OPTS = {
 
 /** Connects a client to a task, which gets the header first. Resets the client if no task accepts. */
 export async function relay(client: Socket, port: ProxiedPort): Promise<void> {
-  const from = endOf(client.remoteAddress, client.remotePort);
-  const to = endOf(client.localAddress, port.publishedPort);
+  const from = connectionEndOf(client.remoteAddress, client.remotePort);
+  const to = connectionEndOf(client.localAddress, port.publishedPort);
   for (let attempt = 0; attempt < TRIES && !client.destroyed; attempt++) {
     const task = await connected(port.balancedAddress, choicePort(port, from.address, attempt));
     if (task === undefined) continue;
@@ -36,8 +36,9 @@ export async function relay(client: Socket, port: ProxiedPort): Promise<void> {
 let serial = 0;
 
 /**
- * Returns the port of the balanced address, by which the kernel chooses the task if the service has client affinity. All
- * nodes choose the same. Otherwise each connection has another one, because local ports are scarce for a single one.
+ * Returns the destination port for the connection to the balanced address. With client affinity it is a hash of the
+ * client, equal on all nodes, by which the kernel chooses the task. Otherwise it changes with each connection, because a
+ * single destination would exhaust the local ports.
  */
 function choicePort({ clientAffinity }: ProxiedPort, client: string, attempt: number): number {
   const choice = clientAffinity ? hash(`${client} ${attempt}`) : serial++;

@@ -11,7 +11,7 @@ import type { Source } from './poller.ts';
  * learns when the process ends.
  */
 export class ControlSocket {
-  /** Another array after each change. */
+  /** Replaced by a new array at each change, so that the main loop notices it by identity. */
   sources: readonly Source[];
   readonly #apply: () => TunnelReply;
   readonly #listening: Source;

@@ -45,6 +45,6 @@ export const DESCRIPTION = {
 export const MEMORY_BYTES = 1 << 17;
 
 /** Returns the first word of a datagram. */
-export function labelOf(keyId: number, vni: number): number {
+export function datagramLabel(keyId: number, vni: number): number {
   return ((keyId << 24) | vni) >>> 0;
 }

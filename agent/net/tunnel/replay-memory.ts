@@ -39,7 +39,7 @@ export class ReplayMemory {
     return place === undefined ? undefined : this.#windowAt(place);
   }
 
-  /** Keeps the window of a new session. Returns the words that count from now on: `window` itself if the file is full. */
+  /** Copies the window of a new session into the file, and returns the copy. If the file is full, returns `window` itself. */
   keep(name: SessionName, window: Uint32Array): Uint32Array {
     const place = this.#free.pop();
     if (place === undefined) return window;

@@ -1,7 +1,7 @@
 import { hkdfSync, randomBytes } from 'node:crypto';
 import { AesGcm, KEY_BYTES } from './aes-gcm.ts';
 import type { DerivationLimit } from './derivation-limit.ts';
-import { labelOf } from './packet-format.ts';
+import { datagramLabel } from './packet-format.ts';
 import type { ReplayMemory, SessionName } from './replay-memory.ts';
 import { ReplayWindow } from './replay-window.ts';
 import { socketAddress } from './udp.ts';
@@ -107,7 +107,8 @@ export class PeerSessions implements Disposable {
     const secret = secrets.get(sendingKey);
     const id = randomBytes(8);
     this.#sending =
-      secret && new SendingSession(sendingKey, labelOf(sendingKey, vni), id, this.#key(secret, id, true));
+      secret &&
+      new SendingSession(sendingKey, datagramLabel(sendingKey, vni), id, this.#key(secret, id, true));
     return this.#sending;
   }
 

@@ -3,7 +3,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import type { TunnelConfig, TunnelNetwork } from './config.ts';
 import { lastError, native } from './native.ts';
 import { Opener } from './opener.ts';
-import { DATAGRAM, FRAME, labelOf, MEMORY_BYTES } from './packet-format.ts';
+import { DATAGRAM, datagramLabel, FRAME, MEMORY_BYTES } from './packet-format.ts';
 import type { Source } from './poller.ts';
 import { labelsInUse, type ReplayMemory } from './replay-memory.ts';
 import { Sealer } from './sealer.ts';
@@ -11,7 +11,7 @@ import { type NetworkKeys, PeerSessions, type SessionsModules } from './sessions
 import { openTap } from './tap.ts';
 import { BatchSocket, socketAddress } from './udp.ts';
 
-/** Packets that one source may have handled before the next source has its turn. */
+/** Packets that are read from one descriptor before the next descriptor is served. */
 const TURN_PACKETS = 8;
 const ETHERTYPE = { ipv4: 0x0800, ipv6: 0x86dd } as const;
 /** Error of a TAP device that was deleted. */
@@ -45,7 +45,7 @@ export interface TunnelModules extends SessionsModules {
 
 /** Moves packets between the TAP devices of encrypted networks and the other nodes. */
 export class Tunnel implements Disposable {
-  /** Another array after each change. */
+  /** Replaced by a new array at each change, so that the main loop notices it by identity. */
   sources: readonly Source[] = [];
   readonly #sealer = new Sealer();
   readonly #opener = new Opener();
@@ -91,7 +91,7 @@ export class Tunnel implements Disposable {
   }
 
   #forgetKeys({ networks }: TunnelConfig): void {
-    const labels = networks.flatMap(({ vni, keys }) => keys.map(({ id }) => labelOf(id, vni)));
+    const labels = networks.flatMap(({ vni, keys }) => keys.map(({ id }) => datagramLabel(id, vni)));
     if (labels.join() === this.#labels) return;
     this.#labels = labels.join();
     this.#modules.memory.retain(labelsInUse(networks));

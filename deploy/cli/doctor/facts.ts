@@ -157,7 +157,7 @@ async function factsOf({ Spec, Description, Status }: ApiNode): Promise<NodeFact
   return {
     name: Description.Hostname,
     state: Status.State,
-    // The kinds of the node's conditions follow the release.
+    // Cut off the node's conditions, which are appended to the version.
     version: Description.Engine.EngineVersion.replace(/(\+shoal\.[\d.]+)-.*/, '$1'),
     closedPorts: ports.filter((_port, index) => answers[index] === false),
   };

@@ -42,7 +42,7 @@ export interface AgentModules extends Pick<MembershipModules, 'identity' | 'loca
 }
 
 /** The agent of this node: its session with the managers, and its tasks. */
-export interface AgentPart extends AsyncDisposable {
+export interface RunningAgent extends AsyncDisposable {
   readonly membership: Membership;
   readonly executor: Executor;
   readonly attachments: Pick<ContainerAttachments, 'find' | 'releaseAll'>;
@@ -55,7 +55,7 @@ const DESCRIBE_EVERY_MS = 20_000;
 const MEASURE_EVERY_MS = 10_000;
 
 /** Continues the tasks of the previous daemon and opens the session with the managers. */
-export async function startAgent(opts: AgentOpts, modules: AgentModules): Promise<AgentPart> {
+export async function startAgent(opts: AgentOpts, modules: AgentModules): Promise<RunningAgent> {
   await using stack = new AsyncDisposableStack();
   const { clock, log, identity } = modules;
   const { conditions } = modules.machine;

@@ -18,7 +18,7 @@ import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import type { Machine } from '../machine.ts';
-import { type AgentModules, type AgentPart, startAgent } from './agent.ts';
+import { type AgentModules, type RunningAgent, startAgent } from './agent.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 import { describeNode } from './describe.ts';
 import { keepGatewayNetwork } from './gateway-network.ts';
@@ -29,9 +29,9 @@ import { isPeer } from './peer-admission.ts';
 import type { PeersSwitch } from './peers-switch.ts';
 import { isBehindNat, type SwarmFolder, type SwarmSettings } from './swarm-settings.ts';
 
-/** The parts of a node that run while it is in a swarm. */
+/** The modules of a node that run while it is in a swarm. */
 export interface SwarmServices extends AsyncDisposable {
-  readonly agent: AgentPart;
+  readonly agent: RunningAgent;
   readonly manager: ManagerSwitch;
 }
 
@@ -40,7 +40,7 @@ export interface SwarmServicesOpts {
   readonly settings: SwarmSettings;
   /** Addresses of managers given to `swarm join`. */
   readonly remoteAddrs: readonly string[];
-  /** How the manager starts, unless from its state on disk. */
+  /** Set if the manager does not start from its state on disk. */
   readonly beginning?: ManagerStart;
 }
 
@@ -62,7 +62,7 @@ export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'>
   readonly onManager: (manager: ManagerPart, dialer: RpcDialer) => void;
 }
 
-/** Starts all parts of a node in a swarm: the peer services, the manager if the node has that role, and the agent. */
+/** Starts the peer services, the manager if the node has that role, and the agent. */
 export async function startSwarmServices(
   opts: SwarmServicesOpts,
   modules: SwarmServicesModules,
@@ -71,7 +71,7 @@ export async function startSwarmServices(
   const { daemon, settings, remoteAddrs, beginning } = opts;
   const { identity, folder, machine, log, clock } = modules;
   const listen = { host: settings.listen.host, port: settings.peerPort };
-  let agent: AgentPart | undefined;
+  let agent: RunningAgent | undefined;
   const accepts = ({ nodeId }: PeerIdentity): Promise<boolean> =>
     isPeer(nodeId, () => agent?.assigned(), clock);
   const peers = stack.use(await listenRpc(listen, { identity, clock, log: log.child('peers'), accepts }));
@@ -141,7 +141,7 @@ async function describer(
 
 /** Offers the other nodes as a source of images until disposed of. */
 function offerPeers(
-  { membership, assigned }: AgentPart,
+  { membership, assigned }: RunningAgent,
   leases: FetchLeases,
   { peers, clock, random }: SwarmServicesModules,
 ): Disposable {
@@ -178,7 +178,7 @@ function knownManagers(own: ManagerPart | undefined, remoteAddrs: readonly strin
   ];
 }
 
-/** One other node is no majority: either clock may be the wrong one. */
+/** Whether most other nodes, and at least two, report ClockOff. With only one, either clock may be wrong. */
 function areOthersOff(own: ManagerPart | undefined): boolean {
   const nodes = [...(own?.store.view().nodes.all() ?? [])];
   const others = nodes.filter(({ id, status }) => id !== own?.nodeId && status.state === 'ready');

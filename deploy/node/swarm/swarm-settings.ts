@@ -39,7 +39,7 @@ export interface SwarmSettings {
   readonly founding?: boolean;
   /** This manager continues alone: a restart repeats that until this is unset. */
   readonly alone?: boolean;
-  /** What the user changes together with that. */
+  /** The swarm settings that were given with `--force-new-cluster`. */
   readonly aloneSettings?: AloneSettings;
 }
 
@@ -117,7 +117,10 @@ export function directAddress(settings: SwarmSettings, addr: string): string {
   return textOf({ host: listen.host === '0.0.0.0' ? '127.0.0.1' : listen.host, port });
 }
 
-/** The data path follows, unless it has an address of its own or would change from an interface to a router. */
+/**
+ * Changes the advertised host. The data path address changes with it, unless it was set separately, or would move from an
+ * interface to a router's address.
+ */
 function withAdvertisedHost(settings: SwarmSettings, host: string): SwarmSettings {
   // The interface of the previous address would replace a new one that no interface has, such as that of a router.
   const { advertiseDevice: _advertised, ...others } = settings;

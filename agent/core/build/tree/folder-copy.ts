@@ -68,7 +68,7 @@ export function placeFolder(
   return { ...copy, to: join(upper, path), archive, chmod, prefix, below, parents: Buffer.concat(parents) };
 }
 
-/** What copies a folder as a layer: its files, its archive, or both in one pass. */
+/** The output of a folder's copy: the layer's files, its archive, or both in one pass. */
 export type CopyPart = 'files' | 'archive' | 'both';
 
 /** Copies a prepared folder, packs its archive, or does both, so that each file is read once. */

@@ -9,13 +9,13 @@ import type { Family } from '../table.ts';
  */
 const HALF_CLOSED_S = 3_600;
 
-/** The same for all connections of a namespace. */
+/** Kernel setting that applies HALF_CLOSED_S to all connections of a namespace. */
 export const HALF_CLOSED_SETTING = { 'net/netfilter/nf_conntrack_tcp_timeout_close_wait': HALF_CLOSED_S };
 
-/** A new connection from the client port of a reset one goes to the same task until that is forgotten (`close`). */
+/** Timeouts in seconds. `close` is short: until it ends, a client that reuses the port of a reset connection reaches the same task. */
 const POLICY = `time_wait: 10, close: 1, close_wait: ${HALF_CLOSED_S}, established: 86400`;
 
-/** The parts of a table that give connections to published ports these times. The machine's own connections keep theirs. */
+/** The nftables object and rule that apply POLICY to published ports. The machine's own connections keep their timeouts. */
 export interface Timeouts {
   readonly object: string;
   /** Returns the rule for new connections that match. */

@@ -20,7 +20,7 @@ export interface KernelFeature {
   readonly module?: string;
   /** A table that loads only with this feature. */
   readonly probe: string;
-  /** What is different without it. Absent if Shoal needs the feature. */
+  /** The effect if the kernel lacks this feature. Absent if Shoal cannot work without it. */
   readonly lost?: string;
 }
 

@@ -8,7 +8,7 @@ export class TaskAddresses {
   #endpoints: Endpoints = new Map();
   readonly #tasks = new Map<string, EndpointInfo>();
 
-  /** Follows the cluster to another state. Costs as much as differs from the state before. */
+  /** Updates the index to a new cluster state, in time proportional to the number of changed tasks. */
   moveTo(endpoints: Endpoints): void {
     const before = this.#endpoints;
     const { put, removed } = changedRows(before, endpoints);

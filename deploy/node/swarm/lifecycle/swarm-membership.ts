@@ -18,7 +18,7 @@ import { nextState, type SwarmEvent, type SwarmState } from './state.ts';
 const ALREADY_MEMBER =
   'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.';
 
-/** How the services start, unless from this node's state on disk. */
+/** Options for a start of the swarm services that does not just resume this node's state on disk. */
 export type ServicesStart = Partial<Pick<SwarmServicesOpts, 'remoteAddrs' | 'beginning'>>;
 
 /** The state of this node's membership, and the steps that init, join, leave, unlock and restart share. */

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { endOf, proxyHeader } from '#agent/net/proxy/header.ts';
+import { connectionEndOf, proxyHeader } from '#agent/net/proxy/header.ts';
 
 /* Expected bytes: sections 2.1 and 2.2 of https://www.haproxy.org/download/3.2/doc/proxy-protocol.txt */
 
@@ -37,7 +37,7 @@ test('version 2: signature, command, family and length come before addresses and
 });
 
 test('ends of a connection: IPv4 addresses lose the form of IPv6, link-local ones the name of the device', (t) => {
-  t.deepEqual(endOf('::ffff:10.0.0.1', 80), { address: '10.0.0.1', port: 80 });
-  t.deepEqual(endOf('fe80::1%eth0', 80), { address: 'fe80::1', port: 80 });
-  t.deepEqual(endOf('::1', 80), { address: '::1', port: 80 });
+  t.deepEqual(connectionEndOf('::ffff:10.0.0.1', 80), { address: '10.0.0.1', port: 80 });
+  t.deepEqual(connectionEndOf('fe80::1%eth0', 80), { address: 'fe80::1', port: 80 });
+  t.deepEqual(connectionEndOf('::1', 80), { address: '::1', port: 80 });
 });

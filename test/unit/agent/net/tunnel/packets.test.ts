@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import test from 'ava';
 import { DerivationLimit } from '#agent/net/tunnel/derivation-limit.ts';
 import { Opener } from '#agent/net/tunnel/opener.ts';
-import { DATAGRAM, FRAME, labelOf } from '#agent/net/tunnel/packet-format.ts';
+import { DATAGRAM, datagramLabel, FRAME } from '#agent/net/tunnel/packet-format.ts';
 import { labelsInUse, ReplayMemory } from '#agent/net/tunnel/replay-memory.ts';
 import { Sealer } from '#agent/net/tunnel/sealer.ts';
 import { type NetworkKeys, PeerSessions, type SessionsModules } from '#agent/net/tunnel/sessions.ts';
@@ -260,5 +260,9 @@ test('unknown sessions: beyond the limit, no key is derived for them, and known 
 
 test('remembered sessions: end when their key is replaced, not while their network is absent', (t) => {
   const isInUse = labelsInUse([{ vni: 4_100, keys: [{ id: 2, secret: '' }] }]);
-  t.deepEqual([labelOf(2, 4_100), labelOf(1, 4_100), labelOf(1, 4_101)].map(isInUse), [true, false, true]);
+  t.deepEqual([datagramLabel(2, 4_100), datagramLabel(1, 4_100), datagramLabel(1, 4_101)].map(isInUse), [
+    true,
+    false,
+    true,
+  ]);
 });
