@@ -89,9 +89,9 @@ function planUpdate(progress: Progress): Plan {
 
 /** Returns how many more slots may be replaced while the update waits for its canaries; otherwise Infinity. */
 function replaceableSlots(state: ServiceState): number {
-  const canary = openCanaryOf(state.service);
-  if (canary === undefined) return Number.POSITIVE_INFINITY;
-  return Math.max(0, canary.tasksOf(state.slots.length) - updatedSlots(state).length);
+  const canariesOf = openCanaryOf(state.service);
+  if (canariesOf === undefined) return Number.POSITIVE_INFINITY;
+  return Math.max(0, canariesOf(state.slots.length) - updatedSlots(state).length);
 }
 
 /**

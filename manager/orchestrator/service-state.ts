@@ -4,6 +4,8 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Service, UpdateStatus } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import type { TaskShare } from '#proto/types/settings/value-types.ts';
 import {
   type PortConfig,
   type TaskSpec,
@@ -12,7 +14,6 @@ import {
   withPinnedImage,
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { type Canary, canaryOf, deadlineMsOf } from '#proto/types/update-labels.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
@@ -155,7 +156,7 @@ export class ServiceState {
 
   /** Returns until when a task must be healthy that was created, or could start, at `sinceMs`. */
   deadlineOf(sinceMs: number): number {
-    const limitMs = deadlineMsOf(this.service.spec.labels);
+    const limitMs = settingsOf(this.service.spec).updateDeadlineMs;
     this.#deadline ??= new Deadline(this.#healthyTimes(), limitMs);
     return this.#deadline.extended(sinceMs + limitMs);
   }
@@ -246,15 +247,14 @@ function portsOf(ports: readonly PortConfig[] | undefined): readonly PortConfig[
 export function updateConfigOf(service: Service): Required<UpdateConfig> {
   const { rollback, update } = service.spec;
   const config = { ...UPDATE_DEFAULTS, ...(isRollback(service.update) ? rollback : update) };
-  const canary = openCanaryOf(service);
-  if (canary === undefined) return config;
-  const monitorNs = Math.max(config.monitorNs, canary.holdMs * NS_PER_MS);
+  if (openCanaryOf(service) === undefined) return config;
+  const monitorNs = Math.max(config.monitorNs, settingsOf(service.spec).canaryHoldMs * NS_PER_MS);
   return { ...config, monitorNs, maxFailureRatio: 0, failureAction: 'rollback' };
 }
 
-/** Returns the canaries that the update in progress waits for; undefined if it has none or they were promoted. */
-export function openCanaryOf({ spec, update }: Pick<Service, 'spec' | 'update'>): Canary | undefined {
-  return update?.state === 'updating' && !update.promoted ? canaryOf(spec.labels) : undefined;
+/** Returns the share of canaries that the update in progress waits for; undefined if it has none or they were promoted. */
+export function openCanaryOf({ spec, update }: Pick<Service, 'spec' | 'update'>): TaskShare | undefined {
+  return update?.state === 'updating' && !update.promoted ? settingsOf(spec).canaryTasks : undefined;
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { Task, UpdateStatus } from '#proto/types/objects.ts';
-import { deadlineMsOf } from '#proto/types/update-labels.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
@@ -110,20 +110,20 @@ function stop({ state, config }: Progress, status: UpdateStatus, reason: string)
 function reasonOf({ service }: ServiceState, failed: Task): string {
   if (!isActive(failed)) return `due to failure or early termination of task ${failed.id}`;
   const { error, message } = failed.status;
-  const limit = `${deadlineMsOf(service.spec.labels) / 1_000} s`;
+  const limit = `${settingsOf(service.spec).updateDeadlineMs / 1_000} s`;
   return `because task ${nameOf(service, failed)} was not healthy within ${limit}: ${error ?? message}`;
 }
 
 function maybeComplete(progress: Progress, status: UpdateStatus, errors?: CanaryErrors): Plan {
   const { state, nowMs } = progress;
-  const canary = openCanaryOf(state.service);
-  const isTrial = canary !== undefined && outdatedSlots(state).length > 0;
+  const canariesOf = openCanaryOf(state.service);
+  const isTrial = canariesOf !== undefined && outdatedSlots(state).length > 0;
   const slots = isTrial ? updatedSlots(state) : state.slots.filter((slot) => isOpenSlot(state, slot));
   const settledMs = slots.reduce(
     (last, slot) => Math.max(last, settledAtMs(progress, status, slot)),
     errors?.measuredAtMs ?? 0,
   );
-  const isReplacing = isTrial && slots.length < canary.tasksOf(state.slots.length);
+  const isReplacing = isTrial && slots.length < canariesOf(state.slots.length);
   if (isReplacing || settledMs > nowMs) {
     // A task can fail by its deadline before the last one has settled.
     const times = [settledMs, ...slots.map((slot) => inFlightUntilMs(progress, slot))];

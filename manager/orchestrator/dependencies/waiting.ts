@@ -1,6 +1,8 @@
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import type { Dependency } from '#proto/types/settings/value-types.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { findByNames } from '#proto/types/stacks.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
@@ -8,7 +10,8 @@ import type { StoreView } from '../../store/view.ts';
 import { resultOfRun } from '../jobs.ts';
 import { ServiceState } from '../service-state.ts';
 import { isLost, isUnconfirmed } from '../slots.ts';
-import { type Condition, type Dependency, dependenciesOf } from './settings.ts';
+
+type Condition = Dependency['condition'];
 
 const REASONS: Readonly<Record<Condition, string>> = {
   started: 'to start',
@@ -22,8 +25,8 @@ const REASONS: Readonly<Record<Condition, string>> = {
  * and tasks are replaced as usual.
  */
 export function whyWaiting(view: StoreView, service: Service): string | undefined {
-  const dependencies = dependenciesOf(service.spec);
-  if (dependencies.length === 0 || hasBegun(view, service)) return undefined;
+  const dependencies = settingsOf(service.spec).dependsOn;
+  if (dependencies === undefined || hasBegun(view, service)) return undefined;
   for (const dependency of dependencies) {
     const reason = whyUnmet(view, dependency);
     if (reason !== undefined) return reason;

@@ -1,6 +1,7 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { ConnectionCounts } from '#proto/types/load.ts';
 import type { UpdateStatus } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import type { TaskLoads } from '../controller.ts';
@@ -45,7 +46,8 @@ export function errorsOf(
   status: UpdateStatus,
   loads: TaskLoads | undefined,
 ): CanaryErrors | undefined {
-  const errorsMax = openCanaryOf(progress.state.service)?.errorsMax;
+  const { service } = progress.state;
+  const errorsMax = openCanaryOf(service) && settingsOf(service.spec).canaryErrorsMax;
   if (errorsMax === undefined || loads === undefined) return undefined;
   const tasks = measuredTasks(progress, status, loads);
   const canaries = tasks.filter(({ isCanary }) => isCanary);
