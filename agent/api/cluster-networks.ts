@@ -1,16 +1,17 @@
 import { codeOf, type FailureCode } from '#proto/base/errors.ts';
+import type { Caller } from '#proto/http/access.ts';
 import type { NetworkView } from './network-views.ts';
 
-/** The cluster's networks, provided by the manager part of this node. */
+/** The cluster's networks, provided by this node's manager. */
 export interface ClusterNetworks {
   list(): Promise<readonly NetworkView[]> | readonly NetworkView[];
   /** Finds a network by id, name or id prefix; returns undefined if there is none. */
   find(idOrName: string): Promise<NetworkView | undefined> | NetworkView | undefined;
   /** Handles POST /networks/create; `body` is the unchanged request body. */
-  create(body: unknown): Promise<{ Id: string; Warning: string }>;
-  remove(id: string): Promise<void>;
+  create(body: unknown, caller: Caller): Promise<{ Id: string; Warning: string }>;
+  remove(id: string, caller: Caller): Promise<void>;
   /** Removes unused networks and returns their names. `query` is that of POST /networks/prune. */
-  prune(query: URLSearchParams): Promise<readonly string[]>;
+  prune(query: URLSearchParams, caller: Caller): Promise<readonly string[]>;
 }
 
 /** Returns the cluster's answer, or `otherwise` on a node that is no manager. */

@@ -1,4 +1,5 @@
-import { json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { json } from '#proto/http/types.ts';
 import type { EndpointConnections, NodeNetwork } from '../net/node-network.ts';
 
 /** A task in the response of GET /shoal/services/{id}/connections. */
@@ -12,9 +13,14 @@ export interface ConnectionsView {
 
 /** The route for what this node's load balancing knows of a service. Workers answer it, too. */
 export function connectionRoutes(net: Pick<NodeNetwork, 'endpointConnections'>): Route[] {
-  const handle = async ({ params }: { params: Readonly<Record<string, string>> }): Promise<Reply> =>
-    json(await connectionsOf(net, params['id'] as string));
-  return [{ method: 'GET', path: '/shoal/services/{id}/connections', handle }];
+  return [
+    route(
+      'GET /shoal/services/{id}/connections',
+      'view',
+      async ({ ref }) => json(await connectionsOf(net, ref)),
+      'Returns the tasks to which this node balances, with their open connections; workers answer, too.',
+    ),
+  ];
 }
 
 /** Returns what this node's load balancing knows of the tasks of a service. */

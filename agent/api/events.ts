@@ -1,6 +1,7 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { type Filters, matchesFilter, parseFilters, parseMoment } from '#proto/http/filters.ts';
-import { type ApiRequest, type Reply, type Route, streamReply } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, type Reply, streamReply } from '#proto/http/types.ts';
 import type { EngineEvent } from '../core/events.ts';
 import type { Engine } from '../core/open-engine.ts';
 
@@ -23,7 +24,7 @@ const KEYS = [
 
 /** Routes for events of this machine and, on a manager, of its cluster. */
 export function eventRoutes({ engine }: { engine: Engine }): Route[] {
-  return [{ method: 'GET', path: '/events', handle: (request) => events(engine, request) }];
+  return [route('GET /events', 'view', (request) => events(engine, request))];
 }
 
 function events({ modules }: Engine, { query, signal }: ApiRequest): Reply {

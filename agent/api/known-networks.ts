@@ -18,6 +18,7 @@ export interface KnownNetworks {
  */
 export function withKnownNetworks(cluster: ClusterNetworks, known: KnownNetworks): ClusterNetworks {
   return {
+    ...cluster,
     list: () => askCluster(() => cluster.list(), known.used().map(viewOf)),
     async find(idOrName) {
       const managed = await askCluster<NetworkView | undefined | 'worker'>(
@@ -28,9 +29,6 @@ export function withKnownNetworks(cluster: ClusterNetworks, known: KnownNetworks
       const found = findUsed(known.used(), idOrName) ?? (await known.findAttachable(idOrName));
       return found && viewOf(found);
     },
-    create: (body) => cluster.create(body),
-    remove: (id) => cluster.remove(id),
-    prune: (query) => cluster.prune(query),
   };
 }
 

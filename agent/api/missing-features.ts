@@ -1,5 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { ApiRequest, Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import type { ApiRequest } from '#proto/http/types.ts';
 
 /*
  * Routes of features that this engine lacks. A client gets the reason instead of `page not found`.
@@ -9,30 +10,27 @@ import type { ApiRequest, Route } from '#proto/http/types.ts';
  * Refuses checkpoints, plugins, changes of cluster volumes and searches. Must precede the routes of containers and images.
  */
 export function missingFeatureRoutes(): Route[] {
+  const checkpoints = notImplemented('checkpoints of containers');
+  const plugins = notImplemented('plugins');
   return [
-    ...refused('checkpoints of containers', [
-      ['GET', '/containers/{id}/checkpoints'],
-      ['POST', '/containers/{id}/checkpoints'],
-      ['DELETE', '/containers/{id}/checkpoints/{checkpoint}'],
-    ]),
-    ...refused('plugins', [
-      ['GET', '/plugins/privileges'],
-      ['POST', '/plugins/pull'],
-      ['POST', '/plugins/create'],
-    ]),
-    ...refused('cluster volumes', [['PUT', '/volumes/{name}']]),
-    { method: 'GET', path: '/images/search', handle: refuseSearch },
-    { method: 'GET', path: '/plugins/{name*}', handle: refusePlugin },
-    { method: 'POST', path: '/plugins/{name*}', handle: refusePlugin },
-    { method: 'DELETE', path: '/plugins/{name*}', handle: refusePlugin },
+    route('GET /containers/{id}/checkpoints', 'view', checkpoints),
+    route('POST /containers/{id}/checkpoints', 'engine', checkpoints),
+    route('DELETE /containers/{id}/checkpoints/{checkpoint}', 'engine', checkpoints),
+    route('GET /plugins/privileges', 'view', plugins),
+    route('POST /plugins/pull', 'engine', plugins),
+    route('POST /plugins/create', 'engine', plugins),
+    route('PUT /volumes/{name}', 'engine', notImplemented('cluster volumes')),
+    route('GET /images/search', 'view', refuseSearch),
+    route('GET /plugins/{name*}', 'view', refusePlugin),
+    route('POST /plugins/{name*}', 'engine', refusePlugin),
+    route('DELETE /plugins/{name*}', 'engine', refusePlugin),
   ];
 }
 
-function refused(feature: string, routes: readonly (readonly [Route['method'], string])[]): Route[] {
-  const handle = (): never => {
+function notImplemented(feature: string): () => never {
+  return () => {
     throw new ShoalError('NOT_IMPLEMENTED', `${feature} are not implemented`);
   };
-  return routes.map(([method, path]) => ({ method, path, handle }));
 }
 
 function refuseSearch(): never {
@@ -42,8 +40,8 @@ function refuseSearch(): never {
   );
 }
 
-/** No plugin is ever installed, so each one is unknown. `name` may end in an action, such as `/json`. */
-function refusePlugin({ params }: ApiRequest): never {
-  const name = params['name']?.replace(/\/(json|enable|disable|upgrade|push|set)$/, '');
+/** No plugin is ever installed, so each one is unknown. `ref` may end in an operation, such as `/json`. */
+function refusePlugin({ ref }: ApiRequest): never {
+  const name = ref.replace(/\/(json|enable|disable|upgrade|push|set)$/, '');
   throw new ShoalError('NOT_FOUND', `plugin "${name}" not found`);
 }

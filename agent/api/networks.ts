@@ -8,7 +8,8 @@ import {
   parseFilters,
   parseMoment,
 } from '#proto/http/filters.ts';
-import { type ApiRequest, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { EndpointConfig } from '../core/containers/container-types.ts';
 import { clusterNetworkOf } from '../core/networks/network-membership.ts';
 import type { IpamConfig, NetworkRequest } from '../core/networks/network-record.ts';
@@ -30,13 +31,13 @@ const NOT_MANAGER =
 /** Routes for the networks of this machine and of the cluster. */
 export function networkRoutes(modules: NetworkModules): Route[] {
   return [
-    { method: 'GET', path: '/networks', handle: (request) => list(modules, request) },
-    { method: 'GET', path: '/networks/{id}', handle: (request) => inspect(modules, request) },
-    { method: 'POST', path: '/networks/create', handle: (request) => create(modules, request) },
-    { method: 'POST', path: '/networks/prune', handle: (request) => prune(modules, request) },
-    { method: 'POST', path: '/networks/{id}/connect', handle: (request) => connect(modules, request) },
-    { method: 'POST', path: '/networks/{id}/disconnect', handle: (request) => disconnect(modules, request) },
-    { method: 'DELETE', path: '/networks/{id}', handle: (request) => remove(modules, request) },
+    route('GET /networks', 'view', (request) => list(modules, request)),
+    route('GET /networks/{id}', 'view', (request) => inspect(modules, request)),
+    route('POST /networks/create', 'deploy', (request) => create(modules, request)),
+    route('POST /networks/prune', 'deploy', (request) => prune(modules, request)),
+    route('POST /networks/{id}/connect', 'engine', (request) => connect(modules, request)),
+    route('POST /networks/{id}/disconnect', 'engine', (request) => disconnect(modules, request)),
+    route('DELETE /networks/{id}', 'deploy', (request) => remove(modules, request)),
   ];
 }
 
@@ -75,8 +76,7 @@ function isOfType(type: string, builtIn: boolean): boolean {
   throw invalid(`invalid filter: 'type'='${type}'`);
 }
 
-async function inspect({ engine, cluster }: NetworkModules, { params, query }: ApiRequest): Promise<Reply> {
-  const id = params['id'] as string;
+async function inspect({ engine, cluster }: NetworkModules, { ref: id, query }: ApiRequest): Promise<Reply> {
   const scope = query.get('scope') ?? '';
   const others = scope === 'local' ? undefined : cluster;
   const isLocal = scope === '' || scope === 'local';
@@ -113,7 +113,7 @@ async function create({ engine, cluster }: NetworkModules, request: ApiRequest):
   if (body.Driver === 'overlay' || body.Scope === 'swarm') {
     const networks = cluster?.();
     if (networks === undefined) throw new ShoalError('NOT_MANAGER', NOT_MANAGER);
-    return json(await networks.create(body), 201);
+    return json(await networks.create(body, request.caller), 201);
   }
   const wanted = localRequest(body);
   if (await sharedNamed(cluster, wanted.name))
@@ -162,8 +162,7 @@ function notSupported(what: string): ShoalError {
   return new ShoalError('NOT_IMPLEMENTED', `${what}: not supported`);
 }
 
-async function remove({ engine, cluster }: NetworkModules, { params }: ApiRequest): Promise<Reply> {
-  const id = params['id'] as string;
+async function remove({ engine, cluster }: NetworkModules, { ref: id, caller }: ApiRequest): Promise<Reply> {
   const local = await findLocal(engine.modules.networks, cluster, id);
   if (local) {
     await engine.modules.networks.remove(
@@ -174,7 +173,7 @@ async function remove({ engine, cluster }: NetworkModules, { params }: ApiReques
   }
   const shared = await findShared(cluster, id);
   if (shared === undefined) throw new ShoalError('NOT_FOUND', `network ${id} not found`);
-  await cluster?.()?.remove(shared.Id);
+  await cluster?.()?.remove(shared.Id, caller);
   return emptyReply();
 }
 
@@ -188,7 +187,7 @@ async function membershipBody(request: ApiRequest): Promise<MembershipBody> {
 }
 
 async function connect({ engine, cluster }: NetworkModules, request: ApiRequest): Promise<Reply> {
-  const id = request.params['id'] as string;
+  const id = request.ref;
   const { Container = '', EndpointConfig: config = null } = await membershipBody(request);
   const local = await findLocal(engine.modules.networks, cluster, id);
   if (local) await engine.membership.connect(local, Container, config);
@@ -197,7 +196,7 @@ async function connect({ engine, cluster }: NetworkModules, request: ApiRequest)
 }
 
 async function disconnect({ engine, cluster }: NetworkModules, request: ApiRequest): Promise<Reply> {
-  const id = request.params['id'] as string;
+  const id = request.ref;
   const { Container = '' } = await membershipBody(request);
   const local = await findLocal(engine.modules.networks, cluster, id);
   const known = local ?? clusterNetworkOf(engine.containers.find(Container), id);
@@ -210,7 +209,7 @@ function sharedNetwork(view: NetworkView | undefined) {
   return view && { id: view.Id, name: view.Name, driver: view.Driver };
 }
 
-async function prune({ engine, cluster }: NetworkModules, { query }: ApiRequest): Promise<Reply> {
+async function prune({ engine, cluster }: NetworkModules, { query, caller }: ApiRequest): Promise<Reply> {
   const filters = parseFilters(query, ['label', 'label!', 'until']);
   const { networks, clock } = engine.modules;
   const [until] = filters.get('until') ?? [];
@@ -224,6 +223,6 @@ async function prune({ engine, cluster }: NetworkModules, { query }: ApiRequest)
     await networks.remove(id, () => false);
     deleted.push(name);
   }
-  deleted.push(...((await askClusterIfAvailable(() => cluster?.()?.prune(query), [])) ?? []));
+  deleted.push(...((await askClusterIfAvailable(() => cluster?.()?.prune(query, caller), [])) ?? []));
   return json({ NetworksDeleted: deleted.length > 0 ? deleted : null });
 }

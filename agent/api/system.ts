@@ -1,5 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
-import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import { API_MINOR_MAX, API_MINOR_MIN, ENGINE_VERSION, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { listView } from './containers/container-list.ts';
@@ -19,12 +20,12 @@ export interface SystemModules {
 /** Routes for information about the daemon and its machine. */
 export function systemRoutes(modules: SystemModules): Route[] {
   return [
-    { method: 'GET', path: '/_ping', handle: () => ping(modules, 'OK') },
-    { method: 'HEAD', path: '/_ping', handle: () => ping(modules, '') },
-    { method: 'GET', path: '/version', handle: () => json(versionView(modules.engine)) },
-    { method: 'GET', path: '/info', handle: (request) => info(modules, request) },
-    { method: 'GET', path: '/plugins', handle: () => json([]) },
-    { method: 'GET', path: '/system/df', handle: (request) => df(modules, request) },
+    route('GET /_ping', 'ping', () => ping(modules, 'OK')),
+    route('HEAD /_ping', 'ping', () => ping(modules, '')),
+    route('GET /version', 'ping', () => json(versionView(modules.engine))),
+    route('GET /info', 'ping', (request) => info(modules, request)),
+    route('GET /plugins', 'view', () => json([])),
+    route('GET /system/df', 'view', (request) => df(modules, request)),
   ];
 }
 

@@ -7,7 +7,8 @@ import {
   matchesLabels,
   parseFilters,
 } from '#proto/http/filters.ts';
-import { type ApiRequest, boolQuery, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { VolumeRecord } from '../core/files/volumes.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { checkedBody } from './body-shape.ts';
@@ -17,22 +18,14 @@ import { VOLUME } from './containers/container-shape.ts';
 export function volumeRoutes({ engine }: { engine: Engine }): Route[] {
   const { volumes } = engine.modules;
   return [
-    { method: 'GET', path: '/volumes', handle: ({ query }) => list(engine, query) },
-    { method: 'POST', path: '/volumes/create', handle: (request) => create(engine, request) },
-    { method: 'POST', path: '/volumes/prune', handle: (request) => prune(engine, request) },
-    {
-      method: 'GET',
-      path: '/volumes/{name}',
-      handle: ({ params }) => json(volumeView(engine, volumes.find(params['name'] as string))),
-    },
-    {
-      method: 'DELETE',
-      path: '/volumes/{name}',
-      handle: async ({ params, query }) => {
-        await volumes.remove(params['name'] as string, boolQuery(query, 'force'));
-        return emptyReply();
-      },
-    },
+    route('GET /volumes', 'view', ({ query }) => list(engine, query)),
+    route('POST /volumes/create', 'engine', (request) => create(engine, request)),
+    route('POST /volumes/prune', 'engine', (request) => prune(engine, request)),
+    route('GET /volumes/{name}', 'view', ({ ref }) => json(volumeView(engine, volumes.find(ref)))),
+    route('DELETE /volumes/{name}', 'engine', async ({ ref, query }) => {
+      await volumes.remove(ref, boolQuery(query, 'force'));
+      return emptyReply();
+    }),
   ];
 }
 

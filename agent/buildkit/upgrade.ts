@@ -1,6 +1,5 @@
-import type { IncomingMessage } from 'node:http';
-import type { Duplex } from 'node:stream';
-import { isBuildConnection, type ServeOpts } from '#proto/http/server.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import type { ApiHandler, UpgradeEvent } from '#proto/http/types.ts';
 import { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
 import type { BuildkitModules } from './api/modules.ts';
 import type { BuildkitService } from './api/service.ts';
@@ -21,34 +20,31 @@ export function buildkitWhenAsked(
   return () => (opened ??= open());
 }
 
-/** Handles POST /grpc and POST /session, on which build clients switch to HTTP/2. */
-export function buildkitUpgrade(
+/** Returns the routes on which build clients switch to HTTP/2. */
+export function buildkitRoutes(
   { log }: Pick<BuildkitModules, 'log'>,
   service: () => Promise<BuildkitService>,
-): NonNullable<ServeOpts['upgrade']> {
-  return (request, socket, head) => {
-    if (request.headers.upgrade?.toLowerCase() !== 'h2c' || !isBuildConnection(request.url)) return false;
-    connect(request, socket, head, service).catch((err: unknown) => {
+): Route[] {
+  const handle: ApiHandler = (request) => {
+    const connection = request.upgrade('h2c');
+    const [, socket] = connection;
+    connect(connection, service).catch((err: unknown) => {
       log.warn('connection of a build client failed', { err });
       socket.destroy();
     });
-    return true;
+    return { kind: 'hijacked' };
   };
+  return [route('POST /grpc', 'build', handle), route('POST /session', 'build', handle)];
 }
 
 async function connect(
-  request: IncomingMessage,
-  socket: Duplex,
-  head: Buffer,
+  [request, socket, early]: UpgradeEvent,
   service: () => Promise<BuildkitService>,
 ): Promise<void> {
-  const taken = await TakenSocket.take(socket, head);
+  const taken = await TakenSocket.take(socket, early);
   if (!taken) return;
-  if (request.url?.endsWith('/session')) {
-    await (await service()).openSession(request, taken);
-    return;
-  }
-  // Clients open connections only to see whether the daemon accepts them.
-  if (await taken.hasData()) (await service()).serve(taken);
+  if (request.url?.endsWith('/session')) await (await service()).openSession(request, taken);
+  // Some clients connect only to see whether the daemon accepts them, which must not load BuildKit.
+  else if (await taken.hasData()) (await service()).serve(taken);
   else socket.destroy();
 }

@@ -14,22 +14,24 @@ import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
 import { networkRoutes } from '#agent/api/networks.ts';
 import { systemRoutes } from '#agent/api/system.ts';
 import { volumeRoutes } from '#agent/api/volumes.ts';
+import { buildkitRoutes } from '#agent/buildkit/upgrade.ts';
 import type { BuilderModules } from '#agent/core/build/build.ts';
 import { BuildCache } from '#agent/core/build/cache/build-cache.ts';
 import { CacheFolders } from '#agent/core/build/cache/folders.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { Route } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
 import { type BuilderSetting, buildCacheRules } from './config/build-cache-rules.ts';
 import type { Machine } from './machine.ts';
 import type { SwarmPart } from './swarm/swarm-part.ts';
 
 export interface NodeApiModules {
   readonly machine: Machine;
-  readonly swarm: Pick<SwarmPart, 'info' | 'networks' | 'routes'>;
+  readonly swarm: Pick<SwarmPart, 'info' | 'networks'>;
   readonly builder: BuilderModules;
-  readonly buildkit: Parameters<typeof buildRoutes>[1];
+  readonly log: Log;
+  readonly buildkit: Parameters<typeof buildkitRoutes>[1];
 }
 
 /** Returns what every build on this node uses. */
@@ -46,8 +48,8 @@ export function builderModules(
   return { ...shared, images, runner: engine.steps, caches, cache };
 }
 
-/** Returns every route of this node's Engine API: those of the machine and those of the cluster. */
-export function nodeRoutes({ machine, swarm, builder, buildkit }: NodeApiModules): Route[] {
+/** Returns the routes of this machine. Those of the cluster are loaded with the swarm. */
+export function nodeRoutes({ machine, swarm, builder, buildkit, log }: NodeApiModules): Route[] {
   const { engine, images, registries } = machine;
   return [
     ...systemRoutes({
@@ -67,9 +69,9 @@ export function nodeRoutes({ machine, swarm, builder, buildkit }: NodeApiModules
     ...eventRoutes({ engine }),
     ...imageRoutes({ images, registries }),
     ...buildRoutes(builder, buildkit),
+    ...buildkitRoutes({ log }, buildkit),
     ...distributionRoutes({ images, registries }),
     ...connectionRoutes(engine.modules.net),
     ...networkRoutes({ engine, cluster: () => swarm.networks() }),
-    ...swarm.routes(),
   ];
 }

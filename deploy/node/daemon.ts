@@ -1,10 +1,10 @@
 import { connectionsOf } from '#agent/api/connections.ts';
-import { attachUpgrade } from '#agent/api/containers/attach-socket.ts';
-import { buildkitUpgrade, buildkitWhenAsked } from '#agent/buildkit/upgrade.ts';
+import { buildkitWhenAsked } from '#agent/buildkit/upgrade.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
-import { type ServeOpts, serveApi } from '#proto/http/server.ts';
+import { ADMINISTRATOR, administratorOnly } from '#proto/http/access.ts';
+import { serveApi } from '#proto/http/server.ts';
 import { builderModules, nodeRoutes } from './api.ts';
 import { grantedEntitlements } from './config/build-cache-rules.ts';
 import type { DaemonOpts, ReadOpts } from './config/flags.ts';
@@ -25,7 +25,7 @@ import { STOP_CONTAINERS_SIGNAL, stopForShutdown } from './shutdown.ts';
 import { hostPortOf } from './swarm/addresses.ts';
 import { AttachableSwitch } from './swarm/attachable-switch.ts';
 import { PeersSwitch } from './swarm/peers-switch.ts';
-import { SwarmPart } from './swarm/swarm-part.ts';
+import { SwarmPart, type SwarmPartModules } from './swarm/swarm-part.ts';
 import { watchUncaught } from './uncaught.ts';
 
 /** Runs a node until it is told to stop. `readAgain` reads the configuration again on SIGHUP. */
@@ -90,7 +90,7 @@ async function startNode(
   stack.use(writePidFile(given.pidFile));
   const opts = { ...withRemappedRoots(given, log) };
   const metrics = metricsWhenAsked();
-  const shared = { clock: systemClock, random: systemRandom, log };
+  const shared = { clock: systemClock, random: systemRandom, log, permits: administratorOnly };
   const peers = new PeersSwitch();
   let swarm: SwarmPart | undefined;
   const attachable = new AttachableSwitch(() => (swarm?.info().header ?? 'inactive') !== 'inactive');
@@ -99,7 +99,8 @@ async function startNode(
   );
   // Before the engine is disposed of, which waits for containers that are starting.
   stack.defer(() => attachable.resumed());
-  swarm = stack.use(new SwarmPart(opts, { ...shared, machine, metrics, onFailure, peers, attachable }));
+  const modules = { ...shared, machine, metrics, onFailure, peers, attachable };
+  swarm = stack.use(new SwarmPart(opts, modules));
   await swarm.resume();
   attachable.resumed();
   const builder = builderModules(machine, opts.builder, shared);
@@ -111,12 +112,13 @@ async function startNode(
     entitlements: grantedEntitlements(opts.builder),
     hostGateway: () => hostGatewayOf(machine),
   });
-  const routes = withRoomForRemovals(nodeRoutes({ machine, swarm, builder, buildkit }), machine.reserve);
-  const listen = listensOf(opts);
-  const [attach, build] = [attachUpgrade(machine), buildkitUpgrade({ log }, buildkit)];
-  const upgrade: ServeOpts['upgrade'] = (...request) => attach(...request) || build(...request);
-  stack.use(await serveApi({ listen, routes, upgrade }, { log }));
-  await maybeServeDashboard(opts, { metrics, swarm, machine }, stack);
+  const api = {
+    routes: withRoomForRemovals(nodeRoutes({ machine, swarm, builder, buildkit, log }), machine.reserve),
+    lazyRoutes: () => swarm.routes(),
+    permits: shared.permits,
+  };
+  stack.use(await serveApi({ ...api, listen: listensOf(opts), caller: ADMINISTRATOR }, { log }));
+  await maybeServeDashboard(opts, { ...modules, swarm }, stack);
   stack.use(keepMemorySmall(log));
   const running = stack.move();
   return {
@@ -148,15 +150,7 @@ function metricsWhenAsked(): () => Promise<MetricsRegistry> {
 
 async function maybeServeDashboard(
   opts: DaemonOpts,
-  {
-    metrics,
-    swarm,
-    machine,
-  }: {
-    readonly metrics: () => Promise<MetricsRegistry>;
-    readonly swarm: SwarmPart;
-    readonly machine: Machine;
-  },
+  { metrics, swarm, machine, permits, log }: SwarmPartModules & { readonly swarm: SwarmPart },
   stack: AsyncDisposableStack,
 ): Promise<void> {
   if (opts.metricsAddr === undefined) return;
@@ -168,5 +162,5 @@ async function maybeServeDashboard(
   const feed = () => swarm.node?.manager?.feed;
   const connections = (serviceId: string) => connectionsOf(machine.engine.modules.net, serviceId);
   const modules = { metrics: () => registry.scrape(), feed, hostname: opts.hostname, connections };
-  stack.use(await serveDashboard(where, modules));
+  stack.use(await serveDashboard(where, { ...modules, permits, log }));
 }

@@ -1,3 +1,4 @@
+import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest, Reply } from '#proto/http/types.ts';
 import { boolQuery, streamReply } from '#proto/http/types.ts';
@@ -52,14 +53,17 @@ export interface BackupModules {
 export async function backup(
   modules: BackupModules,
   { query, signal }: ApiRequest,
-  nowMs: number,
+  clock: Pick<Clock, 'timer' | 'wallMs'>,
 ): Promise<Reply> {
   const leaderless = () => modules.leadWatch.leaderless();
-  if (!boolQuery(query, 'stale')) await freshView({ ...modules, leaderless }, signal);
+  if (!boolQuery(query, 'stale')) await freshView({ ...modules, leaderless }, clock, signal);
   const { term, members } = await modules.consensus.status();
   const nextRaftId = Math.max(0, ...members.map(({ member }) => member.raftId)) + 1;
   const withSecrets = !query.has('secrets') || boolQuery(query, 'secrets');
-  return streamReply(BACKUP_TYPE, backupOf(modules, { term, nextRaftId, nowMs, withSecrets }));
+  return streamReply(
+    BACKUP_TYPE,
+    backupOf(modules, { term, nextRaftId, nowMs: clock.wallMs(), withSecrets }),
+  );
 }
 
 async function* backupOf(

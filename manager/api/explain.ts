@@ -1,31 +1,32 @@
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import { json, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { json } from '#proto/http/types.ts';
 import { findService } from '../control/lookup.ts';
 import { UsageCounters } from '../leader/usage-counters.ts';
 import { explainService } from '../orchestrator/explain/service.ts';
 import { scheduleView } from '../orchestrator/schedules/view.ts';
 import type { StoreView } from '../store/view.ts';
-import { type Handlers, pathParam } from './handlers.ts';
+import type { Handlers } from './handlers.ts';
 import type { ClusterApiModules } from './manager.ts';
 
-/** Returns the routes that explain what the managers decide. Documented in docs/operating.md. */
+/** Returns the routes that explain what the managers decide. */
 export function explainRoutes({ reads }: Handlers, { clock }: Pick<ClusterApiModules, 'clock'>): Route[] {
   return [
-    {
-      method: 'GET',
-      path: '/shoal/services/{id}/explain',
-      handle: reads(async (view, request) => {
-        const service = findService(view, pathParam(request, 'id'));
+    route(
+      'GET /shoal/services/{id}/explain',
+      'view',
+      reads(async (view, request) => {
+        const service = findService(view, request.ref);
         return json(explainService(view, await countedUsage(view), service));
       }),
-    },
-    {
-      method: 'GET',
-      path: '/shoal/services/{id}/schedule',
-      handle: reads((view, request) =>
-        json(scheduleView(findService(view, pathParam(request, 'id')), clock.wallMs())),
-      ),
-    },
+      'Returns why the tasks of a service are where they are, or wait.',
+    ),
+    route(
+      'GET /shoal/services/{id}/schedule',
+      'view',
+      reads((view, request) => json(scheduleView(findService(view, request.ref), clock.wallMs()))),
+      'Returns the next time and the last runs of a scheduled job.',
+    ),
   ];
 }
 

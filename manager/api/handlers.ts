@@ -1,11 +1,10 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import { type ApiHandler, type ApiRequest, boolQuery, type Reply } from '#proto/http/types.ts';
-import type { Consensus } from '../consensus/consensus.ts';
 import type { StoreView } from '../store/view.ts';
-import { handleOnLeader, noLeaderError } from './forward.ts';
+import { handleOnLeader, LEADER_WAIT_MS } from './forward.ts';
 import { type ClusterApiModules, DISK_FULL, type ManagerApiModules, requireManager } from './manager.ts';
-import { withQuorumReason } from './quorum.ts';
+import { noLeaderError, type QuorumModules, withQuorumReason } from './quorum.ts';
 
 /** Wrappers for the handlers of cluster requests. */
 export interface Handlers {
@@ -26,20 +25,17 @@ export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>
       const manager = requireManager(modules);
       if (boolQuery(request.query, 'stale'))
         return markedStale(await handle(manager.store.view(), request, manager));
-      const { clock } = modules;
-      const view = await freshView({ ...manager, clock }, request.signal).catch(async (error: unknown) => {
-        throw await withQuorumReason(error, manager);
-      });
-      return handle(view, request, manager);
+      return handle(await freshView(manager, modules.clock, request.signal), request, manager);
     },
     writes: (handle) => async (request) => {
       const manager = requireManager(modules);
-      const reply = handleOnLeader(manager, modules.clock, request, async (own) => {
+      const { clock } = modules;
+      const onLeader = async (own: ApiRequest): Promise<Reply> => {
         // A new leader may not have applied all committed entries yet.
-        await freshView({ ...manager, clock: modules.clock }, own.signal);
+        await freshView(manager, clock, own.signal);
         return handle(manager, own);
-      });
-      return reply.catch(async (error: unknown) => {
+      };
+      return handleOnLeader({ ...manager, clock }, request, onLeader).catch(async (error: unknown) => {
         throw withDockerText(await withQuorumReason(error, manager));
       });
     },
@@ -53,17 +49,12 @@ function markedStale(reply: Reply): Reply {
     : reply;
 }
 
-/** After this time without a leader, reads fail at once. An election takes a fraction of it. */
-const LEADERLESS_MS_MAX = 5_000;
-
 /** Interval at which a waiting read checks whether it can still succeed. */
 const CHECK_EVERY_MS = 500;
 
-interface FreshViewModules extends Pick<ManagerApiModules, 'leaderless' | 'diskFull'> {
+interface FreshViewModules extends QuorumModules, Pick<ManagerApiModules, 'diskFull'> {
   readonly store: Pick<ManagerApiModules['store'], 'view' | 'readBarrier'>;
-  readonly consensus: Pick<Consensus, 'leadership'>;
-  /** Without a clock, a read waits until the store's own timeout. */
-  readonly clock?: Pick<Clock, 'timer'>;
+  readonly consensus: Pick<ManagerApiModules['consensus'], 'status' | 'leadership'>;
 }
 
 /**
@@ -71,45 +62,28 @@ interface FreshViewModules extends Pick<ManagerApiModules, 'leaderless' | 'diskF
  * this manager cannot catch up because its disk is full.
  */
 export async function freshView(
-  { store, consensus, leaderless, diskFull, clock }: FreshViewModules,
+  manager: FreshViewModules,
+  clock: Pick<Clock, 'timer'>,
   signal?: AbortSignal,
 ): Promise<StoreView> {
-  const isLeaderless = (): boolean => (leaderless?.()?.forMs ?? 0) > LEADERLESS_MS_MAX;
-  if (isLeaderless()) throw noLeaderError();
-  const reasonToStop = (): ShoalError | undefined => {
-    if (isLeaderless()) return noLeaderError();
-    return diskFull?.() ? new ShoalError('UNAVAILABLE', DISK_FULL) : undefined;
+  const { store, consensus, leaderless, diskFull } = manager;
+  const isLeaderless = (): boolean => (leaderless?.()?.forMs ?? 0) > LEADER_WAIT_MS;
+  if (isLeaderless()) throw await withQuorumReason(noLeaderError(), manager);
+  const hopeless = new AbortController();
+  const check = (): void => {
+    if (isLeaderless()) hopeless.abort(noLeaderError());
+    else if (diskFull?.()) hopeless.abort(new ShoalError('UNAVAILABLE', DISK_FULL));
+    else cancel = clock.timer(CHECK_EVERY_MS, check);
   };
-  using watch = clock && new BarrierWatch(clock, reasonToStop);
-  const signals = [signal, watch?.signal].filter((each) => each !== undefined);
+  let cancel = clock.timer(CHECK_EVERY_MS, check);
   try {
-    await store.readBarrier(signals.length > 1 ? AbortSignal.any(signals) : signals[0]);
+    await store.readBarrier(signal ? AbortSignal.any([signal, hopeless.signal]) : hopeless.signal);
+    return store.view();
   } catch (error) {
-    throw consensus.leadership().leader === undefined && !signal?.aborted ? noLeaderError() : error;
-  }
-  return store.view();
-}
-
-/** Aborts its signal when `reasonToStop` returns a reason to stop waiting. */
-class BarrierWatch implements Disposable {
-  readonly #over = new AbortController();
-  #cancel: () => void;
-
-  constructor(clock: Pick<Clock, 'timer'>, reasonToStop: () => ShoalError | undefined) {
-    const look = (): void => {
-      const reason = reasonToStop();
-      if (reason !== undefined) this.#over.abort(reason);
-      else this.#cancel = clock.timer(CHECK_EVERY_MS, look);
-    };
-    this.#cancel = clock.timer(CHECK_EVERY_MS, look);
-  }
-
-  get signal(): AbortSignal {
-    return this.#over.signal;
-  }
-
-  [Symbol.dispose](): void {
-    this.#cancel();
+    const hasNoLeader = consensus.leadership().leader === undefined && !signal?.aborted;
+    throw await withQuorumReason(hasNoLeader ? noLeaderError() : error, manager);
+  } finally {
+    cancel();
   }
 }
 
@@ -128,9 +102,4 @@ export function versionQuery({ query }: ApiRequest, kind: string): number {
   if (/^\d+$/.test(text) && Number.isSafeInteger(version)) return version;
   const reason = `strconv.ParseUint: parsing "${text}": invalid syntax`;
   throw invalid(`invalid ${kind} version '${text}': ${reason}`);
-}
-
-/** Returns a parameter of the route's path. */
-export function pathParam({ params }: ApiRequest, name: string): string {
-  return params[name] ?? '';
 }

@@ -2,11 +2,10 @@ import { messageOf } from '#proto/base/errors.ts';
 import { LABEL_WARNINGS_MAX, labelWarnings, serviceLabelWarnings } from '#proto/types/settings/check.ts';
 import type { StoreView } from '../store/view.ts';
 import { clusterView } from './convert/swarm-spec.ts';
-import { noLeaderError } from './forward.ts';
 import type { LocalSwarmInfo } from './lifecycle.ts';
 import { type ClusterApiModules, DISK_FULL, type ManagerApiModules } from './manager.ts';
 import { managerViews } from './nodes.ts';
-import { withQuorumReason } from './quorum.ts';
+import { noLeaderError, withQuorumReason } from './quorum.ts';
 
 const TWO_MANAGERS =
   'Running Swarm in a two-manager configuration. This configuration provides no fault tolerance, and poses a high risk ' +

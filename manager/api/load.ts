@@ -1,4 +1,5 @@
-import { json, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { json } from '#proto/http/types.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -6,7 +7,7 @@ import { findService } from '../control/lookup.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
 import { type ScalingView, scalingView } from '../orchestrator/autoscale/view.ts';
 import type { StoreView } from '../store/view.ts';
-import { type Handlers, pathParam } from './handlers.ts';
+import type { Handlers } from './handlers.ts';
 
 /** What the running tasks of a service use; the reply of GET /shoal/services/{id}/load. */
 export interface ServiceLoadView {
@@ -27,17 +28,18 @@ export interface TaskLoadView {
   readonly ConnectionsPerSecond?: number;
 }
 
-/** Returns the routes for measured load. Only the leader has it. Documented in docs/operating.md. */
+/** Returns the routes for measured load. Only the leader has it. */
 export function loadRoutes({ writes }: Handlers): Route[] {
   return [
-    {
-      method: 'GET',
-      path: '/shoal/services/{id}/load',
-      handle: writes(async ({ store, loads }, request) => {
+    route(
+      'GET /shoal/services/{id}/load',
+      'view',
+      writes(async ({ store, loads }, request) => {
         const view = store.view();
-        return json(serviceLoad(view, loads, findService(view, pathParam(request, 'id'))));
+        return json(serviceLoad(view, loads, findService(view, request.ref)));
       }),
-    },
+      'Returns what the running tasks of a service use, and how it follows its load.',
+    ),
   ];
 }
 

@@ -1,28 +1,29 @@
 import { invalid } from '#proto/base/errors.ts';
-import { type ApiRequest, boolQuery, type Reply, type Route, streamReply } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, type Reply, streamReply } from '#proto/http/types.ts';
 import { findService, findTask } from '../control/lookup.ts';
 import { encodeLogs } from '../logs/frames.ts';
 import type { LogOpts, LogSelector } from '../logs/records.ts';
 import type { StoreView } from '../store/view.ts';
-import { type Handlers, pathParam } from './handlers.ts';
+import type { Handlers } from './handlers.ts';
 import type { ManagerApiModules } from './manager.ts';
 
 export function logRoutes({ reads }: Handlers): Route[] {
   return [
-    { method: 'GET', path: '/services/{id}/logs', handle: reads(ofService) },
-    { method: 'GET', path: '/tasks/{id}/logs', handle: reads(ofTask) },
+    route('GET /services/{id}/logs', 'logs', reads(ofService)),
+    route('GET /tasks/{id}/logs', 'logs', reads(ofTask)),
   ];
 }
 
 function ofService(view: StoreView, request: ApiRequest, manager: ManagerApiModules): Reply {
   const opts = optsOf(request);
-  const { id, spec } = findService(view, pathParam(request, 'id'));
+  const { id, spec } = findService(view, request.ref);
   return answer({ serviceId: id }, opts, request, manager, spec.task.container.tty ?? false);
 }
 
 function ofTask(view: StoreView, request: ApiRequest, manager: ManagerApiModules): Reply {
   const opts = optsOf(request);
-  const { id, serviceId, specVersion } = findTask(view, pathParam(request, 'id'));
+  const { id, serviceId, specVersion } = findTask(view, request.ref);
   const tty = view.revision(serviceId, specVersion)?.task.container.tty ?? false;
   return answer({ taskId: id }, opts, request, manager, tty);
 }

@@ -2,6 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { AccessCheck } from '#proto/http/access.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { TimeWithoutLeader } from '../consensus/client/leaderless-timer.ts';
@@ -50,6 +51,7 @@ export interface ClusterApiModules {
   /** Called for each request, because a node's role can change. */
   readonly manager: () => ManagerApiModules | NoManager;
   readonly lifecycle: SwarmLifecycle;
+  readonly permits: AccessCheck;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -67,7 +69,11 @@ const REFUSALS: Readonly<Record<NoManager, string>> = {
 };
 
 /** Returns this node's manager. Throws NOT_MANAGER with Docker's message if there is none. */
-export function requireManager({ manager }: Pick<ClusterApiModules, 'manager'>): ManagerApiModules {
+export function requireManager<Manager extends object>({
+  manager,
+}: {
+  manager: () => Manager | NoManager;
+}): Manager {
   const found = manager();
   if (typeof found === 'string') throw refusalOf(found);
   return found;

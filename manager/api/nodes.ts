@@ -1,21 +1,22 @@
 import { codeOf, invalid } from '#proto/base/errors.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
-import { type ApiRequest, boolQuery, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { findNode } from '../control/lookup.ts';
 import type { StoreView } from '../store/view.ts';
 import { type ManagerView, nodeRequest, nodeView, withConditionsInVersion } from './convert/node.ts';
 import { NO_TLS, nodeTls, type TlsInfo } from './convert/tls-info.ts';
-import { type Handlers, pathParam, versionQuery } from './handlers.ts';
+import { type Handlers, versionQuery } from './handlers.ts';
 import type { ManagerApiModules } from './manager.ts';
 
 export function nodeRoutes({ reads, writes }: Handlers): Route[] {
   return [
-    { method: 'GET', path: '/nodes', handle: reads(list) },
-    { method: 'GET', path: '/nodes/{id}', handle: reads(inspect) },
-    { method: 'POST', path: '/nodes/{id}/update', handle: writes(update) },
-    { method: 'DELETE', path: '/nodes/{id}', handle: writes(remove) },
+    route('GET /nodes', 'view', reads(list)),
+    route('GET /nodes/{id}', 'view', reads(inspect)),
+    route('POST /nodes/{id}/update', 'administer', writes(update)),
+    route('DELETE /nodes/{id}', 'administer', writes(remove)),
   ];
 }
 
@@ -50,7 +51,7 @@ function isChosen({ id, role, spec, description }: Node, filters: Filters): bool
 }
 
 async function inspect(view: StoreView, request: ApiRequest, manager: ManagerApiModules): Promise<Reply> {
-  const node = findNodeOrSelf(view, pathParam(request, 'id'), manager.nodeId);
+  const node = findNodeOrSelf(view, request.ref, manager.nodeId);
   const managers = await managerViews(manager);
   return json(nodeView(node, tlsOf(node, view), managers.get(node.id)));
 }
@@ -66,12 +67,12 @@ function findNodeOrSelf(view: StoreView, ref: string, self: NodeId): Node {
 
 async function update({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const version = versionQuery(request, 'node');
-  await control.nodes.update(pathParam(request, 'id'), version, nodeRequest(await request.json<unknown>()));
+  await control.nodes.update(request.ref, version, nodeRequest(await request.json<unknown>()));
   return emptyReply(200);
 }
 
 async function remove({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
-  await control.nodes.remove(pathParam(request, 'id'), boolQuery(request.query, 'force'));
+  await control.nodes.remove(request.ref, boolQuery(request.query, 'force'));
   return emptyReply(200);
 }
 

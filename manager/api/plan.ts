@@ -1,9 +1,10 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { seededRandom } from '#proto/base/random.ts';
-import { callApi } from '#proto/http/call.ts';
-import { Router } from '#proto/http/router.ts';
-import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
+import { dispatchCall } from '#proto/http/call.ts';
+import type { Api } from '#proto/http/dispatch.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { findNode } from '../control/lookup.ts';
 import { forecast } from '../leader/forecast.ts';
@@ -91,21 +92,24 @@ export function planRoutes(
   routesOf: (modules: ClusterApiModules) => Route[],
 ): Route[] {
   const mutex = new Mutex({ callsMax: PLANS_WAITING_MAX });
+  const apiOf = (manager: ManagerApiModules): Api => ({
+    routes: routesOf({ ...modules, manager: () => manager }),
+    permits: modules.permits,
+  });
   return [
-    {
-      method: 'POST',
-      path: '/shoal/plan',
-      handle: reads((_view, request, manager) =>
-        mutex.run(() => plan(request, manager, (copied) => routesOf({ ...modules, manager: () => copied }))),
-      ),
-    },
+    route(
+      'POST /shoal/plan',
+      'deploy',
+      reads((_view, request, manager) => mutex.run(() => plan(request, manager, apiOf))),
+      'Forecasts the effects of `Requests` (`Method`, `Path`, `Body`) and `NodesDown`; changes nothing.',
+    ),
   ];
 }
 
 async function plan(
   request: ApiRequest,
   manager: ManagerApiModules,
-  routesOn: (manager: ManagerApiModules) => Route[],
+  apiOf: (manager: ManagerApiModules) => Api,
 ): Promise<Reply> {
   const {
     requests = [],
@@ -115,7 +119,7 @@ async function plan(
   const copy = manager.store.copy();
   const before = copy.view();
   const touched = touchedServices(copy);
-  const router = new Router(routesOn(managerOn(manager, copy)));
+  const api = apiOf(managerOn(manager, copy));
   const replies: string[] = [];
   const lost = nodesDown.map((ref) => findNode(before, ref).id);
   const fail = (): void => void copy.write(lost.map((id) => nodeDown(id, copy.nowMs)));
@@ -126,7 +130,7 @@ async function plan(
   }
   const apply = async (): Promise<void> => {
     fail();
-    for (const each of requests) replies.push(await tryOut(router, each, request.signal));
+    for (const each of requests) replies.push(await tryOut(api, each, request));
   };
   if (repliesOnly) {
     await apply();
@@ -202,11 +206,11 @@ function managerOn(manager: ManagerApiModules, copy: StoreCopy): ManagerApiModul
   };
 }
 
-/** Returns the reply to a request. Throws the error with which it would fail. */
+/** Returns the reply to a request of the plan's caller. Throws the error with which it would fail. */
 async function tryOut(
-  router: Router,
+  api: Api,
   { method = '', path = '', body = '' }: PlannedRequest,
-  signal: AbortSignal,
+  { caller, signal }: ApiRequest,
 ): Promise<string> {
   const line = `${method} ${path.split('?')[0]}`;
   if (!PLANNED.some((pattern) => pattern.test(line)))
@@ -214,13 +218,17 @@ async function tryOut(
       'NOT_IMPLEMENTED',
       `${line} cannot be planned: only services, networks, secrets, configs and updates of nodes can`,
     );
-  const bytes = Buffer.from(body);
-  const headers = { 'content-type': 'application/json', 'content-length': String(bytes.length) };
-  const reply = await callApi(router, { method, target: path, headers, body: bytes }, signal);
-  const text = reply.body.toString();
-  if (reply.status < 400) return text;
-  const { message } = JSON.parse(text) as { message: string };
-  throw new ShoalError(reply.status === 404 ? 'NOT_FOUND' : 'INVALID_ARGUMENT', message);
+  const headers = { 'content-type': 'application/json' };
+  try {
+    const reply = await dispatchCall(
+      api,
+      { caller, method, target: path, headers, body: Buffer.from(body) },
+      signal,
+    );
+    return reply.body.toString();
+  } catch (error) {
+    throw ['NOT_FOUND', 'FORBIDDEN'].includes(codeOf(error)) ? error : invalid(messageOf(error));
+  }
 }
 
 function nodeDown(nodeId: NodeId, sinceMs: number): Change {

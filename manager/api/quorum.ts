@@ -3,8 +3,14 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Member } from '../consensus/consensus.ts';
 import type { StoreView } from '../store/view.ts';
 import { timestamp } from './convert/time.ts';
-import { noLeaderError } from './forward.ts';
 import type { ManagerApiModules } from './manager.ts';
+
+const NO_LEADER =
+  "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
+
+export function noLeaderError(): ShoalError {
+  return new ShoalError('UNAVAILABLE', NO_LEADER);
+}
 
 /** The number of voting managers, how many are needed for a quorum, and how many are reachable. */
 export interface Quorum {
@@ -63,10 +69,13 @@ export function cutFromLeaderText(leader: Member, follower: Member, view: Pick<S
   );
 }
 
-type Knowing = Pick<ManagerApiModules, 'consensus' | 'store' | 'nodeId' | 'leaderless' | 'clockOff'>;
+export interface QuorumModules extends Pick<ManagerApiModules, 'nodeId' | 'leaderless' | 'clockOff'> {
+  readonly store: Pick<ManagerApiModules['store'], 'view'>;
+  readonly consensus: Pick<ManagerApiModules['consensus'], 'status'>;
+}
 
 /** Returns the message if another manager has a leader or the quorum is lost, else undefined. */
-async function noLeaderCause(manager: Knowing): Promise<string | undefined> {
+async function noLeaderCause(manager: QuorumModules): Promise<string | undefined> {
   const { members } = await manager.consensus.status();
   for (const { member, follows } of members) {
     const leader = members.find((other) => other.member.raftId === follows)?.member;
@@ -85,11 +94,10 @@ async function noLeaderCause(manager: Knowing): Promise<string | undefined> {
 }
 
 /** Adds the cause to Docker's "no leader" error if it is known; returns other errors unchanged. */
-export async function withQuorumReason(error: unknown, manager: Knowing): Promise<unknown> {
-  const noLeaderText = noLeaderError().message;
-  if (codeOf(error) !== 'UNAVAILABLE' || messageOf(error) !== noLeaderText) return error;
-  const trouble = await noLeaderCause(manager).catch(() => undefined);
-  return trouble === undefined
+export async function withQuorumReason(error: unknown, manager: QuorumModules): Promise<unknown> {
+  if (codeOf(error) !== 'UNAVAILABLE' || messageOf(error) !== NO_LEADER) return error;
+  const reason = await noLeaderCause(manager).catch(() => undefined);
+  return reason === undefined
     ? error
-    : new ShoalError('UNAVAILABLE', `${noLeaderText} ${trouble}`, { cause: error });
+    : new ShoalError('UNAVAILABLE', `${NO_LEADER} ${reason}`, { cause: error });
 }

@@ -1,4 +1,4 @@
-import type { Route } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
 import { attachmentCallRoutes } from './attachments.ts';
 import { explainRoutes } from './explain.ts';
 import { type Handlers, handlersOf } from './handlers.ts';

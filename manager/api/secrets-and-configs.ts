@@ -1,5 +1,6 @@
 import { matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
-import { emptyReply, json, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { emptyReply, json } from '#proto/http/types.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
 import { findSecretOrConfig } from '../control/lookup.ts';
 import { decodeBody } from './convert/fields.ts';
@@ -8,19 +9,16 @@ import {
   secretOrConfigSpec,
   secretOrConfigView,
 } from './convert/secret-or-config.ts';
-import { type Handlers, pathParam, versionQuery } from './handlers.ts';
+import { type Handlers, versionQuery } from './handlers.ts';
 
 /** The routes of secrets and configs, which differ only in their names and in whether the API returns the data. */
 export function secretAndConfigRoutes(handlers: Handlers): Route[] {
-  return [
-    ...routesOf(handlers, 'secret', ['id', 'label', 'name', 'names']),
-    ...routesOf(handlers, 'config', ['id', 'label', 'name', 'names']),
-  ];
+  return [...routesOf(handlers, 'secret'), ...routesOf(handlers, 'config')];
 }
 
-function routesOf({ reads, writes }: Handlers, kind: SecretOrConfigKind, keys: readonly string[]): Route[] {
+function routesOf({ reads, writes }: Handlers, kind: SecretOrConfigKind): Route[] {
   const list = reads((view, { query }) => {
-    const filters = parseFilters(query, keys);
+    const filters = parseFilters(query, ['id', 'label', 'name', 'names']);
     const fitsAll = ({ id, spec }: SecretOrConfig): boolean =>
       matchesFilter(filters, 'id', (value) => id.startsWith(value)) &&
       matchesFilter(filters, 'name', (value) => spec.name.startsWith(value)) &&
@@ -31,7 +29,7 @@ function routesOf({ reads, writes }: Handlers, kind: SecretOrConfigKind, keys: r
     );
   });
   const inspect = reads((view, request) =>
-    json(secretOrConfigView(kind, findSecretOrConfig(view, kind, pathParam(request, 'id')))),
+    json(secretOrConfigView(kind, findSecretOrConfig(view, kind, request.ref))),
   );
   const create = writes(async ({ control }, request) => {
     const spec = decodeBody(secretOrConfigSpec, await request.json<unknown>());
@@ -40,25 +38,29 @@ function routesOf({ reads, writes }: Handlers, kind: SecretOrConfigKind, keys: r
   const update = writes(async ({ control }, request) => {
     const version = versionQuery(request, kind);
     const spec = decodeBody(secretOrConfigSpec, await request.json<unknown>());
-    await control[`${kind}s`].update(pathParam(request, 'id'), version, spec);
+    await control[`${kind}s`].update(request.ref, version, spec);
     return emptyReply(200);
   });
   const remove = writes(async ({ control }, request) => {
-    await control[`${kind}s`].remove(pathParam(request, 'id'));
+    await control[`${kind}s`].remove(request.ref);
     return emptyReply();
   });
   const rotate = writes(async ({ control }, request) => {
     const { data } = decodeBody(secretOrConfigSpec, await request.json<unknown>());
-    const { id, services } = await control[`${kind}s`].rotate(pathParam(request, 'id'), data);
+    const { id, services } = await control[`${kind}s`].rotate(request.ref, data);
     return json({ ID: id, Services: services });
   });
   return [
-    { method: 'GET', path: `/${kind}s`, handle: list },
-    { method: 'POST', path: `/${kind}s/create`, handle: create },
-    { method: 'GET', path: `/${kind}s/{id}`, handle: inspect },
-    { method: 'POST', path: `/${kind}s/{id}/update`, handle: update },
-    // Not in Docker's API.
-    { method: 'POST', path: `/${kind}s/{id}/rotate`, handle: rotate },
-    { method: 'DELETE', path: `/${kind}s/{id}`, handle: remove },
+    route(`GET /${kind}s`, 'view', list),
+    route(`POST /${kind}s/create`, 'deploy', create),
+    route(`GET /${kind}s/{id}`, 'view', inspect),
+    route(`POST /${kind}s/{id}/update`, 'deploy', update),
+    route(
+      `POST /${kind}s/{id}/rotate`,
+      'deploy',
+      rotate,
+      `Replaces the \`Data\` of a ${kind}, and updates the services that use it.`,
+    ),
+    route(`DELETE /${kind}s/{id}`, 'deploy', remove),
   ];
 }

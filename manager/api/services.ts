@@ -2,7 +2,8 @@ import { invalid } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
-import { type ApiRequest, boolQuery, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
@@ -15,19 +16,23 @@ import { decodeBody } from './convert/fields.ts';
 import { withoutLaterFields } from './convert/gates.ts';
 import { serviceSpec } from './convert/service-spec.ts';
 import { type ServiceViewOpts, serviceView } from './convert/service-view.ts';
-import { FORWARDED_HEADER } from './forward.ts';
-import { type Handlers, pathParam, versionQuery } from './handlers.ts';
+import { type Handlers, versionQuery } from './handlers.ts';
 import type { ManagerApiModules } from './manager.ts';
 import { taskCounts } from './task-counts.ts';
 
 export function serviceRoutes({ reads, writes }: Handlers): Route[] {
   return [
-    { method: 'GET', path: '/services', handle: reads(list) },
-    { method: 'POST', path: '/services/create', handle: writes(create) },
-    { method: 'GET', path: '/services/{id}', handle: reads(inspect) },
-    { method: 'POST', path: '/services/{id}/update', handle: writes(update) },
-    { method: 'DELETE', path: '/services/{id}', handle: writes(remove) },
-    { method: 'POST', path: '/shoal/services/{id}/rebalance', handle: writes(rebalance) },
+    route('GET /services', 'view', reads(list)),
+    route('POST /services/create', 'deploy', writes(create)),
+    route('GET /services/{id}', 'view', reads(inspect)),
+    route('POST /services/{id}/update', 'deploy', writes(update)),
+    route('DELETE /services/{id}', 'deploy', writes(remove)),
+    route(
+      'POST /shoal/services/{id}/rebalance',
+      'deploy',
+      writes(rebalance),
+      'Spreads the running tasks of a service again.',
+    ),
   ];
 }
 
@@ -68,7 +73,7 @@ function isChosen({ id, spec, pendingDelete }: Service, filters: Filters): boole
 
 function inspect(view: StoreView, request: ApiRequest): Reply {
   const insertDefaults = boolQuery(request.query, 'insertDefaults');
-  return json(viewOf(view, findService(view, pathParam(request, 'id')), { insertDefaults }));
+  return json(viewOf(view, findService(view, request.ref), { insertDefaults }));
 }
 
 function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): ReturnType<typeof serviceView> {
@@ -88,7 +93,7 @@ async function create({ control }: ManagerApiModules, request: ApiRequest): Prom
 }
 
 async function update({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
-  const id = pathParam(request, 'id');
+  const id = request.ref;
   const version = versionQuery(request, 'service');
   const authFrom = authFromQuery(request.query.get('registryAuthFrom') ?? '');
   if (isRollback(request.query.get('rollback') ?? '')) {
@@ -101,12 +106,12 @@ async function update({ control }: ManagerApiModules, request: ApiRequest): Prom
 }
 
 async function remove({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
-  await control.services.remove(pathParam(request, 'id'));
+  await control.services.remove(request.ref);
   return emptyReply(200);
 }
 
 async function rebalance({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
-  await control.services.rebalance(pathParam(request, 'id'));
+  await control.services.rebalance(request.ref);
   return emptyReply(200);
 }
 
@@ -127,9 +132,8 @@ const CLIENTS_RESOLVE_SINCE_MINOR = 30;
  * `resolveImage` is Shoal's own parameter. `docker service update` of version 29 resolves no tags, not even for
  * `--image`, and is the only client that sends `rollback=none`.
  */
-function pinRequestOf({ query, headers, version }: ApiRequest): PinRequest {
-  const via = headers[FORWARDED_HEADER];
-  const request = typeof via === 'string' ? { via } : {};
+function pinRequestOf({ query, forwardedBy: via, version }: ApiRequest): PinRequest {
+  const request = via === undefined ? {} : { via };
   if (boolQuery(query, 'resolveImage')) return { ...request, image: 'named' };
   if (query.get('rollback') === 'none') return { ...request, image: 'untold' };
   return { ...request, clientWarns: version.minor >= CLIENTS_RESOLVE_SINCE_MINOR };

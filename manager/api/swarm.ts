@@ -1,5 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { type ApiRequest, boolQuery, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { formatUnlockKey, parseUnlockKey } from '../ca/unlock-key.ts';
 import type { StoreView } from '../store/view.ts';
@@ -11,13 +12,13 @@ import { type ClusterApiModules, type ManagerApiModules, requireManager } from '
 
 export function swarmRoutes({ reads, writes }: Handlers, modules: ClusterApiModules): Route[] {
   return [
-    { method: 'GET', path: '/swarm', handle: reads(inspect) },
-    { method: 'POST', path: '/swarm/init', handle: (request) => init(modules, request) },
-    { method: 'POST', path: '/swarm/join', handle: (request) => join(modules, request) },
-    { method: 'POST', path: '/swarm/leave', handle: (request) => leave(modules, request) },
-    { method: 'POST', path: '/swarm/update', handle: writes(update) },
-    { method: 'GET', path: '/swarm/unlockkey', handle: reads(unlockKey) },
-    { method: 'POST', path: '/swarm/unlock', handle: (request) => unlock(modules, request) },
+    route('GET /swarm', 'administer', reads(inspect)),
+    route('POST /swarm/init', 'administer', (request) => init(modules, request)),
+    route('POST /swarm/join', 'administer', (request) => join(modules, request)),
+    route('POST /swarm/leave', 'administer', (request) => leave(modules, request)),
+    route('POST /swarm/update', 'administer', writes(update)),
+    route('GET /swarm/unlockkey', 'administer', reads(unlockKey)),
+    route('POST /swarm/unlock', 'administer', (request) => unlock(modules, request)),
   ];
 }
 

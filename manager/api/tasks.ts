@@ -1,7 +1,8 @@
 import { codeOf, invalid } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
-import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { isScheduled, iterationOf } from '#proto/types/job-schedule.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
@@ -12,16 +13,16 @@ import { ServiceState } from '../orchestrator/service-state.ts';
 import { isAccepting, isLost } from '../orchestrator/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { taskView } from './convert/task-view.ts';
-import { type Handlers, pathParam } from './handlers.ts';
+import type { Handlers } from './handlers.ts';
 
 export function taskRoutes({ reads }: Handlers): Route[] {
   return [
-    {
-      method: 'GET',
-      path: '/tasks',
-      handle: reads((view, request, { nodeId }) => list(view, request, nodeId)),
-    },
-    { method: 'GET', path: '/tasks/{id}', handle: reads(inspect) },
+    route(
+      'GET /tasks',
+      'view',
+      reads((view, request, { nodeId }) => list(view, request, nodeId)),
+    ),
+    route('GET /tasks/{id}', 'view', reads(inspect)),
   ];
 }
 
@@ -68,7 +69,7 @@ async function longList(parts: readonly unknown[][]): Promise<Reply> {
 }
 
 function inspect(view: StoreView, request: ApiRequest): Reply {
-  return json(taskView(view, findTask(view, pathParam(request, 'id'))));
+  return json(taskView(view, findTask(view, request.ref)));
 }
 
 /** Returns the ids for the values of a filter, or undefined if the filter is not set. */

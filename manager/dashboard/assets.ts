@@ -23,15 +23,12 @@ const VENDORED: Readonly<Record<string, string>> = {
   htm: '/vendor/htm.js',
 };
 
-const cache = new Map<string, Promise<Asset>>();
-
-/** Returns the file for a URL path, or undefined. Files are read once and cached. */
-export function assetAt(path: string): Promise<Asset> | undefined {
-  const load = LOADERS[path];
-  if (load === undefined) return undefined;
-  const asset = cache.get(path) ?? load();
-  cache.set(path, asset);
-  return asset;
+/** Returns the URL paths of the page's files, each with a function that reads the file at its first call. */
+export function pageAssets(): [path: `/${string}`, load: () => Promise<Asset>][] {
+  return Object.entries(LOADERS).map(([path, load]) => {
+    let asset: Promise<Asset> | undefined;
+    return [path as `/${string}`, () => (asset ??= load())];
+  });
 }
 
 const LOADERS: Readonly<Record<string, () => Promise<Asset>>> = {

@@ -1,41 +1,40 @@
-import type { IncomingHttpHeaders } from 'node:http';
-import type { Duplex } from 'node:stream';
 import { codeOf, FAILURES, messageOf, ShoalError } from '../base/errors.ts';
+import type { AccessCheck } from './access.ts';
 import { readJson } from './body.ts';
-import type { Router } from './router.ts';
-import type { ApiRequest, Reply } from './types.ts';
+import { findRoute, type Route } from './router.ts';
+import type { RawRequest, Reply } from './types.ts';
 import { answeredVersion, splitVersion } from './version.ts';
 
-/** A request whose route is not known yet. */
-export interface RawRequest {
-  readonly method: string;
-  readonly target: string;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: AsyncIterable<Uint8Array>;
-  readonly signal: AbortSignal;
-  readonly hijack: (contentType: string) => Duplex;
+/** The routes of one entry, and the check of its callers. */
+export interface Api {
+  readonly routes: readonly Route[];
+  /** Returns the routes of code that is loaded on demand. Called for requests that `routes` do not match. */
+  readonly lazyRoutes?: () => Promise<readonly Route[]>;
+  readonly permits: AccessCheck;
 }
 
-/** Finds the route of a request and calls its handler. Throws the handler's failure. */
-export async function dispatch(router: Router, raw: RawRequest): Promise<Reply> {
-  if (raw.method === 'OPTIONS') return { kind: 'empty', status: 200 };
-  const [pathname = '/', search = ''] = cutAt(raw.target, '?');
+/**
+ * Finds the route of a request, checks that its caller may take the route's action, and calls the handler. Every entry
+ * passes here. Throws NOT_FOUND, FORBIDDEN or the handler's failure.
+ */
+export async function dispatch({ routes, lazyRoutes, permits }: Api, raw: RawRequest): Promise<Reply> {
+  const { method, target, headers, caller } = raw;
+  if (method === 'OPTIONS') return { kind: 'empty', status: 200 };
+  const [pathname = '/'] = target.split('?', 1);
   const { path, version } = splitVersion(pathname);
-  const found = router.find(raw.method, path);
+  const line = `${method} ${path}`;
+  const found = findRoute(routes, line) ?? findRoute((await lazyRoutes?.()) ?? [], line);
   if (found === undefined) throw new ShoalError('NOT_FOUND', 'page not found');
-  const request: ApiRequest = {
+  const { action, handle } = found.route;
+  if (!permits(caller, action))
+    throw new ShoalError('FORBIDDEN', `${line} needs the right "${action}", which ${caller.name} lacks`);
+  return handle({
     ...raw,
-    params: found.params,
-    query: new URLSearchParams(search),
-    version: answeredVersion(version, raw.headers['user-agent']),
-    json: <T>() => readJson<T>(raw.headers, raw.body),
-  };
-  return found.route.handle(request);
-}
-
-function cutAt(text: string, mark: string): [string, string] {
-  const at = text.indexOf(mark);
-  return at < 0 ? [text, ''] : [text.slice(0, at), text.slice(at + 1)];
+    ref: found.ref,
+    query: new URLSearchParams(target.slice(pathname.length)),
+    version: answeredVersion(version, headers['user-agent']),
+    json: <T>() => readJson<T>(headers, raw.body),
+  });
 }
 
 /** Returns the reply for a failure: the HTTP status of its code, and Docker's error body. */

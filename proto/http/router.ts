@@ -1,45 +1,51 @@
-import type { Route } from './types.ts';
+import type { Action } from './access.ts';
+import type { ApiHandler } from './types.ts';
 
-interface Compiled {
-  readonly route: Route;
+type Method = 'GET' | 'POST' | 'PUT' | 'DELETE' | 'HEAD';
+
+/**
+ * Method and path without a version prefix: `GET /containers/{id}/json`. `{name*}` also matches slashes. The first
+ * placeholder is the request's `ref`.
+ */
+export type RequestLine = `${Method} /${string}`;
+
+export interface Route {
+  readonly line: RequestLine;
+  readonly action: Action;
+  readonly handle: ApiHandler;
+  /** One sentence for docs/api.md, if Docker's API does not have the route. */
+  readonly summary: string | undefined;
   readonly pattern: RegExp;
 }
 
-/** Finds the first route that matches a request. */
-export class Router {
-  readonly #byMethod = new Map<string, Compiled[]>();
+/** Declares a route. One below /shoal/ needs a summary. */
+export function route<Line extends RequestLine>(
+  line: Line,
+  action: Action,
+  handle: ApiHandler,
+  ...[summary]: Line extends `${Method} /shoal/${string}` ? [summary: string] : [summary?: string]
+): Route {
+  const source = line
+    .replaceAll('.', '\\.')
+    .replaceAll(/\{\w+\*\}/g, '(.+)')
+    .replaceAll(/\{\w+\}/g, '([^/]+)');
+  return { line, action, handle, summary, pattern: new RegExp(`^${source}$`) };
+}
 
-  constructor(routes: readonly Route[]) {
-    for (const route of routes) {
-      const list = this.#byMethod.get(route.method) ?? [];
-      list.push({ route, pattern: patternOf(route.path) });
-      this.#byMethod.set(route.method, list);
-    }
+/** Returns the first route that matches method and path, which has no version prefix. */
+export function findRoute(
+  routes: readonly Route[],
+  line: string,
+): { readonly route: Route; readonly ref: string } | undefined {
+  for (const route of routes) {
+    const match = route.pattern.exec(line);
+    if (match) return { route, ref: decoded(match[1] ?? '') };
   }
-
-  /** Expects a path without version prefix. Returns undefined if no route matches path and method. */
-  find(method: string, path: string): { route: Route; params: Record<string, string> } | undefined {
-    for (const { route, pattern } of this.#byMethod.get(method) ?? []) {
-      const match = pattern.exec(path);
-      if (match) return { route, params: decodeAll(match.groups ?? {}) };
-    }
-    return undefined;
-  }
+  return undefined;
 }
 
-function patternOf(path: string): RegExp {
-  const source = path.replace(/\{(\w+)(\*?)\}/g, (_all, name: string, rest: string) => {
-    return rest ? `(?<${name}>.+)` : `(?<${name}>[^/]+)`;
-  });
-  return new RegExp(`^${source}$`);
-}
-
-function decodeAll(groups: Record<string, string>): Record<string, string> {
-  return Object.fromEntries(Object.entries(groups).map(([name, value]) => [name, decodeSegment(value)]));
-}
-
-/** Decodes one segment of a path. An invalid escape stays unchanged, so that the request fails with "not found". */
-export function decodeSegment(value: string): string {
+/** An invalid escape stays unchanged, so that the request fails with "not found". */
+function decoded(value: string): string {
   try {
     return decodeURIComponent(value);
   } catch {

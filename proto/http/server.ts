@@ -9,14 +9,14 @@ import {
 import type { AddressInfo, Socket } from 'node:net';
 import { dirname } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { codeOf } from '../base/errors.ts';
+import { codeOf, ShoalError } from '../base/errors.ts';
 import { LIMITS } from '../base/limits.ts';
 import type { Log } from '../base/log.ts';
 import { API_MINOR_MAX, ENGINE_VERSION } from '../types/version.ts';
-import { dispatch, failureReply, type RawRequest } from './dispatch.ts';
-import { Router } from './router.ts';
+import type { Caller } from './access.ts';
+import { type Api, dispatch, failureReply } from './dispatch.ts';
 import { takeOver, Upgrade } from './takeover.ts';
-import type { Reply, Route } from './types.ts';
+import type { RawRequest, UpgradeEvent } from './types.ts';
 import { writeReply } from './write-reply.ts';
 
 /** Certificate and key in PEM. If `ca` is given, clients need a certificate signed by it. */
@@ -39,15 +39,22 @@ export type Listen =
       readonly tls?: ServerTls;
     };
 
-export interface ServeOpts {
+interface ServerLimits {
+  readonly headersMsMax: number;
+  readonly headerBytesMax: number;
+  /** Time to receive a whole request; 0 means no limit. */
+  readonly requestMsMax: number;
+  /** Time for active requests to finish when the server stops. */
+  readonly closeGraceMs: number;
+}
+
+export interface ServeOpts extends Api {
   readonly listen: readonly Listen[];
-  readonly routes: readonly Route[];
-  /** How long the headers of a request may take. */
-  readonly headersMsMax?: number;
-  /** Returns additional headers. Called for each response. */
-  readonly headers?: () => Readonly<Record<string, string>>;
-  /** Handles upgrades other than Docker's, such as WebSockets. Returns false if no handler accepts the request. */
-  readonly upgrade?: (request: IncomingMessage, socket: Duplex, head: Buffer) => boolean;
+  /** The caller of every request that arrives at these addresses. */
+  readonly caller: Caller;
+  /** Headers of every response. Default: those of the Engine API. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly limits?: Partial<ServerLimits>;
 }
 
 export interface ApiServer extends AsyncDisposable {
@@ -58,42 +65,56 @@ export interface ApiServer extends AsyncDisposable {
 /** How long an idle connection stays open between requests. Clients such as Traefik poll every 15 s. */
 const KEEP_ALIVE_MS = 65_000;
 const CLOSE_GRACE_MS = 5_000;
-/** Bodies have no such limit: a build context or an image may take hours. */
-const HEADERS_MS_MAX = 30_000;
+const ENGINE_LIMITS: ServerLimits = {
+  headersMsMax: 30_000,
+  headerBytesMax: LIMITS.httpHeaderBytesMax,
+  // A build context or an image may take hours.
+  requestMsMax: 0,
+  closeGraceMs: CLOSE_GRACE_MS,
+};
+const ENGINE_HEADERS = {
+  'Api-Version': `1.${API_MINOR_MAX}`,
+  'Docker-Experimental': 'false',
+  Ostype: 'linux',
+  Server: `Docker/${ENGINE_VERSION} (linux)`,
+};
+/** The paths on which build clients switch to HTTP/2. */
+const BUILD_CONNECTION = /^(\/v1\.\d+)?\/(grpc|session)$/;
 
-/**
- * Serves the Engine API. Disposing the result lets active requests finish for a few seconds and removes the socket
- * files.
- */
+/** Serves routes over HTTP. Disposing of the result removes the socket files. */
 export async function serveApi(opts: ServeOpts, modules: { log: Log }): Promise<ApiServer> {
   await using stack = new AsyncDisposableStack();
-  const router = new Router(opts.routes);
+  const { headers = ENGINE_HEADERS, limits } = opts;
+  const handler = new Handler({ ...opts, headers }, modules.log);
+  const allLimits = { ...ENGINE_LIMITS, ...limits };
   const addresses: string[] = [];
   for (const listen of opts.listen) {
-    const server = await makeServer(listen, opts.headersMsMax ?? HEADERS_MS_MAX);
-    const handler = new Handler(router, opts, modules.log);
+    const server = await makeServer(listen, allLimits);
     server.on('request', (request, response) => void handler.plain(request, response));
-    server.on('upgrade', (request, socket, head) => handler.upgraded(request, socket, head));
-    server.on('clientError', refuse);
+    server.on('upgrade', (request, socket, early) => void handler.upgraded([request, socket, early]));
+    server.on('clientError', (error, socket) => refuse(refusalOf(error, allLimits), socket));
     const sockets = socketsOf(server);
     addresses.push(await listening(server, listen));
     server.on('error', (err) => modules.log.error('cannot accept a connection to the API', { err }));
-    stack.defer(() => closed(server, sockets, listen));
+    stack.defer(() => closed(server, sockets, listen, allLimits));
   }
   const running = stack.move();
   return { addresses, [Symbol.asyncDispose]: () => running.disposeAsync() };
 }
 
-async function makeServer(listen: Listen, headersMsMax: number): Promise<Server> {
+async function makeServer(
+  listen: Listen,
+  { headersMsMax, headerBytesMax, requestMsMax }: ServerLimits,
+): Promise<Server> {
   const opts: ServerOptions = {
-    requestTimeout: 0,
+    requestTimeout: requestMsMax,
     headersTimeout: headersMsMax,
     connectionsCheckingInterval: Math.ceil(headersMsMax / 2),
-    maxHeaderSize: LIMITS.httpHeaderBytesMax,
+    maxHeaderSize: headerBytesMax,
     keepAliveTimeout: KEEP_ALIVE_MS,
     // Requests for other upgrades are handled as plain HTTP/1.1: Java's clients ask for h2c with each request.
-    shouldUpgradeCallback: ({ url, headers: { upgrade = '' } }) =>
-      /^(tcp|websocket)$/i.test(upgrade) || (/^h2c$/i.test(upgrade) && isBuildConnection(url)),
+    shouldUpgradeCallback: ({ url = '', headers: { upgrade = '' } }) =>
+      /^(tcp|websocket)$/i.test(upgrade) || (/^h2c$/i.test(upgrade) && BUILD_CONNECTION.test(url)),
   };
   if (listen.kind === 'unix' || listen.tls === undefined) return createServer(opts);
   const { cert, key, ca } = listen.tls;
@@ -147,11 +168,10 @@ function letGroupUse(path: string, group = 'docker'): void {
 }
 
 /**
- * Replies to requests that Node's HTTP parser rejects, and to unsupported upgrades. The connection stays open for a
- * moment, because a client that is still sending reads the reply only then. The parser reports all further bytes as
- * errors.
+ * Replies to requests that Node's HTTP parser rejects. The connection stays open for a moment, because a client that
+ * is still sending reads the reply only then. The parser reports all further bytes as errors.
  */
-function refuse(error: NodeJS.ErrnoException, socket: Duplex): void {
+function refuse([status, message]: Refusal, socket: Duplex): void {
   if (socket.writableEnded) return;
   if (!socket.writable) {
     socket.destroy();
@@ -159,17 +179,18 @@ function refuse(error: NodeJS.ErrnoException, socket: Duplex): void {
   }
   const cut = setTimeout(() => socket.destroy(), CLOSE_GRACE_MS);
   socket.once('close', () => clearTimeout(cut));
-  const [status, message] = refusalOf(error);
   const body = `${JSON.stringify({ message })}\n`;
   const head = `Connection: close\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}`;
   socket.end(`HTTP/1.1 ${status}\r\n${head}\r\n\r\n${body}`);
 }
 
-function refusalOf({ code, message }: NodeJS.ErrnoException): [status: string, message: string] {
+type Refusal = readonly [status: string, message: string];
+
+function refusalOf({ code, message }: NodeJS.ErrnoException, { headerBytesMax }: ServerLimits): Refusal {
   if (code === 'HPE_HEADER_OVERFLOW')
     return [
       '431 Request Header Fields Too Large',
-      `request headers too large: at most ${LIMITS.httpHeaderBytesMax} bytes`,
+      `request headers too large: at most ${headerBytesMax} bytes`,
     ];
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
     return ['408 Request Timeout', 'the headers of the request did not end in time: an empty line ends them'];
@@ -186,11 +207,16 @@ function socketsOf(server: Server): Set<Socket> {
   return sockets;
 }
 
-function closed(server: Server, sockets: ReadonlySet<Socket>, listen: Listen): Promise<void> {
+function closed(
+  server: Server,
+  sockets: ReadonlySet<Socket>,
+  listen: Listen,
+  { closeGraceMs }: ServerLimits,
+): Promise<void> {
   return new Promise((resolve) => {
     const cut = setTimeout(() => {
       for (const socket of sockets) socket.destroy();
-    }, CLOSE_GRACE_MS);
+    }, closeGraceMs);
     server.close(() => {
       clearTimeout(cut);
       if (listen.kind === 'unix') rmSync(listen.path, { force: true });
@@ -200,99 +226,71 @@ function closed(server: Server, sockets: ReadonlySet<Socket>, listen: Listen): P
   });
 }
 
-/** True for the paths on which build clients switch to HTTP/2. */
-export function isBuildConnection(url = ''): boolean {
-  return /^(\/v1\.\d+)?\/(grpc|session)$/.test(url);
-}
-
-/** One for all connections, because each of them ends and a stack trace takes long. */
+/** Shared by all requests: creating an error for each would cost a stack trace per request. */
 const DISCONNECTED = new Error('the client has disconnected');
 
-/** Handles plain requests and upgrades. */
+type HandlerOpts = Api & Required<Pick<ServeOpts, 'caller' | 'headers'>>;
+
+/** Passes plain requests and upgrades to `dispatch`. */
 class Handler {
-  readonly #router: Router;
-  readonly #opts: ServeOpts;
+  readonly #opts: HandlerOpts;
   readonly #log: Log;
 
-  constructor(router: Router, opts: ServeOpts, log: Log) {
-    this.#router = router;
+  constructor(opts: HandlerOpts, log: Log) {
     this.#opts = opts;
     this.#log = log;
   }
 
-  async plain(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const gone = new AbortController();
-    response.once('close', () => gone.abort(DISCONNECTED));
+  plain(request: IncomingMessage, response: ServerResponse): Promise<void> {
     response.on('error', (err) => this.#log.debug('response aborted', { target: request.url, err }));
-    const headers = this.#headers();
-    for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
-    const hijack = (contentType: string): Duplex => takeOver(request, response, contentType, headers);
-    await this.#answer(rawRequest(request, request, gone.signal, hijack), () => response);
-  }
-
-  upgraded(request: IncomingMessage, socket: Duplex, early: Buffer): void {
-    // Node removes its error listener at an upgrade. Without a listener, a connection reset would end the process.
-    socket.on('error', () => socket.destroy());
-    if (request.headers.upgrade?.toLowerCase() !== 'tcp') {
-      if (!this.#offerUpgrade(request, socket, early))
-        refuse(new Error(`cannot upgrade to ${request.headers.upgrade} here`), socket);
-      return;
-    }
-    const upgrade = new Upgrade(request, socket, early);
-    const gone = new AbortController();
-    socket.once('close', () => gone.abort(DISCONNECTED));
-    const headers = this.#headers();
-    const hijack = (contentType: string): Duplex => upgrade.accept(contentType, headers);
-    const raw = rawRequest(request, upgrade.body(), gone.signal, hijack);
-    void this.#answer(raw, () => {
-      const response = upgrade.response();
-      for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
-      return response;
+    return this.#answer(request, () => response, {
+      body: request,
+      signal: closeSignal(response),
+      hijack: (contentType) => takeOver(request, response, contentType, this.#opts.headers),
+      upgrade: refuseWithout,
     });
   }
 
-  /** Returns false if the upgrade was not accepted or failed. */
-  #offerUpgrade(request: IncomingMessage, socket: Duplex, early: Buffer): boolean {
-    try {
-      return this.#opts.upgrade?.(request, socket, early) ?? false;
-    } catch (err) {
-      this.#log.warn('upgrade failed', { target: request.url, err });
-      return false;
-    }
+  upgraded(event: UpgradeEvent): Promise<void> {
+    const [request, socket] = event;
+    const upgrade = new Upgrade(...event);
+    return this.#answer(request, () => upgrade.response(), {
+      body: upgrade.body(),
+      signal: closeSignal(socket),
+      hijack: (contentType) => upgrade.accept(contentType, this.#opts.headers),
+      upgrade: (protocol) =>
+        request.headers.upgrade?.toLowerCase() === protocol ? event : refuseWithout(protocol),
+    });
   }
 
-  async #answer(raw: RawRequest, response: () => ServerResponse): Promise<void> {
-    const reply = await dispatch(this.#router, raw).catch((error: unknown) => this.#failed(raw, error));
+  async #answer(
+    { method = 'GET', url: target = '/', headers }: IncomingMessage,
+    respond: () => ServerResponse,
+    connection: Pick<RawRequest, 'body' | 'signal' | 'hijack' | 'upgrade'>,
+  ): Promise<void> {
+    const raw = { ...connection, method, target, headers, caller: this.#opts.caller };
+    const reply = await dispatch(this.#opts, raw).catch((err: unknown) => {
+      if (codeOf(err) === 'INTERNAL' && !raw.signal.aborted)
+        this.#log.warn('request failed', { method, target, err });
+      return failureReply(err);
+    });
     if (reply.kind === 'hijacked') return;
     try {
-      await writeReply(response(), reply);
-    } catch (error) {
-      this.#log.debug('response aborted', { method: raw.method, target: raw.target, err: error });
+      const response = respond();
+      for (const [name, value] of Object.entries(this.#opts.headers)) response.setHeader(name, value);
+      await writeReply(response, reply);
+    } catch (err) {
+      this.#log.debug('response aborted', { method, target, err });
     }
-  }
-
-  #failed(raw: RawRequest, error: unknown): Reply {
-    if (codeOf(error) === 'INTERNAL' && !raw.signal.aborted)
-      this.#log.warn('request failed', { method: raw.method, target: raw.target, err: error });
-    return failureReply(error);
-  }
-
-  #headers(): Record<string, string> {
-    return {
-      'Api-Version': `1.${API_MINOR_MAX}`,
-      'Docker-Experimental': 'false',
-      Ostype: 'linux',
-      Server: `Docker/${ENGINE_VERSION} (linux)`,
-      ...this.#opts.headers?.(),
-    };
   }
 }
 
-function rawRequest(
-  { method = 'GET', url = '/', headers }: IncomingMessage,
-  body: AsyncIterable<Uint8Array>,
-  signal: AbortSignal,
-  hijack: RawRequest['hijack'],
-): RawRequest {
-  return { method, target: url, headers, body, signal, hijack };
+function closeSignal(stream: ServerResponse | Duplex): AbortSignal {
+  const gone = new AbortController();
+  stream.once('close', () => gone.abort(DISCONNECTED));
+  return gone.signal;
+}
+
+function refuseWithout(protocol: string): never {
+  throw new ShoalError('INVALID_ARGUMENT', `this request needs the header "Upgrade: ${protocol}"`);
 }

@@ -1,5 +1,6 @@
-import type { IncomingHttpHeaders } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
+import type { Caller } from './access.ts';
 
 /** A version of the Engine API from 1.24. Versions are compared by the minor number. */
 export interface ApiVersion {
@@ -7,68 +8,71 @@ export interface ApiVersion {
   readonly minor: number;
 }
 
-/** A request to the Engine API, received on a socket or forwarded by another manager. */
-export interface ApiRequest {
+/** A request whose route is not known yet. */
+export interface RawRequest {
+  readonly caller: Caller;
+  /** Node id of the manager that has forwarded the request. Only the RPC service sets it. */
+  readonly forwardedBy?: string;
   readonly method: string;
   /** Path and query as received, with the version prefix. */
   readonly target: string;
-  /** Decoded parts of the path that the route names as `{name}`. */
-  readonly params: Readonly<Record<string, string>>;
-  readonly query: URLSearchParams;
-  /** The version in the path; without one, the newest supported version. */
-  readonly version: ApiVersion;
   readonly headers: IncomingHttpHeaders;
   /** The body as a stream. Can be read only once. */
   readonly body: AsyncIterable<Uint8Array>;
+  /** Aborts when the client closes the connection. */
+  readonly signal: AbortSignal;
+  /**
+   * Takes over the connection as a raw stream (attach, exec). Replies 101 if the client requested an upgrade, else 200,
+   * with this content type. NOT_IMPLEMENTED for a request without a connection.
+   */
+  readonly hijack: (contentType: string) => Duplex;
+  /**
+   * Returns the connection, for a handler that answers the upgrade itself. INVALID_ARGUMENT if the client has not asked
+   * for this protocol.
+   */
+  readonly upgrade: (protocol: 'websocket' | 'h2c') => UpgradeEvent;
+}
+
+/** The arguments of the event `upgrade` of Node's server. `early` holds the bytes that arrived with the headers. */
+export type UpgradeEvent = readonly [request: IncomingMessage, socket: Duplex, early: Buffer];
+
+/** A request as its handler gets it. */
+export interface ApiRequest extends RawRequest {
+  /** The id or name of the object in the path, decoded; empty if the route has no placeholder. */
+  readonly ref: string;
+  readonly query: URLSearchParams;
+  /** The version in the path; without one, the newest supported version. */
+  readonly version: ApiVersion;
   /**
    * Parses the body as JSON, up to LIMITS.httpBodyBytesMax. INVALID_ARGUMENT with Docker's message for a wrong content
    * type and for missing or malformed JSON.
    */
   json<T>(): Promise<T>;
-  /** Aborts when the client closes the connection. */
-  readonly signal: AbortSignal;
-  /**
-   * Takes over the connection as a raw stream (attach, exec). Replies 101 if the client requested an upgrade, else 200,
-   * with this content type. NOT_IMPLEMENTED for a forwarded request.
-   */
-  hijack(contentType: string): Duplex;
 }
 
-/** The reply of a handler. Failures are thrown as ShoalError. */
-export type Reply =
-  | {
-      readonly kind: 'json';
-      readonly status: number;
-      readonly body: unknown;
-      readonly headers?: Readonly<Record<string, string>>;
-    }
-  | { readonly kind: 'empty'; readonly status: number; readonly headers?: Readonly<Record<string, string>> }
-  | {
-      readonly kind: 'bytes';
-      readonly status: number;
-      readonly contentType: string;
-      readonly body: Uint8Array;
-      readonly headers?: Readonly<Record<string, string>>;
-    }
-  /** Headers are sent immediately. If the body fails later, the connection is closed. */
-  | {
-      readonly kind: 'stream';
-      readonly status: number;
-      readonly contentType: string;
-      readonly body: AsyncIterable<Uint8Array | string>;
-      readonly headers?: Readonly<Record<string, string>>;
-    }
-  /** The handler has taken over the connection. */
-  | { readonly kind: 'hijacked' };
+interface ReplyHead {
+  readonly status: number;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export type CompleteReply = ReplyHead &
+  (
+    | { readonly kind: 'json'; readonly body: unknown }
+    | { readonly kind: 'empty' }
+    | { readonly kind: 'bytes'; readonly contentType: string; readonly body: Uint8Array }
+  );
+
+/** Its headers are sent immediately. If the body fails later, the connection is closed. */
+interface StreamReply extends ReplyHead {
+  readonly kind: 'stream';
+  readonly contentType: string;
+  readonly body: AsyncIterable<Uint8Array | string>;
+}
+
+/** The reply of a handler; `hijacked` if it has taken over the connection. Failures are thrown as ShoalError. */
+export type Reply = CompleteReply | StreamReply | { readonly kind: 'hijacked' };
 
 export type ApiHandler = (request: ApiRequest) => Promise<Reply> | Reply;
-
-/** `path` has no version prefix: `/containers/{id}/json`. `{name*}` also matches slashes. */
-export interface Route {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE' | 'HEAD';
-  readonly path: string;
-  readonly handle: ApiHandler;
-}
 
 export function json(body: unknown, status = 200): Reply {
   return { kind: 'json', status, body };

@@ -1,40 +1,37 @@
 import type { ServerResponse } from 'node:http';
-import type { Reply } from './types.ts';
+import type { CompleteReply, Reply } from './types.ts';
 
-/** Sends a reply. Resolves when all data is passed to the kernel or the client has disconnected. */
-export async function writeReply(response: ServerResponse, reply: Reply): Promise<void> {
-  switch (reply.kind) {
-    case 'hijacked':
-      return;
-    case 'json':
-      return sendBytes(
-        response,
-        reply.status,
-        'application/json',
-        Buffer.from(`${JSON.stringify(reply.body)}\n`),
-        reply.headers,
-      );
-    case 'empty':
-      response.writeHead(reply.status, reply.headers);
-      response.end();
-      return;
-    case 'bytes':
-      return sendBytes(response, reply.status, reply.contentType, reply.body, reply.headers);
-    case 'stream':
-      response.writeHead(reply.status, { 'content-type': reply.contentType, ...reply.headers });
-      response.flushHeaders();
-      return pour(response, reply.body);
-  }
+export interface EncodedReply {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Buffer;
 }
 
-function sendBytes(
+export function encodedReply(reply: CompleteReply): EncodedReply {
+  const { status, headers = {} } = reply;
+  if (reply.kind === 'empty') return { status, headers, body: Buffer.alloc(0) };
+  const [type, body] =
+    reply.kind === 'json'
+      ? ['application/json', Buffer.from(`${JSON.stringify(reply.body)}\n`)]
+      : [reply.contentType, Buffer.from(reply.body.buffer, reply.body.byteOffset, reply.body.length)];
+  return { status, headers: { 'content-type': type, ...headers }, body };
+}
+
+/** Sends a reply. Resolves when all data is passed to the kernel or the client has disconnected. */
+export async function writeReply(
   response: ServerResponse,
-  status: number,
-  contentType: string,
-  body: Uint8Array,
-  headers: Readonly<Record<string, string>> = {},
-): void {
-  response.writeHead(status, { 'content-type': contentType, 'content-length': body.length, ...headers });
+  reply: Exclude<Reply, { kind: 'hijacked' }>,
+): Promise<void> {
+  if (reply.kind === 'stream') {
+    response.writeHead(reply.status, { 'content-type': reply.contentType, ...reply.headers });
+    response.flushHeaders();
+    return pour(response, reply.body);
+  }
+  const { status, headers, body } = encodedReply(reply);
+  response.writeHead(
+    status,
+    reply.kind === 'empty' ? headers : { 'content-length': body.length, ...headers },
+  );
   response.end(body);
 }
 

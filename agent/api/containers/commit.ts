@@ -1,6 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
 import { hasBody } from '#proto/http/body.ts';
-import { type ApiRequest, boolQuery, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.ts';
 import { applyChanges } from '../../core/build/changes.ts';
 import { emitContainer } from '../../core/containers/container-events.ts';
 import type { ContainerConfig } from '../../core/containers/container-types.ts';
@@ -20,7 +21,7 @@ export interface CommitModules {
 
 /** Route for POST /commit, which creates an image from a container. */
 export function commitRoutes(modules: CommitModules): Route[] {
-  return [{ method: 'POST', path: '/commit', handle: (request) => commitContainer(modules, request) }];
+  return [route('POST /commit', 'engine', (request) => commitContainer(modules, request))];
 }
 
 async function commitContainer({ engine, store }: CommitModules, request: ApiRequest): Promise<Reply> {

@@ -12,8 +12,8 @@ interface Sample {
 }
 
 /** Handles GET /containers/{id}/stats: returns one sample, or one per second until the client disconnects. */
-export async function stats(engine: Engine, { params, query, signal }: ApiRequest): Promise<Reply> {
-  const container = engine.containers.find(params['id'] as string);
+export async function stats(engine: Engine, { ref, query, signal }: ApiRequest): Promise<Reply> {
+  const container = engine.containers.find(ref);
   if (boolQuery(query, 'stream', true))
     return streamReply('application/json', samples(engine, container, signal));
   const first = sample(engine, container);

@@ -14,9 +14,9 @@ import { pumpInput, writeTo } from './pump.ts';
 const NS_PER_SECOND = 1_000_000_000n;
 
 /** Handles GET /containers/{id}/logs. */
-export function logs({ containers }: Engine, { params, query, version, signal }: ApiRequest): Reply {
+export function logs({ containers }: Engine, { ref, query, version, signal }: ApiRequest): Reply {
   const opts = logOpts(query);
-  const container = containers.findWithLogs(params['id'] as string);
+  const container = containers.findWithLogs(ref);
   const { Tty: tty = false, Labels } = container.spec.config;
   const records = containers.logs(container.id, opts, signal);
   const shape: LogShape = {
@@ -88,8 +88,8 @@ function detailsOf({ spec }: Container, labels: Readonly<Record<string, string>>
 
 /** Handles POST /containers/{id}/attach: the connection then carries the container's streams. */
 export async function attach(engine: Engine, request: ApiRequest): Promise<Reply> {
-  const { params, query, version } = request;
-  const container = engine.containers.find(params['id'] as string);
+  const { ref, query, version } = request;
+  const container = engine.containers.find(ref);
   const tty = container.spec.config.Tty ?? false;
   const wants = readAttachOptions(query, !tty);
   await skipBody(request);

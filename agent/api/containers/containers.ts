@@ -1,14 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { lacksLabels, matchesLabels, parseFilters, parseMoment } from '#proto/http/filters.ts';
-import {
-  type ApiRequest,
-  boolQuery,
-  emptyReply,
-  json,
-  type Reply,
-  type Route,
-  streamReply,
-} from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, emptyReply, json, type Reply, streamReply } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
 import { emitContainer } from '../../core/containers/container-events.ts';
 import type {
@@ -24,6 +17,7 @@ import { cgroupOf } from '../../core/execs/usage.ts';
 import { removeLink } from '../../core/networks/links.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { checkedBody } from '../body-shape.ts';
+import { attachWebSocket } from './attach-socket.ts';
 import { listContainers } from './container-list.ts';
 import { CONTAINER, HOST_CONFIG } from './container-shape.ts';
 import { stats } from './container-stats.ts';
@@ -34,55 +28,29 @@ import { requestOfVersion } from './create-versions.ts';
 /** Routes for the containers of this machine. */
 export function containerRoutes({ engine }: { readonly engine: Engine }): Route[] {
   const { containers } = engine;
-  const by = (act: (id: string, request: ApiRequest) => Promise<void>, status = 204) => {
-    return async (request: ApiRequest): Promise<Reply> => {
-      await act(request.params['id'] as string, request);
-      return emptyReply(status);
-    };
-  };
-  const post = (path: string, handle: Route['handle']): Route => ({ method: 'POST', path, handle });
-  const get = (path: string, handle: Route['handle']): Route => ({ method: 'GET', path, handle });
+  const change = (verb: string, act: (request: ApiRequest) => Promise<void>): Route =>
+    route(`POST /containers/{id}/${verb}`, 'engine', (request) => act(request).then(() => emptyReply()));
   return [
-    get('/containers/json', async ({ query }) => json(await listContainers(engine, query))),
-    post('/containers/create', (request) => create(engine, request)),
-    post('/containers/prune', (request) => prune(engine, request)),
-    get('/containers/{id}/json', (request) => inspect(engine, request)),
-    get('/containers/{id}/top', (request) => top(engine, request)),
-    get('/containers/{id}/logs', (request) => logs(engine, request)),
-    get('/containers/{id}/stats', (request) => stats(engine, request)),
-    post('/containers/{id}/attach', (request) => attach(engine, request)),
-    post(
-      '/containers/{id}/start',
-      by((id) => containers.start(id)),
-    ),
-    post(
-      '/containers/{id}/stop',
-      by((id, request) => containers.stop(id, stopOpts(request))),
-    ),
-    post(
-      '/containers/{id}/restart',
-      by((id, request) => containers.restart(id, stopOpts(request))),
-    ),
-    post(
-      '/containers/{id}/kill',
-      by((id, { query }) => containers.kill(id, query.get('signal') ?? '')),
-    ),
-    post(
-      '/containers/{id}/pause',
-      by((id) => containers.pause(id)),
-    ),
-    post(
-      '/containers/{id}/unpause',
-      by((id) => containers.unpause(id)),
-    ),
-    post(
-      '/containers/{id}/rename',
-      by((id, { query }) => containers.rename(id, query.get('name') ?? '')),
-    ),
-    post('/containers/{id}/resize', (request) => resize(engine, request)),
-    post('/containers/{id}/update', (request) => update(engine, request)),
-    post('/containers/{id}/wait', (request) => wait(engine, request)),
-    { method: 'DELETE', path: '/containers/{id*}', handle: (request) => remove(engine, request) },
+    route('GET /containers/json', 'view', async ({ query }) => json(await listContainers(engine, query))),
+    route('POST /containers/create', 'engine', (request) => create(engine, request)),
+    route('POST /containers/prune', 'engine', (request) => prune(engine, request)),
+    route('GET /containers/{id}/json', 'view', (request) => inspect(engine, request)),
+    route('GET /containers/{id}/top', 'view', (request) => top(engine, request)),
+    route('GET /containers/{id}/logs', 'logs', (request) => logs(engine, request)),
+    route('GET /containers/{id}/stats', 'view', (request) => stats(engine, request)),
+    route('POST /containers/{id}/attach', 'exec', (request) => attach(engine, request)),
+    route('GET /containers/{id}/attach/ws', 'exec', (request) => attachWebSocket(engine, request)),
+    change('start', ({ ref }) => containers.start(ref)),
+    change('stop', ({ ref, query }) => containers.stop(ref, stopOpts(query))),
+    change('restart', ({ ref, query }) => containers.restart(ref, stopOpts(query))),
+    change('kill', ({ ref, query }) => containers.kill(ref, query.get('signal') ?? '')),
+    change('pause', ({ ref }) => containers.pause(ref)),
+    change('unpause', ({ ref }) => containers.unpause(ref)),
+    change('rename', ({ ref, query }) => containers.rename(ref, query.get('name') ?? '')),
+    route('POST /containers/{id}/resize', 'exec', (request) => resize(engine, request)),
+    route('POST /containers/{id}/update', 'engine', (request) => update(engine, request)),
+    route('POST /containers/{id}/wait', 'view', (request) => wait(engine, request)),
+    route('DELETE /containers/{id*}', 'engine', (request) => remove(engine, request)),
   ];
 }
 
@@ -112,8 +80,8 @@ async function create({ containers }: Engine, request: ApiRequest): Promise<Repl
   return json({ Id: id, Warnings: warnings }, 201);
 }
 
-async function inspect(engine: Engine, { params, query, version }: ApiRequest): Promise<Reply> {
-  const container = engine.containers.find(params['id'] as string);
+async function inspect(engine: Engine, { ref, query, version }: ApiRequest): Promise<Reply> {
+  const container = engine.containers.find(ref);
   const view = inspectView(engine, container, version.minor);
   if (!boolQuery(query, 'size')) return json(view);
   const { rootfs } = engine.modules;
@@ -125,7 +93,7 @@ async function inspect(engine: Engine, { params, query, version }: ApiRequest): 
   });
 }
 
-function stopOpts({ query }: ApiRequest): { signal?: string; graceMs?: number } {
+function stopOpts(query: URLSearchParams): { signal?: string; graceMs?: number } {
   const signal = query.get('signal');
   const seconds = query.get('t');
   if (seconds !== null && !/^-?\d+$/.test(seconds)) throw invalid(`invalid number of seconds: ${seconds}`);
@@ -135,12 +103,12 @@ function stopOpts({ query }: ApiRequest): { signal?: string; graceMs?: number } 
   };
 }
 
-async function remove({ containers, modules }: Engine, { params, query }: ApiRequest): Promise<Reply> {
+async function remove({ containers, modules }: Engine, { ref, query }: ApiRequest): Promise<Reply> {
   if (boolQuery(query, 'link')) {
-    removeLink(modules.containers, params['id'] as string);
+    removeLink(modules.containers, ref);
     return emptyReply();
   }
-  await containers.remove(params['id'] as string, {
+  await containers.remove(ref, {
     force: boolQuery(query, 'force'),
     volumes: boolQuery(query, 'v'),
   });
@@ -155,11 +123,11 @@ const CONDITIONS: Readonly<Record<string, WaitCondition>> = {
 };
 
 /** Sends the response header at once, because clients start the container only after they have received it. */
-function wait({ containers }: Engine, { params, query, signal }: ApiRequest): Reply {
+function wait({ containers }: Engine, { ref, query, signal }: ApiRequest): Reply {
   const awaitedCondition = query.get('condition') ?? '';
   const condition = CONDITIONS[awaitedCondition];
   if (condition === undefined) throw invalid(`invalid condition: "${awaitedCondition}"`);
-  const waiting = containers.find(params['id'] as string).wait(condition, signal);
+  const waiting = containers.find(ref).wait(condition, signal);
   waiting.catch(() => undefined);
   return streamReply('application/json', waitBody(waiting, condition === 'not-running'));
 }
@@ -174,8 +142,8 @@ async function* waitBody(waiting: ReturnType<Container['wait']>, says: boolean):
   yield `${JSON.stringify({ StatusCode: exitCode, ...why })}\n`;
 }
 
-function resize({ containers }: Engine, { params, query }: ApiRequest): Reply {
-  containers.resize(params['id'] as string, terminalSize(query, 'h'), terminalSize(query, 'w'));
+function resize({ containers }: Engine, { ref, query }: ApiRequest): Reply {
+  containers.resize(ref, terminalSize(query, 'h'), terminalSize(query, 'w'));
   return emptyReply(200);
 }
 
@@ -188,12 +156,12 @@ export function terminalSize(query: URLSearchParams, name: 'h' | 'w'): number {
 
 async function update({ updater }: Engine, request: ApiRequest): Promise<Reply> {
   const changes = checkedBody(await request.json<HostConfigChanges>(), HOST_CONFIG);
-  const warnings = await updater.update(request.params['id'] as string, changes);
+  const warnings = await updater.update(request.ref, changes);
   return json({ Warnings: warnings.length > 0 ? warnings : null });
 }
 
-async function top(engine: Engine, { params, query }: ApiRequest): Promise<Reply> {
-  const container = engine.containers.find(params['id'] as string);
+async function top(engine: Engine, { ref, query }: ApiRequest): Promise<Reply> {
+  const container = engine.containers.find(ref);
   if (!container.hasProcess) throw new ShoalError('CONFLICT', `container ${container.id} is not running`);
   emitContainer(engine.modules.events, container, 'top');
   return json(

@@ -1,7 +1,8 @@
 import type { Duplex } from 'node:stream';
 import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { hasBody } from '#proto/http/body.ts';
-import { type ApiRequest, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import { emitContainer } from '../../core/containers/container-events.ts';
 import type { Exec, ExecConfig } from '../../core/execs/execs.ts';
 import type { ExecProcess } from '../../core/linux/processes/exec-process.ts';
@@ -17,10 +18,10 @@ import { pumpInput, writeTo } from './pump.ts';
 /** Routes for commands in running containers. */
 export function execRoutes({ engine }: { engine: Engine }): Route[] {
   return [
-    { method: 'POST', path: '/containers/{id}/exec', handle: (request) => create(engine, request) },
-    { method: 'POST', path: '/exec/{id}/start', handle: (request) => start(engine, request) },
-    { method: 'POST', path: '/exec/{id}/resize', handle: (request) => resize(engine, request) },
-    { method: 'GET', path: '/exec/{id}/json', handle: ({ params }) => json(execView(find(engine, params))) },
+    route('POST /containers/{id}/exec', 'exec', (request) => create(engine, request)),
+    route('POST /exec/{id}/start', 'exec', (request) => start(engine, request)),
+    route('POST /exec/{id}/resize', 'exec', (request) => resize(engine, request)),
+    route('GET /exec/{id}/json', 'exec', ({ ref }) => json(execView(engine.execs.find(ref)))),
   ];
 }
 
@@ -54,11 +55,7 @@ async function create({ execs }: Engine, request: ApiRequest): Promise<Reply> {
     ...(body.ConsoleSize ? { consoleSize: body.ConsoleSize } : {}),
   };
   parseDetachKeys(config.detachKeys);
-  return json({ Id: execs.create(request.params['id'] as string, config).id }, 201);
-}
-
-function find({ execs }: Engine, params: ApiRequest['params']): Exec {
-  return execs.find(params['id'] as string);
+  return json({ Id: execs.create(request.ref, config).id }, 201);
 }
 
 interface StartBody {
@@ -67,7 +64,7 @@ interface StartBody {
 }
 
 async function start(engine: Engine, request: ApiRequest): Promise<Reply> {
-  const exec = find(engine, request.params);
+  const exec = engine.execs.find(request.ref);
   const body = hasBody(request.headers) ? checkedBody(await request.json<StartBody>(), EXEC_START) : {};
   if (exec.started) throw new ShoalError('CONFLICT', `exec command ${exec.id} has already run`);
   if (body.Detach) {
@@ -151,8 +148,8 @@ async function show(
   }
 }
 
-function resize({ execs }: Engine, { params, query }: ApiRequest): Reply {
-  execs.resize(execs.find(params['id'] as string), terminalSize(query, 'h'), terminalSize(query, 'w'));
+function resize({ execs }: Engine, { ref, query }: ApiRequest): Reply {
+  execs.resize(execs.find(ref), terminalSize(query, 'h'), terminalSize(query, 'w'));
   return emptyReply(200);
 }
 

@@ -1,6 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { registryAuths } from '#proto/http/registry-auth.ts';
-import { type ApiRequest, boolQuery, emptyReply, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, emptyReply, type Reply } from '#proto/http/types.ts';
 import type { BuildkitService } from '../../buildkit/api/service.ts';
 import type { BuilderModules, BuildOptions } from '../../core/build/build.ts';
 import { NO_SOURCES } from '../../core/build/build-sources.ts';
@@ -22,16 +23,13 @@ type Buildkit = () => Promise<Pick<BuildkitService, 'build'>>;
 export function buildRoutes(modules: BuilderModules, buildkit?: Buildkit): Route[] {
   const running: Running = new Map();
   return [
-    {
-      method: 'POST',
-      path: '/build',
-      handle: (request) =>
-        request.query.get('version') === '2' && buildkit
-          ? startBuildkit(request, running, buildkit)
-          : start(request, running, modules),
-    },
-    { method: 'POST', path: '/build/prune', handle: (request) => pruneBuildCache(request, modules) },
-    { method: 'POST', path: '/build/cancel', handle: (request) => cancel(request, running) },
+    route('POST /build', 'build', (request) =>
+      request.query.get('version') === '2' && buildkit
+        ? startBuildkit(request, running, buildkit)
+        : start(request, running, modules),
+    ),
+    route('POST /build/prune', 'build', (request) => pruneBuildCache(request, modules)),
+    route('POST /build/cancel', 'build', (request) => cancel(request, running)),
   ];
 }
 

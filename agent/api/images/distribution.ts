@@ -1,6 +1,7 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { parseAuthObject, registryAuth } from '#proto/http/registry-auth.ts';
-import { type ApiRequest, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { RegistryAuth } from '../../core/engine.ts';
 import type { Images } from '../../core/image/images.ts';
 import type { Registries } from '../../core/registry/registries.ts';
@@ -13,20 +14,16 @@ export interface DistributionRouteModules {
 /** Routes that resolve image references in registries (/distribution/…) and check credentials (/auth). */
 export function distributionRoutes(modules: DistributionRouteModules): Route[] {
   return [
-    { method: 'GET', path: '/distribution/{name*}/json', handle: (request) => inspect(request, modules) },
-    { method: 'POST', path: '/auth', handle: (request) => login(request, modules) },
+    route('GET /distribution/{name*}/json', 'deploy', (request) => inspect(request, modules)),
+    route('POST /auth', 'deploy', (request) => login(request, modules)),
   ];
 }
 
 async function inspect(
-  { params, headers, signal }: ApiRequest,
+  { ref, headers, signal }: ApiRequest,
   { images }: DistributionRouteModules,
 ): Promise<Reply> {
-  const { digest, mediaType, size, platforms } = await images.inspect(
-    params['name'] ?? '',
-    registryAuth(headers),
-    signal,
-  );
+  const { digest, mediaType, size, platforms } = await images.inspect(ref, registryAuth(headers), signal);
   return json({ Descriptor: { mediaType, digest, size }, Platforms: platforms });
 }
 

@@ -1,15 +1,8 @@
 import { invalid } from '#proto/base/errors.ts';
 import { parseFilters } from '#proto/http/filters.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
-import {
-  type ApiRequest,
-  boolQuery,
-  emptyReply,
-  json,
-  type Reply,
-  type Route,
-  streamReply,
-} from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, emptyReply, json, type Reply, streamReply } from '#proto/http/types.ts';
 import { applyChanges } from '../../core/build/changes.ts';
 import { importImage } from '../../core/image/archives/import.ts';
 import { loadedLines, loadImages } from '../../core/image/archives/load.ts';
@@ -37,29 +30,19 @@ export function imageRoutes(modules: ImageRouteModules): Route[] {
   const { images } = modules;
   const { store } = images;
   return [
-    { method: 'GET', path: '/images/json', handle: (request) => list(request, images) },
-    { method: 'GET', path: '/images/get', handle: (request) => save(request.query.getAll('names'), images) },
-    {
-      method: 'GET',
-      path: '/images/{name*}/get',
-      handle: ({ params }) => save([params['name'] ?? ''], images),
-    },
-    {
-      method: 'GET',
-      path: '/images/{name*}/json',
-      handle: ({ params, version }) => json(inspectShape(store, store.find(params['name'] ?? ''), version)),
-    },
-    {
-      method: 'GET',
-      path: '/images/{name*}/history',
-      handle: ({ params }) => json(historyShape(store, store.find(params['name'] ?? ''))),
-    },
-    { method: 'POST', path: '/images/create', handle: (request) => create(request, images) },
-    { method: 'POST', path: '/images/load', handle: (request) => load(request, images) },
-    { method: 'POST', path: '/images/prune', handle: (request) => prune(request, images) },
-    { method: 'POST', path: '/images/{name*}/push', handle: (request) => pushImage(request, modules) },
-    { method: 'POST', path: '/images/{name*}/tag', handle: (request) => tag(request, images) },
-    { method: 'DELETE', path: '/images/{name*}', handle: (request) => remove(request, images) },
+    route('GET /images/json', 'view', (request) => list(request, images)),
+    route('GET /images/get', 'engine', (request) => save(request.query.getAll('names'), images)),
+    route('GET /images/{name*}/get', 'engine', ({ ref }) => save([ref], images)),
+    route('GET /images/{name*}/json', 'view', ({ ref, version }) =>
+      json(inspectShape(store, store.find(ref), version)),
+    ),
+    route('GET /images/{name*}/history', 'view', ({ ref }) => json(historyShape(store, store.find(ref)))),
+    route('POST /images/create', 'engine', (request) => create(request, images)),
+    route('POST /images/load', 'engine', (request) => load(request, images)),
+    route('POST /images/prune', 'engine', (request) => prune(request, images)),
+    route('POST /images/{name*}/push', 'engine', (request) => pushImage(request, modules)),
+    route('POST /images/{name*}/tag', 'engine', (request) => tag(request, images)),
+    route('DELETE /images/{name*}', 'engine', (request) => remove(request, images)),
   ];
 }
 
@@ -158,10 +141,10 @@ async function prune({ query }: ApiRequest, { store }: Images): Promise<Reply> {
 }
 
 async function pushImage(
-  { params, query, headers, signal }: ApiRequest,
+  { ref, query, headers, signal }: ApiRequest,
   modules: ImageRouteModules,
 ): Promise<Reply> {
-  const reference = pulledReference(params['name'] ?? '', query.get('tag') ?? '');
+  const reference = pulledReference(ref, query.get('tag') ?? '');
   const auth = registryAuth(headers);
   const { images, registries } = modules;
   const parts = { store: images.store, registries, ...images.transfers };
@@ -170,16 +153,16 @@ async function pushImage(
   );
 }
 
-async function tag({ params, query }: ApiRequest, { store }: Images): Promise<Reply> {
+async function tag({ ref, query }: ApiRequest, { store }: Images): Promise<Reply> {
   const reference = pulledReference(query.get('repo') ?? '', query.get('tag') ?? '');
   if (reference.digest !== undefined) {
     throw invalid('refusing to create a tag with a digest reference');
   }
-  await store.tag(params['name'] ?? '', reference);
+  await store.tag(ref, reference);
   return emptyReply(201);
 }
 
-async function remove({ params, query }: ApiRequest, { store }: Images): Promise<Reply> {
+async function remove({ ref, query }: ApiRequest, { store }: Images): Promise<Reply> {
   const opts = { force: boolQuery(query, 'force'), prune: !boolQuery(query, 'noprune') };
-  return json(await removeImage(store, params['name'] ?? '', opts));
+  return json(await removeImage(store, ref, opts));
 }

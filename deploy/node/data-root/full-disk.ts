@@ -1,22 +1,21 @@
 import { statfsSync } from 'node:fs';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
-import type { Route } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
 import { spaceCondition } from './disk-space.ts';
 import type { Reserve } from './reserve.ts';
 import { unwritableText } from './watch.ts';
 
 /* Lets the daemon start, and its users remove things, on a full disk. */
 
-/** Requests that free space, or lead there, and have to write first. */
-const FREES_SPACE = /\/(prune|stop|kill|leave|update)(\?|$)/;
+/** Routes that free space, or lead there, and have to write first. */
+const FREES_SPACE = /^DELETE |^POST .*\/(prune|stop|kill|leave|update)$/;
 
 /** Returns the routes, of which those that remove something get room from the reserve. */
 export function withRoomForRemovals(routes: readonly Route[], reserve: Pick<Reserve, 'makeRoom'>): Route[] {
   return routes.map((route) => ({
     ...route,
     handle: (request) => {
-      const { method, target } = request;
-      if (method === 'DELETE' || (method === 'POST' && FREES_SPACE.test(target))) reserve.makeRoom('removal');
+      if (FREES_SPACE.test(route.line)) reserve.makeRoom('removal');
       return route.handle(request);
     },
   }));

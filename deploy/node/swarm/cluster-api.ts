@@ -10,8 +10,8 @@ import { type Control, type ControlModules, openControl } from '#manager/control
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import { callApi } from '#proto/http/call.ts';
-import type { Route } from '#proto/http/types.ts';
+import type { AccessCheck } from '#proto/http/access.ts';
+import type { Route } from '#proto/http/router.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { Machine } from '../machine.ts';
 import type { ManagerPart } from './manager.ts';
@@ -19,6 +19,7 @@ import type { SwarmNode } from './swarm-node.ts';
 
 export interface ApiModules {
   readonly machine: Machine;
+  readonly permits: AccessCheck;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -43,7 +44,7 @@ export class ClusterApi {
 
   /** Connects a started manager to the API, and serves requests that other managers forward to it. */
   readonly onManager = (manager: ManagerPart, dialer: RpcDialer): void => {
-    const { machine, random, log } = this.#modules;
+    const { machine, random, log, permits } = this.#modules;
     const { store, consensus, membership, server, nodeId, identity } = manager;
     const others = { consensus, membership, identity, images: machine.images, clock: store.clock, log };
     const controlOf = (of: ControlModules['store'], by: Random): Control =>
@@ -62,12 +63,7 @@ export class ClusterApi {
     };
     const cluster = this.#cluster();
     server.add('Attachments', 'node', attachmentService(cluster));
-    const routes = leaderRoutes(cluster);
-    server.add(
-      'Control',
-      'manager',
-      controlService({ store, consensus, run: (call, signal) => callApi(routes, call, signal) }),
-    );
+    server.add('Control', 'manager', controlService(manager, { routes: leaderRoutes(cluster), permits }));
   };
 
   /** Returns every route of the cluster; called once, when the swarm part is loaded. */
@@ -90,9 +86,9 @@ export class ClusterApi {
   }
 
   #cluster(): ClusterApiModules {
-    const { clock, log } = this.#modules;
+    const { clock, log, permits } = this.#modules;
     const lifecycle = this.#swarm as SwarmNode;
-    return { manager: () => this.#offered('api'), lifecycle, clock, log };
+    return { manager: () => this.#offered('api'), lifecycle, clock, log, permits };
   }
 
   #offered<Key extends 'api' | 'operator'>(key: Key): OfferedManager[Key] | NoManager {

@@ -2,26 +2,26 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterNetworks } from '#agent/api/cluster-networks.ts';
 import { withKnownNetworks } from '#agent/api/known-networks.ts';
-import { dispatch } from '#proto/http/dispatch.ts';
-import { Router } from '#proto/http/router.ts';
-import type { Route } from '#proto/http/types.ts';
+import type { AccessCheck } from '#proto/http/access.ts';
+import type { Route } from '#proto/http/router.ts';
 import type { DaemonOpts } from '../config/flags.ts';
+import { withRoomForRemovals } from '../data-root/full-disk.ts';
 import type { MetricsRegistry } from '../metrics.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import type { SwarmNode, SwarmNodeModules } from './swarm-node.ts';
 
 export interface SwarmPartModules extends Omit<SwarmNodeModules, 'metrics' | 'onManager'> {
   readonly metrics: () => Promise<MetricsRegistry>;
+  readonly permits: AccessCheck;
 }
 
 /** The loaded swarm modules. */
 interface Loaded {
   readonly swarm: SwarmNode;
   readonly api: ClusterApi;
-  readonly router: Router;
+  readonly routes: readonly Route[];
 }
 
-const METHODS = ['GET', 'POST', 'PUT', 'DELETE', 'HEAD'] as const;
 const NOT_IN_ONE = { info: undefined, header: 'inactive' } as const;
 
 /**
@@ -59,13 +59,9 @@ export class SwarmPart implements AsyncDisposable {
     return withKnownNetworks(api.networks(), swarm.networks);
   }
 
-  /** Returns catch-all routes; they must come last. */
-  routes(): Route[] {
-    return METHODS.map((method) => ({
-      method,
-      path: '/{rest*}',
-      handle: async (request) => await dispatch((await this.#load()).router, request),
-    }));
+  /** Loads the swarm's modules and returns their routes. */
+  async routes(): Promise<readonly Route[]> {
+    return (await this.#load()).routes;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -89,7 +85,7 @@ export class SwarmPart implements AsyncDisposable {
     const modules = { ...this.#modules, metrics: await this.#modules.metrics() };
     const api = new ClusterApi(modules);
     const swarm = await SwarmNode.open(this.#opts, { ...modules, onManager: api.onManager });
-    const loaded = { swarm, api, router: new Router(api.routes(swarm)) };
+    const loaded = { swarm, api, routes: withRoomForRemovals(api.routes(swarm), modules.machine.reserve) };
     // Set before `resume`, which uses it.
     this.#loaded = loaded;
     try {

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ATTACH_SOCKET_PATH } from '#agent/api/containers/attach-socket.ts';
 import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
+import { operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes } from '#manager/api/routes.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
-import { Router } from '#proto/http/router.ts';
-import { isBuildConnection } from '#proto/http/server.ts';
-import type { ApiRequest, Route } from '#proto/http/types.ts';
+import { ACTIONS } from '#proto/http/access.ts';
+import { findRoute, type Route } from '#proto/http/router.ts';
+import type { ApiRequest } from '#proto/http/types.ts';
 import { API_MINOR_MAX, API_MINOR_MIN } from '#proto/types/version.ts';
 import { nodeRoutes } from '../../node/api.ts';
 import { code, table } from './configuration.ts';
@@ -17,22 +17,23 @@ import { code, table } from './configuration.ts';
  */
 const OPERATIONS = join(import.meta.dirname, 'engine-api.txt');
 
-/** Returns docs/api.md: every operation of the Engine API, and whether this engine has it. */
+/** Returns docs/api.md: every operation of the Engine API, whether this engine has it, and Shoal's own routes. */
 export function apiPage(): string {
   const groups = readFileSync(OPERATIONS, 'utf8').split(/^# /m).slice(1);
-  const supportOf = supportTable();
+  const routes = routesOfNode();
   return [
     '<!-- Generated from the routes of the daemon by `npm run gen`. Do not edit. -->',
     '# Engine API\n',
     `Every node answers API versions 1.${API_MINOR_MIN} to 1.${API_MINOR_MAX}. Any manager answers requests for cluster objects. Single settings that Shoal lacks are`,
     'refused with their name; [README.md](../README.md#not-yet) lists them.\n',
+    ...ownSections(routes),
     ...groups.flatMap((group) => {
       const [title = '', ...lines] = group.trim().split('\n');
       return [
         `## ${title}\n`,
         ...table(
-          ['request', 'purpose', 'supported'],
-          lines.map((line) => rowOf(line, supportOf)),
+          ['request', 'purpose', 'action', 'supported'],
+          lines.map((line) => rowOf(line, routes)),
         ),
       ];
     }),
@@ -42,29 +43,34 @@ export function apiPage(): string {
     .concat('\n');
 }
 
-type Support = (method: string, path: string) => string;
-
-function rowOf(line: string, supportOf: Support): string[] {
-  const [, method = '', path = '', summary = ''] = /^(\S+) (\S+) (.*)$/.exec(line) ?? [];
-  return [code(`${method} ${path}`), summary, supportOf(method, path)];
+function ownSections(routes: readonly Route[]): string[] {
+  const rows = routes.flatMap(({ line, summary, action }) =>
+    summary === undefined ? [] : [[code(line), summary, action]],
+  );
+  return [
+    '## Actions\n',
+    'Every request needs the right to one action. Whoever reaches the API is the administrator, who has all of them.\n',
+    ...table(['action', 'permits to'], Object.entries(ACTIONS)),
+    '## Shoal’s own requests\n',
+    'With `?stale=1`, a manager answers a `GET` of cluster objects from its last known state, without a quorum. The reply has the header',
+    '`Shoal-Stale: true`.\n',
+    ...table(['request', 'effect', 'action'], rows),
+  ];
 }
 
-function supportTable(): Support {
-  const all = new Router(routesOfNode());
-  const missing = new Router(missingFeatureRoutes());
-  return (method, path) => {
-    const example = path.replaceAll(/\{\w+\}/g, 'NAME');
-    const refused = missing.find(method, example);
-    if (refused !== undefined) return `no: ${reasonOf(refused.route)}`;
-    const isUpgrade = isBuildConnection(example) || ATTACH_SOCKET_PATH.test(example);
-    return isUpgrade || all.find(method, example) !== undefined ? 'yes' : 'no';
-  };
+function rowOf(operation: string, routes: readonly Route[]): string[] {
+  const [, line = '', summary = ''] = /^(\S+ \S+) (.*)$/.exec(operation) ?? [];
+  const example = line.replaceAll(/\{\w+\}/g, 'NAME');
+  const refused = findRoute(missingFeatureRoutes(), example);
+  if (refused !== undefined) return [code(line), summary, '', `no: ${reasonOf(refused.route)}`];
+  const found = findRoute(routes, example);
+  return [code(line), summary, found?.route.action ?? '', found === undefined ? 'no' : 'yes'];
 }
 
 /** Returns the message with which a route of a missing feature refuses every request. */
 function reasonOf({ handle }: Route): string {
   try {
-    void handle({ params: { name: 'NAME' } } as unknown as ApiRequest);
+    void handle({ ref: 'NAME' } as ApiRequest);
   } catch (error) {
     // Requests for a plugin are answered as by a daemon without any.
     return codeOf(error) === 'NOT_FOUND' ? 'there are no plugins' : messageOf(error);
@@ -78,6 +84,5 @@ function routesOfNode(): Route[] {
     get: () => unused,
     apply: () => unused,
   }) as never;
-  const swarm = { info: unused, networks: unused, routes: () => clusterRoutes(unused) };
-  return nodeRoutes({ machine: unused, swarm, builder: unused, buildkit: unused });
+  return [...nodeRoutes(unused), ...clusterRoutes(unused), ...operatorRoutes(unused)];
 }

@@ -1,5 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
-import { type ApiRequest, emptyReply, json, type Reply, type Route } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import { findService } from '../../control/lookup.ts';
 import {
   type Deployment,
@@ -12,7 +13,7 @@ import {
 } from '../../control/revisions.ts';
 import { serviceSpec } from '../convert/service-spec.ts';
 import { timestamp } from '../convert/time.ts';
-import { type Handlers, pathParam } from '../handlers.ts';
+import type { Handlers } from '../handlers.ts';
 import type { ManagerApiModules } from '../manager.ts';
 
 /** One spec that a service had or has; part of the reply of GET /shoal/services/{id}/revisions. */
@@ -36,33 +37,42 @@ export interface RestoredView {
   readonly Services: readonly string[];
 }
 
-/** Returns the routes for earlier specs of services and stacks, and for canaries of updates. Documented in docs/operating.md. */
+/** Returns the routes for earlier specs of services and stacks, and for canaries of updates. */
 export function revisionRoutes({ reads, writes }: Handlers): Route[] {
   return [
-    {
-      method: 'GET',
-      path: '/shoal/services/{id}/revisions',
-      handle: reads((view, request) =>
-        json(revisionsOf(view, findService(view, pathParam(request, 'id'))).map(revisionView)),
-      ),
-    },
-    { method: 'POST', path: '/shoal/services/{id}/rollback', handle: writes(rollBackService) },
-    {
-      method: 'POST',
-      path: '/shoal/services/{id}/promote',
-      handle: writes(async ({ control }, request) => {
-        await control.services.promote(pathParam(request, 'id'));
+    route(
+      'GET /shoal/services/{id}/revisions',
+      'view',
+      reads((view, request) => json(revisionsOf(view, findService(view, request.ref)).map(revisionView))),
+      'Returns the kept specs of a service.',
+    ),
+    route(
+      'POST /shoal/services/{id}/rollback',
+      'deploy',
+      writes(rollBackService),
+      'Updates a service to the kept spec `?revision=N`.',
+    ),
+    route(
+      'POST /shoal/services/{id}/promote',
+      'deploy',
+      writes(async ({ control }, request) => {
+        await control.services.promote(request.ref);
         return emptyReply(200);
       }),
-    },
-    {
-      method: 'GET',
-      path: '/shoal/stacks/{name}/deployments',
-      handle: reads((view, request) =>
-        json(deploymentsOf(view, pathParam(request, 'name')).map(deploymentView)),
-      ),
-    },
-    { method: 'POST', path: '/shoal/stacks/{name}/rollback', handle: writes(rollBackStack) },
+      'Continues an update that waits for its canaries.',
+    ),
+    route(
+      'GET /shoal/stacks/{name}/deployments',
+      'view',
+      reads((view, request) => json(deploymentsOf(view, request.ref).map(deploymentView))),
+      'Returns the deployments of a stack.',
+    ),
+    route(
+      'POST /shoal/stacks/{name}/rollback',
+      'deploy',
+      writes(rollBackStack),
+      'Updates a stack to its specs after `?deployment=N`; by default, to those before the last one.',
+    ),
   ];
 }
 
@@ -88,7 +98,7 @@ function deploymentView({ number, endedAtMs, changed }: Deployment): DeploymentV
 
 async function rollBackService(manager: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const view = manager.store.view();
-  const service = findService(view, pathParam(request, 'id'));
+  const service = findService(view, request.ref);
   const number = numberQuery(request, 'revision');
   if (number === undefined) throw invalid('revision is missing: expected its number, such as revision=3');
   return restore(manager, [{ service, spec: specOfRevision(view, service, number) }]);
@@ -96,7 +106,7 @@ async function rollBackService(manager: ManagerApiModules, request: ApiRequest):
 
 async function rollBackStack(manager: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const number = numberQuery(request, 'deployment');
-  return restore(manager, specsOfDeployment(manager.store.view(), pathParam(request, 'name'), number));
+  return restore(manager, specsOfDeployment(manager.store.view(), request.ref, number));
 }
 
 async function restore({ control }: ManagerApiModules, specs: readonly RestoredSpec[]): Promise<Reply> {

@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { swarmInfo } from '#manager/api/info.ts';
-import { clusterNetworks } from '#manager/api/networks.ts';
 import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { placeTask, taskStatusIs } from '#test/support/store-changes.ts';
@@ -138,7 +137,7 @@ async function settled(): Promise<ApiLab> {
     vni: 4097,
     ipam: ingress.spec.ipam?.configs ?? [],
   });
-  const { Id } = await clusterNetworks(lab.modules).create({
+  const { Id } = await lab.networks.create({
     Name: 'front',
     Attachable: true,
     Labels: { n: '1' },
@@ -203,7 +202,7 @@ test('GET /nodes answers as Docker does, for managers', async (t) => {
 
 test('GET /networks shows those of the cluster as Docker does', async (t) => {
   await using lab = await settled();
-  compare(t, 'GET /networks', await clusterNetworks(lab.modules).list());
+  compare(t, 'GET /networks', await lab.networks.list());
 });
 
 test('GET /info tells of the swarm what Docker tells', async (t) => {

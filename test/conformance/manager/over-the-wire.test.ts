@@ -5,7 +5,6 @@ import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
-import { callApi } from '#proto/http/call.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { Implementation, RpcDialer, RpcServer } from '#proto/rpc/types.ts';
@@ -13,6 +12,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { testCa } from '#test/support/certificates.ts';
 import { openTestStore } from '#test/support/local-log.ts';
+import { recordingCheck } from '#test/support/routes.ts';
 import { descriptionOf, placeTask, service, taskStatusIs } from '#test/support/store-changes.ts';
 import { ApiLab, web } from '../../unit/manager/api/lab.ts';
 
@@ -42,10 +42,7 @@ async function wire(): Promise<Wire> {
 test('a request that is handed to the leader over the wire comes back whole', async (t) => {
   await using net = await wire();
   await using leader = await ApiLab.open();
-  const { store, consensus } = leader.manager;
-  const run: Parameters<typeof controlService>[0]['run'] = (call, signal) =>
-    callApi(leader.router, call, signal);
-  net.server.add('Control', 'manager', controlService({ store, consensus, run }));
+  net.server.add('Control', 'manager', controlService(leader.manager, leader.api));
   await using lab = await ApiLab.open({ dialer: net.dialer });
   lab.opened.log.loseLeadership({
     raftId: 2,
@@ -68,9 +65,22 @@ test('a request that is handed to the leader over the wire comes back whole', as
   t.deepEqual(await lab.call('DELETE', '/services/web'), { status: 200, body: undefined });
   leader.opened.log.loseLeadership();
   const late = lab.call('DELETE', '/services/other');
-  await t.throwsAsync(net.dialer.client('Control', net.addr, 'manager').readIndex({}));
+  await t.throwsAsync(net.dialer.client('Control', net.addr, 'manager').call({}));
   lab.opened.log.lead();
   t.deepEqual(await late, { status: 404, body: { message: 'service other not found' } });
+});
+
+test('forwarded request: the leader checks the caller that the other manager names', async (t) => {
+  await using net = await wire();
+  await using leader = await ApiLab.open();
+  const { permits, asked } = recordingCheck();
+  net.server.add('Control', 'manager', controlService(leader.manager, { ...leader.api, permits }));
+  const client = net.dialer.client('Control', net.addr, 'manager');
+  const request = { method: 'DELETE', target: '/services/web' };
+  t.like(await client.call({ ...request, caller: 'ann' }), { status: 403 });
+  // A manager of release 0.3.0 names no caller.
+  t.like(await client.call(request), { status: 403 });
+  t.deepEqual(asked, ['ann deploy', 'administrator deploy']);
 });
 
 /** A node whose tasks log two lines and then nothing more. */

@@ -1,4 +1,3 @@
-import { attachUpgrade } from '#agent/api/containers/attach-socket.ts';
 import { containerFileRoutes } from '#agent/api/containers/container-files.ts';
 import { containerRoutes } from '#agent/api/containers/containers.ts';
 import { execRoutes } from '#agent/api/containers/exec.ts';
@@ -8,8 +7,9 @@ import { systemRoutes } from '#agent/api/system.ts';
 import { volumeRoutes } from '#agent/api/volumes.ts';
 import type { Engine } from '#agent/core/open-engine.ts';
 import { nullLog } from '#proto/base/log.ts';
+import type { Route } from '#proto/http/router.ts';
 import { type ApiServer, type Listen, serveApi } from '#proto/http/server.ts';
-import type { Route } from '#proto/http/types.ts';
+import { ADMINISTERED } from '../routes.ts';
 
 /** The routes of one machine, without images. */
 export function engineRoutes(engine: Engine): Route[] {
@@ -26,8 +26,5 @@ export function engineRoutes(engine: Engine): Route[] {
 }
 
 export function serveEngine(engine: Engine, listen: readonly Listen[]): Promise<ApiServer> {
-  return serveApi(
-    { listen, routes: engineRoutes(engine), upgrade: attachUpgrade({ engine }) },
-    { log: nullLog },
-  );
+  return serveApi({ listen, routes: engineRoutes(engine), ...ADMINISTERED }, { log: nullLog });
 }

@@ -8,6 +8,7 @@ import { Registries } from '#agent/core/registry/registries.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { serveApi } from '#proto/http/server.ts';
+import { ADMINISTERED } from '#test/support/routes.ts';
 import { type Bench, openBench } from '../core/build/support.ts';
 import { temporaryFolder } from '../core/image/support.ts';
 
@@ -39,7 +40,10 @@ export async function openApi(t: ExecutionContext): Promise<Api> {
     ...buildRoutes(bench.modules),
     ...distributionRoutes({ images, registries }),
   ];
-  const server = await serveApi({ listen: [{ kind: 'unix', path: socket }], routes }, { log: nullLog });
+  const server = await serveApi(
+    { listen: [{ kind: 'unix', path: socket }], routes, ...ADMINISTERED },
+    { log: nullLog },
+  );
   t.teardown(async () => {
     await server[Symbol.asyncDispose]();
     registries[Symbol.dispose]();

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { callApi } from '#proto/http/call.ts';
-import { Router } from '#proto/http/router.ts';
+import type { Route } from '#proto/http/router.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { engineRoutes } from '#test/support/engine/engine-server.ts';
+import { callRoutes } from '#test/support/routes.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
 /*
@@ -32,11 +32,11 @@ const WITHOUT =
   /^\.Experimental|Containerd|\.ExpectedX|Commit\.Expected|RegistryConfig|Runtimes|LowerDir-init|BuildCache|Images|GraphDriver/;
 
 let lab: EngineLab;
-let router: Router;
+let routes: Route[];
 
 test.before(async () => {
   lab = await EngineLab.open('shapes');
-  router = new Router(engineRoutes(lab.engine));
+  routes = engineRoutes(lab.engine);
   await lab.run(
     { Cmd: ['sleep', '1000'], Labels: { a: 'b' }, Volumes: { '/v': {} } },
     { NetworkMode: 'bridge' },
@@ -53,7 +53,7 @@ async function answer(method: string, target: string, body?: unknown): Promise<u
   const text = body === undefined ? '' : JSON.stringify(body);
   const headers = { 'content-type': 'application/json', 'content-length': String(text.length) };
   const call = { method, target, headers, body: Buffer.from(text) };
-  const result = await callApi(router, call, timeLimit());
+  const result = await callRoutes(routes, call, timeLimit());
   if (result.status >= 400)
     throw new Error(`${method} ${target}: ${result.status} ${result.body.toString()}`);
   return JSON.parse(result.body.toString());

@@ -5,12 +5,14 @@ import { buildRoutes } from '#agent/api/images/build.ts';
 import { distributionRoutes } from '#agent/api/images/distribution.ts';
 import { imageRoutes } from '#agent/api/images/images.ts';
 import type { BuildkitModules } from '#agent/buildkit/api/modules.ts';
-import { buildkitUpgrade, buildkitWhenAsked } from '#agent/buildkit/upgrade.ts';
+import { buildkitRoutes, buildkitWhenAsked } from '#agent/buildkit/upgrade.ts';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { type Route, route } from '#proto/http/router.ts';
 import { serveApi } from '#proto/http/server.ts';
-import { emptyReply, json, type Route } from '#proto/http/types.ts';
+import { emptyReply, json } from '#proto/http/types.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
+import { ADMINISTERED } from '#test/support/routes.ts';
 import { type Bench, openBench } from '../core/build/support.ts';
 import { temporaryFolder } from '../core/image/support.ts';
 
@@ -25,10 +27,10 @@ const PING = { 'Builder-Version': '2', 'Cache-Control': 'no-cache' };
 
 /** Only what a build client asks the Engine API. */
 const ENGINE_ROUTES: readonly Route[] = [
-  { method: 'GET', path: '/_ping', handle: () => ({ ...emptyReply(200), headers: PING }) },
-  { method: 'HEAD', path: '/_ping', handle: () => ({ ...emptyReply(200), headers: PING }) },
-  { method: 'GET', path: '/version', handle: () => json(ENGINE) },
-  { method: 'GET', path: '/info', handle: () => json({ ID: 'test', OSType: 'linux', DriverStatus: [] }) },
+  route('GET /_ping', 'ping', () => ({ ...emptyReply(200), headers: PING })),
+  route('HEAD /_ping', 'ping', () => ({ ...emptyReply(200), headers: PING })),
+  route('GET /version', 'ping', () => json(ENGINE)),
+  route('GET /info', 'ping', () => json({ ID: 'test', OSType: 'linux', DriverStatus: [] })),
 ];
 
 /** Serves BuildKit's API on a temporary socket for the real docker client. `solve` replaces the builder. */
@@ -43,16 +45,19 @@ export async function openBuildServer(
   const own = { clock, log: nullLog, nodeId: 'test-node', ...(solve && { solve }) };
   const modules = { ...bench.modules, ...own, ...more };
   const buildkit = buildkitWhenAsked(modules);
-  const upgrade = buildkitUpgrade(modules, buildkit);
   const { images } = bench;
   const all = { images, registries: images.registries };
   const routes = [
     ...ENGINE_ROUTES,
     ...imageRoutes(all),
     ...distributionRoutes(all),
+    ...buildkitRoutes(modules, buildkit),
     ...buildRoutes(bench.modules, buildkit),
   ];
-  const server = await serveApi({ listen: [{ kind: 'unix', path: socket }], routes, upgrade }, modules);
+  const server = await serveApi(
+    { listen: [{ kind: 'unix', path: socket }], routes, ...ADMINISTERED },
+    modules,
+  );
   const cli = new DockerCli('buildkit');
   t.teardown(async () => {
     await server[Symbol.asyncDispose]();

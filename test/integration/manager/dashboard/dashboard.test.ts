@@ -7,8 +7,11 @@ import { serveDashboard } from '#manager/dashboard/server.ts';
 import type { ServicePaths } from '#manager/dashboard/service-paths.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { nullLog } from '#proto/base/log.ts';
+import { administratorOnly } from '#proto/http/access.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
+import { recordingCheck } from '#test/support/routes.ts';
 
 const NODE = 'node1' as NodeId;
 const SERVICE = 'service1' as ServiceId;
@@ -37,7 +40,7 @@ const CLUSTER: readonly Change[] = [
 ];
 
 /** A dashboard on a free port of loopback, over a store with one node and one service. */
-async function open() {
+async function open(permits = administratorOnly) {
   const { store } = await openTestStoreWith(CLUSTER);
   const feed = new Feed({ clock: systemClock, store, leader: () => NODE });
   const dashboard = await serveDashboard(
@@ -46,13 +49,15 @@ async function open() {
       metrics: async () => 'swarm_manager_leader 1\n',
       feed: () => feed,
       hostname: 'm1',
+      permits,
+      log: nullLog,
       connections: async () => [],
     },
   );
   return {
     store,
     feed,
-    url: `http://127.0.0.1:${dashboard.port}`,
+    url: `http://${dashboard.addresses[0]}`,
     async [Symbol.asyncDispose]() {
       feed[Symbol.dispose]();
       await dashboard[Symbol.asyncDispose]();
@@ -139,8 +144,8 @@ test('dashboard: metrics have the Prometheus text format', async (t) => {
 
 test('dashboard: requests that change something are refused', async (t) => {
   await using dashboard = await open();
-  t.is((await fetch(`${dashboard.url}/`, { method: 'DELETE' })).status, 405);
-  t.is((await fetch(`${dashboard.url}/load`, { method: 'POST', body: 'x'.repeat(20_000) })).status, 413);
+  t.is((await fetch(`${dashboard.url}/`, { method: 'DELETE' })).status, 404);
+  t.is((await fetch(`${dashboard.url}/load`, { method: 'POST', body: 'x'.repeat(20_000) })).status, 400);
   t.is((await fetch(`${dashboard.url}/load`, { method: 'POST', body: '[]' })).status, 400);
   t.is((await fetch(`${dashboard.url}/../package.json`)).status, 404);
 });
@@ -160,4 +165,15 @@ test('dashboard: pages of other sites can neither read the feed nor report a loa
   const body = JSON.stringify({ sent: 1, failed: 1, versions: {} });
   const headers = { origin: 'https://other.example' };
   t.is((await fetch(`${dashboard.url}/load`, { method: 'POST', body, headers })).status, 403);
+});
+
+test('dashboard: the check sees the page, its feed and the metrics, and can refuse them', async (t) => {
+  const { permits, asked } = recordingCheck();
+  await using dashboard = await open(permits);
+  for (const path of ['/', '/metrics', `/paths/${SERVICE}`])
+    t.is((await fetch(`${dashboard.url}${path}`)).status, 403, path);
+  t.is((await fetch(`${dashboard.url}/load`, { method: 'POST', body: '{}' })).status, 403);
+  const socket = new WebSocket(`${dashboard.url.replace('http', 'ws')}/feed`);
+  await t.throwsAsync(once(socket, 'open'), { message: /403/ });
+  t.deepEqual(asked, Array(5).fill('administrator view'));
 });

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
-import { callApi } from '#proto/http/call.ts';
+import { callRoutes } from '#test/support/routes.ts';
 
 const cases: readonly (readonly [method: string, target: string, status: number, message: string])[] = [
   ['GET', '/containers/c/checkpoints', 501, 'checkpoints of containers are not implemented'],
@@ -20,7 +20,7 @@ const cases: readonly (readonly [method: string, target: string, status: number,
 for (const [method, target, status, message] of cases)
   test(`missing feature: ${method} ${target} is refused with the reason`, async (t) => {
     const request = { method, target, headers: {}, body: Buffer.alloc(0) };
-    const answer = await callApi(missingFeatureRoutes(), request, new AbortController().signal);
+    const answer = await callRoutes(missingFeatureRoutes(), request, new AbortController().signal);
     t.is(answer.status, status);
     t.is(JSON.parse(answer.body.toString()).message, message);
   });

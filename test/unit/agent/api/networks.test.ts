@@ -5,7 +5,7 @@ import { networkRoutes } from '#agent/api/networks.ts';
 import type { IpamConfig, NetworkRecord, NetworkRequest } from '#agent/core/networks/network-record.ts';
 import type { Engine } from '#agent/core/open-engine.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { callApi } from '#proto/http/call.ts';
+import { callRoutes } from '#test/support/routes.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 const own: NetworkRecord = {
@@ -75,7 +75,7 @@ async function ask(
   const headers = body ? { 'content-type': 'application/json' } : {};
   const bytes = Buffer.from(body ? JSON.stringify(body) : '');
   const signal = new AbortController().signal;
-  const result = await callApi(routes, { method, target, headers, body: bytes }, signal);
+  const result = await callRoutes(routes, { method, target, headers, body: bytes }, signal);
   const text = result.body.toString();
   return { status: result.status, body: text === '' ? undefined : JSON.parse(text) };
 }

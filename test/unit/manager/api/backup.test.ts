@@ -5,6 +5,7 @@ import { StoreMachine } from '#manager/store/machine.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
 import { service } from '#test/support/store-changes.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { ApiLab, SELF } from './lab.ts';
 
 const NOW_MS = 1_800_000_000_000;
@@ -20,7 +21,7 @@ function request(query = ''): ApiRequest {
 }
 
 async function backupOf(modules: BackupModules, query = ''): Promise<Buffer> {
-  const reply = await backup(modules, request(query), NOW_MS);
+  const reply = await backup(modules, request(query), new VirtualClock(NOW_MS));
   if (reply.kind !== 'stream') throw new Error('a stream is expected');
   const chunks: Uint8Array[] = [];
   for await (const chunk of reply.body) chunks.push(Buffer.from(chunk));
@@ -49,7 +50,7 @@ test('backup: restores the same state, however the stream is cut', async (t) => 
 
 test('backup: excludes changes made while it is written', async (t) => {
   await using lab = await ApiLab.open();
-  const reply = await backup(modulesOf(lab), request(), NOW_MS);
+  const reply = await backup(modulesOf(lab), request(), new VirtualClock(NOW_MS));
   if (reply.kind !== 'stream') return t.fail();
   const bytes = reply.body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
   const first = await bytes.next();
@@ -89,8 +90,10 @@ test('backup: without a leader only ?stale=1 works', async (t) => {
       readBarrier: () => Promise.reject(new ShoalError('UNAVAILABLE', 'nobody leads')),
     },
   };
-  await t.throwsAsync(backup(refusing, request(), NOW_MS), { message: /The swarm does not have a leader/ });
-  const reply = await backup(refusing, request('stale=1'), NOW_MS);
+  await t.throwsAsync(backup(refusing, request(), new VirtualClock(NOW_MS)), {
+    message: /The swarm does not have a leader/,
+  });
+  const reply = await backup(refusing, request('stale=1'), new VirtualClock(NOW_MS));
   t.is(reply.kind === 'stream' && reply.contentType, BACKUP_TYPE);
 });
 

@@ -1,6 +1,5 @@
 import test from 'ava';
 import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
-import { clusterNetworks } from '#manager/api/networks.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { nodeState, placeTask } from '#test/support/store-changes.ts';
@@ -77,8 +76,8 @@ test('events: nodes and networks are reported, predefined networks are not', asy
   await lab.write({ kind: 'delete', table: 'node', id: 'n1' });
   const host = [...lab.view.networks.all()].find(({ spec }) => spec.name === 'host')!;
   await lab.write({ kind: 'putNetwork', network: { id: host.id, spec: host.spec } });
-  await clusterNetworks(lab.modules).create({ Name: 'front' });
-  await clusterNetworks(lab.modules).remove('front');
+  await lab.networks.create({ Name: 'front' });
+  await lab.networks.remove('front');
   t.deepEqual(told(), [
     'node create name=one',
     'node update name=one state.old=ready state.new=down',

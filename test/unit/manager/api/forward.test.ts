@@ -1,12 +1,12 @@
 import test from 'ava';
 import { controlService } from '#manager/api/forward.ts';
-import { clusterNetworks } from '#manager/api/networks.ts';
 import type { Leadership } from '#manager/consensus/consensus.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { callApi } from '#proto/http/call.ts';
+import type { HttpCall } from '#proto/gen/shoal.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { callRoutes, recordingCheck } from '#test/support/routes.ts';
 import { ApiLab, web } from './lab.ts';
 
 const LEADER = {
@@ -24,21 +24,13 @@ type Calls = { readonly addr: string; readonly target: string }[];
 /** Connects managers by address and records the calls. Unknown addresses are unreachable. */
 function dialerTo(managers: Readonly<Record<string, ApiLab>>, calls: Calls = []): Dialer {
   const client = (_service: string, addr: string, expect: string): unknown => ({
-    call: async (call: {
-      method: string;
-      target: string;
-      headers: Record<string, string>;
-      body: Uint8Array;
-    }) => {
+    call: async (call: HttpCall) => {
       calls.push({ addr, target: call.target });
       const lab = managers[addr];
       if (lab === undefined || expect !== 'manager')
         throw new ShoalError('UNAVAILABLE', `${addr} does not answer`);
-      const { store, consensus } = lab.manager;
-      const run = (forwarded: Parameters<typeof callApi>[1], signal: AbortSignal) =>
-        callApi(lab.router, forwarded, signal);
       const info = { peerAddr: 'x', signal: new AbortController().signal };
-      return controlService({ store, consensus, run }).call(call, info);
+      return controlService(lab.manager, lab.api).call(call, info);
     },
   });
   return { client } as Dialer;
@@ -72,7 +64,7 @@ test('follower: forwards a change to the leader and returns its reply', async (t
 test('follower: forwards network changes to the leader', async (t) => {
   await using leader = await ApiLab.open();
   await using lab = await follower(dialerTo({ 'leader:2377': leader }));
-  const networks = clusterNetworks(lab.modules);
+  const networks = lab.networks;
   const { Id } = await networks.create({ Name: 'front', Driver: 'overlay' });
   t.is(leader.view.networks.byName('front')?.id, Id as never);
   const error = await t.throwsAsync(networks.create({ Name: 'front', Driver: 'overlay' }));
@@ -181,29 +173,50 @@ test('unreachable leader: the error says so, and the request is not sent twice',
 test('forwarded request: is not forwarded again', async (t) => {
   const calls: Calls = [];
   await using lab = await follower(dialerTo({}, calls));
-  const answer = await lab.call('POST', '/services/create', web(), { 'shoal-forwarded': '1' });
+  const call = { method: 'DELETE', target: '/services/web', headers: {}, body: new Uint8Array() };
+  const answer = await callRoutes(lab.api.routes, { ...call, forwardedBy: 'other' });
   t.is(answer.status, 503);
   t.deepEqual(calls, []);
 });
 
 test('follower: refuses forwarded requests and names the leader', async (t) => {
   await using lab = await follower(dialerTo({}), LATER);
-  const { store, consensus } = lab.manager;
-  const service = controlService({ store, consensus, run: () => Promise.reject(new Error('was run')) });
+  const service = controlService(lab.manager, lab.api);
   const info = { peerAddr: 'x', signal: new AbortController().signal };
-  const call = { method: 'GET', target: '/', headers: {}, body: new Uint8Array() };
+  const call = { method: 'GET', target: '/', headers: {}, caller: '', body: new Uint8Array() };
   const error = await t.throwsAsync(service.call(call, info), { instanceOf: NotLeaderError });
   t.is((error as NotLeaderError).leaderAddr, 'later:2377');
 });
 
-test("readIndex: returns the leader's version after the read barrier", async (t) => {
+test("forwarded request: the leader's check sees the caller, whatever the client's headers say", async (t) => {
+  await using leader = await ApiLab.open();
+  await using lab = await follower(dialerTo({ 'leader:2377': leader }));
+  const { permits, asked } = recordingCheck();
+  leader.permits = permits;
+  lab.permits = () => true;
+  lab.caller = { name: 'ann' };
+  const headers = { caller: 'administrator', 'shoal-forwarded': 'other' };
+  t.like(await lab.call('POST', '/services/create', web(), headers), { status: 403 });
+  await t.throwsAsync(lab.networks.create({ Name: 'front' }), { code: 'FORBIDDEN' });
+  t.like(await lab.call('DELETE', '/nodes/w1'), { status: 403 });
+  t.deepEqual(asked, ['ann deploy', 'ann deploy', 'ann administer']);
+  t.is(leader.view.services.byName('web'), undefined);
+});
+
+test("plan: each of its requests is checked with the plan's caller", async (t) => {
   await using lab = await ApiLab.open();
-  const { store, consensus } = lab.manager;
-  const service = controlService({ store, consensus, run: () => Promise.reject(new Error('was run')) });
-  const info = { peerAddr: 'x', signal: new AbortController().signal };
-  t.deepEqual(await service.readIndex({}, info), { index: lab.view.version });
-  lab.opened.log.loseLeadership();
-  await t.throwsAsync(service.readIndex({}, info));
+  const { permits, asked } = recordingCheck(2);
+  lab.permits = permits;
+  lab.caller = { name: 'ann' };
+  const Requests = [
+    { Method: 'GET', Path: '/nodes' },
+    { Method: 'POST', Path: '/nodes/w1/update' },
+  ];
+  t.deepEqual(await lab.call('POST', '/shoal/plan', { Requests }), {
+    status: 403,
+    body: { message: 'POST /nodes/w1/update needs the right "administer", which ann lacks' },
+  });
+  t.deepEqual(asked, ['ann deploy', 'ann view', 'ann administer']);
 });
 
 test('reads: every manager answers them itself', async (t) => {

@@ -14,14 +14,14 @@ function alone(clock: VirtualClock): Modules {
     store: { readBarrier } as unknown as Modules['store'],
     consensus: { leadership: () => ({ leading: false, term: 1 }) } as Modules['consensus'],
     leaderless: () => ({ sinceMs: 0, forMs: clock.monotonicMs() }),
-    clock,
+    nodeId: 'self' as Modules['nodeId'],
   };
 }
 
 test('waiting read: fails after a long time without a leader', async (t) => {
   const clock = new VirtualClock();
   const answers: string[] = [];
-  const asked = freshView(alone(clock)).catch((error: Error) => answers.push(error.message));
+  const asked = freshView(alone(clock), clock).catch((error: Error) => answers.push(error.message));
   await clock.advance(4_000);
   t.deepEqual(answers, [], 'somebody may still come to lead');
   await clock.advance(2_000);
@@ -31,9 +31,9 @@ test('waiting read: fails after a long time without a leader', async (t) => {
 
 test("waiting read: fails with the reason if the manager's disk is full", async (t) => {
   const clock = new VirtualClock();
-  const { store } = alone(clock);
+  const { store, nodeId } = alone(clock);
   const consensus = { leadership: () => ({ leading: false, term: 1, leader: {} }) } as Modules['consensus'];
-  const asked = freshView({ store, consensus, clock, diskFull: () => true });
+  const asked = freshView({ store, consensus, nodeId, diskFull: () => true }, clock);
   const refused = t.throwsAsync(asked, { code: 'UNAVAILABLE', message: /^The disk of this manager is full/ });
   await clock.advance(1_000);
   await refused;
@@ -50,6 +50,6 @@ test('completed read: leaves no timer', async (t) => {
   };
   const readBarrier = async (): Promise<void> => void t.is(timers.size, 1);
   const store = { readBarrier, view: () => 'view' } as unknown as Modules['store'];
-  t.is((await freshView({ ...alone(new VirtualClock()), store, clock })) as unknown, 'view');
+  t.is((await freshView({ ...alone(new VirtualClock()), store }, clock)) as unknown, 'view');
   t.is(timers.size, 0);
 });

@@ -1,5 +1,6 @@
 import type { LocalSwarmInfo, SwarmLifecycle } from '#manager/api/lifecycle.ts';
 import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/api/manager.ts';
+import { clusterNetworks } from '#manager/api/networks.ts';
 import { leaderRoutes } from '#manager/api/routes.ts';
 import type { Consensus, Membership } from '#manager/consensus/consensus.ts';
 import { type Control, openControl } from '#manager/control/control.ts';
@@ -10,8 +11,9 @@ import type { Store, StoreView } from '#manager/store/view.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
+import { type AccessCheck, ADMINISTRATOR, administratorOnly } from '#proto/http/access.ts';
 import { callApi } from '#proto/http/call.ts';
-import { Router } from '#proto/http/router.ts';
+import type { Api } from '#proto/http/dispatch.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, Node, Stored } from '#proto/types/objects.ts';
@@ -85,7 +87,9 @@ export class ApiLab implements AsyncDisposable {
   readonly control: Control;
   readonly manager: ManagerApiModules;
   readonly modules: ClusterApiModules;
-  readonly router: Router;
+  readonly api: Api;
+  caller = ADMINISTRATOR;
+  permits: AccessCheck = administratorOnly;
   noManager: NoManager | undefined;
 
   constructor(more: LabModules = {}, pinImages = true) {
@@ -114,10 +118,11 @@ export class ApiLab implements AsyncDisposable {
     this.modules = {
       manager: () => this.noManager ?? this.manager,
       lifecycle: this.lifecycle,
+      permits: (caller, action) => this.permits(caller, action),
       clock,
       log: nullLog,
     };
-    this.router = new Router(leaderRoutes(this.modules));
+    this.api = { routes: leaderRoutes(this.modules), permits: this.modules.permits };
   }
 
   /** Creates the cluster object as `swarm init` does. */
@@ -135,6 +140,17 @@ export class ApiLab implements AsyncDisposable {
     return this.opened.store.view();
   }
 
+  /** The cluster's networks, changed by `caller`. */
+  get networks() {
+    const networks = clusterNetworks(this.modules);
+    return {
+      ...networks,
+      create: (body: unknown) => networks.create(body, this.caller),
+      remove: (ref: string) => networks.remove(ref, this.caller),
+      prune: (query: URLSearchParams) => networks.prune(query, this.caller),
+    };
+  }
+
   async write(...changes: Change[]): Promise<void> {
     await this.opened.store.update({ changes });
   }
@@ -147,8 +163,8 @@ export class ApiLab implements AsyncDisposable {
   ): Promise<Answer> {
     const bytes = Buffer.from(body === undefined ? '' : JSON.stringify(body));
     const head = { 'content-type': 'application/json', 'content-length': String(bytes.length), ...headers };
-    const call = { method, target, headers: head, body: bytes };
-    const { status, body: text } = await callApi(this.router, call, new AbortController().signal);
+    const call = { method, target, headers: head, body: bytes, caller: this.caller };
+    const { status, body: text } = await callApi(this.api, call, new AbortController().signal);
     return { status, body: text.length === 0 ? undefined : parsed(text.toString()) };
   }
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { LogBroker, LogPiece } from '#manager/logs/broker.ts';
-import { callApi } from '#proto/http/call.ts';
 import type { TaskId } from '#proto/types/ids.ts';
+import { callRoutes } from '#test/support/routes.ts';
 import { placeTask } from '#test/support/store-changes.ts';
 import { ApiLab, node, web } from './lab.ts';
 
@@ -25,7 +25,7 @@ async function raw(
   target: string,
 ): Promise<{ status: number; type: string | undefined; text: string }> {
   const call = { method: 'GET', target, headers: {}, body: new Uint8Array() };
-  const { status, headers, body } = await callApi(lab.router, call, new AbortController().signal);
+  const { status, headers, body } = await callRoutes(lab.api.routes, call, new AbortController().signal);
   return { status, type: headers['content-type'], text: body.toString() };
 }
 

@@ -1,5 +1,4 @@
 import test from 'ava';
-import { clusterNetworks } from '#manager/api/networks.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { codeOf, type FailureCode, messageOf } from '#proto/base/errors.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
@@ -7,17 +6,13 @@ import { TaskState } from '#proto/types/states.ts';
 import { placeTask } from '#test/support/store-changes.ts';
 import { ApiLab, node, web } from './lab.ts';
 
-function provider(lab: ApiLab) {
-  return clusterNetworks(lab.modules);
-}
-
 async function made(lab: ApiLab, body: object): Promise<NetworkId> {
-  return (await provider(lab).create({ Driver: 'overlay', ...body })).Id as NetworkId;
+  return (await lab.networks.create({ Driver: 'overlay', ...body })).Id as NetworkId;
 }
 
 test('networks: created, returned with their spec, and removed', async (t) => {
   await using lab = await ApiLab.open();
-  const networks = provider(lab);
+  const networks = lab.networks;
   const id = await made(lab, {
     Name: 'front',
     Attachable: true,
@@ -57,8 +52,8 @@ test('networks: created, returned with their spec, and removed', async (t) => {
 test('network list: omits predefined networks, which represent local networks of each node', async (t) => {
   await using lab = await ApiLab.open();
   await made(lab, { Name: 'front' });
-  t.deepEqual((await provider(lab).list()).map(({ Name }) => Name).sort(), ['front', 'ingress']);
-  t.is((await provider(lab).find('host'))?.Driver, 'host', 'these are found by name, for services');
+  t.deepEqual((await lab.networks.list()).map(({ Name }) => Name).sort(), ['front', 'ingress']);
+  t.is((await lab.networks.find('host'))?.Driver, 'host', 'these are found by name, for services');
 });
 
 const refused: readonly (readonly [body: object, code: FailureCode, message: string])[] = [
@@ -129,14 +124,14 @@ test('networks: a second ingress network or overlapping subnet is refused, also 
   await t.throwsAsync(made(lab, { Name: 'in2', Ingress: true }), {
     message: `ingress network (${ingress}) is already present`,
   });
-  await provider(lab).remove('ingress');
+  await lab.networks.remove('ingress');
   const results = await Promise.allSettled(['a', 'b'].map((Name) => made(lab, { Name, Ingress: true })));
   t.deepEqual(results.map(({ status }) => status).sort(), ['fulfilled', 'rejected']);
 });
 
 test('network removal: refused for predefined networks and for one in use, naming the service', async (t) => {
   await using lab = await ApiLab.open();
-  const networks = provider(lab);
+  const networks = lab.networks;
   await t.throwsAsync(networks.remove('host'), {
     message: 'host is a pre-defined network and cannot be removed',
   });
@@ -163,11 +158,11 @@ test('network removal: with tasks still stopping, hides the network at once and 
   );
   const task: TaskId = await placeTask(lab.opened, { service, slot: 1, node: 'n1', networks: [id] });
   await lab.call('DELETE', '/services/web');
-  await provider(lab).remove('front');
-  t.is(await provider(lab).find(id), undefined);
+  await lab.networks.remove('front');
+  t.is(await lab.networks.find(id), undefined);
   t.true(lab.view.networks.get(id)?.pendingDelete);
   t.deepEqual(
-    (await provider(lab).list()).map(({ Name }) => Name),
+    (await lab.networks.list()).map(({ Name }) => Name),
     ['ingress'],
   );
   await made(lab, { Name: 'front' });
@@ -179,7 +174,7 @@ test('create service: refused on a network that is being removed', async (t) => 
   const id = await made(lab, { Name: 'front' });
   const spec = web({ TaskTemplate: { ContainerSpec: { Image: 'i' }, Networks: [{ Target: id }] } });
   const [removed, created] = await Promise.all([
-    provider(lab).remove(id),
+    lab.networks.remove(id),
     lab.call('POST', '/services/create', spec),
   ]);
   t.is(removed, undefined);
@@ -217,19 +212,19 @@ test('network prune: removes unused networks and keeps the ingress network', asy
   await made(lab, { Name: 'kept', Labels: { keep: '' } });
   await lab.create(web({ TaskTemplate: { ContainerSpec: { Image: 'i' }, Networks: [{ Target: used }] } }));
   const query = new URLSearchParams({ filters: JSON.stringify({ 'label!': ['keep'] }) });
-  t.deepEqual(await provider(lab).prune(query), ['idle']);
-  t.deepEqual((await provider(lab).list()).map(({ Name }) => Name).sort(), ['ingress', 'kept', 'used']);
-  await t.throwsAsync(provider(lab).prune(new URLSearchParams({ filters: '{"sea":["x"]}' })), {
+  t.deepEqual(await lab.networks.prune(query), ['idle']);
+  t.deepEqual((await lab.networks.list()).map(({ Name }) => Name).sort(), ['ingress', 'kept', 'used']);
+  await t.throwsAsync(lab.networks.prune(new URLSearchParams({ filters: '{"sea":["x"]}' })), {
     message: "invalid filter 'sea'",
   });
   const soon = new URLSearchParams({ filters: JSON.stringify({ until: ['24h'] }) });
-  t.deepEqual(await provider(lab).prune(soon), [], 'too young');
+  t.deepEqual(await lab.networks.prune(soon), [], 'too young');
 });
 
 test('networks: refused on workers', async (t) => {
   await using lab = await ApiLab.open();
   lab.noManager = 'worker';
-  await t.throwsAsync(async () => provider(lab).list(), { message: /Worker nodes can't be used/ });
+  await t.throwsAsync(async () => lab.networks.list(), { message: /Worker nodes can't be used/ });
   await t.throwsAsync(made(lab, { Name: 'x' }), { message: /Worker nodes can't be used/ });
 });
 
@@ -292,7 +287,7 @@ test('VXLAN id: a chosen one is returned as sent, and refused if it is invalid',
   const withIds = (Name: string, ids: string): Promise<NetworkId> =>
     made(lab, { Name, Options: { [option]: ids } });
   await withIds('own', '4200');
-  t.deepEqual((await provider(lab).find('own'))?.Options, { [option]: '4200' });
+  t.deepEqual((await lab.networks.find('own'))?.Options, { [option]: '4200' });
   await t.throwsAsync(withIds('again', '4200'), { message: /vxlan id 4200 is used by network 'own'/ });
   await t.throwsAsync(withIds('mesh', '4096'), { message: /vxlan id 4096 is used by the nodes themselves/ });
   for (const bad of ['', 'x', '0', '16777216', '4201,'])
@@ -310,7 +305,7 @@ test('subnets: returned as the client sent them', async (t) => {
   });
   const ipam = [{ subnet: '10.89.0.0/24', gateway: '10.89.0.1' }];
   await lab.write({ kind: 'allocateNetwork', networkId, vni: 4098, ipam });
-  t.deepEqual((await provider(lab).find('sent'))?.IPAM, {
+  t.deepEqual((await lab.networks.find('sent'))?.IPAM, {
     Driver: 'default',
     Options: { b: 'c' },
     Config: [{ ...Config[0], Gateway: '10.89.0.1' }],

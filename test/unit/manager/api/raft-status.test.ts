@@ -1,7 +1,6 @@
 import test from 'ava';
 import { footnotes, headlines } from '#deploy/cli/swarm-status.ts';
 import { type RaftView, raftView } from '#manager/api/convert/raft-view.ts';
-import { clusterNetworks } from '#manager/api/networks.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { quorumOf, quorumText } from '#manager/api/quorum.ts';
 import { collectRaftReport, type RaftStatusModules, raftReportService } from '#manager/api/raft-status.ts';
@@ -9,9 +8,9 @@ import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
 import type { ConsensusStatus, Member } from '#manager/consensus/consensus.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { callApi } from '#proto/http/call.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { callRoutes } from '#test/support/routes.ts';
 import { ApiLab, node, SELF } from './lab.ts';
 
 const LATENCY = { count: 3, p50Ms: 0.5, p99Ms: 2 };
@@ -101,7 +100,7 @@ test('raft status: without a quorum, names the missing managers, the time and th
   lab.opened.log.loseLeadership();
   const routes = operatorRoutes({ manager: () => manager, lifecycle, clock: lab.opened.clock });
   const call = { method: 'GET', target: '/v1.51/shoal/raft', headers: {}, body: new Uint8Array() };
-  const { status, body } = await callApi(routes, call, signal);
+  const { status, body } = await callRoutes(routes, call, signal);
   t.is(status, 200);
   const view = JSON.parse(body.toString()) as RaftView;
   t.like(view, { Stale: true, Quorum: { Kept: false, Voters: 3, Needed: 2, Reachable: 1 } });
@@ -194,7 +193,7 @@ test('raft status: an answer from another manager at the same address is ignored
 test('raft status: a worker returns the same error as for other swarm requests', async (t) => {
   const routes = operatorRoutes({ manager: () => 'worker', lifecycle, clock: systemClock });
   const call = { method: 'GET', target: '/shoal/raft', headers: {}, body: new Uint8Array() };
-  const { status, body } = await callApi(routes, call, signal);
+  const { status, body } = await callRoutes(routes, call, signal);
   t.is(status, 503);
   t.regex(body.toString(), /This node is not a swarm manager/);
 });
@@ -222,7 +221,7 @@ test("lost quorum: reads and writes fail with Docker's message and the reason", 
     t.is(answer.status, 503);
     t.regex((answer.body as { message: string }).message, expected);
   }
-  const networks = clusterNetworks(base.modules);
+  const networks = base.networks;
   const asked = [networks.list(), networks.create({ Name: 'front' }), networks.remove('front')];
   await Promise.all(asked.map((one) => t.throwsAsync(one, { code: 'UNAVAILABLE', message: expected })));
 });
@@ -231,7 +230,7 @@ test('stale reads: need no quorum and are marked', async (t) => {
   await using lab = await ApiLab.open();
   lab.opened.log.loseLeadership();
   const call = { method: 'GET', target: '/nodes?stale=1', headers: {}, body: new Uint8Array() };
-  const { status, headers, body } = await callApi(lab.router, call, signal);
+  const { status, headers, body } = await callRoutes(lab.api.routes, call, signal);
   t.is(status, 200);
   t.is(headers['shoal-stale'], 'true');
   t.is((JSON.parse(body.toString()) as unknown[]).length, 1);

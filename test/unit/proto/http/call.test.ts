@@ -1,20 +1,17 @@
 import test from 'ava';
 import { ShoalError } from '#proto/base/errors.ts';
-import { callApi } from '#proto/http/call.ts';
-import { json, type Route, streamReply } from '#proto/http/types.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { json, streamReply } from '#proto/http/types.ts';
+import { callRoutes } from '#test/support/routes.ts';
 
 const routes: Route[] = [
-  { method: 'POST', path: '/echo', handle: async (request) => json(await request.json(), 201) },
-  { method: 'GET', path: '/parts', handle: () => streamReply('text/plain', parts()) },
-  { method: 'GET', path: '/lost', handle: () => Promise.reject(new ShoalError('NOT_FOUND', 'lost')) },
-  {
-    method: 'POST',
-    path: '/attach',
-    handle: (request) => {
-      request.hijack('x');
-      return { kind: 'hijacked' };
-    },
-  },
+  route('POST /echo', 'engine', async (request) => json(await request.json(), 201)),
+  route('GET /parts', 'engine', () => streamReply('text/plain', parts())),
+  route('GET /lost', 'engine', () => Promise.reject(new ShoalError('NOT_FOUND', 'lost'))),
+  route('POST /attach', 'engine', (request) => {
+    request.hijack('x');
+    return { kind: 'hijacked' };
+  }),
 ];
 
 async function* parts(): AsyncGenerator<string> {
@@ -23,7 +20,7 @@ async function* parts(): AsyncGenerator<string> {
 }
 
 const call = (method: string, target: string, body = '') =>
-  callApi(
+  callRoutes(
     routes,
     { method, target, headers: { 'content-type': 'application/json' }, body: Buffer.from(body) },
     new AbortController().signal,

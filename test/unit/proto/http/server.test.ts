@@ -11,8 +11,10 @@ import test from 'ava';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { hasBody, skipBody } from '#proto/http/body.ts';
+import { type Route, route } from '#proto/http/router.ts';
 import { type ApiServer, serveApi } from '#proto/http/server.ts';
-import { emptyReply, json, type Route, streamReply } from '#proto/http/types.ts';
+import { emptyReply, json, streamReply } from '#proto/http/types.ts';
+import { ADMINISTERED } from '#test/support/routes.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'shoal-test-http-'));
 const path = join(folder, 'api.sock');
@@ -21,49 +23,29 @@ let server: ApiServer;
 const gone = Promise.withResolvers<void>();
 
 const routes: Route[] = [
-  {
-    method: 'GET',
-    path: '/thing/{name}',
-    handle: ({ params, version }) => json({ name: params['name'], minor: version.minor }),
-  },
-  { method: 'POST', path: '/json', handle: async (request) => json(await request.json()) },
-  {
-    method: 'POST',
-    path: '/stopped',
-    handle: () => Promise.reject(new ShoalError('NOT_MODIFIED', 'stands already')),
-  },
-  {
-    method: 'GET',
-    path: '/lost',
-    handle: () => Promise.reject(new ShoalError('NOT_FOUND', 'No such thing: lost')),
-  },
-  { method: 'DELETE', path: '/thing', handle: () => emptyReply() },
-  { method: 'GET', path: '/big', handle: () => streamReply('text/plain', big()) },
-  { method: 'GET', path: '/broken', handle: () => streamReply('text/plain', broken()) },
-  { method: 'GET', path: '/for-ever', handle: ({ signal }) => streamReply('text/plain', forEver(signal)) },
-  {
-    method: 'POST',
-    path: '/echo',
-    handle: async (request) => {
-      const asked = hasBody(request.headers) ? await request.json<{ end?: string }>() : {};
-      const client = request.hijack('application/vnd.docker.raw-stream');
-      client.on('data', (data) => client.write(`<${data}>`));
-      client.once('end', () => client.end(asked.end ?? 'end'));
-      return { kind: 'hijacked' };
-    },
-  },
-  {
-    method: 'POST',
-    path: '/bare-echo',
-    handle: async (request) => {
-      await skipBody(request);
-      const client = request.hijack('application/vnd.docker.raw-stream');
-      client.on('data', (data) => client.write(`<${data}>`));
-      client.once('end', () => client.end('end'));
-      return { kind: 'hijacked' };
-    },
-  },
-  { method: 'POST', path: '/refuse', handle: () => Promise.reject(new ShoalError('CONFLICT', 'not now')) },
+  route('GET /thing/{name}', 'engine', ({ ref, version }) => json({ name: ref, minor: version.minor })),
+  route('POST /json', 'engine', async (request) => json(await request.json())),
+  route('POST /stopped', 'engine', () => Promise.reject(new ShoalError('NOT_MODIFIED', 'stands already'))),
+  route('GET /lost', 'engine', () => Promise.reject(new ShoalError('NOT_FOUND', 'No such thing: lost'))),
+  route('DELETE /thing', 'engine', () => emptyReply()),
+  route('GET /big', 'engine', () => streamReply('text/plain', big())),
+  route('GET /broken', 'engine', () => streamReply('text/plain', broken())),
+  route('GET /for-ever', 'engine', ({ signal }) => streamReply('text/plain', forEver(signal))),
+  route('POST /echo', 'engine', async (request) => {
+    const asked = hasBody(request.headers) ? await request.json<{ end?: string }>() : {};
+    const client = request.hijack('application/vnd.docker.raw-stream');
+    client.on('data', (data) => client.write(`<${data}>`));
+    client.once('end', () => client.end(asked.end ?? 'end'));
+    return { kind: 'hijacked' };
+  }),
+  route('POST /bare-echo', 'engine', async (request) => {
+    await skipBody(request);
+    const client = request.hijack('application/vnd.docker.raw-stream');
+    client.on('data', (data) => client.write(`<${data}>`));
+    client.once('end', () => client.end('end'));
+    return { kind: 'hijacked' };
+  }),
+  route('POST /refuse', 'engine', () => Promise.reject(new ShoalError('CONFLICT', 'not now'))),
 ];
 
 async function* big(): AsyncGenerator<Buffer> {
@@ -83,7 +65,7 @@ async function* forEver(signal: AbortSignal): AsyncGenerator<string> {
 
 test.before(async () => {
   const listen = [{ kind: 'unix', path } as const, { kind: 'tcp', host: '127.0.0.1', port: 0 } as const];
-  server = await serveApi({ listen, routes, headers: () => ({ 'X-Extra': 'yes' }) }, { log: nullLog });
+  server = await serveApi({ listen, routes, ...ADMINISTERED }, { log: nullLog });
 });
 
 test.after.always(async (t) => {
@@ -118,7 +100,6 @@ test("response: contains Docker's headers and the configured ones", async (t) =>
   t.is(headers['ostype'], 'linux');
   t.regex(String(headers['server']), /^Docker\/.* \(linux\)$/);
   t.is(headers['docker-experimental'], 'false');
-  t.is(headers['x-extra'], 'yes');
 });
 
 test('route: found with and without a version prefix', async (t) => {
@@ -285,7 +266,10 @@ test('sockets: the file is accessible to root and its group only; TCP addresses 
 
 test('sockets: a leftover socket file is replaced; closing does not wait for idle connections', async (t) => {
   const again = join(folder, 'again.sock');
-  const first = await serveApi({ listen: [{ kind: 'unix', path: again }], routes }, { log: nullLog });
+  const first = await serveApi(
+    { listen: [{ kind: 'unix', path: again }], routes, ...ADMINISTERED },
+    { log: nullLog },
+  );
   const idle = connect(again).on('error', () => undefined);
   await once(idle, 'connect');
   await first[Symbol.asyncDispose]();
@@ -318,7 +302,7 @@ test('TLS: if client certificates are required, clients without one are refused'
   const pem = (name: string) => readFileSync(file(name), 'utf8');
   const tls = { cert: pem('node.crt'), key: pem('node.key'), ca: pem('ca.crt') };
   await using secure = await serveApi(
-    { listen: [{ kind: 'tcp', host: '127.0.0.1', port: 0, tls }], routes },
+    { listen: [{ kind: 'tcp', host: '127.0.0.1', port: 0, tls }], routes, ...ADMINISTERED },
     { log: nullLog },
   );
   const port = Number(secure.addresses[0]?.split(':')[1]);
@@ -345,7 +329,10 @@ const UNFINISHED = { 'sends nothing': '', 'never ends its headers': 'GET /thing/
 for (const [what, sent] of Object.entries(UNFINISHED))
   test(`request: a client that ${what} gets status 408 and is disconnected`, async (t) => {
     const listen = [{ kind: 'tcp', host: '127.0.0.1', port: 0 } as const];
-    await using impatient = await serveApi({ listen, routes, headersMsMax: 20 }, { log: nullLog });
+    await using impatient = await serveApi(
+      { listen, routes, limits: { headersMsMax: 20 }, ...ADMINISTERED },
+      { log: nullLog },
+    );
     const client = connect(Number(impatient.addresses[0]?.split(':')[1]), '127.0.0.1');
     client.write(sent);
     t.regex(await text(client), /^HTTP\/1\.1 408 .*did not end in time/s);

@@ -57,7 +57,6 @@ function controlOf(seen: Seen): Implementation<'Control'> {
       seen.push(call.peer);
       return { status: 204 };
     },
-    readIndex: async () => ({ index: 7 }),
   };
 }
 
