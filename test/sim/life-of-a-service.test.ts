@@ -19,7 +19,6 @@ import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
 import { systemRandom } from '#proto/base/random.ts';
-import { callApi } from '#proto/http/call.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -28,6 +27,7 @@ import { DESCRIPTION } from '#test/support/agent-tasks.ts';
 import { openTestStore } from '#test/support/local-log.ts';
 import { openTestCluster, type TestAgent, type TestCluster, until } from '#test/support/managers.ts';
 import { callingFile, calls, REPO, record, watched, withMembers } from '#test/support/record-calls.ts';
+import { callRoutes } from '#test/support/routes.ts';
 
 /*
  * Creates a service in one process, with a fake container core. Where one part of Shoal calls another, the test records
@@ -148,7 +148,7 @@ async function createService({ at }: TestCluster): Promise<number> {
   const body = Buffer.from(JSON.stringify({ Name: 'web', TaskTemplate: template }));
   const headers = { 'content-type': 'application/json', 'content-length': `${body.length}` };
   const call = { method: 'POST', target: '/services/create', headers, body };
-  return (await callApi(routes, call, new AbortController().signal)).status;
+  return (await callRoutes(routes, call, new AbortController().signal)).status;
 }
 
 /** Returns the block under the heading "The way of a service". */

@@ -41,12 +41,12 @@ function engine(reserved: readonly string[] = []): Engine {
     create: () => Promise.resolve(own),
     remove: () => Promise.resolve(own),
   };
-  const parts = {
+  const modules = {
     networks,
     containers: { all: () => [] },
     clock: new VirtualClock(Date.parse('2026-01-02T00:00:00Z')),
   };
-  return { parts, membership: { members: () => [] } } as unknown as Engine;
+  return { modules, membership: { members: () => [] } } as unknown as Engine;
 }
 
 function refusing(error: ShoalError): ClusterNetworks {

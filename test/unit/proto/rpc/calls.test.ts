@@ -46,7 +46,7 @@ function contentOf(read: Implementation<'Content'>['read']): Implementation<'Con
 }
 
 function controlOf(call: Implementation<'Control'>['call']): Implementation<'Control'> {
-  return { call, readIndex: async () => ({}) };
+  return { call };
 }
 
 async function fails(
