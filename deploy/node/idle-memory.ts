@@ -12,7 +12,7 @@ export interface IdleMemoryModules {
 
 const LOOK_MS = 4_000;
 /** Less processor time than this in one interval counts as idle; a manager of an idle cluster uses half of it. */
-const REST_CPU_MS_MAX = 200;
+const IDLE_CPU_MS_MAX = 200;
 /** Processor time after which another collection is worthwhile. */
 const WORK_CPU_MS_MIN = 1_000;
 /** Processor time after which the allocator's free pages are returned even without an idle interval. */
@@ -28,12 +28,12 @@ export function returnMemoryWhenIdle({ clock, cpuMs, giveBack, trim }: IdleMemor
   let trimmedMs = lastMs;
   const look = (): void => {
     const nowMs = cpuMs();
-    const rests = nowMs - lastMs < REST_CPU_MS_MAX;
-    if (rests && nowMs - sinceMs >= WORK_CPU_MS_MIN) {
+    const isIdle = nowMs - lastMs < IDLE_CPU_MS_MAX;
+    if (isIdle && nowMs - sinceMs >= WORK_CPU_MS_MIN) {
       giveBack();
       sinceMs = cpuMs();
       trimmedMs = sinceMs;
-    } else if (!rests && nowMs - trimmedMs >= TRIM_CPU_MS_MIN) {
+    } else if (!isIdle && nowMs - trimmedMs >= TRIM_CPU_MS_MIN) {
       trim();
       trimmedMs = nowMs;
     }

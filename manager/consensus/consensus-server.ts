@@ -12,11 +12,11 @@ import { PeerTracker } from './peers/peer-tracker.ts';
 import type { Transport, TransportEvents } from './peers/transport.ts';
 import {
   type Answer,
-  failureOf,
   type Request,
   type ServerPort,
   type ServerStatus,
   type ToServer,
+  toPostedError,
 } from './protocol.ts';
 import { RaftLogLevels } from './raft-log-levels.ts';
 import { type LocalLeadership, RaftLoop } from './raft-loop.ts';
@@ -242,7 +242,7 @@ export class ConsensusServer implements AsyncDisposable {
   /** If the disk, the processor or the main thread of a leader stalls, it transfers leadership. */
   #transferWhenStalled(nowMs: number): void {
     const { log } = this.#modules;
-    if (this.#stalls.shouldAsk(nowMs)) this.#port.post({ kind: 'how-far' });
+    if (this.#stalls.shouldAsk(nowMs)) this.#port.post({ kind: 'confirm-applied' });
     const reason = this.#stalls.transferReason(nowMs);
     if (reason === undefined || this.#history.current.confState.voters.length < 2) return;
     this.#stalls.transferStarted(nowMs);
@@ -272,7 +272,7 @@ export class ConsensusServer implements AsyncDisposable {
     try {
       this.#port.post({ kind: 'reply', id, answer: await this.#execute(request) });
     } catch (error) {
-      this.#port.post({ kind: 'denied', id, failure: failureOf(error) });
+      this.#port.post({ kind: 'denied', id, failure: toPostedError(error) });
     }
   }
 
@@ -442,7 +442,7 @@ export class ConsensusServer implements AsyncDisposable {
     this.#loop[Symbol.dispose]();
     this.#disk[Symbol.dispose]();
     this.#cancelTick?.();
-    this.#port.post({ kind: 'failed', failure: failureOf(error) });
+    this.#port.post({ kind: 'failed', failure: toPostedError(error) });
   }
 }
 

@@ -3,12 +3,12 @@
  * above that of its bytes. Layout: count (u32), end offset of each string (u32), then the strings.
  */
 
-export type Packed = Uint8Array<ArrayBuffer>;
+export type PackedBuffers = Uint8Array<ArrayBuffer>;
 
 /** Buffers of at least this size are transferred to the other thread, smaller ones copied. */
 const TRANSFER_BYTES_MIN = 16 * 1024;
 
-export function packBuffers(strings: readonly Uint8Array[]): Packed {
+export function packBuffers(strings: readonly Uint8Array[]): PackedBuffers {
   const headBytes = 4 * (1 + strings.length);
   const bytes = new Uint8Array(strings.reduce((sum, string) => sum + string.length, headBytes));
   const head = new Uint32Array(bytes.buffer, 0, 1 + strings.length);
@@ -23,7 +23,7 @@ export function packBuffers(strings: readonly Uint8Array[]): Packed {
 }
 
 /** Returns the strings as views of the packed buffer. */
-export function unpackBuffers(packed: Packed): Uint8Array[] {
+export function unpackBuffers(packed: PackedBuffers): Uint8Array[] {
   const [count = 0] = new Uint32Array(packed.buffer, packed.byteOffset, 1);
   let from = 4 * (1 + count);
   return Array.from(new Uint32Array(packed.buffer, packed.byteOffset + 4, count), (end) => {

@@ -1,7 +1,7 @@
 import { codeOf, type FailureCode, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Leadership, Member, MemberStatus, SnapshotPolicy } from './consensus.ts';
 import type { DataKey } from './log/keys.ts';
-import type { Packed } from './packed.ts';
+import type { PackedBuffers } from './packed.ts';
 import type { ProposalOutcomes } from './proposals.ts';
 
 /*
@@ -10,16 +10,16 @@ import type { ProposalOutcomes } from './proposals.ts';
  */
 
 /** An error in a form that can be posted to another thread. */
-export interface Failure {
+export interface PostedError {
   readonly code: FailureCode;
   readonly message: string;
 }
 
-export function failureOf(error: unknown): Failure {
+export function toPostedError(error: unknown): PostedError {
   return { code: codeOf(error), message: messageOf(error) };
 }
 
-export function errorOf({ code, message }: Failure): ShoalError {
+export function fromPostedError({ code, message }: PostedError): ShoalError {
   return new ShoalError(code, message);
 }
 
@@ -56,7 +56,7 @@ export type Answer = Answers[keyof Answers];
 /** From the main thread to the Raft thread. */
 export type ToServer =
   /** New entries; their proposal ids are `firstId`, `firstId` + 1, … */
-  | { readonly kind: 'propose'; readonly firstId: number; readonly data: Packed }
+  | { readonly kind: 'propose'; readonly firstId: number; readonly data: PackedBuffers }
   /** All entries up to `index` are applied. */
   | { readonly kind: 'applied'; readonly index: number }
   /** Starts a linearizable read. The answer `read` says which index must be applied first. */
@@ -71,7 +71,7 @@ export type SnapshotToServer =
   | { readonly kind: 'snapshot-begin'; readonly index: number }
   | { readonly kind: 'snapshot-piece'; readonly piece: Uint8Array }
   | { readonly kind: 'snapshot-end' }
-  | { readonly kind: 'snapshot-failed'; readonly failure: Failure }
+  | { readonly kind: 'snapshot-failed'; readonly failure: PostedError }
   /** Requests the next piece of the snapshot that is being restored. */
   | { readonly kind: 'restore-more' };
 
@@ -93,20 +93,20 @@ export type OrderedToClient =
       readonly kind: 'committed';
       readonly firstIndex: number;
       readonly terms: readonly TermRun[];
-      readonly data: Packed;
+      readonly data: PackedBuffers;
       readonly outcomes: ProposalOutcomes;
       /** Answer with `applied` once these entries are applied. */
       readonly asks: boolean;
     }
   /** Requests `applied` for all entries sent so far. */
-  | { readonly kind: 'how-far' }
+  | { readonly kind: 'confirm-applied' }
   | { readonly kind: 'outcomes'; readonly outcomes: ProposalOutcomes }
   /** These proposals were never appended to the log, or these reads timed out. */
   | {
       readonly kind: 'refused';
       readonly what: 'proposal' | 'read';
       readonly ids: readonly number[];
-      readonly failure: Failure;
+      readonly failure: PostedError;
     }
   /** These reads may continue once `index` is applied. */
   | { readonly kind: 'read'; readonly ids: readonly number[]; readonly index: number }
@@ -126,9 +126,9 @@ export type OrderedToClient =
 /** Handled at once, even while a restore runs. */
 type UnorderedToClient =
   /** The Raft thread could not start, or stopped after an unrecoverable error. No message follows. */
-  | { readonly kind: 'failed'; readonly failure: Failure }
+  | { readonly kind: 'failed'; readonly failure: PostedError }
   | { readonly kind: 'reply'; readonly id: number; readonly answer: Answer }
-  | { readonly kind: 'denied'; readonly id: number; readonly failure: Failure }
+  | { readonly kind: 'denied'; readonly id: number; readonly failure: PostedError }
   | { readonly kind: 'snapshot-more' }
   | { readonly kind: 'restore-piece'; readonly piece: Uint8Array | undefined };
 

@@ -23,7 +23,7 @@ import { packBuffers, transferList } from './packed.ts';
 import { Outbox } from './peers/outbox.ts';
 import type { Transport } from './peers/transport.ts';
 import { ProposalTracker } from './proposals.ts';
-import type { Failure, ServerPort } from './protocol.ts';
+import type { PostedError, ServerPort } from './protocol.ts';
 import { PendingReads } from './reads.ts';
 import { compressTerms } from './term-runs.ts';
 
@@ -143,7 +143,7 @@ export class RaftLoop implements Disposable {
     this.run(() => {
       this.#modules.node.tick();
       this.#reads.tick(this.#modules.clock.monotonicMs());
-      if (this.#applying.shouldAsk()) this.#modules.port.post({ kind: 'how-far' });
+      if (this.#applying.shouldAsk()) this.#modules.port.post({ kind: 'confirm-applied' });
     });
   }
 
@@ -403,7 +403,7 @@ export class RaftLoop implements Disposable {
   }
 
   #refuse(what: 'proposal' | 'read', ids: readonly number[], message: string): void {
-    const failure: Failure = { code: 'UNAVAILABLE', message };
+    const failure: PostedError = { code: 'UNAVAILABLE', message };
     this.#modules.port.post({ kind: 'refused', what, ids, failure });
   }
 }

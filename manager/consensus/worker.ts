@@ -9,7 +9,7 @@ import { ConsensusServer } from './consensus-server.ts';
 import { machineDisk } from './log/disk.ts';
 import { releaseBuffer } from './log/release-buffer.ts';
 import { LineTransport } from './peers/line-transport.ts';
-import { failureOf, type ServerPort, type ToServer } from './protocol.ts';
+import { type ServerPort, type ToServer, toPostedError } from './protocol.ts';
 import type { FromWorker, ToWorker, WorkerStart } from './worker-protocol.ts';
 import { ForwardedMetrics, forwardedLog } from './worker-telemetry.ts';
 
@@ -47,7 +47,7 @@ parent.on('message', (message: ToWorker) => {
 });
 
 raisePriority();
-await start().catch((error: unknown) => corePort.post({ kind: 'failed', failure: failureOf(error) }));
+await start().catch((error: unknown) => corePort.post({ kind: 'failed', failure: toPostedError(error) }));
 
 /** On Linux this sets the priority of the calling thread only. Without the privilege it keeps the default priority. */
 function raisePriority(): void {

@@ -5,8 +5,8 @@ import {
   checkSecurityOption,
   checkShmSize,
   checkSubpath,
-  deviceRuleParts,
   invalidMount,
+  splitDeviceRule,
   tmpfsOptionWords,
 } from '#proto/types/container-rules.ts';
 import type { ContainerSpec, DeviceMapping, Mount, ResourceRequirements } from '#proto/types/specs.ts';
@@ -15,7 +15,7 @@ import { parseImageName } from './image-name.ts';
 /** Throws INVALID_ARGUMENT for settings of a service's containers that every node would refuse. */
 export function checkHostSettings(spec: ContainerSpec): void {
   for (const device of spec.devices ?? []) checkDevice(device);
-  for (const rule of spec.deviceCgroupRules ?? []) deviceRuleParts(rule);
+  for (const rule of spec.deviceCgroupRules ?? []) splitDeviceRule(rule);
   for (const option of spec.securityOpt ?? []) checkSecurityOption(option);
   checkShmSize(spec.shmSize ?? 0);
   const { pidMode = '', ipcMode = '', cgroupnsMode = '' } = spec;

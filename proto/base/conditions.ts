@@ -24,7 +24,7 @@ export interface NodeCondition {
 const PER_KIND_MAX = 4;
 const MESSAGE_LENGTH_MAX = 600;
 
-/** The part of the registry for modules that find problems. */
+/** The methods of `Conditions` for modules that find problems. */
 export type ConditionReporter = Pick<Conditions, 'set' | 'clear'>;
 
 /** @internal Discards all conditions; for tests. */

@@ -84,8 +84,9 @@ export const LIMITS = {
   /** Status reports that an agent keeps while no manager is reachable. */
   statusReportsWaitingMax: 10_000,
   /**
-   * How long a node that was found down may still balance requests, because only its daemon restarts. Leaving tasks wait for
-   * it this long. With the time to find it down, a restart may take 45 s; on a busy machine 22 s were seen.
+   * How long leaving tasks wait for a node that is Down: if only its daemon restarts, its kernel still balances
+   * requests. Together with the missed heartbeats this allows a restart of 45 s; one on a busy machine takes about 22
+   * s.
    */
   restartMsMax: 30_000,
   /**
@@ -95,14 +96,14 @@ export const LIMITS = {
   releaseWaitMsMax: 50_000,
   /** How long a task outside load balancing waits for idle connections to end. */
   drainMsMax: 5_000,
-  /**
-   * How long such a task waits while its program still processes requests: on a busy machine responses take many
-   * seconds.
-   */
+  /** Like `drainMsMax`, while the task's program still processes requests: on a busy machine responses take many seconds. */
   drainBusyMsMax: 30_000,
   /** How long a starting task may take to listen on its ports before it counts as running anyway. */
   listenWaitMsMax: 10_000,
-  /** The same while its program uses the processor: large programs, and all on a busy machine, start slowly. */
+  /**
+   * Like `listenWaitMsMax`, while the task's program uses the processor: large programs start slowly, and so does any
+   * program on a busy machine.
+   */
   listenBusyWaitMsMax: 60_000,
   /** Events kept for `GET /events?since` (Docker keeps 256). */
   eventsKept: 256,

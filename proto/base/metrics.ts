@@ -14,8 +14,8 @@ export interface Histogram {
 }
 
 /**
- * The part of the metrics library that modules use; only the daemon imports the library itself. Requesting a name again
- * returns the same metric. Names end in their unit: `_seconds`, `_bytes`, `_total`.
+ * The interface through which modules record metrics; only the daemon imports the library itself. Requesting a name
+ * again returns the same metric. Names end in their unit: `_seconds`, `_bytes`, `_total`.
  */
 export interface Metrics {
   counter(name: string, help: string, labelNames?: readonly string[]): Counter;

@@ -10,7 +10,6 @@ import type {
   Service,
   ServiceScaling,
   ServiceSettings,
-  Stored,
   UpdateStatus,
   VirtualIp,
 } from '../types/objects.ts';
@@ -29,7 +28,7 @@ import type { UpdateState } from '../types/states.ts';
 import type { Need } from '../types/version.ts';
 import { STABLE_REVISIONS } from '../types/version.ts';
 import { REVISIONS } from './cluster.ts';
-import { portItems, ports, storedObject } from './common.ts';
+import { portItems, ports, rowConverter } from './common.ts';
 import {
   type Converter,
   flag,
@@ -190,7 +189,7 @@ const serviceScaling = messageConverter<ServiceScaling, wire.ServiceScaling>('se
   reason: text,
 });
 
-const serviceBody = messageConverter<Omit<Service, keyof Stored>, Omit<wire.Service, 'stored'>>('service', {
+export const service = rowConverter<Service, wire.Service>('service', {
   id: id<ServiceId>(),
   spec: serviceSpec,
   specVersion: uint64,
@@ -205,22 +204,15 @@ const serviceBody = messageConverter<Omit<Service, keyof Stored>, Omit<wire.Serv
   schedule: optional(jobSchedule),
 });
 
-export const service = storedObject<Service, wire.Service>('service', serviceBody);
-
-const revisionBody = messageConverter<Omit<Revision, keyof Stored>, Omit<wire.Revision, 'stored'>>(
-  'revision',
-  {
-    serviceId: id<ServiceId>(),
-    specVersion: uint64,
-    task: taskSpec,
-    serviceName: text,
-    serviceLabels: optional(textMap),
-    ports: optional(portItems),
-    number: optional(uint64),
-    settings: optional(since(REVISIONS, serviceSettings)),
-    outcome: optional(text),
-    deployment: optional(uint64),
-  },
-);
-
-export const revision = storedObject<Revision, wire.Revision>('revision', revisionBody);
+export const revision = rowConverter<Revision, wire.Revision>('revision', {
+  serviceId: id<ServiceId>(),
+  specVersion: uint64,
+  task: taskSpec,
+  serviceName: text,
+  serviceLabels: optional(textMap),
+  ports: optional(portItems),
+  number: optional(uint64),
+  settings: optional(since(REVISIONS, serviceSettings)),
+  outcome: optional(text),
+  deployment: optional(uint64),
+});

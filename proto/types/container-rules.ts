@@ -26,7 +26,7 @@ export function checkShmSize(bytes: number): void {
 }
 
 /** Returns type, major and minor number and access of a rule such as `c 1:3 rwm` or `a *:* r`. */
-export function deviceRuleParts(rule: string): readonly string[] {
+export function splitDeviceRule(rule: string): readonly string[] {
   const match = /^([acb]) (\d+|\*):(\d+|\*) ([rwm]{1,3})$/.exec(rule);
   if (!match) throw invalid(`invalid device cgroup rule format: '${rule}'`);
   return match.slice(1);

@@ -7,7 +7,7 @@ import { BuildHistory } from '../builds/history.ts';
 import { ContextTrees } from '../files/context-trees.ts';
 import { Sessions } from '../session/sessions.ts';
 import { RemoteResults } from '../solve/remote-results.ts';
-import { Results } from '../solve/results.ts';
+import { BuildResultsById } from '../solve/results.ts';
 import { buildByQuery, type WriteMessage } from './classic-route.ts';
 import { type ControlModules, controlMethods } from './control.ts';
 import { gatewayMethods } from './gateway.ts';
@@ -30,7 +30,7 @@ export class BuildkitService {
     const all = {
       ...modules,
       sessions: this.#sessions,
-      results: new Results(store),
+      results: new BuildResultsById(store),
       remotes: new RemoteResults(),
       trees,
       history: new BuildHistory(),

@@ -20,7 +20,7 @@ import { checkDockerfile, showWarnings } from './lint-warnings.ts';
 import { buildOptionsOf, withPrefix } from './options.ts';
 import { answerQuestion } from './questions.ts';
 import { fetchRemoteContext } from './remote-context.ts';
-import type { BuildResult, Results } from './results.ts';
+import type { BuildResult, BuildResultsById } from './results.ts';
 import { SessionSources } from './session-sources.ts';
 import { SolveFailure, solvePlatforms, wantedPlatforms } from './solve-platforms.ts';
 import { type SourceFile, sourceError } from './source-errors.ts';
@@ -40,7 +40,7 @@ export interface FrontendRequest {
 
 export interface FrontendModules extends BuildkitModules {
   readonly sessions: Sessions;
-  readonly results: Results;
+  readonly results: BuildResultsById;
   readonly trees: ContextTrees;
 }
 

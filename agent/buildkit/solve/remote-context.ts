@@ -9,7 +9,7 @@ import type { Vertex } from '../builds/vertex.ts';
 import { PULL_UPLOAD } from '../session/session-methods.ts';
 import type { ClientFiles } from './dockerfile-source.ts';
 import { fetchRemote, type RemoteSource, remoteSourceIn, unsupportedDefinition } from './remote-source.ts';
-import type { Results } from './results.ts';
+import type { BuildResultsById } from './results.ts';
 import { SessionSources, type SourceOpts } from './session-sources.ts';
 
 /** A build context that is not a folder of the client. Disposal deletes it. */
@@ -19,7 +19,7 @@ export interface RemoteContext extends Disposable {
   leaveOut(patterns: readonly string[]): Promise<void>;
 }
 
-type Modules = BuildkitModules & { readonly results: Results };
+type Modules = BuildkitModules & { readonly results: BuildResultsById };
 
 /** Name of the definition that `docker buildx bake URL` gives as the build context. */
 const CONTEXT_INPUT = 'context';

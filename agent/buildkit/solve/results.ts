@@ -31,7 +31,7 @@ const PREFIX = 'docker-image://shoal.result/';
  * The results that clients know by an id, to export them or to build on them. Their images are protected from garbage
  * collection until the build is forgotten.
  */
-export class Results {
+export class BuildResultsById {
   readonly #store: Pick<ImageStore, 'lease'>;
   readonly #results = new Map<string, KeptResult>();
 

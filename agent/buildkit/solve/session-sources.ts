@@ -13,11 +13,11 @@ import type { FrontendOptions } from './frontend.ts';
 import { fetchLayout, type OciLayout, ociLayoutIn } from './oci-layout.ts';
 import { withPrefix } from './options.ts';
 import { type FetchModules, fetchRemote, parseRemoteSource, type RemoteSource } from './remote-source.ts';
-import { type Results, resultIdIn } from './results.ts';
+import { type BuildResultsById, resultIdIn } from './results.ts';
 import { wantedPlatforms } from './solve-platforms.ts';
 
 export interface SourceModules extends Omit<FetchModules, 'sources'> {
-  readonly results: Pick<Results, 'find'>;
+  readonly results: Pick<BuildResultsById, 'find'>;
   readonly images: Pick<Images, 'store' | 'web' | 'fetchForBuild'>;
 }
 

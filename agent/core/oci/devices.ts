@@ -1,7 +1,7 @@
 import { lstatSync, readdirSync, realpathSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
-import { deviceRuleParts } from '#proto/types/container-rules.ts';
+import { splitDeviceRule } from '#proto/types/container-rules.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import type { OciDevice, OciDeviceRule } from './types.ts';
 
@@ -61,7 +61,7 @@ export function devicesOf(config: HostConfig): { nodes: PassedDevice[]; rules: r
 
 /** Parses a rule such as `c 1:3 rwm` or `a *:* r`. Throws INVALID_ARGUMENT for any other text. */
 export function parseDeviceRule(rule: string): OciDeviceRule {
-  const [type, major, minor, access] = deviceRuleParts(rule);
+  const [type, major, minor, access] = splitDeviceRule(rule);
   return {
     allow: true,
     type: type as 'a' | 'c' | 'b',

@@ -180,7 +180,7 @@ const HEADER_ONLY: readonly number[] = [FORMAT_ERROR, NOT_IMPLEMENTED];
  * Builds an error response from a raw query, also if the query cannot be parsed. Returns undefined if it has no
  * complete header.
  */
-export function failureOf(query: Buffer, code: number): Buffer | undefined {
+export function errorResponseTo(query: Buffer, code: number): Buffer | undefined {
   if (query.length < HEADER_BYTES) return undefined;
   const headerOnly = HEADER_ONLY.includes(code);
   const refusal = Buffer.from(headerOnly ? query.subarray(0, HEADER_BYTES) : query);

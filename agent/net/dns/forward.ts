@@ -2,7 +2,7 @@ import dgram from 'node:dgram';
 import net, { isIP, isIPv6 } from 'node:net';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
-import { codeIn, failureOf, REFUSED, SERVER_FAILURE } from './answers.ts';
+import { codeIn, errorResponseTo, REFUSED, SERVER_FAILURE } from './answers.ts';
 
 /** Time in which a nameserver must answer before the next one is asked. */
 const ANSWER_MS_MAX = 2_000;
@@ -43,7 +43,7 @@ export class Forwarder {
     transport: 'udp' | 'tcp',
     upstreams: readonly string[],
   ): Promise<Buffer | undefined> {
-    return (await this.#askEach(query, transport, upstreams)) ?? failureOf(query, SERVER_FAILURE);
+    return (await this.#askEach(query, transport, upstreams)) ?? errorResponseTo(query, SERVER_FAILURE);
   }
 
   async #askEach(

@@ -5,8 +5,8 @@ import type { Log } from '#proto/base/log.ts';
 import {
   answerTo,
   encodeWithin,
+  errorResponseTo,
   FORMAT_ERROR,
-  failureOf,
   isResponse,
   NO_ERROR,
   NOT_IMPLEMENTED,
@@ -63,12 +63,12 @@ export class QueryHandler {
   /** Returns the encoded answer, or undefined if the message needs none. Never rejects. */
   async answer(query: Buffer, source: string, transport: Transport): Promise<Buffer | undefined> {
     if (isResponse(query)) return undefined;
-    if (opcodeOf(query) !== 0) return failureOf(query, NOT_IMPLEMENTED);
+    if (opcodeOf(query) !== 0) return errorResponseTo(query, NOT_IMPLEMENTED);
     const decoded = decode(query);
-    if (decoded === undefined) return failureOf(query, FORMAT_ERROR);
+    if (decoded === undefined) return errorResponseTo(query, FORMAT_ERROR);
     try {
       const asker = this.#modules.containerAt(source);
-      if (asker === undefined) return failureOf(query, REFUSED);
+      if (asker === undefined) return errorResponseTo(query, REFUSED);
       const bytesMax = transport === 'udp' ? udpBytesMax(decoded) : MESSAGE_BYTES_MAX;
       const own = answerTo(decoded, asker.names, this.#turn++) ?? maybeEmpty(decoded, asker);
       if (own !== undefined) return encodeWithin(own, bytesMax);
@@ -78,7 +78,7 @@ export class QueryHandler {
       return kept ?? (await this.#forward(query, source, transport, upstreams));
     } catch (error) {
       this.#modules.log.warn('cannot answer a DNS query', { err: messageOf(error), source });
-      return failureOf(query, SERVER_FAILURE);
+      return errorResponseTo(query, SERVER_FAILURE);
     }
   }
 
@@ -91,7 +91,7 @@ export class QueryHandler {
     using place = this.#forwards.take(source);
     if (place === undefined) {
       this.#warn(source);
-      return failureOf(query, SERVER_FAILURE);
+      return errorResponseTo(query, SERVER_FAILURE);
     }
     const answer = await this.#modules.forwarder.ask(query, transport, upstreams);
     if (answer !== undefined) this.#cache.add(query, upstreams, answer);

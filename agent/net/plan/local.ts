@@ -15,7 +15,7 @@ import {
   routingSettings,
   setLink,
 } from './items.ts';
-import { type InstanceNames, outerLink } from './names.ts';
+import { type InstanceNames, outerVethName } from './names.ts';
 import type { AttachmentRecord } from './sandbox-record.ts';
 import { type KernelFeature, missingText } from './state/kernel-features.ts';
 
@@ -117,7 +117,7 @@ export function macvlanItems(
 ): Item[] {
   // Some kernels (Debian's 6.1) refuse a name that exists in the node's namespace, even if the device is created in
   // another one. So the device gets a temporary name first.
-  const passing = outerLink(containerId, on.number);
+  const passing = outerVethName(containerId, on.number);
   const device = `eth${on.number}`;
   const { parent = '', mode = 'bridge' } = network.macvlan ?? {};
   const mtu = network.mtu === undefined ? {} : { mtu: network.mtu };

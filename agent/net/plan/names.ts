@@ -76,7 +76,7 @@ export function gatewayLink(containerId: string): string {
 }
 
 /** Returns the name of the outer end, in a router or on a bridge, of a container's `eth<number>`. */
-export function outerLink(containerId: string, number: number): string {
+export function outerVethName(containerId: string, number: number): string {
   return `v${containerId.slice(0, 10)}-${number}`;
 }
 

@@ -21,7 +21,7 @@ import {
   routingSettings,
 } from './items.ts';
 import { bridgeDevice, bridgeMtu, macvlanItems } from './local.ts';
-import { gatewayLink, outerLink, routerNamespace } from './names.ts';
+import { gatewayLink, outerVethName, routerNamespace } from './names.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
 import { meshTarget, portKey } from './services.ts';
 import type { SetElement } from './table.ts';
@@ -220,7 +220,7 @@ function addOverlay(
   on: AttachmentRecord,
 ): void {
   const device = `eth${on.number}`;
-  const outer = outerLink(id, on.number);
+  const outer = outerVethName(id, on.number);
   const ip = withoutPrefixLength(on.address);
   const ip6 = on.ipv6 && router.subnet6 ? withoutPrefixLength(on.ipv6.address) : undefined;
   const namespace = routerNamespace(router.id);
@@ -290,7 +290,7 @@ function addBridge(
   resolver: boolean,
 ): void {
   const device = `eth${on.number}`;
-  const outer = outerLink(id, on.number);
+  const outer = outerVethName(id, on.number);
   const ip = withoutPrefixLength(on.address);
   const mtu = bridgeMtu(network);
   const bridge = bridgeDevice(context.names, network);

@@ -25,7 +25,7 @@ import { machineAnswers } from '#proto/rpc/machine-answers.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { IdentitySource, Implementation, RpcDialer, RpcServer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import { takePrecedence } from '../precedence.ts';
+import { raiseManagerPriority } from '../manager-priority.ts';
 import { type HostPort, textOf } from './addresses.ts';
 import { type LeaderDutyModules, leadWhenElected } from './leader-duties.ts';
 import { followLeaderGrace } from './leader-grace.ts';
@@ -103,7 +103,7 @@ export async function startManager(
 ): Promise<ManagerPart> {
   await using stack = new AsyncDisposableStack();
   const { clock, random, log, metrics, dialer } = modules;
-  takePrecedence(log);
+  raiseManagerPriority(log);
   const machine = new StoreMachine(opts.release === undefined ? {} : { release: opts.release });
   const health = new RaftHealth(opts.stateDir, modules);
   const raft = stack.use(await openConsensus(opts, machine, { ...modules, metrics: health.metrics }));

@@ -1,6 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { RaftModules, StateMachine } from '../consensus.ts';
-import { type ClientPort, errorOf, type OrderedToClient, type ToClient } from '../protocol.ts';
+import { type ClientPort, fromPostedError, type OrderedToClient, type ToClient } from '../protocol.ts';
 import { GroupClient } from './group-client.ts';
 import { MembershipClient } from './membership-client.ts';
 import { RaftConnection } from './raft-connection.ts';
@@ -96,7 +96,7 @@ export class ConsensusClient implements RaftModules {
         case 'snapshot-more':
           return this.#state.pieceRequested();
         case 'failed':
-          return this.fail(errorOf(message.failure));
+          return this.fail(fromPostedError(message.failure));
         case 'reply':
         case 'denied':
           return this.#connection.answered(message);
@@ -116,7 +116,7 @@ export class ConsensusClient implements RaftModules {
         this.raftLog.releaseReads(this.#state.appliedIndex);
         if (message.asks) this.#state.reportApplied();
         return this.raftLog.settleProposals(message.outcomes);
-      case 'how-far':
+      case 'confirm-applied':
         return this.#state.reportApplied();
       case 'outcomes':
         return this.raftLog.settleProposals(message.outcomes);

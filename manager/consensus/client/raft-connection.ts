@@ -1,7 +1,7 @@
 import {
   type Answers,
   type ClientPort,
-  errorOf,
+  fromPostedError,
   type Request,
   type ToClient,
   type ToServer,
@@ -42,7 +42,7 @@ export class RaftConnection {
     const request = this.#requests.get(message.id);
     this.#requests.delete(message.id);
     if (message.kind === 'reply') request?.resolve(message.answer);
-    else request?.reject(errorOf(message.failure));
+    else request?.reject(fromPostedError(message.failure));
   }
 
   /** Rejects all requests without an answer. */

@@ -3,7 +3,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import type { RaftLog } from '../consensus.ts';
 import { packBuffers, transferList } from '../packed.ts';
 import type { ProposalOutcomes } from '../proposals.ts';
-import { errorOf, type ToClient } from '../protocol.ts';
+import { fromPostedError, type ToClient } from '../protocol.ts';
 import type { RaftConnection } from './raft-connection.ts';
 
 /** Limit on the data of waiting proposals; their number is limited separately. */
@@ -86,7 +86,7 @@ export class RaftLogClient implements RaftLog {
   }
 
   refused({ what, ids, failure }: Extract<ToClient, { readonly kind: 'refused' }>): void {
-    const error = errorOf(failure);
+    const error = fromPostedError(failure);
     for (const id of ids)
       if (what === 'proposal') this.#takeProposal(id)?.reject(error);
       else this.#reads.get(id)?.reject(error);

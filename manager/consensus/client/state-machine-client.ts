@@ -1,6 +1,6 @@
 import type { CommittedEntry, StateMachine } from '../consensus.ts';
 import { unpackBuffers } from '../packed.ts';
-import { failureOf, type ToClient } from '../protocol.ts';
+import { type ToClient, toPostedError } from '../protocol.ts';
 import { toChunks, toPieces } from '../snapshots/chunk-stream.ts';
 import { expandTerms } from '../term-runs.ts';
 import type { RaftConnection } from './raft-connection.ts';
@@ -69,7 +69,7 @@ export class StateMachineClient {
       }
       this.#connection.post({ kind: 'snapshot-end' });
     } catch (error) {
-      this.#connection.post({ kind: 'snapshot-failed', failure: failureOf(error) });
+      this.#connection.post({ kind: 'snapshot-failed', failure: toPostedError(error) });
     }
   }
 

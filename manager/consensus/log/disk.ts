@@ -128,7 +128,7 @@ export function isDiskFull(error: unknown): boolean {
 }
 
 /** Returns the whole content of a file. */
-export function readWhole(disk: Disk, path: string): Buffer {
+export function readWholeFile(disk: Disk, path: string): Buffer {
   const file = disk.open(path, 'read');
   try {
     const bytes = Buffer.alloc(file.size());

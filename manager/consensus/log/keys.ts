@@ -1,7 +1,7 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { lockBox, openBox } from '#proto/base/locked-box.ts';
 import type { Random } from '#proto/base/random.ts';
-import { type Disk, readWhole, writeAtomically } from './disk.ts';
+import { type Disk, readWholeFile, writeAtomically } from './disk.ts';
 
 /** A key with which one manager encrypts its log and snapshots. */
 export interface DataKey {
@@ -91,7 +91,7 @@ export function createKeys(disk: Disk, directory: string, random: Random): Keys 
 /** Whether the keys of a state directory are locked (autolock). */
 export function areKeysLocked(disk: Disk, directory: string): boolean {
   const path = `${directory}/${FILE}`;
-  return parse<KeyFile>(path, readWhole(disk, path).toString()).locked !== undefined;
+  return parse<KeyFile>(path, readWholeFile(disk, path).toString()).locked !== undefined;
 }
 
 /**
@@ -197,7 +197,7 @@ function readKeys(disk: Disk, directory: string, lock: Uint8Array | undefined): 
   if (!hasKeys(disk, directory)) {
     throw refuse(path, 'is missing, and the Raft state beside it cannot be read without it: restore it');
   }
-  const file = parse<KeyFile>(path, readWhole(disk, path).toString());
+  const file = parse<KeyFile>(path, readWholeFile(disk, path).toString());
   if (file.format > LOCKED_FORMAT)
     throw refuse(path, `has format ${file.format}, newer than this Shoal's ${LOCKED_FORMAT}`);
   if (file.locked === undefined) return file.keys ?? [];

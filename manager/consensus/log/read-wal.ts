@@ -1,5 +1,5 @@
 import type { Entry, HardState } from 'raft-ts';
-import { type Disk, readWhole } from './disk.ts';
+import { type Disk, readWholeFile } from './disk.ts';
 import {
   alignUp,
   BLOCK_BYTES,
@@ -19,7 +19,7 @@ import { SEGMENT, SEGMENT_START, segmentNumbers, segmentPath } from './segments.
  * an incomplete group with valid records after it is damage.
  */
 
-/** The valid part of a segment file. */
+/** The valid records of a segment file. */
 interface ScannedSegment {
   readonly number: number;
   readonly path: string;
@@ -81,8 +81,8 @@ export function readWal(directory: string, modules: { disk: Disk; keys: KeyRing 
 }
 
 /**
- * Returns the numbers without gaps up to the newest. Segments are deleted oldest first, so an older one before a gap is
- * a deleted file that reappeared after a crash.
+ * Returns the consecutive segment numbers that end with the newest. Segments are deleted oldest first, so an older one
+ * before a gap is a deleted file that reappeared after a crash.
  */
 export function liveSegments(numbers: readonly number[]): number[] {
   const last = numbers.at(-1) ?? 0;
@@ -105,7 +105,7 @@ export function loadSegment(
   modules: { disk: Disk; keys: KeyRing },
 ): LoadedSegment {
   const path = segmentPath(directory, number);
-  const bytes = readWhole(modules.disk, path);
+  const bytes = readWholeFile(modules.disk, path);
   const header = decodeHeader(SEGMENT, path, bytes);
   if (header.number !== number)
     throw damagedStateError(`${SEGMENT.name} ${path} is number ${header.number} renamed`);

@@ -58,7 +58,7 @@ export class SnapshotStore {
   #keep: number;
   #latest: SnapshotInfo | undefined;
   #named = 0;
-  /** Writers that were not yet committed or aborted when the last one was created. */
+  /** Unfinished writers. Finished ones are removed when the next one is created. */
   #writers: SnapshotWriter[] = [];
 
   /** Opens the directory and deletes incomplete files of an earlier run. */

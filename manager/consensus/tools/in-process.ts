@@ -2,7 +2,7 @@ import { ConsensusClient } from '../client/consensus-client.ts';
 import type { RaftModules, StateMachine } from '../consensus.ts';
 import { ConsensusServer } from '../consensus-server.ts';
 import type { ServerModules, ServerOpts } from '../opts.ts';
-import { failureOf, inProcessPorts } from '../protocol.ts';
+import { inProcessPorts, toPostedError } from '../protocol.ts';
 
 export interface InProcessModules extends ServerModules {
   readonly stateMachine: StateMachine;
@@ -24,7 +24,7 @@ export async function openInProcessConsensus(
   try {
     running = await ConsensusServer.start(opts, modules, core);
   } catch (error) {
-    core.post({ kind: 'failed', failure: failureOf(error) });
+    core.post({ kind: 'failed', failure: toPostedError(error) });
   }
   await client.started;
   return client;

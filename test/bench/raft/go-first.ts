@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 
-/** Nice value of a session; a manager sets the same for itself (deploy/node/precedence.ts). */
+/** Nice value of a session; a manager sets the same for itself (deploy/node/manager-priority.ts). */
 const PRIORITY = -10;
 
 /**

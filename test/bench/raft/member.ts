@@ -1,4 +1,4 @@
-import { takePrecedence } from '#deploy/node/precedence.ts';
+import { raiseManagerPriority } from '#deploy/node/manager-priority.ts';
 import type { CommittedEntry, RaftModules, StateMachine } from '#manager/consensus/consensus.ts';
 import { startConsensus } from '#manager/consensus/start-consensus.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
@@ -66,7 +66,7 @@ async function carryOut(message: ToMember): Promise<void> {
 }
 
 async function start({ opts, identity, machine, clientPort }: ToMember & { do: 'start' }): Promise<void> {
-  takePrecedence(nullLog);
+  raiseManagerPriority(nullLog);
   const storeMachine = machine === 'store' ? new StoreMachine() : undefined;
   raftModules = await startConsensus(opts, {
     identity: new HeldIdentity(identity),

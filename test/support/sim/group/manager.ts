@@ -3,7 +3,7 @@ import type { Member, RaftLog, RaftModules, StateMachine } from '#manager/consen
 import { ConsensusServer } from '#manager/consensus/consensus-server.ts';
 import type { ServerOpts, StartOpts } from '#manager/consensus/opts.ts';
 import type { StartTransport, Transport, TransportEvents } from '#manager/consensus/peers/transport.ts';
-import { failureOf, inProcessPorts, type ServerPort } from '#manager/consensus/protocol.ts';
+import { inProcessPorts, type ServerPort, toPostedError } from '#manager/consensus/protocol.ts';
 import { hasRaftState } from '#manager/consensus/state.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS } from '#manager/store/proposer.ts';
@@ -271,7 +271,7 @@ export class SimManager {
     try {
       await ConsensusServer.start(opts, this.#coreModules(life), corePort);
     } catch (error) {
-      ports.core.post({ kind: 'failed', failure: failureOf(error) });
+      ports.core.post({ kind: 'failed', failure: toPostedError(error) });
     }
     await client.started;
     return client;

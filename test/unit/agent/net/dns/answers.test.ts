@@ -3,7 +3,7 @@ import packet, { type DecodedPacket, type Packet, type RecordType } from 'dns-pa
 import {
   answerTo,
   encodeWithin,
-  failureOf,
+  errorResponseTo,
   REFUSED,
   type ResolvableNames,
   udpBytesMax,
@@ -174,9 +174,11 @@ test('UDP size: the size that the client accepts, between 512 and 1232 bytes', (
 
 test('error response: has the id of the query; an incomplete header gets no response', (t) => {
   const query = packet.encode({ type: 'query', id: 77, questions: [{ name: 'a.b', type: 'A' }] });
-  const failure = packet.decode(failureOf(query, REFUSED) as Buffer) as DecodedPacket & { rcode: string };
+  const failure = packet.decode(errorResponseTo(query, REFUSED) as Buffer) as DecodedPacket & {
+    rcode: string;
+  };
   t.is(failure.id, 77);
   t.is(failure.type, 'response');
   t.is(failure.rcode, 'REFUSED');
-  t.is(failureOf(query.subarray(0, 5), REFUSED), undefined);
+  t.is(errorResponseTo(query.subarray(0, 5), REFUSED), undefined);
 });

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { gatewayLink, instanceNames, outerLink } from '#agent/net/plan/names.ts';
+import { gatewayLink, instanceNames, outerVethName } from '#agent/net/plan/names.ts';
 
 test('default instance: names have no suffix', (t) => {
   t.deepEqual(instanceNames(''), {
@@ -23,5 +23,5 @@ test('other instances: every name differs, and device names have at most 15 char
   for (const names of all)
     for (const device of [names.meshDevice, names.defaultBridge]) t.true(device.length <= 15, device);
   const id = 'f'.repeat(64);
-  for (const device of [gatewayLink(id), outerLink(id, 99)]) t.true(device.length <= 15, device);
+  for (const device of [gatewayLink(id), outerVethName(id, 99)]) t.true(device.length <= 15, device);
 });

@@ -106,12 +106,12 @@ test('throttle: proposal outcomes are passed on once, with the last entries', (t
 test('throttle: later messages wait for delayed entries', (t) => {
   const loop = new Loop();
   loop.hear(committed(1, [60_000, 60_000]));
-  loop.hear({ kind: 'how-far' });
+  loop.hear({ kind: 'confirm-applied' });
   loop.hear(committed(3, [1]));
   t.is(loop.turns.flat().length, 1);
   loop.run();
   const received = loop.turns
     .flat()
     .map((message) => (message.kind === 'committed' ? message.firstIndex : message.kind));
-  t.deepEqual(received, [1, 2, 'how-far', 3]);
+  t.deepEqual(received, [1, 2, 'confirm-applied', 3]);
 });

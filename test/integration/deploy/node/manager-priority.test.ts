@@ -12,13 +12,13 @@ const PROGRAM = `
   import { getPriority } from 'node:os';
   import { existsSync, readFileSync } from 'node:fs';
   import { nullLog } from '#proto/base/log.ts';
-  import { helperThreads, takePrecedence } from '#deploy/node/precedence.ts';
-  takePrecedence(nullLog);
+  import { helperThreads, raiseManagerPriority } from '#deploy/node/manager-priority.ts';
+  raiseManagerPriority(nullLog);
   const session = existsSync('/proc/self/autogroup') ? readFileSync('/proc/self/autogroup', 'utf8').trim() : '';
   console.log(JSON.stringify({ main: getPriority(), helpers: helperThreads().map((id) => getPriority(id)), session }));
 `;
 
-test('precedence: a manager and the threads that write its disk are scheduled before containers', async (t) => {
+test('manager priority: a manager and the threads that write its disk are scheduled before containers', async (t) => {
   const program = ['--input-type=module-typescript', '--eval', PROGRAM];
   const { stdout } = await run('setsid', ['--wait', process.execPath, ...program], {
     cwd: join(import.meta.dirname, '../../../..'),

@@ -11,12 +11,12 @@ const HELPER = 'V8Worker';
 const PRIORITY = -10;
 
 /**
- * Gives the manager precedence over containers, so that busy containers cannot delay heartbeats. The nice value of
+ * Gives the manager priority over containers, so that busy containers cannot delay heartbeats. The nice value of
  * the Raft thread alone is not enough: the kernel may apply it only within the session, and the Raft thread waits for
  * garbage collection threads. Containers have sessions of their own. Without the permission, the manager runs at
  * normal priority.
  */
-export function takePrecedence(log: Log): void {
+export function raiseManagerPriority(log: Log): void {
   try {
     if (existsSync(SESSION)) writeFileSync(SESSION, String(PRIORITY));
     for (const thread of helperThreads()) setPriority(thread, PRIORITY);
