@@ -29,7 +29,7 @@ export const bench: Bench = {
     name: 'image-tools',
     programs: TOOLS,
     packages: TOOLS,
-    needs: ['libdevmapper1.02.1', 'libseccomp2', 'containers-common'],
+    needs: ['libdevmapper1.02.1', 'libseccomp2', 'libsubid4', 'golang-github-containers-common'],
   },
   figures: [
     { name: 'pull-vs-dockerd', meaning: '150 MB in five layers, until it can run', unit: 'ms', goal: 0.67 },
