@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { codeOf } from '#proto/base/errors.ts';
 import type { Container } from './containers/container.ts';
@@ -12,6 +12,7 @@ import type { Starter } from './containers/starter.ts';
 import type { CoreModules } from './core-modules.ts';
 import { engineGroup } from './defaults.ts';
 import { Cgroup, groupsUnder } from './linux/cgroups/cgroup.ts';
+import { entryNames, maybeReadText } from './linux/files/maybe-read.ts';
 import { createNamespace, isNamespace, removeNamespace } from './linux/net/netns.ts';
 import { forgetExecs } from './linux/processes/exec-process.ts';
 import { readExit } from './linux/processes/exit-watch.ts';
@@ -30,18 +31,10 @@ interface Modules {
 /** Empties the exec root if the machine has booted since the folder was last used. */
 export function clearAfterBoot(execRoot: string, bootId: string): void {
   const file = join(execRoot, 'boot-id');
-  const before = readIfThere(file);
+  const before = maybeReadText(file);
   if (before === bootId) return;
   for (const name of readdirSync(execRoot)) rmSync(join(execRoot, name), { recursive: true, force: true });
   writeFileSync(file, bootId);
-}
-
-function readIfThere(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return undefined;
-  }
 }
 
 /**
@@ -178,7 +171,7 @@ function startSoon(container: Container, core: CoreModules, modules: Modules): v
 }
 
 function hasBundle(core: CoreModules, id: string): boolean {
-  return namesIn(join(core.opts.execRoot, 'c')).includes(id);
+  return entryNames(join(core.opts.execRoot, 'c')).includes(id);
 }
 
 /**
@@ -189,11 +182,11 @@ async function removeLeftovers(core: CoreModules): Promise<void> {
   const { opts, runtime, containers, rootfs, cgroups } = core;
   const isStray = (id: string): boolean => containers.get(id) === undefined;
   const groups = groupsUnder(cgroups, engineGroup(opts));
-  const bundles = namesIn(join(opts.execRoot, 'c'));
+  const bundles = entryNames(join(opts.execRoot, 'c'));
   for (const id of new Set([...groups, ...bundles])) if (isStray(id)) await removeLeftover(id, core);
-  for (const id of namesIn(runtime.exitFolder))
+  for (const id of entryNames(runtime.exitFolder))
     if (isStray(id)) rmSync(join(runtime.exitFolder, id), { force: true });
-  for (const id of namesIn(join(opts.dataRoot, 'containers')))
+  for (const id of entryNames(join(opts.dataRoot, 'containers')))
     if (isStray(id)) rmSync(rootfs.folder(id), { recursive: true, force: true });
   rmSync(join(opts.execRoot, 'v'), { recursive: true, force: true });
   rmSync(join(opts.dataRoot, 'tmp'), { recursive: true, force: true });
@@ -211,12 +204,4 @@ async function removeLeftover(
     log.error('cannot remove a leftover control group', { group: id, err: error });
   }
   runtime.forget(id);
-}
-
-function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
 }

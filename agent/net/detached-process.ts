@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -6,6 +6,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
+import { maybeReadText } from '../core/linux/files/maybe-read.ts';
 import {
   type DetachedFiles,
   type DetachedProgram,
@@ -272,14 +273,8 @@ function opened(path: string): Promise<Socket | undefined> {
 
 /** Returns the error that Node wrote when it ended. */
 function lastLine(path: string): string {
-  try {
-    const lines = readFileSync(path, 'utf8').split('\n');
-    return (
-      lines.find((line) => /^\w*Error\b/.test(line)) ??
-      lines.find((line) => line !== '') ??
-      'no error message'
-    );
-  } catch {
-    return 'no error message';
-  }
+  const lines = maybeReadText(path)?.split('\n') ?? [];
+  return (
+    lines.find((line) => /^\w*Error\b/.test(line)) ?? lines.find((line) => line !== '') ?? 'no error message'
+  );
 }

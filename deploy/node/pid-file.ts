@@ -1,5 +1,6 @@
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 
 /** CONFLICT if another daemon that wrote this file still runs. */
@@ -23,19 +24,12 @@ export function daemonIn(path: string): number | undefined {
 }
 
 function pidIn(path: string): number | undefined {
-  try {
-    return Number.parseInt(readFileSync(path, 'utf8'), 10);
-  } catch {
-    return undefined;
-  }
+  const text = maybeReadText(path);
+  return text === undefined ? undefined : Number.parseInt(text, 10);
 }
 
 /** The process id may have been reused by another program. */
 function isDaemon(pid: number): boolean {
   if (pid === process.pid) return false;
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('shoald');
-  } catch {
-    return false;
-  }
+  return maybeReadText(`/proc/${pid}/cmdline`)?.includes('shoald') ?? false;
 }

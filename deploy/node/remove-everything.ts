@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { ACCEPT_LOSS } from '#agent/core/state-file.ts';
 import { teardownNodeNetwork } from '#agent/net/open.ts';
@@ -8,7 +9,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { askToConfirm } from '../cli/confirm.ts';
 import type { DaemonOpts } from './config/flags.ts';
-import { entryNames, ownFiles, removeIfEmpty, removeTree } from './config/own-files.ts';
+import { ownFiles, removeIfEmpty, removeTree } from './config/own-files.ts';
 import { optsOfEveryRemap } from './config/userns-remap.ts';
 import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
+import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { ConditionKind } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from './config/flags.ts';
-import { entryNames } from './config/own-files.ts';
 import { withRemappedRoots } from './config/userns-remap.ts';
 import { isInUse, lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { openLog } from './log.ts';

@@ -1,5 +1,6 @@
 import { parseDuration } from '../base/duration.ts';
 import { invalid } from '../base/errors.ts';
+import { isJsonObject, maybeParseJson } from '../base/json.ts';
 
 /** The `filters` parameter of a list or prune request: values by key. */
 export type Filters = ReadonlyMap<string, readonly string[]>;
@@ -17,12 +18,8 @@ export function parseFilters(query: URLSearchParams, keys: readonly string[]): F
 }
 
 function parsed(text: string): object {
-  try {
-    const value: unknown = JSON.parse(text);
-    if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
-  } catch {
-    // Reported below, with the message for every malformed filter.
-  }
+  const value = maybeParseJson(text);
+  if (isJsonObject(value)) return value;
   throw invalid(`invalid filter: ${text}`);
 }
 

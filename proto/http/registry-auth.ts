@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { maybeParseJson } from '../base/json.ts';
 import type { RegistryAuth } from '../types/specs.ts';
 import { fieldNames, type JsonObject } from './json-names.ts';
 
@@ -34,10 +35,6 @@ export function parseAuthObject(parsed: JsonObject): RegistryAuth {
 
 function decoded(header: string | string[] | undefined): JsonObject | undefined {
   if (typeof header !== 'string' || header === '') return undefined;
-  try {
-    const parsed: unknown = JSON.parse(Buffer.from(header, 'base64url').toString('utf8'));
-    return typeof parsed === 'object' && parsed !== null ? (parsed as JsonObject) : undefined;
-  } catch {
-    return undefined;
-  }
+  const parsed = maybeParseJson(Buffer.from(header, 'base64url').toString('utf8'));
+  return typeof parsed === 'object' && parsed !== null ? (parsed as JsonObject) : undefined;
 }

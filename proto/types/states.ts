@@ -23,7 +23,7 @@ export const TaskState = {
 } as const;
 export type TaskState = (typeof TaskState)[keyof typeof TaskState];
 
-const taskStateNames = new Map(
+const taskStateNames: ReadonlyMap<TaskState, string> = new Map(
   Object.entries(TaskState).map(([name, state]) => [state as TaskState, name.toLowerCase()]),
 );
 

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
-import { mkdirSync, readdirSync, statSync, utimesSync } from 'node:fs';
+import { mkdirSync, statSync, utimesSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import type { KeptFolder, KeptFolders } from '../../core/build/cache/build-cache.ts';
+import { entryNames } from '../../core/linux/files/maybe-read.ts';
 
 /** A folder with the files that a client sent for earlier builds. Disposal gives it back for the next build. */
 export interface ContextTree extends Disposable {
@@ -55,20 +56,12 @@ export class ContextTrees implements KeptFolders {
   }
 
   list(): KeptFolder[] {
-    return namesIn(this.#root).map((name) => {
+    return entryNames(this.#root).map((name) => {
       const path = join(this.#root, name);
       const { birthtimeMs, mtimeMs } = statSync(path);
       const times = { createdAtMs: Math.round(birthtimeMs), usedAtMs: Math.round(mtimeMs) };
       const inUse = this.#inUse.has(name);
       return { id: name, path, content: path, description: 'local source', ...times, useCount: 0, inUse };
     });
-  }
-}
-
-function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
   }
 }

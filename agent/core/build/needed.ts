@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 import type { CopyInstruction, Dockerfile, Instruction, Stage } from './language/instructions.ts';
+import { resultOrNothing } from './language/lint/lint-file.ts';
 import { type Environment, expandWord } from './language/shell-words.ts';
 import { findStage } from './stages.ts';
 import { isRemote } from './steps/remote.ts';
@@ -30,9 +31,9 @@ export function dependenciesOf(
   expand: (text: string) => string,
 ): number[] {
   const stage = stages[index] as Stage;
-  const base = attempt(() => findStage(stages, expand(stage.base), index));
+  const base = resultOrNothing(() => findStage(stages, expand(stage.base), index));
   const copied = referencesOf(stage).map((from) =>
-    from === undefined ? undefined : attempt(() => findStage(stages, from, index)),
+    from === undefined ? undefined : resultOrNothing(() => findStage(stages, from, index)),
   );
   return [base, ...copied].filter((found) => found !== undefined);
 }
@@ -53,14 +54,6 @@ function referencesOf({ instructions }: Stage): (string | undefined)[] {
       return instruction.mounts.flatMap((mount) => ('from' in mount ? [mount.from] : []));
     return instruction.kind === 'copy' || instruction.kind === 'add' ? [instruction.from] : [];
   });
-}
-
-function attempt<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
-  }
 }
 
 /**

@@ -1,12 +1,4 @@
-import {
-  closeSync,
-  constants,
-  existsSync,
-  fchownSync,
-  mkdirSync,
-  readFileSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, constants, existsSync, fchownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
@@ -16,6 +8,7 @@ import { type EngineOpts, engineGroup, resolverOf } from '../defaults.ts';
 import { accountsIn } from '../files/accounts.ts';
 import type { MountSource } from '../files/mount-sources.ts';
 import { openWithoutWaiting } from '../linux/files/handle.ts';
+import { maybeReadText } from '../linux/files/maybe-read.ts';
 import { mountOf } from '../linux/files/mounts.ts';
 import type { Machine } from '../linux/machine.ts';
 import { applicableProfile, hasAppArmor } from '../linux/security/apparmor.ts';
@@ -183,7 +176,7 @@ export class BundleWriter {
       ...(sandbox?.forwarder === undefined ? {} : { forwarder: sandbox.forwarder }),
     };
     const hostConfig = { ...spec.hostConfig, ...resolverOf(spec.hostConfig, defaults) };
-    const machine = network.host ? machineFile(RESOLV_CONF) : machineResolvConf();
+    const machine = network.host ? (maybeReadText(RESOLV_CONF) ?? '') : machineResolvConf();
     const resolv = resolvFile({ hostConfig }, network, machine);
     const owner = userNamespaceOf(spec, this.#modules)?.root;
     const write = (name: string, text: string): void => {
@@ -200,7 +193,7 @@ export class BundleWriter {
         closeSync(fd);
       }
     };
-    write('hosts', hostsFile(spec, network, machineFile('/etc/hosts')));
+    write('hosts', hostsFile(spec, network, maybeReadText('/etc/hosts') ?? ''));
     write('hostname', `${this.hostnameOf(spec)}\n`);
     write('resolv.conf', resolv);
   }
@@ -209,14 +202,6 @@ export class BundleWriter {
 /** Returns IPv4 and IPv6 address without their prefix lengths. */
 function addressesOf({ address, ipv6 }: AttachmentInfo): string[] {
   return [address, ...(ipv6 ? [ipv6.address] : [])].map((cidr) => withoutPrefixLength(cidr));
-}
-
-function machineFile(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
 }
 
 function ociMount({ point, source, isFile, restrictions }: MountSource, machine: Machine): OciMount {

@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { isJsonObject } from '#proto/base/json.ts';
 import { type Digest, isDigest } from './digest.ts';
 import { parseRunConfig, type RunConfig } from './run-config.ts';
 
@@ -153,7 +154,7 @@ export function parseImageConfig(bytes: Uint8Array): ImageConfig {
     throw invalid('image config: architecture and os are missing');
   }
   const history = document['history'];
-  if (history !== undefined && history !== null && !(Array.isArray(history) && history.every(isObject))) {
+  if (history !== undefined && history !== null && !(Array.isArray(history) && history.every(isJsonObject))) {
     throw invalid('image config: history must be a list of objects');
   }
   const created = document['created'] ?? EPOCH;
@@ -186,13 +187,9 @@ function checkDescriptor(value: unknown, where: string): void {
 }
 
 function isPlatform(value: unknown): boolean {
-  if (!isObject(value)) return false;
+  if (!isJsonObject(value)) return false;
   const { os, architecture, variant } = value as unknown as Partial<Platform>;
   return [os, architecture, variant ?? ''].every((text) => typeof text === 'string');
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function parseJson(bytes: Uint8Array, what: string): Record<string, unknown> {
@@ -205,6 +202,6 @@ function parseJson(bytes: Uint8Array, what: string): Record<string, unknown> {
   } catch (error) {
     throw invalid(`${what} is not valid JSON`, { cause: error });
   }
-  if (!isObject(document)) throw invalid(`${what} is not a JSON object`);
+  if (!isJsonObject(document)) throw invalid(`${what} is not a JSON object`);
   return document;
 }

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { maybeReadText } from './files/maybe-read.ts';
 import { pathsIn } from './files/mounts.ts';
 
 const FOLDER = '/proc/sys/fs/binfmt_misc';
@@ -19,16 +19,7 @@ const MACHINES: Readonly<Record<string, string>> = {
 /** True if the kernel runs programs of this architecture (GOARCH) with an emulator, also in containers. */
 export function hasEmulatorFor(architecture: string, folder = FOLDER): boolean {
   // Without binfmt_misc, the folder is empty or missing.
-  return pathsIn(folder).some((path) => emulates(entryAt(path), architecture));
-}
-
-/** Returns an entry of binfmt_misc; '' for the file `register`, which can only be written. */
-function entryAt(path: string): string {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch {
-    return '';
-  }
+  return pathsIn(folder).some((path) => emulates(maybeReadText(path, 'latin1') ?? '', architecture));
 }
 
 /** Reads an entry of binfmt_misc. Only the flag F makes an emulator available in containers. Pure. */

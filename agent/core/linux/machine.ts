@@ -3,6 +3,7 @@ import { cpus, hostname, release, totalmem } from 'node:os';
 import { join } from 'node:path';
 import type { CgroupLayout } from './cgroups/cgroup-layout.ts';
 import { type LimitKind, missingLimits } from './cgroups/cgroup-limits.ts';
+import { maybeReadText } from './files/maybe-read.ts';
 import { capabilityName } from './security/capability-names.ts';
 import { hasMountAttributes } from './sys.ts';
 
@@ -67,11 +68,7 @@ function usableSets({ version, roots, rootOf }: CgroupLayout): Machine['usable']
 }
 
 function osName(): string {
-  try {
-    return /^PRETTY_NAME="?([^"\n]*)/m.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'Linux';
-  } catch {
-    return 'Linux';
-  }
+  return /^PRETTY_NAME="?([^"\n]*)/m.exec(maybeReadText('/etc/os-release') ?? '')?.[1] ?? 'Linux';
 }
 
 function ownCapabilities(): Set<string> {

@@ -1,12 +1,9 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
+import { maybeReadText } from './files/maybe-read.ts';
 
 /** Reads a kernel setting by its path below /proc/sys; returns undefined if it does not exist. */
 export function readSetting(path: string): string | undefined {
-  try {
-    return readFileSync(`/proc/sys/${path}`, 'latin1').trim();
-  } catch {
-    return undefined;
-  }
+  return maybeReadText(`/proc/sys/${path}`, 'latin1')?.trim();
 }
 
 /** Returns the number of open file descriptors of this process. */

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
+import { maybeReadText } from '../linux/files/maybe-read.ts';
 
 /** File in which systemd-resolved lists its upstream nameservers. */
 export const SYSTEMD_RESOLV_CONF = '/run/systemd/resolve/resolv.conf';
@@ -50,17 +50,9 @@ export function setsNdots(options: readonly string[]): boolean {
  * returns the file that lists its upstream nameservers, as Docker does.
  */
 export function machineResolvConf(file = RESOLV_CONF, systemdFile = SYSTEMD_RESOLV_CONF): string {
-  const text = textOf(file);
+  const text = maybeReadText(file) ?? '';
   const { nameservers } = parseResolvConf(text);
   if (nameservers.length === 0 || nameservers.some((server) => server !== SYSTEMD_STUB)) return text;
-  const upstreamFile = textOf(systemdFile);
+  const upstreamFile = maybeReadText(systemdFile) ?? '';
   return parseResolvConf(upstreamFile).nameservers.length > 0 ? upstreamFile : text;
-}
-
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
 }

@@ -1,4 +1,5 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { maybeParseJson } from '#proto/base/json.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { RegistryFailure } from '../image/cluster/tag-choice.ts';
 import { DEFAULT_DOMAIN, familiarName, familiarRepository, type Reference } from '../image/reference.ts';
@@ -67,12 +68,8 @@ export async function registryError(request: HttpRequest, response: HttpResponse
 
 /** Parses a JSON object from a registry or its authorization server. UNAVAILABLE if the response is anything else. */
 export function parseJsonAnswer(bytes: Buffer): Readonly<Record<string, unknown>> {
-  try {
-    const parsed: unknown = JSON.parse(bytes.toString('utf8'));
-    if (typeof parsed === 'object' && parsed !== null) return parsed as Record<string, unknown>;
-  } catch {
-    // Invalid JSON gives the same error as JSON that is not an object.
-  }
+  const parsed = maybeParseJson(bytes.toString('utf8'));
+  if (typeof parsed === 'object' && parsed !== null) return parsed as Record<string, unknown>;
   throw new ShoalError('UNAVAILABLE', 'expected a JSON object from the registry, got something else');
 }
 

@@ -1,6 +1,6 @@
-import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
+import { entryNames, maybeReadText } from '../linux/files/maybe-read.ts';
 import { certificatesIn, type RegistryCertificates } from './certificates.ts';
 
 /** Files and folders with trusted certificate authorities. */
@@ -73,24 +73,14 @@ export class TrustStore {
 
 /** Reads the machine's certificate authorities. Node ignores damaged certificates. */
 function machineAuthorities({ files, folders }: CaLocations): string[] {
-  const bundle = files.map(textOf).find((text) => text !== undefined) ?? '';
-  const others = folders.flatMap((folder) => filesIn(folder).map((name) => textOf(join(folder, name)) ?? ''));
+  const bundle = files.map((file) => maybeReadText(file)).find((text) => text !== undefined) ?? '';
+  const others = folders.flatMap((folder) =>
+    filesIn(folder).map((name) => maybeReadText(join(folder, name)) ?? ''),
+  );
   return [...new Set([bundle, ...others])].flatMap(certificatesIn);
 }
 
 /** Returns the files in a folder without OpenSSL's hash-named links to the same files. */
 function filesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder).filter((name) => !/^[0-9a-f]{8}\.\d+$/.test(name));
-  } catch {
-    return [];
-  }
-}
-
-function textOf(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    return undefined;
-  }
+  return entryNames(folder).filter((name) => !/^[0-9a-f]{8}\.\d+$/.test(name));
 }

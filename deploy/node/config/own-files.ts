@@ -1,5 +1,6 @@
 import { readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 import { readMounts, unmountIfMounted } from '#agent/core/linux/files/mounts.ts';
 import type { DaemonOpts } from './flags.ts';
 
@@ -45,13 +46,5 @@ export function removeIfEmpty(folder: string): void {
     rmdirSync(folder);
   } catch (error) {
     if (!['ENOENT', 'ENOTEMPTY', 'EBUSY'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-  }
-}
-
-export function entryNames(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
   }
 }

@@ -1,5 +1,6 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
 import type { Log } from '#proto/base/log.ts';
 
 const NOTES_MAX = 100;
@@ -37,10 +38,6 @@ export class DamageNotes {
   }
 
   #read(): string[] {
-    try {
-      return existsSync(this.#path) ? readFileSync(this.#path, 'utf8').split('\n').filter(Boolean) : [];
-    } catch {
-      return [];
-    }
+    return maybeReadText(this.#path)?.split('\n').filter(Boolean) ?? [];
   }
 }

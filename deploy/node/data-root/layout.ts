@@ -1,7 +1,7 @@
 import { lstatSync, rmSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { entryNames } from '../config/own-files.ts';
 
 /* Paths below the data root. Folders end in a slash and come before their content; `*` stands for any text in a name. */
 

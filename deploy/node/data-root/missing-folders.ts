@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { CoreModules } from '#agent/core/core-modules.ts';
-import { entryNames } from '../config/own-files.ts';
+import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 
 /** The engine's fact that the node has had a session in a swarm, and has not left it since. */
 export const IN_SWARM = 'in-swarm';

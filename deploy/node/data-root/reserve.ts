@@ -1,7 +1,7 @@
 import { closeSync, mkdirSync, openSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { allocate } from '#agent/core/linux/files/allocate.ts';
-import { entryNames } from '../config/own-files.ts';
+import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 import { type DiskStats, fullBelowBytes, spareRoom } from './disk-space.ts';
 
 /** Many files, because a disk may lack inodes, and because other writers soon take what is given up. */

@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { isJsonObject } from '#proto/base/json.ts';
 import { fieldNames, type JsonObject } from '#proto/http/json-names.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 
@@ -61,7 +62,8 @@ const isNumber = (json: unknown): json is number => typeof json === 'number';
 const isAnyWhole = (json: unknown): json is number => Number.isInteger(json);
 const isWhole = (json: unknown): json is number => Number.isSafeInteger(json);
 const isCount = (json: unknown): json is number => Number.isSafeInteger(json) && (json as number) >= 0;
-const isTextMap = (json: unknown): json is LabelMap => isBag(json) && Object.values(json).every(isText);
+const isTextMap = (json: unknown): json is LabelMap =>
+  isJsonObject(json) && Object.values(json).every(isText);
 const isZero = (value: number): boolean => value === 0;
 const never = (): boolean => false;
 
@@ -93,10 +95,6 @@ export const textMapField = plain(
   (value) => Object.keys(value).length === 0,
 );
 export const givenTextMapField = plain('an object of strings', isTextMap, never);
-
-function isBag(json: unknown): json is Bag {
-  return typeof json === 'object' && json !== null && !Array.isArray(json);
-}
 
 /** Converts a list. An empty list is stored as absent. */
 export function listField<T>(each: Field<T>): Field<readonly T[]> {
@@ -188,7 +186,7 @@ export function objectField<T extends object>(keys: FieldConverters<T>, opts: Ob
   return {
     decode(given, path) {
       if (isAbsent(given)) return undefined;
-      if (!isBag(given)) throw mismatch(path, 'an object', given);
+      if (!isJsonObject(given)) throw mismatch(path, 'an object', given);
       const json = spelled(given);
       refuse(json, path, opts.refused ?? {});
       const value: Bag = {};

@@ -1,7 +1,12 @@
+import { memoize } from '#proto/base/memoize.ts';
+
 const MINUTE_MS = 60_000;
 
 /** Formatters take much longer to create than to use. There are about 600 time zones, and few are in use. */
-const formatters = new Map<string, Intl.DateTimeFormat>();
+const formatterOf = memoize(
+  new Map<string, Intl.DateTimeFormat>(),
+  (timeZone) => new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }),
+);
 
 /** Whether this is the name of a time zone, such as `Europe/Berlin`. */
 export function isTimeZone(name: string): boolean {
@@ -35,12 +40,4 @@ export function offsetChange(zone: string, fromMs: number, toMs: number): number
     else after = middle;
   }
   return after;
-}
-
-function formatterOf(zone: string): Intl.DateTimeFormat {
-  const known = formatters.get(zone);
-  if (known !== undefined) return known;
-  const made = new Intl.DateTimeFormat('en', { timeZone: zone, timeZoneName: 'longOffset' });
-  formatters.set(zone, made);
-  return made;
 }

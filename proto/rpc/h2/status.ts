@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2';
 import { codeOf, FAILURES, messageOf, ShoalError } from '../../base/errors.ts';
+import { percentDecoded } from '../../base/text.ts';
 import { type BuildInput, buildkitCodec } from './buildkit-codec.ts';
 
 /** The names of the gRPC status codes; the index is the code. */
@@ -88,15 +89,7 @@ export function failureTrailers(failure: GrpcError): OutgoingHttpHeaders {
 export function failureIn(headers: IncomingHttpHeaders, path: string): GrpcError | undefined {
   const status = headers['grpc-status'];
   if (status === '0') return undefined;
-  const message = decoded(String(headers['grpc-message'] ?? ''));
+  const message = percentDecoded(String(headers['grpc-message'] ?? ''));
   const code = status === undefined ? 'UNAVAILABLE' : (CODES[Number(status)] ?? 'UNKNOWN');
   return new GrpcError(code, message || `${path}: the client closed the connection`);
-}
-
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }

@@ -1,3 +1,4 @@
+import { memoize } from '../../base/memoize.ts';
 import type { LabelMap } from '../specs.ts';
 import { NODE_SETTINGS, SERVICE_SETTINGS, type Setting, SWARM_SETTINGS } from './table.ts';
 
@@ -22,14 +23,9 @@ export const swarmSettingsOf = readerOf(SWARM_SETTINGS);
 function readerOf<Table extends Record<string, Setting>>(
   table: Table,
 ): (spec: { readonly labels?: LabelMap | undefined } | undefined) => Values<Table> {
-  const parsed = new WeakMap<LabelMap, Values<Table>>();
+  const parsed = memoize(new WeakMap<LabelMap, Values<Table>>(), (labels) => parseAll(table, labels));
   const none: LabelMap = {};
-  return (spec) => {
-    const labels = spec?.labels ?? none;
-    const values = parsed.get(labels) ?? parseAll(table, labels);
-    parsed.set(labels, values);
-    return values;
-  };
+  return (spec) => parsed(spec?.labels ?? none);
 }
 
 function parseAll<Table extends Record<string, Setting>>(table: Table, labels: LabelMap): Values<Table> {

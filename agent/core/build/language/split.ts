@@ -1,3 +1,5 @@
+import { maybeParseJson } from '#proto/base/json.ts';
+
 /*
  * Splits the arguments of an instruction into words, before variables are expanded.
  */
@@ -91,12 +93,7 @@ export function splitWords(text: string, escapeChar: string): string[] {
  */
 export function parseJsonWords(text: string): string[] | undefined {
   if (!text.trimStart().startsWith('[')) return undefined;
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const parsed = maybeParseJson(text);
   if (!Array.isArray(parsed)) return undefined;
   if (!parsed.every((item) => typeof item === 'string')) {
     throw new Error('when using JSON array syntax, arrays must be comprised of strings only');

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, open, utimes } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { percentDecoded } from '#proto/base/text.ts';
 import { chunksOf } from '../../image/blobs.ts';
 import { algorithmOf, isDigest } from '../../image/digest.ts';
 import { DiskReserve, writeFailure } from '../../image/disk.ts';
@@ -70,21 +71,13 @@ function urlOf(source: string): URL {
 
 /** Returns the file name: the last part of the URL's path, else the name in the Content-Disposition header. */
 function fileNameOf(url: URL, response: HttpResponse): string {
-  const inPath = url.pathname.endsWith('/') ? '' : decoded(posix.basename(url.pathname));
+  const inPath = url.pathname.endsWith('/') ? '' : percentDecoded(posix.basename(url.pathname));
   const offered = /filename="?([^";]+)"?/.exec(response.headers['content-disposition'] ?? '')?.[1] ?? '';
   const name = inPath === '' ? posix.basename(offered.replaceAll('\\', '/')) : inPath;
   const isPlain = name !== '' && name !== '.' && name !== '..' && !/[/\0]/.test(name);
   if (isPlain) return name;
   response.drop();
   throw invalid(`cannot determine filename from url: ${url.href}`);
-}
-
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 async function save(response: HttpResponse, path: string, opts: DownloadOpts): Promise<void> {

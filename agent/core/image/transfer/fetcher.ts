@@ -1,4 +1,5 @@
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { singleChunk } from '../blobs.ts';
 import type { ContentLease } from '../content-leases.ts';
 import { chainIds, type Digest, isDigest, shortId } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
@@ -244,8 +245,4 @@ function checkShape(digest: Digest, content: ImageManifest, config: ImageConfig)
   if (content.layers.length !== config.rootfs.diff_ids.length || !isDigest(content.config.digest)) {
     throw invalid(`manifest ${digest} and its config have different numbers of layers`);
   }
-}
-
-async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
 }

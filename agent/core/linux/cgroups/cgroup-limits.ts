@@ -1,5 +1,6 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { maybeReadText } from '../files/maybe-read.ts';
 import type { CgroupLayout } from './cgroup-layout.ts';
 
 /** The limits that a kernel may lack: their controller in version 2, and the files that show them in both versions. */
@@ -47,9 +48,5 @@ function hasAny(group: string, files: readonly string[] | undefined): boolean {
 }
 
 function controllersOf(group: string): string[] {
-  try {
-    return readFileSync(join(group, 'cgroup.controllers'), 'latin1').trim().split(' ');
-  } catch {
-    return [];
-  }
+  return maybeReadText(join(group, 'cgroup.controllers'))?.trim().split(' ') ?? [];
 }

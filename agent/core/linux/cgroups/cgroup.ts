@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
+import { maybeReadText } from '../files/maybe-read.ts';
 import { type CgroupLayout, currentRoots } from './cgroup-layout.ts';
 
 const FREEZE_WAIT_MS_MAX = 10_000;
@@ -35,11 +36,7 @@ export class Cgroup {
 
   /** Reads one of the group's files; returns undefined if it does not exist. */
   read(controller: string, file: string): string | undefined {
-    try {
-      return readFileSync(this.file(controller, file), 'utf8').trim();
-    } catch {
-      return undefined;
-    }
+    return maybeReadText(this.file(controller, file))?.trim();
   }
 
   write(controller: string, file: string, value: string): void {

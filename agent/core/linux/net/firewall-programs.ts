@@ -1,5 +1,6 @@
-import { closeSync, readFileSync } from 'node:fs';
+import { closeSync } from 'node:fs';
 import type { Clock } from '#proto/base/clock.ts';
+import { maybeReadText } from '../files/maybe-read.ts';
 import { rawSocket } from '../sys.ts';
 import { type ProgramResult, runProgram } from './net-program.ts';
 import { AF_NETLINK, HEADER_BYTES, netlinkMessage, SOCK_RAW_CLOEXEC } from './netlink.ts';
@@ -24,11 +25,7 @@ export function linuxFirewallPrograms(modules: { readonly clock: Pick<Clock, 'ti
 
 /** Reads the kernel's list of tables, because listing a legacy table with its own program would create it. */
 function hasLegacyFilter(family: 'ip' | 'ip6'): boolean {
-  try {
-    return readFileSync(`/proc/self/net/${family}_tables_names`, 'utf8').split('\n').includes('filter');
-  } catch {
-    return false;
-  }
+  return maybeReadText(`/proc/self/net/${family}_tables_names`)?.split('\n').includes('filter') ?? false;
 }
 
 const NETLINK_NETFILTER = 12;

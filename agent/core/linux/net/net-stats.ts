@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionCounts } from '#proto/types/load.ts';
+import { maybeReadText } from '../files/maybe-read.ts';
 
 /** Counters of one network interface. */
 export interface InterfaceStats {
@@ -15,12 +16,8 @@ export interface InterfaceStats {
 
 /** Interfaces of the network namespace of a process, without the loopback. Empty when it is gone. */
 export function readInterfaceStats(pid: number): Record<string, InterfaceStats> {
-  let text: string;
-  try {
-    text = readFileSync(`/proc/${pid}/net/dev`, 'latin1');
-  } catch {
-    return {};
-  }
+  const text = maybeReadText(`/proc/${pid}/net/dev`, 'latin1');
+  if (text === undefined) return {};
   const rows = text
     .trim()
     .split('\n')

@@ -1,6 +1,7 @@
 /** Reads the sockets of a process's network namespace from /proc/PID/net. */
-import { closeSync, readFileSync } from 'node:fs';
+import { closeSync } from 'node:fs';
 import { ipBytes } from '#proto/base/ip.ts';
+import { maybeReadText } from '../files/maybe-read.ts';
 import { rawSocket, SyscallError } from '../sys.ts';
 
 /** ESTABLISHED, SYN_RECV, and CLOSE_WAIT: a client that has closed its half may still wait for the answer. */
@@ -31,7 +32,7 @@ export function inboundConnections(
   ports: Readonly<Record<'tcp' | 'sctp', ReadonlySet<number>>>,
 ): InboundConnections {
   const tcp = ['tcp', 'tcp6'].flatMap((file) => socketRows(pid, file));
-  const associations = parseAssociations(readIfThere(`/proc/${pid}/net/sctp/assocs`));
+  const associations = parseAssociations(maybeReadText(`/proc/${pid}/net/sctp/assocs`) ?? '');
   const open = [
     ...tcp.filter(({ state, port }) => OPEN_STATES.includes(state) && ports.tcp.has(port)),
     ...associations.filter(({ state, port }) => state === ASSOCIATION_ESTABLISHED && ports.sctp.has(port)),
@@ -57,7 +58,7 @@ export function parseAssociations(text: string): Omit<SocketRow, 'address'>[] {
 
 /** Returns the SCTP ports of sockets that accept associations, from /proc/PID/net/sctp/eps. */
 export function listeningSctpPorts(pid: number): ReadonlySet<number> {
-  const rows = readIfThere(`/proc/${pid}/net/sctp/eps`).split('\n').slice(1);
+  const rows = (maybeReadText(`/proc/${pid}/net/sctp/eps`) ?? '').split('\n').slice(1);
   // Endpoint, socket, type, state of the socket, bucket, port, …
   const columns = rows.map((line) => line.trim().split(/\s+/).map(Number));
   return new Set(columns.flatMap(([, , , state, , port]) => (state === LISTENING && port ? [port] : [])));
@@ -110,7 +111,7 @@ export function canBind(protocol: 'tcp' | 'udp', address: string, port: number):
 }
 
 /** struct sockaddr_in */
-function socketAddress(address: string, port: number): Buffer {
+export function socketAddress(address: string, port: number): Buffer {
   const bytes = Buffer.alloc(16);
   bytes.writeUInt16LE(AF_INET, 0);
   bytes.writeUInt16BE(port, 2);
@@ -132,7 +133,7 @@ const SOCKET_ROW =
   /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) [0-9A-F]+:[0-9A-F]{4} ([0-9A-F]{2}) [0-9A-F]+:([0-9A-F]+)/gm;
 
 function socketRows(pid: Pid, file: string): SocketRow[] {
-  return parseSockets(readIfThere(`/proc/${pid}/net/${file}`));
+  return parseSockets(maybeReadText(`/proc/${pid}/net/${file}`) ?? '');
 }
 
 /** Parses the rows of /proc/net/tcp, udp, tcp6 and udp6. */
@@ -163,14 +164,5 @@ const GLOBAL_ADDRESS6 = /^[0-9a-f]{32} [0-9a-f]+ [0-9a-f]+ 00 /m;
 
 /** Whether the daemon's own namespace has an IPv6 address that other machines can reach. */
 export function hasGlobalIpv6(): boolean {
-  return GLOBAL_ADDRESS6.test(readIfThere('/proc/self/net/if_inet6'));
-}
-
-/** Returns an empty text if the process has ended or the kernel has no IPv6. */
-function readIfThere(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
+  return GLOBAL_ADDRESS6.test(maybeReadText('/proc/self/net/if_inet6') ?? '');
 }

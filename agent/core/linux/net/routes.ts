@@ -1,15 +1,11 @@
-import { readFileSync } from 'node:fs';
+import { maybeReadText } from '../files/maybe-read.ts';
 
 /**
  * Returns the IPv4 subnets (CIDR) of this machine's routes, except the default route. Routes of disconnected devices
  * are included.
  */
 export function routedSubnets(): string[] {
-  try {
-    return parseRoutes(readFileSync('/proc/self/net/route', 'latin1'));
-  } catch {
-    return [];
-  }
+  return parseRoutes(maybeReadText('/proc/self/net/route') ?? '');
 }
 
 /** Parses /proc/net/route. Its columns have addresses in hexadecimal, in the machine's byte order. */

@@ -1,7 +1,7 @@
 import { closeSync } from 'node:fs';
-import { ipBytes } from '#proto/base/ip.ts';
 import { rawSocket, SOCKET_CONSTANTS } from '../sys.ts';
 import { AF_INET } from './netlink.ts';
+import { socketAddress } from './procnet.ts';
 
 const SOCK_STREAM = 1;
 const SOCK_DGRAM = 2;
@@ -44,15 +44,6 @@ function openSocket(type: number, option: number, address: Buffer): number {
     closeSync(socket);
     throw error;
   }
-}
-
-/** `struct sockaddr_in`. */
-function socketAddress(address: string, port: number): Buffer {
-  const bytes = Buffer.alloc(16);
-  bytes.writeUInt16LE(AF_INET);
-  bytes.writeUInt16BE(port, 2);
-  ipBytes(address).copy(bytes, 4);
-  return bytes;
 }
 
 /** Instructions of classic BPF (linux/filter.h). */

@@ -1,9 +1,10 @@
-import { chownSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Cgroup } from '../cgroups/cgroup.ts';
+import { entryNames, maybeReadText } from '../files/maybe-read.ts';
 import { mkfifo } from '../sys.ts';
 import { openFifoReader, openFifoWriter, unblockFifo } from './fifo.ts';
 import { type ProcessRef, processRef, processStat, signalProcess } from './process.ts';
@@ -129,11 +130,7 @@ function killStarting(folder: string, group: Modules['group']): void {
 }
 
 function commandOf(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
-  } catch {
-    return '';
-  }
+  return maybeReadText(`/proc/${pid}/cmdline`) ?? '';
 }
 
 interface Pipes {
@@ -191,11 +188,7 @@ export function forgetExecs(parent: string): void {
 }
 
 function foldersIn(parent: string): string[] {
-  try {
-    return readdirSync(parent).map((name) => join(parent, name));
-  } catch {
-    return [];
-  }
+  return entryNames(parent).map((name) => join(parent, name));
 }
 
 function pidFrom(stream: Socket): Promise<number | undefined> {

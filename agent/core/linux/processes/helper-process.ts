@@ -3,6 +3,7 @@ import { writeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { createInterface } from 'node:readline';
 import koffi from 'koffi';
+import { maybeParseJson } from '#proto/base/json.ts';
 import { preloads } from './detached.ts';
 
 const ERROR_CHARS_MAX = 1000;
@@ -41,7 +42,7 @@ export class HelperProcess {
     const lines = createInterface({ input });
     lines.on('error', () => this.kill());
     lines.on('line', (line) => {
-      const message = parsed(line);
+      const message = maybeParseJson(line);
       if (message !== undefined) this.onMessage(message);
     });
   }
@@ -57,15 +58,6 @@ export class HelperProcess {
 
   kill(): void {
     this.#child.kill('SIGKILL');
-  }
-}
-
-/** Returns undefined for the incomplete last line of a killed process. */
-function parsed(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return undefined;
   }
 }
 

@@ -1,4 +1,5 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
+import { maybeReadText } from '../files/maybe-read.ts';
 
 /** Identifies a process by pid and start time (clock ticks since boot), because the kernel reuses pids. */
 export interface ProcessRef {
@@ -71,10 +72,6 @@ export function rootOf(pid: number): string {
  * spaces.
  */
 function statFields(pid: number): string[] | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  } catch {
-    return undefined;
-  }
+  const stat = maybeReadText(`/proc/${pid}/stat`, 'latin1');
+  return stat?.slice(stat.lastIndexOf(')') + 2).split(' ');
 }

@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs';
+import { maybeParseJson } from '#proto/base/json.ts';
+import { maybeReadText } from '../files/maybe-read.ts';
 
 /** Exit codes of shells and Docker for a command that cannot be started. */
 const NOT_EXECUTABLE = 126;
@@ -51,10 +52,6 @@ function notFound(command: string): string {
 
 /** Returns the last message of crun's JSON log; undefined without one. */
 export function lastMessage(logFile: string): string | undefined {
-  try {
-    const line = readFileSync(logFile, 'utf8').trim().split('\n').at(-1) ?? '';
-    return (JSON.parse(line) as { msg?: string }).msg;
-  } catch {
-    return undefined;
-  }
+  const line = maybeReadText(logFile)?.trim().split('\n').at(-1) ?? '';
+  return (maybeParseJson(line) as { msg?: string } | null | undefined)?.msg;
 }

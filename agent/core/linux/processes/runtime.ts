@@ -3,7 +3,6 @@ import {
   existsSync,
   type FSWatcher,
   mkdirSync,
-  readFileSync,
   rmSync,
   unlinkSync,
   watch,
@@ -12,6 +11,7 @@ import {
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { fixHybridCgroups, isHybridRefusal } from '../cgroups/cgroup-layout.ts';
+import { maybeReadText } from '../files/maybe-read.ts';
 import { removeMountFolder, unmountIfMounted } from '../files/mounts.ts';
 import { bindReadOnly } from '../files/overlay.ts';
 import { SyscallError } from '../sys.ts';
@@ -280,12 +280,8 @@ function removeBundle(bundle: string): void {
 }
 
 function processIn(file: string): ProcessRef | undefined {
-  try {
-    const pid = Number(readFileSync(file, 'latin1').trim());
-    return pid > 0 ? processRef(pid) : undefined;
-  } catch {
-    return undefined;
-  }
+  const pid = Number(maybeReadText(file));
+  return pid > 0 ? processRef(pid) : undefined;
 }
 
 /** Returns undefined if the machine has no free inotify watches. Kills are then found when the container ends. */

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
+import { maybeReadText } from '../files/maybe-read.ts';
 
 const ENABLED = '/sys/module/apparmor/parameters/enabled';
 const LOADED = '/sys/kernel/security/apparmor/profiles';
@@ -11,7 +11,7 @@ const DOCKER_DEFAULT = 'docker-default';
 
 /** Returns true if AppArmor is enabled in the kernel. */
 export function hasAppArmor(): boolean {
-  return textOf(ENABLED)?.startsWith('Y') ?? false;
+  return maybeReadText(ENABLED)?.startsWith('Y') ?? false;
 }
 
 /**
@@ -19,7 +19,7 @@ export function hasAppArmor(): boolean {
  * FAILED_PRECONDITION if any other profile is not loaded. `list` has a line `NAME (MODE)` for each loaded profile;
  * without it, crun checks the profile.
  */
-export function applicableProfile(profile: string, list = textOf(LOADED)): string | undefined {
+export function applicableProfile(profile: string, list = maybeReadText(LOADED)): string | undefined {
   const isLoaded = list?.split('\n').some((line) => line.replace(/ \(\w+\)$/, '') === profile) ?? true;
   if (isLoaded) return profile;
   if (profile === DOCKER_DEFAULT) return undefined;
@@ -27,12 +27,4 @@ export function applicableProfile(profile: string, list = textOf(LOADED)): strin
     'FAILED_PRECONDITION',
     `AppArmor profile ${profile} is not loaded on this machine: load it with apparmor_parser -r FILE`,
   );
-}
-
-function textOf(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return undefined;
-  }
 }
