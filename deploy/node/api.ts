@@ -24,11 +24,11 @@ import type { Random } from '#proto/base/random.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type BuilderSetting, buildCacheRules } from './config/build-cache-rules.ts';
 import type { Machine } from './machine.ts';
-import type { SwarmPart } from './swarm/swarm-part.ts';
+import type { LazySwarm } from './swarm/swarm-part.ts';
 
 export interface NodeApiModules {
   readonly machine: Machine;
-  readonly swarm: Pick<SwarmPart, 'info' | 'networks'>;
+  readonly swarm: Pick<LazySwarm, 'info' | 'networks'>;
   readonly builder: BuilderModules;
   readonly log: Log;
   readonly buildkit: Parameters<typeof buildkitRoutes>[1];

@@ -25,7 +25,7 @@ import { STOP_CONTAINERS_SIGNAL, stopForShutdown } from './shutdown.ts';
 import { hostPortOf } from './swarm/addresses.ts';
 import { AttachableSwitch } from './swarm/attachable-switch.ts';
 import { PeersSwitch } from './swarm/peers-switch.ts';
-import { SwarmPart, type SwarmPartModules } from './swarm/swarm-part.ts';
+import { LazySwarm, type SwarmPartModules } from './swarm/swarm-part.ts';
 import { watchUncaught } from './uncaught.ts';
 
 /** Runs a node until it is told to stop. `readAgain` reads the configuration again on SIGHUP. */
@@ -92,7 +92,7 @@ async function startNode(
   const metrics = metricsWhenAsked();
   const shared = { clock: systemClock, random: systemRandom, log, permits: administratorOnly };
   const peers = new PeersSwitch();
-  let swarm: SwarmPart | undefined;
+  let swarm: LazySwarm | undefined;
   const attachable = new AttachableSwitch(() => (swarm?.info().header ?? 'inactive') !== 'inactive');
   const machine = stack.use(
     await openMachine(opts, { ...shared, peers, attachable, dataPathAddr: () => swarm?.node?.dataPathAddr }),
@@ -100,7 +100,7 @@ async function startNode(
   // Before the engine is disposed of, which waits for containers that are starting.
   stack.defer(() => attachable.resumed());
   const modules = { ...shared, machine, metrics, onFailure, peers, attachable };
-  swarm = stack.use(new SwarmPart(opts, modules));
+  swarm = stack.use(new LazySwarm(opts, modules));
   await swarm.resume();
   attachable.resumed();
   const builder = builderModules(machine, opts.builder, shared);
@@ -150,7 +150,7 @@ function metricsWhenAsked(): () => Promise<MetricsRegistry> {
 
 async function maybeServeDashboard(
   opts: DaemonOpts,
-  { metrics, swarm, machine, permits, log }: SwarmPartModules & { readonly swarm: SwarmPart },
+  { metrics, swarm, machine, permits, log }: SwarmPartModules & { readonly swarm: LazySwarm },
   stack: AsyncDisposableStack,
 ): Promise<void> {
   if (opts.metricsAddr === undefined) return;

@@ -67,8 +67,8 @@ export class BuildResultsById {
 }
 
 /**
- * Returns the reference to a result that clients get. They give its definition to another build as an input, so it is a
- * well-formed definition of one source that only this daemon knows.
+ * Returns the reference by which clients name a result. Clients pass its definition to other builds as an input, so the
+ * definition must be valid: it has a single source, which only this daemon can resolve.
  */
 export function resultReferenceOf({ id }: BuildResult): BuildInput<'Ref'> {
   const source = buildkitCodec.encode('Op', { source: { identifier: PREFIX + id }, constraints: {} });

@@ -201,6 +201,6 @@ export function opcodeOf(query: Buffer): number {
 }
 
 /** Returns the response code of an answer. */
-export function codeIn(answer: Buffer): number {
+export function responseCodeOf(answer: Buffer): number {
   return (answer[3] ?? SERVER_FAILURE) & 0x0f;
 }

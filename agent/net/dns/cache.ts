@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeIn, NAME_ERROR, NO_ERROR } from './answers.ts';
+import { NAME_ERROR, NO_ERROR, responseCodeOf } from './answers.ts';
 import { HEADER_BYTES, type MessagePlaces, placesIn, questionEnd } from './message.ts';
 
 export interface AnswerCacheOpts {
@@ -125,7 +125,7 @@ function answersSame(query: Buffer, answer: Buffer, { questionEnd: end }: Messag
 /** Returns for how many seconds an answer may be kept; 0 if it must not be kept. */
 function lifetimeOf(answer: Buffer, { records }: MessagePlaces): number {
   const isTruncated = ((answer[2] as number) & 0x02) !== 0;
-  if (isTruncated || ![NO_ERROR, NAME_ERROR].includes(codeIn(answer))) return 0;
+  if (isTruncated || ![NO_ERROR, NAME_ERROR].includes(responseCodeOf(answer))) return 0;
   const soa = records.find(({ section, type }) => section === 'authority' && type === SOA);
   // Without an SOA record, it is unknown how long the name or type will not exist.
   if (soa === undefined && !records.some(({ section }) => section === 'answer')) return 0;

@@ -2,7 +2,7 @@ import dgram from 'node:dgram';
 import net, { isIP, isIPv6 } from 'node:net';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
-import { codeIn, errorResponseTo, REFUSED, SERVER_FAILURE } from './answers.ts';
+import { errorResponseTo, REFUSED, responseCodeOf, SERVER_FAILURE } from './answers.ts';
 
 /** Time in which a nameserver must answer before the next one is asked. */
 const ANSWER_MS_MAX = 2_000;
@@ -57,7 +57,7 @@ export class Forwarder {
       this.#noteSilence(upstream, answer === undefined);
       if (answer === undefined) continue;
       query.copy(answer, 0, 0, 2);
-      if (codeIn(answer) !== SERVER_FAILURE && codeIn(answer) !== REFUSED) return answer;
+      if (responseCodeOf(answer) !== SERVER_FAILURE && responseCodeOf(answer) !== REFUSED) return answer;
       poor ??= answer;
     }
     return poor;

@@ -95,7 +95,7 @@ export function controlAddrOf({
   return textOf({ host: advertiseHost, port: listen.port });
 }
 
-/** Starts all parts of a manager; disposing of the result stops them in reverse order. */
+/** Starts all modules of a manager; disposing of the result stops them in reverse order. */
 export async function startManager(
   opts: ManagerOpts,
   modules: ManagerModules,

@@ -28,7 +28,7 @@ const NOT_IN_ONE = { info: undefined, header: 'inactive' } as const;
  * The swarm part of this node. It is most of the daemon's code, so it is loaded only if the node is in a swarm, or
  * when a request needs it.
  */
-export class SwarmPart implements AsyncDisposable {
+export class LazySwarm implements AsyncDisposable {
   readonly #opts: DaemonOpts;
   readonly #modules: SwarmPartModules;
   #loaded: Loaded | undefined;
