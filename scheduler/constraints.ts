@@ -18,7 +18,7 @@ import {
 export type Constraint = readonly Comparison[];
 
 const OR = '||';
-/** Swarm's operators. They are looked for first, so that its expressions keep their meaning. */
+/** Swarm's operators. They are tried before Shoal's, so that every expression of Swarm keeps its meaning. */
 const EQUALITY = ['==', '!='] as const;
 const OTHERS = [
   /^(\S+)\s+(in|notin)\s*\(([^()]*)\)$/,
@@ -40,9 +40,9 @@ export function parseConstraints(expressions: readonly string[]): Constraint[] {
 }
 
 function parseConstraint(expression: string): Constraint {
-  const parts = expression.split(OR).map(split);
+  const alternatives = expression.split(OR).map(split);
   // In Swarm, a value may contain `||`.
-  const comparisons = parts.includes(undefined) ? [split(expression)] : parts;
+  const comparisons = alternatives.includes(undefined) ? [split(expression)] : alternatives;
   return comparisons.map((comparison) => {
     if (comparison === undefined) throw invalid(`constraint expected one operator from ${EXPECTED}`);
     check(comparison);
@@ -50,7 +50,7 @@ function parseConstraint(expression: string): Constraint {
   });
 }
 
-/** Returns the parts of a comparison, undefined if it has no operator. */
+/** Splits a comparison into key, operator and value; undefined if it has no operator. */
 function split(text: string): Comparison | undefined {
   const operator = EQUALITY.find((candidate) => text.includes(candidate));
   if (operator !== undefined) {
@@ -79,12 +79,12 @@ export function checkConstraintKeys(constraints: readonly Constraint[]): void {
   const unknown = constraints.flat().find(({ key }) => !isKnownKey(key));
   if (unknown === undefined) return;
   throw invalid(
-    `placement constraint '${textOf([unknown])}': unknown key '${unknown.key}': expected one of ${KEYS.join(', ')}`,
+    `placement constraint '${constraintText([unknown])}': unknown key '${unknown.key}': expected one of ${KEYS.join(', ')}`,
   );
 }
 
 /** The constraint as users write it: `node.labels.zone == east`. */
-export function textOf(constraint: Constraint): string {
+export function constraintText(constraint: Constraint): string {
   const texts = constraint.map(({ key, operator, values }) => {
     const value = values.join(', ');
     return `${key} ${operator} ${operator.endsWith('in') ? `(${value})` : value}`.trim();
@@ -102,7 +102,7 @@ export function meetsConstraint(node: Node, constraint: Constraint): boolean {
   return constraint.some((comparison) => isTrueFor(node, comparison));
 }
 
-/** Whether a node has one of the platforms. An empty list, or an empty part of a platform, matches every node. */
+/** Whether a node has one of the platforms. An empty list, or an empty field of a platform, matches every node. */
 export function meetsPlatforms(node: Node, platforms: readonly Platform[]): boolean {
   if (platforms.length === 0) return true;
   const actual = node.description?.platform;

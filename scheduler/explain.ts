@@ -3,7 +3,7 @@ import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isKnownKey } from './comparisons.ts';
 import { barringConditions } from './conditions.ts';
-import { meetsConstraint, textOf } from './constraints.ts';
+import { constraintText, meetsConstraint } from './constraints.ts';
 import { amountsOf, type Demand, textOfAmount } from './demand.ts';
 import type { Neighbour } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
@@ -72,7 +72,7 @@ export const explanations = {
       loads,
       demand.constraints.map((constraint) =>
         cause(
-          `${textOf(constraint)}${constraint.every(({ key }) => isKnownKey(key)) ? '' : ' (unknown key)'}`,
+          `${constraintText(constraint)}${constraint.every(({ key }) => isKnownKey(key)) ? '' : ' (unknown key)'}`,
           ({ node }) => !meetsConstraint(node, constraint),
         ),
       ),

@@ -4,7 +4,7 @@ import { meetsConstraints, meetsPlatforms } from './constraints.ts';
 import type { Demand } from './demand.ts';
 import { type Explanation, explanations, type Reason, type RejectedNodes } from './explain.ts';
 import type { NodeLoad } from './node-load.ts';
-import { closestOf } from './resource-remedy.ts';
+import { closestToFitting } from './resource-remedy.ts';
 
 /** One requirement that a node must meet to run a task. */
 interface Filter {
@@ -124,7 +124,7 @@ export function refusalsOf(
     if (unfit.length === 0) return [];
     const onlyHere = unfit.filter((load) => rejecting.get(load)?.length === 1);
     const isOnlyReason = onlyHere.length > 0;
-    const closest = closestOf(isOnlyReason ? onlyHere : unfit, demand);
+    const closest = closestToFitting(isOnlyReason ? onlyHere : unfit, demand);
     return [{ loads: unfit, isOnlyReason, ...filter.explain({ loads: unfit, demand, holdersOf, closest }) }];
   });
   return refusals.sort(

@@ -2,10 +2,10 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { labelOf } from './comparisons.ts';
 import type { Examination } from './examine.ts';
 
-/** A node with its tasks of the service that is spread again. */
+/** The number of tasks that one node has of the service that is being rebalanced. */
 export interface Share {
   readonly nodeId: NodeId;
-  /** The labels of the placement preferences, such as `node.labels.zone`, with the node's values. */
+  /** The node's value of each label that a placement preference names, such as `east` for `node.labels.zone`. */
   readonly places: readonly string[];
   readonly tasks: number;
   /** Whether the node can run one more task of the service. */

@@ -19,7 +19,7 @@ export function resourceRemedy(loads: readonly NodeLoad[], amounts: Amounts, clo
 }
 
 /** Returns the node with the largest share of the requested resources free, judged by its scarcest one. */
-export function closestOf(loads: readonly NodeLoad[], { amounts }: Demand): NodeLoad {
+export function closestToFitting(loads: readonly NodeLoad[], { amounts }: Demand): NodeLoad {
   const freeShare = (load: NodeLoad): number =>
     Math.min(1, ...[...amounts].map(([name, amount]) => load.freeOf(name) / amount));
   return loads.reduce((best, load) => (freeShare(load) > freeShare(best) ? load : best));

@@ -75,7 +75,7 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'manager/dispatcher/assignments.ts': {
-    sees: ['manager/dispatcher/rows.ts', 'manager/store', 'proto/types', 'proto/base'],
+    sees: ['manager/dispatcher', 'manager/store', 'proto/types', 'proto/base'],
     packages: [],
     pure: true,
   },
@@ -89,13 +89,13 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: [],
     pure: true,
   },
-  'manager/dispatcher/dirty-rows.ts': {
-    sees: ['manager/dispatcher', 'proto/types'],
+  'manager/dispatcher/data-plane.ts': {
+    sees: ['manager/dispatcher', 'manager/store', 'proto/types'],
     packages: [],
     pure: true,
   },
   'manager/dispatcher/resume.ts': {
-    sees: ['manager/dispatcher', 'manager/store', 'proto/types'],
+    sees: ['manager/dispatcher', 'manager/store', 'proto/gen', 'proto/types'],
     packages: [],
     pure: true,
   },

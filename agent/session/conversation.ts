@@ -45,18 +45,16 @@ export interface ClusterUpdate {
   readonly certificate: WantedCertificate;
   /** PEM. */
   readonly roots: string;
-  /** The node opens a standby connection within this time; 0 if it needs none. */
-  readonly standbySpreadMs: number;
-  /** If the session ends, the node begins the next one within this time. */
-  readonly returnSpreadMs: number;
   readonly refusesWorkerImages: boolean;
 }
 
-export interface ConversationModules {
+export type Welcome = Pick<ManagerMessageWelcome, 'epoch' | 'resumed'>;
+
+interface ConversationModules {
   readonly clock: Clock;
   readonly random: Pick<Random, 'next'>;
   /** Called when the manager has accepted the node; assignment versions of this session belong to `epoch`. */
-  readonly welcomed: (welcome: Pick<ManagerMessageWelcome, 'epoch' | 'resumed'>) => void;
+  readonly welcomed: (welcome: Welcome) => void;
   readonly onCluster: (update: ClusterUpdate) => void;
   /** Called with the reason why the manager cannot serve this node; empty once it can again. Further messages wait for it. */
   readonly onCannotServe: (reason: string) => Promise<void>;
@@ -69,6 +67,7 @@ export interface ConversationModules {
 
 /** Random share by which a heartbeat is earlier or later, so that nodes don't send at the same moment. */
 const BEAT_JITTER = 0.1;
+const WELCOME_MS_MAX = 10_000;
 
 /** One session with one manager, from hello until either side ends it. */
 export class ManagerStream {
@@ -77,7 +76,7 @@ export class ManagerStream {
   readonly #ended = new AbortController();
   #cancelTimer: () => void = () => undefined;
   #beatDue = false;
-  /** Parts of an incomplete version. */
+  /** The assignments so far, while more messages of the same version follow. */
   #building: NodeAssignments | undefined;
   #complete = false;
   /** The newest version whose acknowledgement the manager may wait for: changes of tasks alone need none. */
@@ -90,10 +89,10 @@ export class ManagerStream {
   }
 
   /** Returns when the manager ends the session after a goodbye; throws otherwise, also without a welcome in time. */
-  async run(client: Client<'Dispatcher'>, welcomeMsMax: number, signal: AbortSignal): Promise<void> {
+  async run(client: Client<'Dispatcher'>, signal: AbortSignal): Promise<void> {
     const abort = (): void => this.#ended.abort(signal.reason);
     signal.addEventListener('abort', abort, { once: true });
-    this.#after(welcomeMsMax, () => this.#ended.abort(notWelcomed(welcomeMsMax)));
+    this.#after(WELCOME_MS_MAX, () => this.#ended.abort(notWelcomed()));
     try {
       signal.throwIfAborted();
       const ended = this.#ended.signal;
@@ -182,8 +181,6 @@ export class ManagerStream {
         managers: managers.map(({ nodeId, addr }) => ({ nodeId: nodeId as NodeId, addr })),
         certificate: { role: nodeRole.fromWire(role), spreadMs, ...(issuer && { issuer }) },
         roots: rootCertificates,
-        standbySpreadMs: message.cluster.standbySpreadMs,
-        returnSpreadMs: message.cluster.returnSpreadMs,
         refusesWorkerImages: message.cluster.refusesWorkerImages,
       });
     }
@@ -207,7 +204,7 @@ export class ManagerStream {
     this.#out.changed.up();
   }
 
-  /** Applies one part of a version, and passes the result on once it is complete. */
+  /** Applies one message, and passes the result on after the last message of its version. */
   #assign(diff: AssignmentDiff, more: boolean): void {
     const known = this.#building ?? this.#modules.assigned();
     const next = applyDiff(known, diff);
@@ -232,6 +229,6 @@ export class ManagerStream {
   }
 }
 
-function notWelcomed(ms: number): ShoalError {
-  return new ShoalError('DEADLINE_EXCEEDED', `the manager did not answer within ${ms} ms`);
+function notWelcomed(): ShoalError {
+  return new ShoalError('DEADLINE_EXCEEDED', `the manager did not answer within ${WELCOME_MS_MAX} ms`);
 }

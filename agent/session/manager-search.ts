@@ -8,15 +8,6 @@ const ANSWER_MS_MAX = 3_000;
 /** Average pause between two rounds. Short, because a new leader waits only a few heartbeat periods for this node. */
 const PAUSE_MS = 2_000;
 
-export interface ManagerSearchOpts {
-  /** The manager that cannot serve this node. */
-  readonly current: string;
-  /** In a large cluster: the time over which all nodes spread new connections; else 0. */
-  readonly spreadMs: number;
-  /** The manager to which a connection is open already. */
-  readonly standby: string | undefined;
-}
-
 export interface ManagerSearchModules {
   readonly dialer: RpcDialer;
   readonly managers: Pick<Managers, 'all'>;
@@ -31,18 +22,17 @@ export interface ManagerSearchModules {
  * changes for the node while no manager has a leader.
  */
 export class ManagerSearch implements Disposable {
-  readonly #opts: ManagerSearchOpts;
+  readonly #current: string;
   readonly #modules: ManagerSearchModules;
   readonly #over = new AbortController();
   /** Resolves when the managers were asked once. */
   readonly firstRound: Promise<void>;
 
-  constructor(opts: ManagerSearchOpts, modules: ManagerSearchModules) {
-    this.#opts = opts;
+  /** `current` is the manager that cannot serve this node. */
+  constructor(current: string, modules: ManagerSearchModules) {
+    this.#current = current;
     this.#modules = modules;
-    const { spreadMs, standby } = opts;
-    const connected = standby === undefined ? [] : [standby];
-    this.firstRound = this.#ask(spreadMs > 0 ? connected : this.#others());
+    this.firstRound = this.#askOthers();
     // Rejects only when the search is over.
     this.firstRound.then(() => this.#repeat()).catch(() => undefined);
   }
@@ -54,18 +44,14 @@ export class ManagerSearch implements Disposable {
   async #repeat(): Promise<never> {
     const { clock, random } = this.#modules;
     for (;;) {
-      const pauseMs = (0.5 + random.next()) * PAUSE_MS + random.next() * this.#opts.spreadMs;
-      await clock.sleep(pauseMs, this.#over.signal);
-      await this.#ask(this.#others());
+      await clock.sleep((0.5 + random.next()) * PAUSE_MS, this.#over.signal);
+      await this.#askOthers();
     }
   }
 
-  #others(): string[] {
-    return this.#modules.managers.all().flatMap(({ addr }) => (addr === this.#opts.current ? [] : [addr]));
-  }
-
-  async #ask(addrs: readonly string[]): Promise<void> {
-    await Promise.allSettled(addrs.map((addr) => this.#askOne(addr)));
+  async #askOthers(): Promise<void> {
+    const others = this.#modules.managers.all().filter(({ addr }) => addr !== this.#current);
+    await Promise.allSettled(others.map(({ addr }) => this.#askOne(addr)));
   }
 
   async #askOne(addr: string): Promise<void> {

@@ -21,8 +21,8 @@ export function openClockWatch(
     const others = managers
       .all()
       .filter((each) => each.nodeId !== nodeId && each.addr !== modules.localAddr());
-    const { manager, standby } = session.status();
-    const isConnected = (addr: string): number => Number(addr === manager || addr === standby);
+    const { manager } = session.status();
+    const isConnected = (addr: string): number => Number(addr === manager);
     return others.map(({ addr }) => addr).sort((a, b) => isConnected(b) - isConnected(a));
   };
   const askTime: ClockWatchModules['askTime'] = (addr, signal) => {

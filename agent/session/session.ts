@@ -12,17 +12,11 @@ import type { TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import { appliedVersionAfter } from './applied-version.ts';
 import { NOTHING_ASSIGNED } from './assigned.ts';
-import {
-  type ClusterUpdate,
-  type ConversationModules,
-  ManagerStream,
-  type OutgoingMessages,
-} from './conversation.ts';
+import { type ClusterUpdate, ManagerStream, type OutgoingMessages, type Welcome } from './conversation.ts';
 import { ManagerSearch } from './manager-search.ts';
 import type { Managers } from './managers.ts';
 import { isCertificateFailure } from './reenroll.ts';
 import { Reports } from './reports.ts';
-import { Standby } from './standby.ts';
 
 export interface SessionModules {
   readonly dialer: RpcDialer;
@@ -45,8 +39,6 @@ export interface SessionModules {
 export interface SessionStatus {
   /** The manager of the current session. */
   readonly manager?: string;
-  /** The manager to which a standby connection is open. */
-  readonly standby?: string;
   /** Error of the last attempt, if there is no session. */
   readonly error?: string;
   /** Why all managers refuse this node: it was removed from the cluster. */
@@ -54,14 +46,11 @@ export interface SessionStatus {
 }
 
 const RETRY = { firstMs: 100, maxMs: 8_000 };
-/** Random delay before reconnecting, so that the nodes of a lost manager don't return at the same moment. Large clusters ask for more. */
+/** Random delay before reconnecting, so that the nodes of a lost manager don't return at the same moment. */
 const RETURN_MS_MAX = 100;
-const WELCOME_MS_MAX = 10_000;
 /** A session that lasted this long resets the backoff. */
 const LASTING_MS = 5_000;
-/**
- * How long managers may have older assignments than this node before the cluster counts as restored from older state.
- */
+/** If managers have older assignments than this node for so long, the cluster was restored from a backup. */
 const BEHIND_MS_MAX = 30_000;
 const GOODBYE_MS_MAX = 2_000;
 /** A manager with old state refuses a node that has just joined. This many refusals in a row have another reason. */
@@ -73,18 +62,13 @@ export class Session implements AsyncDisposable {
   readonly #out: OutgoingMessages;
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
-  readonly #standby: Standby;
   #assigned = NOTHING_ASSIGNED;
   /** The number of dropped reports when all statuses were last sent. */
   #repeatedDrops = 0;
   /** Epoch of the stored assignments, and epoch of the current manager. */
   #epoch = 0;
-  #spokenEpoch = 0;
+  #managerEpoch = 0;
   #status: SessionStatus = {};
-  #spreads: Pick<ClusterUpdate, 'standbySpreadMs' | 'returnSpreadMs'> = {
-    standbySpreadMs: 0,
-    returnSpreadMs: 0,
-  };
   /** Refused attempts in a row. */
   #refusals = 0;
   #refusal = '';
@@ -100,7 +84,6 @@ export class Session implements AsyncDisposable {
 
   constructor(description: NodeDescription, modules: SessionModules) {
     this.#modules = modules;
-    this.#standby = new Standby(modules);
     const reports = new Reports(LIMITS.statusReportsWaitingMax);
     this.#out = { description, reports, appliedVersion: 0, changed: new WakeSignal() };
     this.#running = this.#run(this.#stopping.signal);
@@ -108,9 +91,8 @@ export class Session implements AsyncDisposable {
   }
 
   status(): SessionStatus {
-    const { addr: standby } = this.#standby;
     const refusal = this.#refusals < REFUSALS_MIN ? {} : { refusal: this.#refusal };
-    return { ...this.#status, ...refusal, ...(standby && { standby }) };
+    return { ...this.#status, ...refusal };
   }
 
   /** Resolves when a manager has accepted this node for the first time, or the session was closed. */
@@ -154,9 +136,7 @@ export class Session implements AsyncDisposable {
     this.#out.changed.up();
   }
 
-  /**
-   * Leaves for good: managers move this node's tasks at once. Waiting reports are sent first, for a short time at most.
-   */
+  /** Leaves for good: managers move this node's tasks at once. Waiting reports are sent first, for GOODBYE_MS_MAX at most. */
   async goodbye(reason: string): Promise<void> {
     this.#out.goodbye = reason;
     this.#out.changed.up();
@@ -179,34 +159,36 @@ export class Session implements AsyncDisposable {
     const isOver = (): boolean => signal.aborted || this.#out.goodbye !== undefined;
     for (let attempt = 0; !isOver(); ) {
       const startedMs = clock.monotonicMs();
-      const welcomed = await this.#converse(signal);
+      const welcomed = await this.#runOneSession(signal);
       attempt = welcomed && clock.monotonicMs() - startedMs >= LASTING_MS ? 0 : attempt + 1;
-      const returnMs = Math.max(RETURN_MS_MAX, this.#spreads.returnSpreadMs);
-      const waitMs = attempt === 0 ? random.next() * returnMs : backoffMs(RETRY, attempt - 1, random);
+      const waitMs = attempt === 0 ? random.next() * RETURN_MS_MAX : backoffMs(RETRY, attempt - 1, random);
       if (!isOver()) await clock.sleep(waitMs, signal).catch(() => undefined);
     }
   }
 
   /** Runs one session with one manager. Returns whether the manager accepted the node. */
-  async #converse(signal: AbortSignal): Promise<boolean> {
+  async #runOneSession(signal: AbortSignal): Promise<boolean> {
     const { managers, dialer, log } = this.#modules;
-    const standby = this.#standby.take();
-    const addr = this.#choose(standby);
+    const addr = this.#choose();
     if (addr === undefined) {
       this.#status = { error: 'no manager is known' };
       return false;
     }
     let welcomed = false;
-    const conversation = this.#conversation(addr, ({ epoch, resumed }) => {
-      welcomed = true;
-      this.#spokenEpoch = epoch;
-      this.#welcomed(addr, resumed);
+    const stream: ManagerStream = new ManagerStream(this.#out, {
+      ...this.#modules,
+      welcomed: (welcome) => {
+        welcomed = true;
+        this.#welcomed(addr, welcome);
+      },
+      onCluster: (update) => this.#learn(update),
+      assigned: () => this.#assigned,
+      epoch: () => this.#epoch,
+      onAssigned: (assigned, complete) => this.#take(assigned, complete),
+      onCannotServe: (reason) => this.#cannotServe(addr, reason, stream),
     });
-    // Thousands of nodes may be ahead of this one, and to begin again elsewhere would delay all. The probes of the open
-    // connection tell if the manager is gone.
-    const welcomeMsMax = WELCOME_MS_MAX + (addr === standby ? this.#spreads.standbySpreadMs : 0);
     try {
-      await conversation.run(dialer.client('Dispatcher', addr, 'manager'), welcomeMsMax, signal);
+      await stream.run(dialer.client('Dispatcher', addr, 'manager'), signal);
       this.#status = {};
     } catch (error) {
       this.#status = { error: messageOf(error) };
@@ -218,7 +200,6 @@ export class Session implements AsyncDisposable {
       }
     }
     this.#endSearch();
-    this.#standby.stop();
     this.#left = addr;
     return welcomed;
   }
@@ -230,27 +211,13 @@ export class Session implements AsyncDisposable {
     this.#refusal = messageOf(error);
   }
 
-  #choose(standby: string | undefined): string | undefined {
+  #choose(): string | undefined {
     const found = this.#found;
     this.#found = undefined;
     if (found !== undefined) return found;
     const local = this.#modules.localAddr();
     if (local !== undefined && local !== this.#left) return local;
-    return standby ?? this.#modules.managers.pick(this.#left);
-  }
-
-  #conversation(addr: string, welcomed: ConversationModules['welcomed']): ManagerStream {
-    const stream: ManagerStream = new ManagerStream(this.#out, {
-      clock: this.#modules.clock,
-      random: this.#modules.random,
-      welcomed,
-      onCluster: (update) => this.#learn(addr, update),
-      assigned: () => this.#assigned,
-      epoch: () => this.#epoch,
-      onAssigned: (assigned, complete) => this.#take(assigned, complete),
-      onCannotServe: (reason) => this.#cannotServe(addr, reason, stream),
-    });
-    return stream;
+    return this.#modules.managers.pick(this.#left);
   }
 
   /** Looks for another manager while there is a reason, and ends the session once one is found. */
@@ -262,8 +229,7 @@ export class Session implements AsyncDisposable {
       this.#found = other;
       stream.end(new ShoalError('UNAVAILABLE', `${reason}: moving to ${other}`));
     };
-    const opts = { current: addr, spreadMs: this.#spreads.standbySpreadMs, standby: this.#standby.addr };
-    this.#search = new ManagerSearch(opts, { ...this.#modules, found });
+    this.#search = new ManagerSearch(addr, { ...this.#modules, found });
     await this.#search.firstRound;
   }
 
@@ -272,8 +238,9 @@ export class Session implements AsyncDisposable {
     this.#search = undefined;
   }
 
-  #welcomed(addr: string, resumed: boolean): void {
+  #welcomed(addr: string, { epoch, resumed }: Welcome): void {
     const { managers, log } = this.#modules;
+    this.#managerEpoch = epoch;
     managers.succeeded(addr);
     log.info('a session with a manager has begun', { addr });
     this.#status = { manager: addr };
@@ -289,39 +256,34 @@ export class Session implements AsyncDisposable {
     changed.up();
   }
 
-  #learn(addr: string, update: ClusterUpdate): void {
+  #learn(update: ClusterUpdate): void {
     const { managers, log, onCluster } = this.#modules;
     managers.learn(update.managers).catch((error: unknown) => {
       log.warn('the list of managers could not be written', { err: error });
     });
-    this.#spreads = update;
-    if (update.standbySpreadMs > 0) this.#standby.start(addr, update.standbySpreadMs);
     onCluster(update);
   }
 
-  /**
-   * Stores and passes on new assignments. Throws if the manager has older ones than this node, so that another manager
-   * is tried.
-   */
+  /** Stores and passes on new assignments. Throws if they are older than this node's, so that another manager is tried. */
   #take(assigned: NodeAssignments, complete: boolean): void {
     const known = this.#assigned;
-    if (complete && this.#isBehind(assigned.version) && !this.#pastIsLost()) {
+    if (complete && this.#isBehind(assigned.version) && !this.#isRestored()) {
       const found = `it is at version ${assigned.version}, this node at ${known.version}`;
       throw new ShoalError('UNAVAILABLE', `the manager is behind: ${found}`);
     }
     this.#behindSinceMs = undefined;
-    this.#epoch = this.#spokenEpoch;
+    this.#epoch = this.#managerEpoch;
     this.#assigned = assigned;
     this.#out.appliedVersion = appliedVersionAfter(known, assigned, this.#out.appliedVersion);
     this.#modules.consumer.onAssigned(assigned);
   }
 
   #isBehind(version: number): boolean {
-    if (this.#spokenEpoch !== this.#epoch) return this.#spokenEpoch < this.#epoch;
+    if (this.#managerEpoch !== this.#epoch) return this.#managerEpoch < this.#epoch;
     return version < this.#assigned.version;
   }
 
-  #pastIsLost(): boolean {
+  #isRestored(): boolean {
     const nowMs = this.#modules.clock.monotonicMs();
     this.#behindSinceMs ??= nowMs;
     return nowMs - this.#behindSinceMs >= BEHIND_MS_MAX;

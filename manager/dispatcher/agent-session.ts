@@ -1,3 +1,4 @@
+import { assert } from '#proto/base/assert.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import { assignments } from '#proto/convert/assignments.ts';
@@ -12,11 +13,9 @@ import {
   changedAssignments,
   completeAssignments,
   DirtyRows,
-  isEmpty,
   type SentState,
 } from './assignments.ts';
-import { splitDiff } from './parts.ts';
-import type { Resumption } from './resume.ts';
+import { isEmpty, splitDiff } from './split-diff.ts';
 import type { ChangedRow } from './touched.ts';
 
 type ClusterInfo = NonNullable<EncodableMessage<ManagerMessage>['cluster']>;
@@ -58,37 +57,31 @@ export class AgentSession {
   readonly #ended = new AbortController();
   #sent: SentState | undefined;
   #clusterInfoDue = true;
-  /** Changes wait for `wake`, also when other messages are sent. */
+  /** Set by `wake`. Until then, changed assignments are held back, also when other messages are sent. */
   #assignmentsDue = true;
   #storedDue: number | undefined;
   #storing = false;
   #closing = false;
-  /** Why the manager cannot serve the agent, and what the agent was last told of it; empty if it can. */
+  /** Why the manager cannot serve the agent; empty if it can. */
   #cannotServe = '';
-  #toldCannotServe = '';
+  #sentCannotServe = '';
   description: NodeDescription;
   /** Time of the agent's last message, on the liveness clock. */
   heardMs: number;
 
-  constructor(
-    opts: AgentSessionOpts,
-    description: NodeDescription,
-    heardMs: number,
-    modules: AgentSessionModules,
-  ) {
+  constructor(opts: AgentSessionOpts, description: NodeDescription, modules: AgentSessionModules) {
     this.opts = opts;
     this.description = description;
-    this.heardMs = heardMs;
+    this.heardMs = opts.beganMs;
     this.#modules = modules;
   }
 
-  /** Continues from the state that another manager sent, instead of sending everything. Call it before `messages`. */
-  resume({ sent, missed }: Resumption): void {
+  /** Continues from the state that the agent has, instead of sending everything. */
+  resume(sent: SentState): void {
+    assert(this.#sent === undefined, 'a session is resumed before it sends assignments');
     this.#sent = sent;
     this.#modules.networksChanged(NO_NETWORKS, sent.networks);
     this.#versions.sent(sent.version, 1);
-    this.#dirty = missed;
-    missed.since = sent.version + 1;
   }
 
   /** The networks that were sent to the node. */
@@ -109,7 +102,7 @@ export class AgentSession {
   /** Tells the agent why it should move to another manager; with undefined, that it may stay. */
   setCannotServe(reason = ''): void {
     this.#cannotServe = reason;
-    if (reason !== this.#toldCannotServe) this.#wake.up();
+    if (reason !== this.#sentCannotServe) this.#wake.up();
   }
 
   clusterInfoChanged(): void {
@@ -166,8 +159,8 @@ export class AgentSession {
 
   *#dueMessages(): Generator<EncodableMessage<ManagerMessage>> {
     // First, so that the agent can move before it takes outdated assignments.
-    if (this.#cannotServe !== this.#toldCannotServe) {
-      this.#toldCannotServe = this.#cannotServe;
+    if (this.#cannotServe !== this.#sentCannotServe) {
+      this.#sentCannotServe = this.#cannotServe;
       yield { serving: { cannotServe: this.#cannotServe } };
     }
     if (this.#clusterInfoDue) {
@@ -179,10 +172,10 @@ export class AgentSession {
       this.#storedDue = undefined;
       yield { reportsStored: { serial } };
     }
-    const parts = this.#assignmentsDue ? this.#nextAssignments() : [];
+    const diffs = this.#assignmentsDue ? this.#nextAssignments() : [];
     this.#assignmentsDue = false;
-    for (const [i, part] of parts.entries()) {
-      yield { assignments: assignments.toWire(part), more: i < parts.length - 1 };
+    for (const [i, diff] of diffs.entries()) {
+      yield { assignments: assignments.toWire(diff), more: i < diffs.length - 1 };
     }
   }
 

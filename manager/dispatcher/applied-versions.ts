@@ -13,7 +13,7 @@ import type { ManagerReport } from './manager-report.ts';
  * The node side is agent/session/applied-version.ts.
  */
 
-/** Messages tracked one by one until acknowledged; beyond that, the newest ones share an entry. */
+/** Limit on the unacknowledged messages that are tracked separately. Further ones are merged into the last entry. */
 const TRACKED_MAX = 64;
 
 interface SentMessage {
@@ -28,7 +28,7 @@ export class UnacknowledgedVersions {
   readonly #sent: SentMessage[] = [];
   #acknowledged = 0;
 
-  /** Records a message of this version whose oldest change has version `since`. */
+  /** Records a sent message. It contains the changes from store version `since` up to `version`. */
   sent(version: number, since: number): void {
     if (version <= this.#acknowledged) return;
     const last = this.#sent.at(-1);
@@ -83,12 +83,12 @@ export class UnreportedVersions {
     this.#changed.add(nodeId);
   }
 
-  /** A task waits until nodes have applied this version. */
+  /** Records that the leader waits until nodes have applied this version. */
   await(version: number): void {
     this.#awaited = Math.max(this.#awaited, version);
   }
 
-  /** The leader has no versions of these nodes: reports all of them again, up to `storeVersion`. */
+  /** Reports the versions of all these nodes again, because the leader is new or has dropped them. */
   reset(nodeIds: Iterable<NodeId>, storeVersion: number): void {
     this.#common = 0;
     this.#reported.clear();
@@ -116,7 +116,7 @@ export class UnreportedVersions {
 
 interface ReportingManager {
   common: number;
-  /** Nodes with a session there; undefined stands for the common version. */
+  /** The applied version of each node that has its session with this manager; undefined for the common version. */
   readonly nodes: Map<NodeId, number | undefined>;
 }
 
@@ -125,7 +125,7 @@ export class AppliedVersions implements ReadonlyMap<NodeId, number> {
   readonly #managers = new Map<NodeId, ReportingManager>();
   readonly #holders = new Map<NodeId, ReportingManager>();
 
-  /** Adds a manager's report. `isHolder` tells whether that manager may report for the node. */
+  /** Adds a manager's report. `isHolder` tells whether that manager has the node's newest session. */
   report(report: Omit<ManagerReport, 'process'>, isHolder: (nodeId: NodeId) => boolean): void {
     const manager = this.#managers.get(report.managerId) ?? { common: 0, nodes: new Map() };
     this.#managers.set(report.managerId, manager);

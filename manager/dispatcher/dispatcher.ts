@@ -8,7 +8,7 @@ import { nodeDescription } from '#proto/convert/node.ts';
 import { taskStatus } from '#proto/convert/task.ts';
 import type {
   AgentMessage,
-  AgentMessageKnown,
+  AgentMessageHello,
   AgentMessageReports,
   ManagerMessage,
   MeasuredLoad,
@@ -16,30 +16,22 @@ import type {
 } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
-import {
-  type NetworkId,
-  type NodeId,
-  newId,
-  type SecretOrConfigId,
-  type ServiceId,
-  type TaskId,
-} from '#proto/types/ids.ts';
+import { type NodeId, newId, type TaskId } from '#proto/types/ids.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AgentSession } from './agent-session.ts';
 import { clusterInfoFor, clusterInfoTouched } from './cluster-info.ts';
 import { DataPlaneRows } from './data-plane.ts';
-import { gatheringMs } from './gathering.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import type { Reporter } from './reporter.ts';
-import { type AgentState, Resumptions } from './resume.ts';
+import { Resumptions } from './resume.ts';
 import type { Sessions } from './sessions.ts';
 import { SharedBarrier } from './shared-barrier.ts';
 import { type ChangedRow, changedRows } from './touched.ts';
 import { WakeQueue } from './wake-queue.ts';
 
 export interface DispatcherModules {
-  readonly store: Pick<Store, 'view' | 'subscribe' | 'watchFrom' | 'readBarrier'>;
+  readonly store: Pick<Store, 'view' | 'subscribe' | 'readBarrier'>;
   readonly clock: Clock;
   readonly livenessClock: LivenessClock;
   readonly random: Random;
@@ -58,11 +50,11 @@ export interface DispatcherModules {
 const SWEEP_MS = 1_000;
 /** How long a new session waits for a read barrier. After that it starts from the local store, which may be stale. */
 const BARRIER_MS_MAX = 2_000;
-/** An agent of 0.3.0 moves only if its session ends. If no manager can serve it, it does so this rarely. */
+/** An agent of 0.3.0 changes managers only when its session ends. A manager that cannot serve it ends the session after this time. */
 const UNSERVED_MS_MAX = 30_000;
 const HELLO_MS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
-/** Bytes of a node's task loads: twice what agents send. */
+/** Limit on the encoded loads of a node's tasks: twice as much as agents send. */
 const LOAD_BYTES_MAX = 256 * 1024;
 
 /** The Dispatcher RPC service of one manager: sends assignments to the agents connected to it, and receives their reports. */
@@ -79,12 +71,10 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
 
   constructor(modules: DispatcherModules) {
     this.#modules = modules;
-    this.#barrier = new SharedBarrier(modules.store, modules.clock, () =>
-      gatheringMs(modules.store.view().nodes.size),
-    );
+    this.#barrier = new SharedBarrier(modules.store, modules.clock);
     this.#wakeQueue = new WakeQueue(modules.clock);
     this.#dataPlane = new DataPlaneRows(modules.store.view());
-    this.#resumptions = new Resumptions(modules.store, modules.livenessClock);
+    this.#resumptions = new Resumptions(modules.store.view().version);
     this.#unsubscribe = modules.store.subscribe((batch) => this.#applied(batch));
     const gauge = modules.metrics.gauge(
       'shoal_dispatcher_sessions',
@@ -108,7 +98,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     }
   }
 
-  /** Tells an agent whether it may move here. The call itself keeps the agent's connection open. */
+  /** Tells an agent that looks for another manager whether it may move here. */
   async standby(): Promise<EncodableMessage<StandbyReply>> {
     return { cannotServe: this.#modules.reporter.contact.reasonToAvoid() ?? '' };
   }
@@ -141,29 +131,32 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       movesItself,
       beganMs: this.#modules.livenessClock.nowMs(),
     };
-    const session: AgentSession = new AgentSession(opts, description, opts.beganMs, {
+    const session: AgentSession = new AgentSession(opts, description, {
       source: () => ({ view: this.#modules.store.view(), dataPlane: this.#dataPlane }),
-      clusterInfo: (id) => clusterInfoFor(this.#modules.store.view(), id, opts.periodMs),
+      clusterInfo: (id) => clusterInfoFor(this.#modules.store.view(), id),
       networksChanged: (was, is) => this.#modules.sessions.move(session, was, is),
       appliedVersionChanged: () => this.#modules.reporter.appliedVersionChanged(nodeId),
     });
     this.#modules.sessions
       .add(session)
       ?.end(new ShoalError('CANCELLED', 'the node has started another session'));
-    const resumption = known && this.#resumptions.of(nodeId, known);
-    if (resumption) session.resume(resumption);
+    const sent = known && this.#resumptions.of(this.#modules.store.view(), nodeId, known);
+    if (sent) session.resume(sent);
     const { reporter } = this.#modules;
     if (movesItself)
       session.setCannotServe(isCurrent ? reporter.contact.reasonToLeave() : reporter.contact.reasonToAvoid());
     reporter.changed(nodeId);
-    const resumed = resumption !== undefined;
-    this.#modules.log.info('agent session started', { node: nodeId, addr: opts.addr, resumed });
+    this.#modules.log.info('agent session started', {
+      node: nodeId,
+      addr: opts.addr,
+      resumed: Boolean(sent),
+    });
     return session;
   }
 
   async #hello(
     messages: AsyncIterator<AgentMessage>,
-  ): Promise<{ description: NodeDescription; known?: AgentState; movesItself: boolean }> {
+  ): Promise<Omit<AgentMessageHello, 'description'> & { description: NodeDescription }> {
     const late = Promise.withResolvers<never>();
     const cancel = this.#modules.clock.timer(HELLO_MS_MAX, () => {
       late.reject(new ShoalError('DEADLINE_EXCEEDED', 'the agent sent no hello in time'));
@@ -173,9 +166,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       const hello = first.done ? undefined : first.value.hello;
       if (!hello?.description)
         throw invalid('the first message of a session must be a hello with a description');
-      const description = nodeDescription.fromWire(hello.description);
-      const { known, movesItself } = hello;
-      return { description, movesItself, ...(known && { known: knownFromWire(known) }) };
+      return { ...hello, description: nodeDescription.fromWire(hello.description) };
     } finally {
       cancel();
     }
@@ -251,7 +242,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     const view = this.#modules.store.view();
     const rows = changedRows(batch, view);
     this.#dataPlane.update(view, rows);
-    this.#resumptions.record(rows);
+    this.#resumptions.record(view, rows);
     const byScope = Map.groupBy(rows, ({ scope }) => (scope.kind === 'all' ? scope.kind : scope.id));
     for (const some of byScope.values()) this.#touch(some, batch.version);
     const affected = clusterInfoTouched(batch);
@@ -294,7 +285,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     });
   }
 
-  /** Lets the agents go while this manager cannot serve them. */
+  /** Tells the agents to move while this manager cannot serve them. */
   #releaseAgents(): void {
     const { reporter, sessions, livenessClock, log } = this.#modules;
     const reason = reporter.contact.reasonToLeave();
@@ -313,7 +304,6 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   /** Ends the sessions of agents whose heartbeats stopped. */
   #sweep(): void {
     const nowMs = this.#modules.livenessClock.nowMs();
-    this.#resumptions.sweep();
     const graceMs = this.#modules.periodMs() * LIMITS.heartbeatMissesMax;
     for (const session of [...this.#modules.sessions.all()]) {
       if (nowMs - session.heardMs < graceMs) continue;
@@ -321,16 +311,6 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       session.end(new ShoalError('UNAVAILABLE', 'heartbeat failure'));
     }
   }
-}
-
-function knownFromWire({ epoch, version, networks, revisions, files }: AgentMessageKnown): AgentState {
-  return {
-    epoch,
-    version,
-    networks: networks as NetworkId[],
-    revisions: revisions.map((key) => ({ ...key, serviceId: key.serviceId as ServiceId })),
-    secretsAndConfigs: files as SecretOrConfigId[],
-  };
 }
 
 /** Copies the loads of tasks, which would keep the buffer of the whole message. Drops them if they are too large. */

@@ -1,14 +1,10 @@
-import { LIMITS } from '#proto/base/limits.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Store } from '../store/view.ts';
 import type { LivenessClock } from './liveness-clock.ts';
+import { pacingFor } from './pacing.ts';
 
-/**
- * Reports to the leader that may stay without a confirmation. The leader drops a manager after five, so its agents have moved
- * before their grace period begins. In a large cluster reports are slow under load, and moving thousands of agents adds to it.
- */
-const MISSED_REPORTS_MAX = 3;
-const MISSED_REPORTS_MAX_LARGE = 10;
+/** Unconfirmed reports after which a manager takes no agents of others. Less than `Pacing.missedReportsMax`. */
+const MISSED_REPORTS_TO_AVOID = 2;
 /** With a short heartbeat period, a report may take longer than the pause between two. */
 const REPORT_MS_MIN = 400;
 
@@ -41,17 +37,15 @@ export class LeaderContact {
   replied(version: number): void {
     const { consensus, livenessClock } = this.#modules;
     if (consensus.leadership().isOutOfContact) return;
-    this.#settle();
+    this.#maybeConfirm();
     this.#repliedMs = livenessClock.nowMs();
     this.#awaited ??= { version, atMs: this.#repliedMs };
   }
 
   /** Returns why the agents of this manager should move to another; undefined if they should stay. */
   reasonToLeave(): string | undefined {
-    const isLarge = this.#modules.store.view().nodes.size >= LIMITS.largeClusterNodesMin;
-    return this.#isConfirmed(isLarge ? MISSED_REPORTS_MAX_LARGE : MISSED_REPORTS_MAX)
-      ? undefined
-      : this.#reason();
+    const { missedReportsMax } = pacingFor(this.#modules.store.view().nodes.size);
+    return this.#isConfirmed(missedReportsMax) ? undefined : this.#reason();
   }
 
   /**
@@ -61,11 +55,11 @@ export class LeaderContact {
   reasonToAvoid(): string | undefined {
     const { leader, isOutOfContact } = this.#modules.consensus.leadership();
     const hasLeader = leader !== undefined && !isOutOfContact && this.#repliedMs !== undefined;
-    return hasLeader && this.#isConfirmed(MISSED_REPORTS_MAX - 1) ? undefined : this.#reason();
+    return hasLeader && this.#isConfirmed(MISSED_REPORTS_TO_AVOID) ? undefined : this.#reason();
   }
 
   #isConfirmed(withinReports: number): boolean {
-    this.#settle();
+    this.#maybeConfirm();
     return this.#isRecent(this.#confirmedMs, withinReports);
   }
 
@@ -74,7 +68,7 @@ export class LeaderContact {
     return livenessClock.nowMs() - atMs < reports * Math.max(reportMs(), REPORT_MS_MIN);
   }
 
-  #settle(): void {
+  #maybeConfirm(): void {
     if (this.#awaited === undefined || this.#modules.store.view().version < this.#awaited.version) return;
     this.#confirmedMs = this.#awaited.atMs;
     this.#awaited = undefined;
@@ -85,7 +79,7 @@ export class LeaderContact {
     if (leader === undefined) return 'the manager knows no leader';
     if (isOutOfContact) return `the manager does not hear ${leading ? 'its quorum' : 'the leader'}`;
     const isAnswered =
-      this.#repliedMs !== undefined && this.#isRecent(this.#repliedMs, MISSED_REPORTS_MAX - 1);
+      this.#repliedMs !== undefined && this.#isRecent(this.#repliedMs, MISSED_REPORTS_TO_AVOID);
     return isAnswered
       ? "the manager's state is behind the leader's"
       : "the leader does not answer the manager's reports";

@@ -11,12 +11,12 @@ import type { Node } from '#proto/types/objects.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AppliedVersions } from './applied-versions.ts';
-import { Liveness } from './liveness.ts';
+import { isNodeChanged, Liveness, type NodeUpdate } from './liveness.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import { type ManagerReport, reportFromWire } from './manager-report.ts';
 import { MeasuredLoads } from './measured-loads.ts';
 import type { LeaderReply } from './reporter.ts';
-import { isNodeChanged, type NodeUpdate, StatusWriter } from './status-writer.ts';
+import { StatusWriter } from './status-writer.ts';
 
 export interface LeaderReportsModules {
   readonly store: Pick<Store, 'view' | 'update' | 'subscribe' | 'readBarrier'>;
@@ -43,8 +43,8 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
   #liveness: Liveness;
   readonly #unfollow: (() => void)[];
   readonly #listeners = new Set<() => void>();
-  /** Nodes that were written since the last sweep, or should have been. */
-  readonly #written = new Set<NodeId>();
+  /** Nodes whose row has changed since the last sweep, or for which a write was started. */
+  readonly #toCheck = new Set<NodeId>();
   #statuses: StatusWriter;
   #leading = false;
   #cancelSweep: () => void = () => undefined;
@@ -109,18 +109,18 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     for (const changed of [...this.#listeners]) changed();
   }
 
-  /** Schedules a write if the stored node differs from its current condition. */
+  /** Schedules a write if the stored node differs from its liveness or from what it has reported. */
   #updateNode(node: Node, nowMs: number, reported?: Pick<NodeUpdate, 'description' | 'addr'>): void {
     const { id: nodeId } = node;
-    const condition = this.#liveness.condition(nodeId, nowMs);
-    if (condition === undefined) return;
-    const update = reported ? { ...condition, ...reported } : condition;
+    const status = this.#liveness.statusOf(nodeId, nowMs);
+    if (status === undefined) return;
+    const update = reported ? { ...status, ...reported } : status;
     if (!isNodeChanged(node, update)) return;
-    if (node.status.state !== condition.state) {
-      const { state: to, message } = condition;
+    if (node.status.state !== status.state) {
+      const { state: to, message } = status;
       this.#modules.log.info('node state changed', { node: nodeId, from: node.status.state, to, message });
     }
-    this.#written.add(nodeId);
+    this.#toCheck.add(nodeId);
     this.#statuses.addNode(nodeId, update);
   }
 
@@ -155,13 +155,13 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     });
   }
 
-  /** Compares silent and written nodes with the store, so that a failed write is repeated by the next sweep. */
+  /** Applies the timeouts of nodes, and writes each state that differs from the stored one. This also repeats failed writes. */
   #sweep(): void {
     const nowMs = this.#modules.livenessClock.nowMs();
     this.#liveness.sweep(nowMs);
     const { nodes } = this.#modules.store.view();
-    const ids = this.#written.union(this.#liveness.silentNodes);
-    this.#written.clear();
+    const ids = this.#toCheck.union(this.#liveness.silentNodes);
+    this.#toCheck.clear();
     for (const id of ids) {
       const node = nodes.get(id);
       if (node !== undefined) this.#updateNode(node, nowMs);
@@ -173,7 +173,7 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
 
   #applied(batch: EventBatch): void {
     for (const event of batch.events) {
-      if (event.table === 'node' && this.#leading) this.#written.add(event.id as NodeId);
+      if (event.table === 'node' && this.#leading) this.#toCheck.add(event.id as NodeId);
       if (event.table !== 'node' || event.row !== undefined) continue;
       this.#liveness.forget(event.id as NodeId);
       this.appliedVersions.forget(event.id as NodeId);

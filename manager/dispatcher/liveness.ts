@@ -1,5 +1,8 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import type { Node, NodeDescription, NodeStatus } from '#proto/types/objects.ts';
 import type { NodeState } from '#proto/types/states.ts';
+import type { Change } from '../store/changes.ts';
+import { sameValue } from '../store/same.ts';
 import type { ManagerReport, NodeReport } from './manager-report.ts';
 
 export interface LivenessOpts {
@@ -29,7 +32,7 @@ interface KnownManager {
 
 interface TrackedNode {
   /**
-   * The one that heard the node last comes last. There can be several: a node that lost power connects to any manager when it
+   * The managers that have a session of the node, sorted by its last message. There can be several: a node that lost power connects to any manager when it
    * returns, and the former one still waits for its next heartbeat.
    */
   holders: readonly Holder[];
@@ -112,7 +115,7 @@ export class Liveness {
     else if (holders.length > 0) this.#nodes.set(nodeId, { holders: [], silentSinceMs: heardMs, graceMs });
   }
 
-  /** The nodes whose condition can change without a report, and those whose condition the last sweep has changed. */
+  /** The nodes without a session whose grace period runs, or has ended in the last sweep. */
   get silentNodes(): ReadonlySet<NodeId> {
     return this.#silent;
   }
@@ -139,8 +142,8 @@ export class Liveness {
     }
   }
 
-  /** Returns the condition of a node; undefined while its stored state remains valid, as during the grace period. */
-  condition(nodeId: NodeId, nowMs: number): LivenessStatus | undefined {
+  /** Returns the liveness of a node; undefined while its stored state remains valid, as during the grace period. */
+  statusOf(nodeId: NodeId, nowMs: number): LivenessStatus | undefined {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return undefined;
     if (node.down !== undefined) return { state: 'down', message: node.down };
@@ -191,4 +194,38 @@ export class Liveness {
 
 function inOrder(holders: readonly Holder[]): Holder[] {
   return holders.toSorted((a, b) => a.heardMs - b.heardMs);
+}
+
+/** The liveness of a node, with what it has reported about itself. */
+export interface NodeUpdate extends LivenessStatus {
+  readonly addr?: string;
+  readonly description?: NodeDescription;
+}
+
+/** Whether the update differs from the stored node. */
+export function isNodeChanged({ status, description }: Node, update: NodeUpdate): boolean {
+  return (
+    status.state !== update.state ||
+    status.message !== update.message ||
+    (update.addr !== undefined && status.addr !== update.addr) ||
+    (update.description !== undefined && !sameValue(description, update.description))
+  );
+}
+
+/** Returns the change that stores the update; undefined if it is stored already or the node was removed. */
+export function nodeStatusChange(
+  node: Node | undefined,
+  update: NodeUpdate,
+  nowMs: number,
+): Change | undefined {
+  if (node === undefined || !isNodeChanged(node, update)) return undefined;
+  const { state, message, description, addr = node.status.addr } = update;
+  const sinceMs = state === node.status.state ? node.status.sinceMs : undefined;
+  const status: NodeStatus = {
+    state,
+    sinceMs: sinceMs ?? Math.floor(nowMs),
+    ...(message === undefined ? {} : { message }),
+    ...(addr === undefined ? {} : { addr }),
+  };
+  return { kind: 'setNodeStatus', nodeId: node.id, status, ...(description && { description }) };
 }

@@ -90,7 +90,7 @@ export class PendingReport {
     this.#versions.changed(nodeId);
   }
 
-  /** A task waits until nodes have applied this version of the data plane. */
+  /** Records that the leader waits until nodes have applied this version of the data plane. */
   awaitVersion(version: number): void {
     this.#versions.await(version);
   }
@@ -110,7 +110,7 @@ export class PendingReport {
     for (const id of changed) this.#changed.delete(id);
     for (const id of departures.keys()) this.#departures.delete(id);
     for (const [id] of deliveries) this.#deliveries.delete(id);
-    // The common version may rise only in the report that completes all pending ones.
+    // The common version holds for every node that a report omits, so it may rise only if no node is left for a later report.
     const differing = this.#hasNodes ? [] : this.#versions.take(this.#modules.storeVersion());
     const refreshed = new Set([...changed, ...differing]);
     const statuses = new Map(deliveries.map(([id, delivery]) => [id, delivery.statuses]));

@@ -12,10 +12,10 @@ import { isTerminal } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { StoreClock } from '../store/store-clock.ts';
 import type { EventBatch, Store } from '../store/view.ts';
-import { gatheringMs } from './gathering.ts';
 import { LeaderContact } from './leader-contact.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import { type ManagerReport, reportToWire } from './manager-report.ts';
+import { pacingFor } from './pacing.ts';
 import { type Departure, PendingReport } from './pending-report.ts';
 import type { Sessions } from './sessions.ts';
 
@@ -177,7 +177,8 @@ export class Reporter implements AsyncDisposable {
     const { clock, store } = this.#modules;
     const pauseMs = this.#pauseMs();
     if (!this.#pending.any) await this.#wake.within(pauseMs, clock, signal);
-    const leftMs = sentAtMs + Math.min(gatheringMs(store.view().nodes.size), pauseMs) - clock.monotonicMs();
+    const { reportGapMs } = pacingFor(store.view().nodes.size);
+    const leftMs = sentAtMs + Math.min(reportGapMs, pauseMs) - clock.monotonicMs();
     if (leftMs > 0) await clock.sleep(leftMs, signal);
   }
 

@@ -1,11 +1,14 @@
+import { inBatches } from '#proto/base/batches.ts';
 import type { Clock } from '#proto/base/clock.ts';
+import { Coalescer } from '#proto/base/coalescer.ts';
 import type { Histogram, Metrics } from '#proto/base/metrics.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
-import type { Node, NodeDescription, NodeStatus, Task, TaskStatus } from '#proto/types/objects.ts';
+import type { Task, TaskStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
-import type { Store, StoreView } from '../store/view.ts';
+import type { Store } from '../store/view.ts';
+import { type NodeUpdate, nodeStatusChange } from './liveness.ts';
 
 export interface StatusWriterModules {
   readonly store: Pick<Store, 'view' | 'update' | 'readBarrier'>;
@@ -13,24 +16,10 @@ export interface StatusWriterModules {
   readonly metrics: Metrics;
 }
 
-/** The reported condition of a node, to be written to the store. */
-export interface NodeUpdate {
-  readonly state: NodeStatus['state'];
-  readonly message?: string;
-  readonly addr?: string;
-  readonly description?: NodeDescription;
-}
-
 /** Bytes in one write: some hundred statuses. Far below the limit of a log entry, and applied within some milliseconds. */
 const WRITE_BYTES_MAX = 128 * 1024;
 /** Estimated bytes of a change without its texts. */
 const CHANGE_BYTES = 256;
-
-interface Batch {
-  readonly statuses: Map<TaskId, { readonly nodeId: NodeId; readonly status: TaskStatus }>;
-  readonly nodes: Map<NodeId, NodeUpdate>;
-  readonly done: PromiseWithResolvers<number>;
-}
 
 /**
  * Writes task and node states to the store. States that arrive during a write are merged into the next one. Skips states
@@ -39,8 +28,9 @@ interface Batch {
 export class StatusWriter {
   readonly #modules: StatusWriterModules;
   readonly #delay: Histogram;
-  #next: Batch | undefined;
-  #writing = false;
+  readonly #writes = new Coalescer(() => this.#write());
+  #statuses = new Map<TaskId, { readonly nodeId: NodeId; readonly status: TaskStatus }>();
+  #nodes = new Map<NodeId, NodeUpdate>();
 
   constructor(modules: StatusWriterModules) {
     this.#modules = modules;
@@ -51,41 +41,26 @@ export class StatusWriter {
   }
 
   addStatus(nodeId: NodeId, taskId: TaskId, status: TaskStatus): void {
-    const { statuses } = this.#batch();
-    const known = statuses.get(taskId);
+    const known = this.#statuses.get(taskId);
     if (known?.nodeId !== nodeId || known.status.state <= status.state)
-      statuses.set(taskId, { nodeId, status });
+      this.#statuses.set(taskId, { nodeId, status });
   }
 
   addNode(nodeId: NodeId, update: NodeUpdate): void {
-    const { nodes } = this.#batch();
-    nodes.set(nodeId, { ...nodes.get(nodeId), ...update });
+    this.#nodes.set(nodeId, { ...this.#nodes.get(nodeId), ...update });
   }
 
-  /** Resolves with the store version that contains everything added before the call. Rejects if the write fails: it is lost. */
+  /** Writes the added states and returns the store version that contains them. If the write fails, rejects and drops them. */
   async flushed(): Promise<number> {
-    const batch = this.#next;
-    if (batch === undefined) return this.#modules.store.view().version;
-    if (!this.#writing) void this.#writeAll();
-    return await batch.done.promise;
+    if (this.#statuses.size + this.#nodes.size === 0) return this.#modules.store.view().version;
+    return await this.#writes.run();
   }
 
-  #batch(): Batch {
-    this.#next ??= { statuses: new Map(), nodes: new Map(), done: Promise.withResolvers() };
-    return this.#next;
-  }
-
-  async #writeAll(): Promise<void> {
-    this.#writing = true;
-    for (let batch = this.#next; batch !== undefined; batch = this.#next) {
-      this.#next = undefined;
-      await this.#write(batch).then(batch.done.resolve, batch.done.reject);
-    }
-    this.#writing = false;
-  }
-
-  async #write({ statuses, nodes }: Batch): Promise<number> {
+  async #write(): Promise<number> {
     const { store, clock } = this.#modules;
+    const [statuses, nodes] = [this.#statuses, this.#nodes];
+    this.#statuses = new Map();
+    this.#nodes = new Map();
     const read = (): (Task | undefined)[] => [...statuses.keys()].map((id) => store.view().tasks.get(id));
     const reports = [...statuses.values()];
     let tasks = read();
@@ -95,11 +70,14 @@ export class StatusWriter {
       tasks = read();
     }
     const changes = [
-      ...[...nodes].map(([nodeId, update]) => nodeChange(store.view(), nodeId, update, clock.wallMs())),
+      ...[...nodes].map(([id, update]) =>
+        nodeStatusChange(store.view().nodes.get(id), update, clock.wallMs()),
+      ),
       ...reports.map(({ nodeId, status }, at) => this.#statusChange(nodeId, tasks[at], status)),
     ].filter((change) => change !== undefined);
     let version = store.view().version;
-    for (const part of partsOf(changes)) version = await store.update({ changes: part });
+    for (const batch of inBatches(changes, WRITE_BYTES_MAX, estimatedBytes))
+      version = await store.update({ changes: batch });
     return version;
   }
 
@@ -123,47 +101,6 @@ function isRepeated(status: TaskStatus, stored: TaskStatus): boolean {
     startedAtMs: Math.sign(of.startedAtMs ?? 0),
   });
   return sameValue(undated(status), undated(stored));
-}
-
-function nodeChange(view: StoreView, nodeId: NodeId, update: NodeUpdate, nowMs: number): Change | undefined {
-  const node = view.nodes.get(nodeId);
-  if (node === undefined || !isNodeChanged(node, update)) return undefined;
-  const { description } = update;
-  const addr = update.addr ?? node.status.addr;
-  const since = update.state === node.status.state ? node.status.sinceMs : undefined;
-  const status: NodeStatus = {
-    state: update.state,
-    sinceMs: since ?? Math.floor(nowMs),
-    ...(update.message === undefined ? {} : { message: update.message }),
-    ...(addr === undefined ? {} : { addr }),
-  };
-  return { kind: 'setNodeStatus', nodeId, status, ...(description === undefined ? {} : { description }) };
-}
-
-/** Whether the update differs from the stored node. */
-export function isNodeChanged(node: Node, update: NodeUpdate): boolean {
-  const { status, description } = node;
-  return (
-    status.state !== update.state ||
-    status.message !== update.message ||
-    (update.addr !== undefined && status.addr !== update.addr) ||
-    (update.description !== undefined && !sameValue(description, update.description))
-  );
-}
-
-function partsOf(changes: readonly Change[]): Change[][] {
-  const parts: Change[][] = [];
-  let freeBytes = 0;
-  for (const change of changes) {
-    const bytes = estimatedBytes(change);
-    if (freeBytes < bytes) {
-      parts.push([]);
-      freeBytes = WRITE_BYTES_MAX;
-    }
-    parts.at(-1)?.push(change);
-    freeBytes -= bytes;
-  }
-  return parts;
 }
 
 function estimatedBytes(change: Change): number {

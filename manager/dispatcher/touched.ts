@@ -85,7 +85,7 @@ function taskTouches({ id, row, previous }: RowEvent<'task', Task>, view: StoreV
 /** Whether the task replaces another one, or an update waits for it to start or stop. Thousands of others may come or go at once. */
 function isAwaited(task: Task, previous: Task | undefined, { services, tasks }: StoreView): boolean {
   if (task.desired === TaskState.Remove || isTerminal(task.status.state)) return false;
-  if (previous !== undefined && isAssigned(previous)) return true;
+  if ((task.attempt ?? 0) > 0 || (previous !== undefined && isAssigned(previous))) return true;
   const mode = services.get(task.serviceId)?.spec.mode;
   return mode?.kind === 'replicated' && tasks.serviceTaskCount(task.serviceId) > mode.replicas;
 }
@@ -122,12 +122,12 @@ function otherScopes(previous: Task | undefined, row: Task | undefined, view: St
   const service = view.services.get(serviceId);
   if (previous !== undefined && service === undefined) return [ALL];
   if (networks.length === 0 && !isIngress(service)) return [];
-  if (sameValue(endpointPart(previous, view), endpointPart(row, view))) return [];
+  if (sameValue(endpointFields(previous, view), endpointFields(row, view))) return [];
   return endpointScopes([previous, row], view);
 }
 
-/** Returns the part of an endpoint that comes from the task itself. */
-function endpointPart(task: Task | undefined, view: StoreView): object | undefined {
+/** Returns the fields of an endpoint that come from the task itself. */
+function endpointFields(task: Task | undefined, view: StoreView): object | undefined {
   if (task?.nodeId === undefined || !isEndpoint(task, view.services.get(task.serviceId))) return undefined;
   const { nodeId, networks, status, specVersion } = task;
   const balanced = balancedAs(task, view.nodes.get(nodeId));
@@ -162,7 +162,7 @@ function balancingTouches(
   { id, row, previous }: RowEvent<'service', Service>,
   view: StoreView,
 ): ChangedRow[] {
-  if (sameValue(servicePart(previous), servicePart(row))) return [];
+  if (sameValue(serviceFields(previous), serviceFields(row))) return [];
   const scopes = serviceScopes([previous, row]);
   const moved = !sameValue(reach(previous), reach(row));
   const tasks = moved ? view.tasks.byService(id as ServiceId) : [];
@@ -176,11 +176,11 @@ function balancingTouches(
   ];
 }
 
-function servicePart(service: Service | undefined): object | undefined {
+function serviceFields(service: Service | undefined): object | undefined {
   return service && { ...serviceInfo(service), ...reach(service) };
 }
 
-/** Returns what decides which nodes need a service. */
+/** Returns the fields of a service that decide which nodes need it. */
 function reach(service: Service | undefined): { ingress: boolean; networks: NetworkId[] } | undefined {
   return service && { ingress: isIngress(service), networks: [...networksOfService(service)].sort() };
 }
@@ -225,7 +225,7 @@ function endpointFactsOf(node: Node | undefined): object {
 }
 
 function clusterTouches({ id, row, previous }: RowEvent<'cluster', Cluster>): ChangedRow[] {
-  const meshPart = (cluster: Cluster | undefined): object | undefined =>
+  const meshFields = (cluster: Cluster | undefined): object | undefined =>
     cluster && { pool: cluster.meshPool, port: cluster.dataPathPort };
-  return sameValue(meshPart(previous), meshPart(row)) ? [] : [{ scope: ALL, topic: 'self', id }];
+  return sameValue(meshFields(previous), meshFields(row)) ? [] : [{ scope: ALL, topic: 'self', id }];
 }

@@ -1,14 +1,8 @@
 import type { Membership } from '#manager/consensus/consensus.ts';
 import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
 import { requestedRaftTimes } from '#manager/control/cluster-numbers.ts';
+import { pacingFor } from '#manager/dispatcher/pacing.ts';
 import type { Store } from '#manager/store/view.ts';
-import { LIMITS } from '#proto/base/limits.ts';
-
-/**
- * With 10,000 nodes, the Raft thread of a busy manager pauses for longer than the election timeout, and a new leader needs
- * seconds before it plans (docs/design/performance.md).
- */
-const LARGE_CLUSTER_GRACE_MS = 1_000;
 
 export interface LeaderGraceModules {
   readonly store: Pick<Store, 'view' | 'subscribe'>;
@@ -21,10 +15,7 @@ export function followLeaderGrace({ store, membership }: LeaderGraceModules): Di
   const follow = (): void => {
     const { nodes, cluster } = store.view();
     const { electionMs, heartbeatMs } = requestedRaftTimes(cluster?.spec ?? CLUSTER_DEFAULTS);
-    const graceMs = Math.max(
-      electionMs,
-      nodes.size >= LIMITS.largeClusterNodesMin ? LARGE_CLUSTER_GRACE_MS : 0,
-    );
+    const graceMs = Math.max(electionMs, pacingFor(nodes.size).leaderGraceMs);
     if (graceMs !== set.graceMs || heartbeatMs !== set.heartbeatMs)
       membership.setLeaderGrace(graceMs, heartbeatMs);
     set = { graceMs, heartbeatMs };

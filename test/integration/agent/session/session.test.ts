@@ -19,7 +19,6 @@ import {
   allocationOf,
   createOverlay,
   descriptionOf,
-  nodeReady,
   placeTask,
   service,
   statusOf,
@@ -51,18 +50,6 @@ test('join: a node that joins through a follower becomes ready and gets tasks, a
   agent.session.report(task, statusOf(TaskState.Running, { message: 'started' }));
   await until('it runs', () => taskOf(cluster, task) === TaskState.Running);
   t.is(agent.session.assigned().revisions.size, 1);
-});
-
-test('manager lost: in a large cluster, the agent continues with the manager of its standby connection', async (t) => {
-  await using cluster = await openTestCluster({ managers: 5, periodMs: PERIOD_MS });
-  await cluster.at.store.update({ changes: Array.from({ length: 200 }, (_, at) => nodeReady(`n${at}`)) });
-  const agent = await cluster.join({ by: 1 });
-  await until('it has a standby connection', () => agent.session.status().standby !== undefined);
-  const { manager, standby } = agent.session.status();
-  t.not(standby, manager);
-  await cluster.managers[1]?.[Symbol.asyncDispose]();
-  await until('it has another manager', () => (agent.session.status().manager ?? manager) !== manager);
-  t.is(agent.session.status().manager, standby);
 });
 
 test('manager lost: the agent connects to another one, its node stays ready, and no report is lost', async (t) => {

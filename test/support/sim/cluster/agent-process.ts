@@ -51,6 +51,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
     managers: new Managers(node.managers, { random, write }),
     consumer: {
       onAssigned(assigned: NodeAssignments) {
+        if (!owner.gone) node.assigned = assigned;
         dataPlane.update(assigned, (version) => session?.setAppliedVersion(version));
         worker.assign(assigned);
       },

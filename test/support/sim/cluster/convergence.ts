@@ -5,6 +5,7 @@ import { isJob, type PortConfig, type TaskSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import { meetsConstraints, parseConstraints } from '#scheduler/constraints.ts';
 import { isDead, slotKeyOf } from '#scheduler/slots.ts';
+import { assignmentsDifference } from '../checks/assignments.ts';
 import { dataPlaneDifference } from './data-planes.ts';
 import { awaitedByDocker } from './docker-progress.ts';
 import { jobDifference, suitableNodes } from './job-runs.ts';
@@ -12,7 +13,7 @@ import type { SimNode } from './node.ts';
 
 /**
  * Returns what differs from the users' wishes in a cluster without faults; undefined if nothing does. Compares the store with
- * the specs, and the containers and data planes of all nodes with the store.
+ * the specs, and the containers, data planes and assignments of all nodes with the store.
  */
 export function differenceOf(view: StoreView, nodes: readonly SimNode[]): string | undefined {
   for (const service of view.services.all()) {
@@ -23,7 +24,8 @@ export function differenceOf(view: StoreView, nodes: readonly SimNode[]): string
     leftovers(view) ??
     addressDifference(view) ??
     nodes.map((node) => nodeDifference(view, node)).find((difference) => difference !== undefined) ??
-    nodes.map((node) => dataPlaneDifference(node, nodes)).find((difference) => difference !== undefined)
+    nodes.map((node) => dataPlaneDifference(node, nodes)).find((difference) => difference !== undefined) ??
+    assignmentsDifference(view, nodes)
   );
 }
 

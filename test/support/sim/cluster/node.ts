@@ -1,7 +1,7 @@
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
 import type { TaskRecord } from '#agent/worker/worker.ts';
-import type { NetworkState } from '#proto/types/assignments.ts';
+import type { NetworkState, NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
 import type { SimManager } from '../group/manager.ts';
@@ -23,6 +23,8 @@ export class SimNode {
   address: string;
   /** The data plane of its kernel. */
   dataPlane: NetworkState | undefined;
+  /** The assignments that its agent received last. */
+  assigned: NodeAssignments | undefined;
   isOff = false;
   /** The running daemon. */
   daemon: Owner | undefined;

@@ -242,7 +242,7 @@ export class RoleCluster {
       const now = this.#teller(node, teller);
       const view = now?.store?.view();
       if (daemon === undefined || view?.nodes.get(node.id) === undefined) continue;
-      const { role, managers } = clusterInfoFor(view, node.id, SESSION_EVERY_MS_MAX);
+      const { role, managers } = clusterInfoFor(view, node.id);
       if (now === teller && role === latestRole && daemon === listener) continue;
       teller = now;
       listener = daemon;

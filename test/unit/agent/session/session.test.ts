@@ -337,22 +337,3 @@ test('goodbye: waits for unstored reports only for a limited time', async (t) =>
   await left;
   t.true(line.ended);
 });
-
-test('session: in a large cluster, returns later and waits longer for the manager of its standby connection', async (t) => {
-  await using at = await scene({ managers: ['m1:1', 'm2:1', 'm3:1'] });
-  const line = await at.line();
-  line.welcome();
-  line.say({ cluster: { role: 'worker', standbySpreadMs: 50_000, returnSpreadMs: 2_000 } });
-  await settlePromises();
-  await at.clock.advance(50_000);
-  const { standby } = at.session.status();
-  line.say(new ShoalError('UNAVAILABLE', 'gone'));
-  await settlePromises();
-  const lostMs = at.clock.monotonicMs();
-  const next = await at.line();
-  t.deepEqual([next.addr, at.clock.monotonicMs() - lostMs], [standby, 1_000]);
-  await at.clock.advance(59_000);
-  t.false(next.ended);
-  await at.clock.advance(1_000);
-  t.true(next.ended);
-});

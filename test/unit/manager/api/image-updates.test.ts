@@ -123,7 +123,7 @@ test('worker images: the label is checked, needs upgraded managers, and is told 
     const body = { Labels: { 'shoal.worker-images': value } };
     return (await lab.call('POST', `/swarm/update?version=${lab.view.cluster?.version}`, body)).body;
   };
-  const isRefused = (): unknown => clusterInfoFor(lab.view, SELF, 5_000).refusesWorkerImages;
+  const isRefused = (): unknown => clusterInfoFor(lab.view, SELF).refusesWorkerImages;
   t.like(await set('no'), { message: 'invalid label shoal.worker-images=no: expected warn or refuse' });
   await set('refuse');
   t.true(isRefused());

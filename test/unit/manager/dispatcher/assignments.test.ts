@@ -308,32 +308,6 @@ test('diff: a change that does not concern the node yields no message', async (t
   t.is(n1.next(), undefined);
 });
 
-test('resume: an agent that changes managers receives only the changes it missed', async (t) => {
-  await using at = await cluster(
-    nodeReady('n1'),
-    nodeReady('n2'),
-    createOverlay('net1'),
-    service('web', ['net1']),
-  );
-  await placeTask(at, { service: 'web', slot: 1, node: 'n1', networks: ['net1'] });
-  const n1 = new Listener(at, 'n1');
-  n1.lose();
-  n1.resume();
-  t.is(n1.next(), undefined);
-  n1.lose();
-  const far = await placeTask(at, { service: 'web', slot: 2, node: 'n2', networks: ['net1'] });
-  n1.resume();
-  const missed = n1.next();
-  t.deepEqual(
-    missed?.putEndpoints.map(({ taskId }) => taskId),
-    [far],
-  );
-  t.is(
-    (missed?.putPeers.length ?? 0) + (missed?.putServices.length ?? 0) + (missed?.putTasks.length ?? 0),
-    0,
-  );
-});
-
 test('diff: changes of tasks alone need no acknowledgement of the data plane', async (t) => {
   await using at = await cluster(
     nodeReady('n1'),

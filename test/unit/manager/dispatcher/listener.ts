@@ -3,29 +3,17 @@ import {
   changedAssignments,
   completeAssignments,
   DirtyRows,
-  isEmpty,
   type SentState,
 } from '#manager/dispatcher/assignments.ts';
 import { DataPlaneRows } from '#manager/dispatcher/data-plane.ts';
 import { Resumptions } from '#manager/dispatcher/resume.ts';
+import { isEmpty } from '#manager/dispatcher/split-diff.ts';
 import { changedRows } from '#manager/dispatcher/touched.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { AssignmentDiff, NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { clusterRow, testCa } from '../../../support/certificates.ts';
 import { openTestStore, type TestStore } from '../../../support/local-log.ts';
-
-/** Shared by the nodes of a store, as on a manager. */
-const resumptions = new WeakMap<object, Resumptions>();
-
-function resumptionsOf(store: TestStore['store']): Resumptions {
-  const known = resumptions.get(store);
-  if (known !== undefined) return known;
-  const made = new Resumptions(store, { nowMs: () => 0 });
-  store.subscribe((batch) => made.record(changedRows(batch, store.view())));
-  resumptions.set(store, made);
-  return made;
-}
 
 /** A simulated node: receives diffs and applies them to its state. */
 export class Listener {
@@ -41,7 +29,7 @@ export class Listener {
 
   constructor({ store }: TestStore, node: string) {
     this.#store = store;
-    this.#resumptions = resumptionsOf(store);
+    this.#resumptions = new Resumptions(store.view().version);
     this.nodeId = node as NodeId;
     this.#dataPlane = new DataPlaneRows(store.view());
     const { diff, sent } = completeAssignments(
@@ -53,6 +41,7 @@ export class Listener {
     store.subscribe((batch) => {
       const rows = changedRows(batch, store.view());
       this.#dataPlane.update(store.view(), rows);
+      this.#resumptions.record(store.view(), rows);
       for (const { scope, topic, id } of rows) {
         const isInScope =
           scope.kind === 'all' ||
@@ -79,7 +68,7 @@ export class Listener {
     this.#lost = true;
   }
 
-  /** Connects the node to another manager, which resumes from the node's state. Returns false if it cannot. */
+  /** Connects the node to another manager, which resumes from the node's state. If it cannot, sends everything and returns false. */
   resume(): boolean {
     if (!this.#lost) return true;
     this.#lost = false;
@@ -89,14 +78,15 @@ export class Listener {
       version,
       networks: networksOf(this.known),
       revisions: [...revisions.values()],
-      secretsAndConfigs: [...secretsAndConfigs.keys()],
+      files: [...secretsAndConfigs.keys()],
     };
-    const resumption = this.#resumptions.of(this.nodeId, known);
-    if (resumption === undefined) return false;
-    this.#sent = resumption.sent;
-    this.#dirty = resumption.missed;
-    this.#dirty.since = version + 1;
-    return true;
+    const view = this.#store.view();
+    const resumed = this.#resumptions.of(view, this.nodeId, known);
+    const { diff, sent } = completeAssignments({ view, dataPlane: this.#dataPlane }, this.nodeId);
+    this.#sent = resumed ?? sent;
+    this.#dirty = new DirtyRows();
+    if (resumed === undefined) this.#hear(diff);
+    return resumed !== undefined;
   }
 
   #hear(diff: AssignmentDiff): void {

@@ -61,7 +61,7 @@ class Scene {
   }
 
   state(node: string): string | undefined {
-    return this.liveness.condition(id(node), this.nowMs)?.state;
+    return this.liveness.statusOf(id(node), this.nowMs)?.state;
   }
 }
 
@@ -80,7 +80,7 @@ test('liveness: a node without a session is down three periods after its last me
   scene.pass(GRACE_MS - 4_000 - 1);
   t.is(scene.state('a'), undefined);
   scene.pass(1);
-  t.deepEqual(scene.liveness.condition(id('a'), scene.nowMs), {
+  t.deepEqual(scene.liveness.statusOf(id('a'), scene.nowMs), {
     state: 'down',
     message: 'heartbeat failure',
   });
@@ -123,7 +123,7 @@ test('liveness: a node that says goodbye is down at once with its reason, and re
   const scene = new Scene();
   scene.alive('m1', 'a');
   scene.bye('m1', 'a', 'node is leaving');
-  t.deepEqual(scene.liveness.condition(id('a'), 0), { state: 'down', message: 'node is leaving' });
+  t.deepEqual(scene.liveness.statusOf(id('a'), 0), { state: 'down', message: 'node is leaving' });
   scene.alive('m1', 'a');
   t.is(scene.state('a'), 'ready');
 });

@@ -1,8 +1,6 @@
 import test from 'ava';
 import { Resumptions } from '#manager/dispatcher/resume.ts';
-import type { Change } from '#manager/store/changes.ts';
-import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
-import { TaskState } from '#proto/types/states.ts';
+import type { NetworkId, NodeId } from '#proto/types/ids.ts';
 import type { TestStore } from '../../../support/local-log.ts';
 import { createOverlay, nodeReady, placeTask, service } from '../../../support/store-changes.ts';
 import { cluster, Listener } from './listener.ts';
@@ -17,23 +15,10 @@ async function withLostAgent(): Promise<{ at: TestStore; n1: Listener }> {
   return { at, n1 };
 }
 
-/** Writes more events than the store keeps. None concerns a node. */
-async function dropHistory({ store }: TestStore): Promise<void> {
-  const serviceId = 'other' as ServiceId;
-  const created = (_: unknown, slot: number): Change => ({
-    kind: 'createTask',
-    serviceId,
-    slot: slot + 1,
-    desired: TaskState.Running,
-  });
-  await store.update({ changes: Array.from({ length: 10_001 }, created) });
-}
-
-test('resume: the store has dropped events that did not concern the node, sends nothing', async (t) => {
+test('resume: no change has concerned the node, sends nothing', async (t) => {
   const { at, n1 } = await withLostAgent();
   await using _ = at;
   await placeTask(at, { service: 'other', slot: 1, node: 'n2' });
-  await dropHistory(at);
   t.true(n1.resume());
   t.is(n1.next(), undefined);
 });
@@ -45,12 +30,12 @@ const MISSED: Record<string, (at: TestStore) => Promise<unknown>> = {
 };
 
 for (const [what, change] of Object.entries(MISSED))
-  test(`resume: the store has dropped the event of ${what}, does not resume`, async (t) => {
+  test(`resume: the agent has missed ${what}, sends its complete assignments`, async (t) => {
     const { at, n1 } = await withLostAgent();
     await using _ = at;
     await change(at);
-    await dropHistory(at);
     t.false(n1.resume());
+    t.deepEqual(n1.known, new Listener(at, 'n1').known);
   });
 
 test('resume: an agent that names a network without a container of its node does not resume', async (t) => {
@@ -58,8 +43,8 @@ test('resume: an agent that names a network without a container of its node does
   await using _ = at;
   const { cluster, version } = at.store.view();
   const networks = ['net1' as NetworkId];
-  const known = { epoch: cluster?.epoch ?? 0, version, networks, revisions: [], secretsAndConfigs: [] };
-  const resumptions = new Resumptions(at.store, { nowMs: () => 0 });
-  t.truthy(resumptions.of('n1' as NodeId, known));
-  t.is(resumptions.of('n2' as NodeId, known), undefined);
+  const known = { epoch: cluster?.epoch ?? 0, version, networks, revisions: [], files: [] };
+  const resumptions = new Resumptions(version);
+  t.truthy(resumptions.of(at.store.view(), 'n1' as NodeId, known));
+  t.is(resumptions.of(at.store.view(), 'n2' as NodeId, known), undefined);
 });

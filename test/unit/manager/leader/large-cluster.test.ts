@@ -1,5 +1,4 @@
 import test from 'ava';
-import { isMassChange } from '#manager/dispatcher/gathering.ts';
 import { RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import type { Change, ChangeOf } from '#manager/store/changes.ts';
@@ -7,9 +6,8 @@ import { assert } from '#proto/base/assert.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { openTestStoreWith } from '#test/support/local-log.ts';
 import { settlePromises } from '#test/support/virtual-clock.ts';
-import { type Led, lead, quiet, service, WEB, web } from './leading.ts';
+import { type Led, lead, quiet, service } from './leading.ts';
 import { nodeRow } from './rows.ts';
 
 const NODES = Array.from({ length: 99 }, (_, at): Change => ({ kind: 'putNode', node: nodeRow(`n${at}`) }));
@@ -109,14 +107,4 @@ test('large cluster: many tasks wait for their release, each pass releases those
   for (let turns = 0; turns < 10; turns++) await quiet();
   t.deepEqual(released, [100, 100, 100, 100]);
   t.true([...store.view().tasks.all()].every((task) => task.released));
-});
-
-test('large cluster: a change is a mass change while 10,000 tasks are still to be created or removed', async (t) => {
-  await using opened = await openTestStoreWith([web(5_000), service('db', 5_000), service('refused', 1e8)]);
-  const draft = opened.store.draft();
-  t.true(isMassChange(draft));
-  draft.apply({ kind: 'createTask', serviceId: WEB, slot: 1, desired: TaskState.Running });
-  t.false(isMassChange(draft));
-  draft.apply({ kind: 'delete', table: 'service', id: WEB }, service('db', 9_999));
-  t.true(isMassChange(draft));
 });

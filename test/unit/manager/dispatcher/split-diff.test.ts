@@ -1,6 +1,6 @@
 import test from 'ava';
 import { applyDiff, NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
-import { splitDiff } from '#manager/dispatcher/parts.ts';
+import { splitDiff } from '#manager/dispatcher/split-diff.ts';
 import { type AssignmentDiff, type NetworkPeer, NO_CHANGES } from '#proto/types/assignments.ts';
 import type { NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
@@ -29,11 +29,11 @@ function revisions(count: number): Revision[] {
   }));
 }
 
-test('parts: a small diff stays whole', (t) => {
+test('split diff: a small diff stays whole', (t) => {
   t.deepEqual(splitDiff({ ...EMPTY, putPeers: peers(10) }), [{ ...EMPTY, putPeers: peers(10) }]);
 });
 
-test('parts: a large diff is split into small parts that lead to the same state', (t) => {
+test('split diff: a large diff is split into small messages that lead to the same state', (t) => {
   const diff: AssignmentDiff = {
     ...EMPTY,
     complete: true,
@@ -57,7 +57,7 @@ test('parts: a large diff is split into small parts that lead to the same state'
   t.deepEqual({ ...known, peers: new Map(known.peers) }, { ...whole, peers: new Map(whole.peers) });
 });
 
-test('parts: secrets and configs count by their size, and each of the largest matchesFilter in a part', (t) => {
+test('split diff: secrets and configs count by their size, and each of the largest fits in a message', (t) => {
   const files = Array.from({ length: 9 }, (_, i) => ({
     id: `f${i}` as SecretOrConfigId,
     data: new Uint8Array(1_000_000),

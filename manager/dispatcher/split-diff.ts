@@ -1,3 +1,4 @@
+import { inBatches } from '#proto/base/batches.ts';
 import { type AssignedSecretOrConfig, type AssignmentDiff, NO_CHANGES } from '#proto/types/assignments.ts';
 
 /** Rows in one message. Far below the size limit of a message, so that large assignments do not delay other streams. */
@@ -6,8 +7,6 @@ const ROWS_MAX = 2_000;
 const REVISION_ROWS = 20;
 /** Bytes of a secret or config that count as one row: a message has up to 4 MB of them. */
 const BYTES_PER_ROW = 2_000;
-
-type Rows = { -readonly [Key in keyof AssignmentDiff]: AssignmentDiff[Key] };
 
 const LISTS = [
   'putTasks',
@@ -26,28 +25,25 @@ const LISTS = [
   'removeEndpoints',
 ] as const satisfies (keyof AssignmentDiff)[];
 
-/** Splits a diff into parts of limited size. All have the diff's version; the state is consistent only after the last one. */
+type List = (typeof LISTS)[number];
+
+/** Whether a diff would change nothing on its node. */
+export function isEmpty(diff: AssignmentDiff): boolean {
+  return !diff.complete && diff.self === undefined && LISTS.every((list) => diff[list].length === 0);
+}
+
+/** Splits a diff into messages of limited size. All have the diff's version; the state is consistent only after the last one. */
 export function splitDiff(diff: AssignmentDiff): AssignmentDiff[] {
   if (totalWeight(diff) <= ROWS_MAX) return [diff];
-  const parts = [emptyPart(diff, true)];
-  let free = ROWS_MAX;
-  for (const name of LISTS) {
-    let rows: unknown[] = [];
-    const store = (): void => void Object.assign(parts.at(-1) as Rows, { [name]: rows });
-    for (const row of diff[name]) {
-      const weight = weightOf(name, row);
-      if (free < weight) {
-        store();
-        rows = [];
-        parts.push(emptyPart(diff, false));
-        free = ROWS_MAX;
-      }
-      rows.push(row);
-      free -= weight;
-    }
-    store();
-  }
-  return parts;
+  const { complete, appliesTo, version, self } = diff;
+  const rows = LISTS.flatMap((list) => diff[list].map((row: unknown) => ({ list, row })));
+  return inBatches(rows, ROWS_MAX, ({ list, row }) => weightOf(list, row)).map((batch, at) => {
+    const lists = [...Map.groupBy(batch, ({ list }) => list)].map(
+      ([list, some]) => [list, some.map(({ row }) => row)] as const,
+    );
+    const header = at === 0 ? { complete, appliesTo, ...(self && { self }) } : { appliesTo: version };
+    return { ...NO_CHANGES, ...Object.fromEntries(lists), ...header, version };
+  });
 }
 
 function totalWeight(diff: AssignmentDiff): number {
@@ -56,17 +52,7 @@ function totalWeight(diff: AssignmentDiff): number {
   return total;
 }
 
-function weightOf(name: (typeof LISTS)[number], row: unknown): number {
+function weightOf(name: List, row: unknown): number {
   if (name === 'putRevisions') return REVISION_ROWS;
   return name === 'putFiles' ? 1 + Math.ceil((row as AssignedSecretOrConfig).data.length / BYTES_PER_ROW) : 1;
-}
-
-function emptyPart({ complete, appliesTo, version, self }: AssignmentDiff, first: boolean): Rows {
-  return {
-    ...NO_CHANGES,
-    version,
-    complete: complete && first,
-    appliesTo: first ? appliesTo : version,
-    ...(first && self !== undefined ? { self } : {}),
-  };
 }

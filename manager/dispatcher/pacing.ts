@@ -1,0 +1,32 @@
+/** From this many nodes on, managers accept small delays to save work and elections (docs/cluster.md). */
+const LARGE_CLUSTER_NODES_MIN = 200;
+
+const REPORT_GAP_MS_PER_NODE = 0.025;
+const REPORT_GAP_MS_MAX = 250;
+/** Certificates that the leader issues per second at most when all nodes change to another root. */
+const RENEWALS_PER_S = 100;
+
+/** The times and limits of a manager that depend on the number of nodes. */
+export interface Pacing {
+  /** Shortest time between two reports to the leader. A report and its log entry cost more than the states in it. */
+  readonly reportGapMs: number;
+  /**
+   * Unconfirmed reports after which a manager tells its agents to move. The leader drops a manager after five, so the agents
+   * of a small cluster move before their grace period begins. In a large one, moving would add to the load that delays reports.
+   */
+  readonly missedReportsMax: number;
+  /** Added to the election timeout, because the Raft thread of a busy leader can pause for longer than that timeout. */
+  readonly leaderGraceMs: number;
+  /** Nodes that need a new certificate request it at a random moment within this time. */
+  readonly renewalSpreadMs: number;
+}
+
+export function pacingFor(nodes: number): Pacing {
+  const isLarge = nodes >= LARGE_CLUSTER_NODES_MIN;
+  return {
+    reportGapMs: isLarge ? Math.min(nodes * REPORT_GAP_MS_PER_NODE, REPORT_GAP_MS_MAX) : 0,
+    missedReportsMax: isLarge ? 10 : 3,
+    leaderGraceMs: isLarge ? 1_000 : 0,
+    renewalSpreadMs: Math.ceil((nodes * 1_000) / RENEWALS_PER_S),
+  };
+}
