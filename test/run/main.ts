@@ -17,11 +17,18 @@ const MACHINE_FILES_AT_ONCE = Math.min(availableParallelism() + 1, 8);
 /** The mark with which ava begins the line of a failed test, an uncaught exception or a timeout. */
 const FAILURE = /^\s*(✘|Uncaught exception|Unhandled rejection)/;
 
+/** Files that kill processes at random moments, as often as SHOAL_TEST_KILLS says. */
+const RANDOM_KILLS = [
+  'test/e2e/buildkit.test.ts',
+  'test/integration/agent/reliability/kills.test.ts',
+  'test/integration/manager/consensus/kill.test.ts',
+];
+
 /** The arguments of ava for each suite. */
 const SUITES: Readonly<Record<string, readonly string[]>> = {
   units: ['test/*.test.ts', 'test/unit/**', 'test/sim/**', 'test/conformance/**', 'manager/raft/test/**'],
   machine: ['--serial', `--concurrency=${MACHINE_FILES_AT_ONCE}`, 'test/e2e/**', 'test/integration/**'],
-  release: ['--serial', '--concurrency=1', 'test/release/**'],
+  release: ['--serial', '--concurrency=1', 'test/release/**', ...RANDOM_KILLS],
 };
 
 /** Runs a suite and returns the lines that name its failures. */
