@@ -47,7 +47,7 @@ export function localNetworkView(engine: Engine, record: NetworkRecord, members:
     Ingress: false,
     ConfigFrom: { Network: '' },
     ConfigOnly: false,
-    Containers: members ? membersView(engine, record.id) : {},
+    Containers: members ? networkContainersView(engine, record.id) : {},
     Options: record.name === 'bridge' ? { ...DEFAULT_BRIDGE, ...record.options } : record.options,
     Labels: record.labels,
   };
@@ -89,7 +89,7 @@ function withoutEmpty(config: IpamConfig): IpamConfig {
 }
 
 /** Returns the containers on a network, by id. */
-export function membersView({ membership }: Engine, networkId: string): Record<string, unknown> {
+export function networkContainersView({ membership }: Engine, networkId: string): Record<string, unknown> {
   return Object.fromEntries(
     membership.members(networkId).map(({ container, attachment }) => [
       container.id,

@@ -18,7 +18,7 @@ import { checkedBody } from './body-shape.ts';
 import { askClusterIfAvailable } from './cluster-networks.ts';
 import { NETWORK, NETWORK_MEMBER } from './containers/container-shape.ts';
 import { findLocal, findShared, type KnownCluster, sharedNamed } from './find-network.ts';
-import { localNetworkView, membersView, type NetworkView } from './network-views.ts';
+import { localNetworkView, type NetworkView, networkContainersView } from './network-views.ts';
 
 export interface NetworkModules {
   readonly engine: Engine;
@@ -84,7 +84,10 @@ async function inspect({ engine, cluster }: NetworkModules, { ref: id, query }: 
   if (local) return json(localNetworkView(engine, local, true));
   const shared = await findShared(others, id);
   if (shared)
-    return json({ ...shared, Containers: { ...shared.Containers, ...membersView(engine, shared.Id) } });
+    return json({
+      ...shared,
+      Containers: { ...shared.Containers, ...networkContainersView(engine, shared.Id) },
+    });
   throw new ShoalError('NOT_FOUND', `network ${id} not found`);
 }
 

@@ -4,7 +4,7 @@ import type { NetworkAttachmentConfig } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Controller, Usage } from '../orchestrator/controller.ts';
 import { whyWaiting } from '../orchestrator/dependencies/waiting.ts';
-import { type Change, withReason } from '../store/changes.ts';
+import { blockedTaskChange, type Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { AddressBook } from './address-book.ts';
 import { isOverlay, noFreeAddress, whyUnallocated } from './networks.ts';
@@ -25,7 +25,7 @@ export const taskAllocator: Controller = {
     for (const { task } of created) {
       const networks = attachments.choose(task);
       if (typeof networks !== 'string') changes.push({ kind: 'allocateTask', taskId: task.id, networks });
-      else if (networks !== task.status.error) changes.push(withReason(task, networks, nowMs));
+      else if (networks !== task.status.error) changes.push(blockedTaskChange(task, networks, nowMs));
     }
     return { changes };
   },

@@ -23,8 +23,11 @@ export interface ClusterNetworkProvider {
   prune(query: URLSearchParams, caller: Caller): Promise<readonly string[]>;
 }
 
-/** Returns the provider. Its methods throw NOT_MANAGER on a worker; changes are forwarded to the leader. */
-export function clusterNetworks(modules: ClusterApiModules): ClusterNetworkProvider {
+/**
+ * Returns the cluster's networks for the node's network routes. The methods throw NOT_MANAGER on a worker; changes are
+ * forwarded to the leader.
+ */
+export function clusterNetworkProvider(modules: ClusterApiModules): ClusterNetworkProvider {
   const view = (): ReturnType<typeof freshView> => freshView(requireManager(modules), modules.clock);
   const api = { routes: networkCallRoutes(handlersOf(modules), modules), permits: modules.permits };
   return {

@@ -1,7 +1,7 @@
 import { pendingTasks } from '#scheduler/cluster-facts.ts';
 import { NodeLoads } from '#scheduler/node-loads.ts';
 import { place } from '#scheduler/place.ts';
-import { type Change, withReason } from '../store/changes.ts';
+import { blockedTaskChange, type Change } from '../store/changes.ts';
 import type { Controller } from './controller.ts';
 
 /**
@@ -19,7 +19,7 @@ export const scheduleController: Controller = {
         ...placed.map(({ task, nodeId }): Change => ({ kind: 'assignTask', taskId: task.id, nodeId })),
         ...waiting
           .filter(({ task, reason }) => task.status.error !== reason)
-          .map(({ task, reason }) => withReason(task, reason, nowMs)),
+          .map(({ task, reason }) => blockedTaskChange(task, reason, nowMs)),
       ],
     };
   },

@@ -206,7 +206,7 @@ export interface Update {
 }
 
 /** Returns the change that records in a task's status why the task cannot proceed. State and message stay as they are. */
-export function withReason(
+export function blockedTaskChange(
   { id, status }: Pick<Task, 'id' | 'status'>,
   error: string,
   nowMs: number,

@@ -65,7 +65,10 @@ export class ReplicatedStore implements Store, AsyncDisposable {
     return this.#timed(this.#writeSeconds, () => this.#proposer.submit({ atMs, expects, changes }));
   }
 
-  /** Whether a write would be applied after all that were made before it. */
+  /**
+   * Whether a write would be applied after all earlier ones. False while a large transaction waits, which it would
+   * overtake.
+   */
   keepsOrder(): boolean {
     return !this.#proposer.hasLarge;
   }

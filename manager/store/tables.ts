@@ -20,20 +20,18 @@ interface Rows<Row> {
 }
 
 type RowsByTable = Readonly<Record<TableName, Rows<unknown>>>;
+type RowsByProperty = { readonly [Table in TableName as `${Table}s`]: RowsOf<Table> };
 
 const PROPERTIES = perTable((table) => `${table}s`);
 
 /** A base class with a property for each table, named in the plural: `nodes`, `services` and so on. */
 const TableProperties = class {
-  [property: string]: unknown;
   constructor(rows: RowsByTable) {
-    for (const table of TABLES) this[PROPERTIES[table]] = rows[table];
+    for (const table of TABLES) Reflect.set(this, PROPERTIES[table], rows[table]);
   }
 } as new (
   rows: RowsByTable,
-) => object as new (
-  rows: RowsByTable,
-) => { readonly [Table in TableName as `${Table}s`]: RowsOf<Table> };
+) => RowsByProperty;
 
 /** The complete state of the store. Log entries change it; views are copies of it. */
 export class Tables extends TableProperties {

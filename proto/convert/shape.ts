@@ -106,7 +106,7 @@ export function optional<Domain, Wire>(field: Converter<Domain, Wire>): Optional
 }
 
 /** Converts each object only once, for immutable values that are sent to many nodes. */
-export function remembered<Domain extends object, Wire>(
+export function memoized<Domain extends object, Wire>(
   converter: Converter<Domain, Wire>,
 ): Converter<Domain, Wire> {
   const known = new WeakMap<Domain, Wire>();

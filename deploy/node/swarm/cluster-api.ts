@@ -3,7 +3,7 @@ import { attachmentService } from '#manager/api/attachments.ts';
 import { controlService } from '#manager/api/forward.ts';
 import { swarmInfo } from '#manager/api/info.ts';
 import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/api/manager.ts';
-import { type ClusterNetworkProvider, clusterNetworks } from '#manager/api/networks.ts';
+import { type ClusterNetworkProvider, clusterNetworkProvider } from '#manager/api/networks.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes, leaderRoutes } from '#manager/api/routes.ts';
 import { type Control, type ControlModules, openControl } from '#manager/control/control.ts';
@@ -82,7 +82,7 @@ export class ClusterApi {
   }
 
   networks(): ClusterNetworkProvider {
-    return clusterNetworks(this.#cluster());
+    return clusterNetworkProvider(this.#cluster());
   }
 
   #cluster(): ClusterApiModules {

@@ -1,6 +1,6 @@
 import type { LocalSwarmInfo, SwarmLifecycle } from '#manager/api/lifecycle.ts';
 import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/api/manager.ts';
-import { clusterNetworks } from '#manager/api/networks.ts';
+import { clusterNetworkProvider } from '#manager/api/networks.ts';
 import { leaderRoutes } from '#manager/api/routes.ts';
 import type { Consensus, Membership } from '#manager/consensus/consensus.ts';
 import { type Control, openControl } from '#manager/control/control.ts';
@@ -142,7 +142,7 @@ export class ApiLab implements AsyncDisposable {
 
   /** The cluster's networks, changed by `caller`. */
   get networks() {
-    const networks = clusterNetworks(this.modules);
+    const networks = clusterNetworkProvider(this.modules);
     return {
       ...networks,
       create: (body: unknown) => networks.create(body, this.caller),
