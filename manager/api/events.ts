@@ -72,35 +72,17 @@ function clusterEventOf(event: StoreEvent): ClusterEvent | undefined {
   if (!notifies('clients', event)) return undefined;
   switch (event.table) {
     case 'service':
-      return told('service', event, {
-        ...nameAndChanges(event, ({ spec }) => spec.name, serviceFacts),
+      return eventOfRow('service', event, {
+        ...nameAndChanges(event, specName, serviceFacts),
         ...scalingReason(event),
       });
     case 'network':
-      return isPredefined(event)
-        ? undefined
-        : told(
-            'network',
-            event,
-            nameAndChanges(
-              event,
-              ({ spec }) => spec.name,
-              () => ({}),
-            ),
-          );
+      return isPredefined(event) ? undefined : eventOfRow('network', event, nameAndChanges(event, specName));
     case 'secret':
     case 'config':
-      return told<SecretOrConfig>(
-        event.table,
-        event,
-        nameAndChanges(
-          event,
-          ({ spec }) => spec.name,
-          () => ({}),
-        ),
-      );
+      return eventOfRow<SecretOrConfig>(event.table, event, nameAndChanges(event, specName));
     case 'node':
-      return told('node', event, nameAndChanges(event, nodeName, nodeFacts));
+      return eventOfRow('node', event, nameAndChanges(event, nodeName, nodeFacts));
   }
 }
 
@@ -119,7 +101,7 @@ function isPredefined({ row, previous }: Rows<Network>): boolean {
  * Converts a row change into an event. An object that becomes pendingDelete is reported as removed; its later deletion
  * emits no event.
  */
-function told<Row extends { readonly pendingDelete?: boolean } | Node | SecretOrConfig>(
+function eventOfRow<Row extends { readonly pendingDelete?: boolean } | Node | SecretOrConfig>(
   type: ClusterEvent['type'],
   { id, row, previous }: Rows<Row>,
   attributes: Readonly<Record<string, string>>,
@@ -139,7 +121,7 @@ function isVisible(row: { readonly pendingDelete?: boolean } | Node | SecretOrCo
 function nameAndChanges<Row>(
   { row, previous }: Rows<Row>,
   nameOf: (row: Row) => string,
-  factsOf: (row: Row) => Readonly<Record<string, string | undefined>>,
+  factsOf: (row: Row) => Readonly<Record<string, string | undefined>> = () => ({}),
 ): Record<string, string> {
   const present = row ?? previous;
   const attributes: Record<string, string> = present === undefined ? {} : { name: nameOf(present) };
@@ -171,6 +153,10 @@ function scalingReason({ row, previous }: Rows<Service>): Record<string, string>
 
 function replicasOf(mode: ServiceMode): string | undefined {
   return mode.kind === 'replicated' ? String(mode.replicas) : undefined;
+}
+
+function specName({ spec }: { readonly spec: { readonly name: string } }): string {
+  return spec.name;
 }
 
 function nodeName({ spec, description }: Node): string {

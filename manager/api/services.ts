@@ -1,30 +1,23 @@
 import { invalid } from '#proto/base/errors.ts';
-import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
-import { isScheduled } from '#proto/types/job-schedule.ts';
-import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { PinRequest } from '../control/image-pin.ts';
-import { findService } from '../control/lookup.ts';
 import type { AuthSource } from '../control/registry-auth.ts';
 import type { ServiceRequestOpts } from '../control/services.ts';
-import type { StoreView } from '../store/view.ts';
 import { decodeBody } from './convert/fields.ts';
 import { withoutLaterFields } from './convert/gates.ts';
 import { serviceSpec } from './convert/service-spec.ts';
-import { type ServiceViewOpts, serviceView } from './convert/service-view.ts';
 import { type Handlers, versionQuery } from './handlers.ts';
 import type { ManagerApiModules } from './manager.ts';
-import { taskCounts } from './task-counts.ts';
+import { inspectService, listServices } from './service-reads.ts';
 
 export function serviceRoutes({ reads, writes }: Handlers): Route[] {
   return [
-    route('GET /services', 'view', reads(list)),
+    route('GET /services', 'view', reads(listServices)),
     route('POST /services/create', 'deploy', writes(create)),
-    route('GET /services/{id}', 'view', reads(inspect)),
+    route('GET /services/{id}', 'view', reads(inspectService)),
     route('POST /services/{id}/update', 'deploy', writes(update)),
     route('DELETE /services/{id}', 'deploy', writes(remove)),
     route(
@@ -34,57 +27,6 @@ export function serviceRoutes({ reads, writes }: Handlers): Route[] {
       'Spreads the running tasks of a service again.',
     ),
   ];
-}
-
-/** Tasks counted before yielding to the event loop: a few milliseconds of work. */
-const SLICE_TASKS = 20_000;
-
-const KEYS = ['id', 'label', 'mode', 'name', 'runtime'];
-
-/** API version that introduced ServiceStatus. */
-const STATUS_SINCE_MINOR = 41;
-
-async function list(view: StoreView, { query, version }: ApiRequest): Promise<Reply> {
-  const filters = parseFilters(query, KEYS);
-  const withCounts = boolQuery(query, 'status') && version.minor >= STATUS_SINCE_MINOR;
-  const chosen = [...view.services.all()].filter((service) => isChosen(service, filters));
-  const views: ReturnType<typeof serviceView>[] = [];
-  let counted = 0;
-  for (const service of chosen) {
-    views.push(viewOf(view, service, withCounts ? { counts: taskCounts(view, service) } : {}));
-    counted += withCounts ? view.tasks.serviceTaskCount(service.id) : 0;
-    if (counted < SLICE_TASKS) continue;
-    counted = 0;
-    await yieldToEventLoop();
-  }
-  return json(views);
-}
-
-function isChosen({ id, spec, pendingDelete }: Service, filters: Filters): boolean {
-  return (
-    !pendingDelete &&
-    matchesFilter(filters, 'id', (value) => id.startsWith(value)) &&
-    matchesFilter(filters, 'name', (value) => spec.name.startsWith(value)) &&
-    matchesFilter(filters, 'mode', (value) => spec.mode.kind === value) &&
-    matchesFilter(filters, 'runtime', (value) => value === 'container' || value === '') &&
-    matchesLabels(filters, spec.labels)
-  );
-}
-
-function inspect(view: StoreView, request: ApiRequest): Reply {
-  const insertDefaults = boolQuery(request.query, 'insertDefaults');
-  return json(viewOf(view, findService(view, request.ref), { insertDefaults }));
-}
-
-function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): ReturnType<typeof serviceView> {
-  const runStartedAtMs = isScheduled(service.spec)
-    ? service.schedule?.runs.at(-1)?.startedAtMs
-    : view.revision(service.id, service.specVersion)?.createdAtMs;
-  return serviceView(service, {
-    ...opts,
-    networks: view.networks,
-    ...(runStartedAtMs !== undefined && { runStartedAtMs }),
-  });
 }
 
 async function create({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
@@ -97,7 +39,7 @@ async function update({ control }: ManagerApiModules, request: ApiRequest): Prom
   const version = versionQuery(request, 'service');
   const authFrom = authFromQuery(request.query.get('registryAuthFrom') ?? '');
   if (isRollback(request.query.get('rollback') ?? '')) {
-    await control.services.rollBack(id, version);
+    await control.rollouts.rollBack(id, version);
     return json({ Warnings: null });
   }
   const by = { ...askedBy(request), authFrom };
@@ -111,7 +53,7 @@ async function remove({ control }: ManagerApiModules, request: ApiRequest): Prom
 }
 
 async function rebalance({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
-  await control.services.rebalance(request.ref);
+  await control.rollouts.rebalance(request.ref);
   return emptyReply(200);
 }
 

@@ -1,7 +1,8 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
+import { retryOutOfSequence } from '../control/retry.ts';
 import type { Store } from '../store/view.ts';
 import type { IssuedCertificate } from './issue.ts';
 import { certificateRole } from './role.ts';
@@ -10,9 +11,6 @@ export interface RenewModules {
   readonly store: Pick<Store, 'view' | 'update'>;
   readonly consensus: Pick<Consensus, 'members'>;
 }
-
-/** Maximum number of certificates issued for one request because the node's role changed in between. */
-const TRIES_MAX = 5;
 
 /**
  * Issues a certificate for the role that the node has when the certificate is stored. If the role changes before
@@ -23,13 +21,7 @@ export async function renew(
   issue: (role: NodeRole) => Promise<IssuedCertificate>,
   modules: RenewModules,
 ): Promise<IssuedCertificate & { readonly role: NodeRole }> {
-  for (let tries = 1; ; tries += 1) {
-    try {
-      return await renewOnce(nodeId, issue, modules);
-    } catch (error) {
-      if (codeOf(error) !== 'OUT_OF_SEQUENCE' || tries === TRIES_MAX) throw error;
-    }
-  }
+  return await retryOutOfSequence(() => renewOnce(nodeId, issue, modules));
 }
 
 async function renewOnce(

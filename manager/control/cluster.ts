@@ -1,5 +1,5 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
@@ -12,6 +12,7 @@ import { unlockKeyFor } from '../ca/unlock-key.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
 import { checkClusterNumbers, checkRaftTicks } from './cluster-numbers.ts';
+import { retryOutOfSequence } from './retry.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
 import { withoutStoredFields } from './unstored.ts';
 
@@ -25,9 +26,6 @@ export interface Rotations {
   readonly tokens: readonly NodeRole[];
   readonly unlockKey: boolean;
 }
-
-/** A root rotation has three steps. */
-const TRIES_MAX = 5;
 
 /** Updates the cluster's settings, join tokens, unlock key and root certificate. */
 export class ClusterSettings {
@@ -48,14 +46,8 @@ export class ClusterSettings {
     rotate: Rotations,
     root: SuppliedRoot = {},
   ): Promise<void> {
-    for (let tries = 1; ; tries++) {
-      try {
-        return await this.#updateOnce(version, requested, rotate, root);
-      } catch (error) {
-        // If a step of a root rotation was written meanwhile, `version` stays valid.
-        if (codeOf(error) !== 'OUT_OF_SEQUENCE' || tries === TRIES_MAX) throw error;
-      }
-    }
+    // If a step of a root rotation was written meanwhile, `version` stays valid.
+    await retryOutOfSequence(() => this.#updateOnce(version, requested, rotate, root));
   }
 
   async #updateOnce(

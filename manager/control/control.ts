@@ -9,6 +9,7 @@ import { ClusterSettings } from './cluster.ts';
 import type { ImageResolver } from './image-pin.ts';
 import { Networks } from './networks.ts';
 import { Nodes, type NodesModules } from './nodes.ts';
+import { Rollouts } from './rollouts.ts';
 import { SecretsAndConfigs } from './secrets-and-configs.ts';
 import { Services, type ServicesOpts } from './services.ts';
 
@@ -30,6 +31,7 @@ const CHANGES_WAITING_MAX = 1_000;
 /** Everything a user may change in a cluster. Works on the manager that leads; elsewhere the store refuses. */
 export interface Control {
   readonly services: Services;
+  readonly rollouts: Rollouts;
   readonly networks: Networks;
   readonly attachments: Attachments;
   readonly secrets: SecretsAndConfigs;
@@ -45,6 +47,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
   const shared = { ...modules, mutex, log: modules.log.child('control') };
   return {
     services: new Services(opts, shared),
+    rollouts: new Rollouts(shared),
     networks: new Networks(shared),
     attachments: new Attachments(shared),
     secrets: new SecretsAndConfigs('secret', shared),

@@ -6,6 +6,7 @@ import type { NodeSpec } from '#proto/types/specs.ts';
 import type { Consensus, Member, Membership } from '../consensus/consensus.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findNode } from './lookup.ts';
+import { retryOutOfSequence } from './retry.ts';
 
 export interface NodesModules {
   readonly store: Pick<Store, 'view' | 'update'>;
@@ -13,9 +14,6 @@ export interface NodesModules {
   readonly membership: Pick<Membership, 'removeMember' | 'transferLeadership'>;
   readonly mutex: Mutex;
 }
-
-/** Attempts to update a node whose row changes at the same time, for example its status. */
-const TRIES_MAX = 3;
 
 /**
  * Updates and removes nodes. A role change is only recorded in the node's spec; the leader's role controller carries it
@@ -33,7 +31,7 @@ export class Nodes {
    * FAILED_PRECONDITION for a demotion that would lose the quorum, and INVALID_ARGUMENT for an invalid setting.
    */
   update(ref: string, version: number, spec: NodeSpec): Promise<void> {
-    return this.#modules.mutex.run(() => untilInSequence(() => this.#setSpec(ref, version, spec)));
+    return this.#modules.mutex.run(() => retryOutOfSequence(() => this.#setSpec(ref, version, spec)));
   }
 
   async #setSpec(ref: string, version: number, spec: NodeSpec): Promise<void> {
@@ -55,7 +53,7 @@ export class Nodes {
    * `force`, for a node that is not down.
    */
   remove(ref: string, force: boolean): Promise<void> {
-    return this.#modules.mutex.run(() => untilInSequence(() => this.#remove(ref, force)));
+    return this.#modules.mutex.run(() => retryOutOfSequence(() => this.#remove(ref, force)));
   }
 
   async #remove(ref: string, force: boolean): Promise<void> {
@@ -110,17 +108,6 @@ export class Nodes {
     const reachable = voters.filter(({ reachable }) => reachable);
     if (reachable.length <= voters.length / 2)
       throw refused("can't remove member from the raft: this would result in a loss of quorum");
-  }
-}
-
-/** Repeats a change if the object has changed since it was read. */
-async function untilInSequence<T>(change: () => Promise<T>): Promise<T> {
-  for (let tries = 1; ; tries += 1) {
-    try {
-      return await change();
-    } catch (error) {
-      if (codeOf(error) !== 'OUT_OF_SEQUENCE' || tries === TRIES_MAX) throw error;
-    }
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -14,20 +14,19 @@ import {
   type ServiceSpec,
   secretsAndConfigsOf,
 } from '#proto/types/specs.ts';
-import { rebalancingRefusal } from '#scheduler/placement-labels.ts';
 import { checkPublishedPorts } from '../allocator/ports.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
-import { openCanaryOf, ServiceState } from '../orchestrator/service-state.ts';
+import { ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
-import { requestedRollback, stableVersionOf, withStable } from '../orchestrator/updates/stable-revision.ts';
+import { stableVersionOf, withStable } from '../orchestrator/updates/stable-revision.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinImage } from './image-pin.ts';
 import { findService } from './lookup.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
-import type { RestoredSpec } from './revisions.ts';
+import { retryOutOfSequence } from './retry.ts';
 import { secretAndConfigExpectations } from './secrets-and-configs.ts';
 import { checkReplicas, checkServiceSpec } from './service-checks.ts';
 import { findIngress, withNetworkIds } from './service-networks.ts';
@@ -59,9 +58,6 @@ export interface ServiceRequestOpts {
 }
 
 type Warnings = readonly string[];
-
-/** Attempts to write a service while its networks change. */
-const TRIES_MAX = 5;
 
 /** Creates, updates and removes services. */
 export class Services {
@@ -132,86 +128,6 @@ export class Services {
     return [...serviceLabelWarnings(named), ...warnings, ...ofScale];
   }
 
-  /** Restores the previous spec. Throws FAILED_PRECONDITION if there is none, OUT_OF_SEQUENCE as in update(). */
-  rollBack(ref: string, version: number): Promise<void> {
-    const { store, mutex, clock } = this.#modules;
-    return mutex.run(async () => {
-      const view = store.view();
-      const service = findService(view, ref);
-      const { id, spec, previousSpec } = service;
-      if (previousSpec === undefined)
-        throw new ShoalError(
-          'FAILED_PRECONDITION',
-          `service ${spec.name} (${id}) does not have a previous spec`,
-        );
-      checkClusterState(store.view(), previousSpec, id);
-      const update = {
-        state: 'rollback_started',
-        startedAtMs: Math.floor(clock.wallMs()),
-        message: 'manually requested rollback',
-        targetVersion: 0,
-      } as const;
-      const rollback = requestedRollback(new ServiceState(view, service), update);
-      await store.update({
-        expects: [{ table: 'service', id, version }],
-        changes: [{ kind: 'rollBackService', serviceId: id, ...rollback }],
-      });
-    });
-  }
-
-  /** Spreads the running tasks of a service again. Throws FAILED_PRECONDITION if its tasks cannot be spread. */
-  async rebalance(ref: string): Promise<void> {
-    const { store } = this.#modules;
-    const service = findService(store.view(), ref);
-    const refusal = rebalancingRefusal(service);
-    if (refusal !== undefined)
-      throw new ShoalError('FAILED_PRECONDITION', `service ${service.spec.name}: ${refusal}`);
-    await store.update({ changes: [{ kind: 'setRebalancing', serviceId: service.id, on: true }] });
-  }
-
-  /** Lets an update continue beyond its canaries. Throws FAILED_PRECONDITION if it does not wait for them. */
-  async promote(ref: string): Promise<void> {
-    const { store } = this.#modules;
-    const service = findService(store.view(), ref);
-    const { id, version, spec, update } = service;
-    if (update === undefined || openCanaryOf(service) === undefined)
-      throw new ShoalError(
-        'FAILED_PRECONDITION',
-        `service ${spec.name} has no canaries to promote: ${update?.message ?? 'it was never updated'}`,
-      );
-    await store.update({
-      expects: [{ table: 'service', id, version }],
-      changes: [{ kind: 'setUpdateStatus', serviceId: id, update: { ...update, promoted: true } }],
-    });
-  }
-
-  /**
-   * Goes back to earlier specs of services, all at once, as usual updates. Throws the errors of update(); on an error
-   * nothing is changed.
-   */
-  async restore(targets: readonly RestoredSpec[]): Promise<void> {
-    const { store, mutex } = this.#modules;
-    const changes = targets.flatMap(({ service, spec }) =>
-      changesTo(store.view(), service, withAllowedScale(spec, service.spec).spec),
-    );
-    const attempt = (): Promise<number> => {
-      // The services may exchange ports, so each is checked against the others' new specs.
-      const after = store.draft();
-      for (const change of changes) after.apply(change);
-      const expects = targets.flatMap(({ service: { id, version }, spec }): Expectation[] => {
-        checkClusterState(after, spec, id);
-        checkReplicas(store.view().services.all(), spec, id);
-        return [
-          { table: 'service', id, version },
-          ...networkExpectations(after, spec),
-          ...secretAndConfigExpectations(after, spec),
-        ];
-      });
-      return store.update({ expects, changes });
-    };
-    await mutex.run(() => retryOnConflict(attempt));
-  }
-
   /** Removes a service. Its name is free at once; its tasks are shut down gracefully. */
   async remove(ref: string): Promise<void> {
     const { store } = this.#modules;
@@ -241,12 +157,9 @@ export class Services {
   ): Promise<void> {
     const { store, mutex } = this.#modules;
     if (before !== undefined && usesSameResources(before.spec, spec)) return void (await write([]));
-    const attempt = (): Promise<number> => {
-      const view = store.view();
-      checkClusterState(view, spec, before?.id);
-      return write([...networkExpectations(view, spec), ...secretAndConfigExpectations(view, spec)]);
-    };
-    await mutex.run(() => retryOnConflict(attempt));
+    await mutex.run(() =>
+      retryOutOfSequence(async () => write(checkClusterState(store.view(), spec, before?.id))),
+    );
   }
 }
 
@@ -258,7 +171,7 @@ const NOT_UPDATED = { state: 'completed', startedAtMs: 0, message: '', targetVer
  * leader begins an update whenever tasks run another spec. Scaling alone does not begin it, because the service is likely to
  * need all tasks that run, and keeps the pause as the reason while tasks fail: clients would wait for them in vain.
  */
-function changesTo(view: StoreView, service: Service, spec: ServiceSpec): Change[] {
+export function changesTo(view: StoreView, service: Service, spec: ServiceSpec): Change[] {
   const { id, update, spec: before } = service;
   const change: Change = { kind: 'putService', service: { id, spec } };
   if (update?.state !== 'paused' && update?.state !== 'rollback_paused') return [change];
@@ -283,27 +196,13 @@ function usesSameResources(before: ServiceSpec, after: ServiceSpec): boolean {
   );
 }
 
-async function retryOnConflict(attempt: () => Promise<number>): Promise<number> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (codeOf(error) !== 'OUT_OF_SEQUENCE' || tries === TRIES_MAX) throw error;
-    }
-  }
-}
-
-function networkExpectations({ networks }: StoreView, spec: ServiceSpec): Expectation[] {
-  return networkIdsOf(spec.task).flatMap((id) => {
-    const network = networks.get(id);
-    return network === undefined ? [] : [{ table: 'network', id, version: network.version }];
-  });
-}
-
-/** Checks the spec against other objects: networks, secrets, configs, ports and the total number of replicas. */
-function checkClusterState(view: StoreView, spec: ServiceSpec, id?: ServiceId): void {
+/**
+ * Checks the spec against other objects: networks, secrets, configs, dependencies, ports and the total number of
+ * replicas. Returns the versions of the objects that it uses, which a write of the spec must expect.
+ */
+export function checkClusterState(view: StoreView, spec: ServiceSpec, id?: ServiceId): Expectation[] {
   withNetworkIds(view, spec);
-  secretAndConfigExpectations(view, spec);
+  const expects = secretAndConfigExpectations(view, spec);
   refuseCycle(view.services, spec);
   checkReplicas(view.services.all(), spec, id);
   const ports = spec.endpoint?.ports ?? [];
@@ -313,6 +212,8 @@ function checkClusterState(view: StoreView, spec: ServiceSpec, id?: ServiceId): 
       'FAILED_PRECONDITION',
       'service needs ingress network, but no ingress network is present: docker network create -d overlay --ingress ingress',
     );
+  const networks = networkIdsOf(spec.task).flatMap((each) => view.networks.get(each) ?? []);
+  return [...networks.map(({ id, version }): Expectation => ({ table: 'network', id, version })), ...expects];
 }
 
 /** Fails before the image is resolved, which can take seconds. The store checks the name again. */

@@ -7,6 +7,7 @@ import { requestedMacAddress } from '../../core/networks/endpoints.ts';
 import { normalizedPath } from '../../core/oci/mounts.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import type { AttachmentInfo, PortBinding } from '../../net/node-network.ts';
+import { CONTAINER_FIELDS } from '../images/image-config.ts';
 
 /*
  * Builds the response of GET /containers/{id}/json. Fields are null, absent or empty exactly as with Docker,
@@ -146,15 +147,8 @@ function configView({ spec }: Container): Record<string, unknown> {
   const { config } = spec;
   const mac = requestedMacAddress(spec, Object.keys(spec.endpoints)[0] ?? '');
   return {
-    Hostname: '',
-    Domainname: '',
+    ...CONTAINER_FIELDS,
     User: '',
-    AttachStdin: false,
-    AttachStdout: false,
-    AttachStderr: false,
-    Tty: false,
-    OpenStdin: false,
-    StdinOnce: false,
     ...config,
     ...(mac === undefined ? {} : { MacAddress: mac }),
     Env: config.Env ?? [],

@@ -1,3 +1,4 @@
+import { ZERO_TIME } from '../../core/containers/record.ts';
 import type { ImageConfig } from '../../core/image/oci.ts';
 import type { RunConfig } from '../../core/image/run-config.ts';
 
@@ -6,9 +7,6 @@ import type { RunConfig } from '../../core/image/run-config.ts';
  * api/docs/CHANGELOG.md).
  */
 
-/** Docker's timestamp for events that never happened. */
-export const NEVER = '0001-01-01T00:00:00Z';
-
 /** Up to API 1.43 `Created` is always present, even if the image has no creation time. */
 const CREATED_MINOR_MAX = 43;
 /** Up to API 1.44 the response has the fields `Container` and `ContainerConfig`. */
@@ -16,8 +14,8 @@ const CONTAINER_MINOR_MAX = 44;
 /** Up to API 1.49 `Config` has all fields of a container configuration. */
 const CONTAINER_FIELDS_MINOR_MAX = 49;
 
-/** Container fields with their default values, for clients of older API versions. */
-const CONTAINER_FIELDS = {
+/** The defaults of a container's configuration. Older API versions show them for images, too. */
+export const CONTAINER_FIELDS = {
   Hostname: '',
   Domainname: '',
   AttachStdin: false,
@@ -41,7 +39,7 @@ function stepCommand(history: ImageConfig['history']): string[] | undefined {
 /** Returns the fields `Created` and `Config`, and for older API versions `Container` and `ContainerConfig`. */
 export function configFields(image: Omit<Partial<ImageConfig>, 'rootfs'>, minor: number): object {
   const config = runConfigFields(image.config ?? {}, minor);
-  const created = image.created ?? (minor <= CREATED_MINOR_MAX ? NEVER : undefined);
+  const created = image.created ?? (minor <= CREATED_MINOR_MAX ? ZERO_TIME : undefined);
   return {
     ...(created !== undefined && { Created: created }),
     // docker-compose 1.x reads the image's volumes from ContainerConfig and cannot recreate a container without this

@@ -1,10 +1,11 @@
 import type { ApiVersion } from '#proto/http/types.ts';
+import { ZERO_TIME } from '../../core/containers/record.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { ImageName, StoredImage } from '../../core/image/image-table.ts';
 import { createdMs } from '../../core/image/list.ts';
 import { familiarName, parseReference } from '../../core/image/reference.ts';
 import { isDigestName } from '../../core/image/remove.ts';
-import { configFields, NEVER } from './image-config.ts';
+import { configFields } from './image-config.ts';
 
 /*
  * Images in the format of the Engine API. Clients depend on which fields are null, empty or absent.
@@ -94,7 +95,7 @@ export function inspectShape(store: ImageStore, image: StoredImage, version: Api
       Type: 'layers',
       ...(config.rootfs.diff_ids.length > 0 && { Layers: config.rootfs.diff_ids }),
     },
-    Metadata: { LastTagTime: taggedAtMs === 0 ? NEVER : new Date(taggedAtMs).toISOString() },
+    Metadata: { LastTagTime: taggedAtMs === 0 ? ZERO_TIME : new Date(taggedAtMs).toISOString() },
   };
 }
 

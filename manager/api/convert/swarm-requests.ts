@@ -61,14 +61,10 @@ export interface RestoreRequest extends Addresses {
 
 /** Decodes the query of POST /shoal/restore. Names are those of the body of POST /swarm/init. */
 export function restoreRequest(query: URLSearchParams): RestoreRequest {
-  const wire = decodeBody(wireRestore, Object.fromEntries(query));
-  return { ...addressesOf(wire), availability: wire.availability ?? 'active' };
+  return withNodeDefaults(decodeBody(wireRestore, Object.fromEntries(query)));
 }
 
-interface WireInit {
-  readonly listenAddr?: string;
-  readonly advertiseAddr?: string;
-  readonly dataPathAddr?: string;
+interface WireInit extends Partial<RestoreRequest> {
   readonly dataPathPort?: number;
   readonly addressPools?: readonly string[];
   readonly subnetBits?: number;
@@ -76,13 +72,20 @@ interface WireInit {
   readonly forceNewCluster?: boolean;
   readonly spec?: WireSpec;
   readonly autoLockManagers?: boolean;
-  readonly availability?: NodeAvailability;
 }
 
-const wireInit = objectField<WireInit>({
+/** The fields of every request that makes this node a member. */
+const NODE_FIELDS = {
   listenAddr: ['ListenAddr', textField],
   advertiseAddr: ['AdvertiseAddr', textField],
   dataPathAddr: ['DataPathAddr', textField],
+  availability: ['Availability', availability],
+} as const;
+
+const wireRestore = objectField<Partial<RestoreRequest>>(NODE_FIELDS);
+
+const wireInit = objectField<WireInit>({
+  ...NODE_FIELDS,
   dataPathPort: ['DataPathPort', countField],
   addressPools: ['DefaultAddrPool', textListField],
   subnetBits: ['SubnetSize', countField],
@@ -90,14 +93,6 @@ const wireInit = objectField<WireInit>({
   forceNewCluster: ['ForceNewCluster', booleanField],
   spec: ['Spec', swarmSpec],
   autoLockManagers: ['AutoLockManagers', booleanField],
-  availability: ['Availability', availability],
-});
-
-const wireRestore = objectField<Partial<RestoreRequest>>({
-  listenAddr: ['ListenAddr', textField],
-  advertiseAddr: ['AdvertiseAddr', textField],
-  dataPathAddr: ['DataPathAddr', textField],
-  availability: ['Availability', availability],
 });
 
 /** Decodes the body of POST /swarm/init. */
@@ -109,9 +104,8 @@ export function initRequest(body: unknown): InitRequest {
     ...(wire.autoLockManagers && { autoLockManagers: true }),
   };
   return {
-    ...addressesOf(wire),
+    ...withNodeDefaults(wire),
     forceNewCluster: wire.forceNewCluster ?? false,
-    availability: wire.availability ?? 'active',
     addressPools: checkedPools(wire.addressPools ?? SWARM_DEFAULTS.addressPools),
     subnetBits: checkedSubnetBits(wire.subnetBits ?? SWARM_DEFAULTS.subnetBits),
     dataPathPort: checkedDataPathPort(wire.dataPathPort ?? SWARM_DEFAULTS.dataPathPort),
@@ -148,39 +142,24 @@ function namedSettings(
   };
 }
 
-interface WireJoin {
-  readonly listenAddr?: string;
-  readonly advertiseAddr?: string;
-  readonly dataPathAddr?: string;
-  readonly remoteAddrs?: readonly string[];
-  readonly joinToken?: string;
-  readonly availability?: NodeAvailability;
-}
-
-const wireJoin = objectField<WireJoin>({
-  listenAddr: ['ListenAddr', textField],
-  advertiseAddr: ['AdvertiseAddr', textField],
-  dataPathAddr: ['DataPathAddr', textField],
+const wireJoin = objectField<Partial<JoinRequest>>({
+  ...NODE_FIELDS,
   remoteAddrs: ['RemoteAddrs', textListField],
   joinToken: ['JoinToken', textField],
-  availability: ['Availability', availability],
 });
 
 /** Decodes the body of POST /swarm/join. */
 export function joinRequest(body: unknown): JoinRequest {
   const wire = decodeBody(wireJoin, body);
-  const { remoteAddrs = [], joinToken: token = '' } = wire;
+  const { remoteAddrs = [], joinToken = '' } = wire;
   if (remoteAddrs.length === 0) throw invalid('at least 1 RemoteAddr is required to join');
-  return {
-    ...addressesOf(wire),
-    remoteAddrs,
-    joinToken: token,
-    availability: wire.availability ?? 'active',
-  };
+  return { ...withNodeDefaults(wire), remoteAddrs, joinToken };
 }
 
-function addressesOf({ listenAddr, advertiseAddr, dataPathAddr }: Partial<Addresses>): Addresses {
+function withNodeDefaults(wire: Partial<RestoreRequest>): RestoreRequest {
+  const { listenAddr, advertiseAddr, dataPathAddr, availability = 'active' } = wire;
   return {
+    availability,
     listenAddr: listenAddr ?? SWARM_DEFAULTS.listenAddr,
     ...(advertiseAddr !== undefined && { advertiseAddr }),
     ...(dataPathAddr !== undefined && { dataPathAddr }),

@@ -56,7 +56,7 @@ export function revisionRoutes({ reads, writes }: Handlers): Route[] {
       'POST /shoal/services/{id}/promote',
       'deploy',
       writes(async ({ control }, request) => {
-        await control.services.promote(request.ref);
+        await control.rollouts.promote(request.ref);
         return emptyReply(200);
       }),
       'Continues an update that waits for its canaries.',
@@ -110,7 +110,7 @@ async function rollBackStack(manager: ManagerApiModules, request: ApiRequest): P
 }
 
 async function restore({ control }: ManagerApiModules, specs: readonly RestoredSpec[]): Promise<Reply> {
-  await control.services.restore(specs);
+  await control.rollouts.restore(specs);
   return json({ Services: specs.map(({ service }) => service.id) } satisfies RestoredView);
 }
 

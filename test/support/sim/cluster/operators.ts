@@ -104,9 +104,9 @@ export class Operators {
     else if (dice < 0.67) await this.#change(name, 'continued', (spec) => spec);
     else if (dice < 0.72) await this.#rollBack(name);
     else if (dice < 0.75) await this.#restoreRevision(name);
-    else if (dice < 0.77) await this.#try(`promote ${name}`, ({ control }) => control.services.promote(name));
+    else if (dice < 0.77) await this.#try(`promote ${name}`, ({ control }) => control.rollouts.promote(name));
     else if (dice < 0.78)
-      await this.#try(`rebalance ${name}`, ({ control }) => control.services.rebalance(name));
+      await this.#try(`rebalance ${name}`, ({ control }) => control.rollouts.rebalance(name));
     else if (dice < 0.82) await this.#remove(name);
     else if (dice < 0.85) await this.#replaceWorker();
     else if (dice < 0.9) await this.#label(pick(random, nodes).name, pick(random, ['east', 'west']));
@@ -156,7 +156,7 @@ export class Operators {
   async #rollBack(name: string): Promise<void> {
     await this.#try(`roll back ${name}`, async ({ store, control }) => {
       const service = store.view().services.byName(name);
-      if (service !== undefined) await control.services.rollBack(service.id, service.version);
+      if (service !== undefined) await control.rollouts.rollBack(service.id, service.version);
     });
   }
 
