@@ -5,13 +5,13 @@ import type { MemberStatus } from '../consensus/consensus.ts';
 export class UnreachableManagers {
   #sinceMs: ReadonlyMap<NodeId, number> = new Map();
 
-  /** Must be called regularly with all members. Managers that are no longer members are forgotten. */
+  /** Records the reachability of all members, and forgets managers that are no longer members. */
   saw(members: readonly MemberStatus[], nowMs: number): void {
     const absent = members.filter(({ reachable }) => !reachable).map(({ member }) => member.nodeId);
     this.#sinceMs = new Map(absent.map((nodeId) => [nodeId, this.#sinceMs.get(nodeId) ?? nowMs]));
   }
 
-  /** How long a manager has been unreachable; 0 if it was reachable at the last call of `saw`. */
+  /** Returns how long a manager has been unreachable; 0 if it was last seen reachable, or never. */
   forMs(nodeId: NodeId, nowMs: number): number {
     return nowMs - (this.#sinceMs.get(nodeId) ?? nowMs);
   }

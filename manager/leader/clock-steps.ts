@@ -28,10 +28,11 @@ export class ClockSteps {
     this.#modules = modules;
   }
 
-  /** Must run between passes of the controllers. Returns true if times may have changed. Never rejects. */
+  /** Shifts the stored times if the clock has stepped, and returns true if they may have changed. Never rejects. The leader's
+   * loop calls this between passes, because a plan contains times. */
   async maybeShift(): Promise<boolean> {
     const { store, clock } = this.#modules;
-    // A write that the shift overtook would keep its old date. The store's clock stays steady until a later pass.
+    // A large write in progress would be applied after the shift, with its old time. Leave the step to a later pass.
     if (!store.keepsOrder()) return false;
     const byMs = clock.takeMachineTime();
     if (byMs !== 0) await this.#write({ kind: 'shiftTimes', byMs, afterMs: 0 });
@@ -77,7 +78,7 @@ function newest(times: readonly number[]): number {
   return times.reduce((a, b) => Math.max(a, b), 0);
 }
 
-/** Yields those of the times that a shift moves which were read from a manager's clock. */
+/** Yields the stored times that come from a manager's clock and that a shift would move. */
 function* managersTimes({ tasks, services, nodes }: StoreView): Generator<number> {
   for (const { createdAtMs, updatedAtMs } of tasks.all()) yield* [createdAtMs, updatedAtMs];
   for (const { status } of nodes.all()) if (status.state !== 'ready') yield status.sinceMs ?? 0;

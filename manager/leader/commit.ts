@@ -40,18 +40,7 @@ function expectations(
 }
 
 function specDependency(tasks: StoreView['tasks'], change: Change): ServiceId | undefined {
-  switch (change.kind) {
-    // Stopping a task cannot be undone: a user may have scaled up or rolled back meanwhile.
-    case 'setDesired':
-      return tasks.get(change.taskId)?.serviceId;
-    case 'createTask':
-    case 'setJobSchedule':
-    case 'setUpdateStatus':
-    case 'rollBackService':
-    case 'allocateService':
-    case 'scaleService':
-      return change.serviceId;
-    default:
-      return undefined;
-  }
+  // Stopping a task cannot be undone: a user may have scaled up or rolled back meanwhile.
+  if (change.kind === 'setDesired') return tasks.get(change.taskId)?.serviceId;
+  return 'serviceId' in change ? change.serviceId : undefined;
 }

@@ -19,8 +19,8 @@ import type { StoreView } from '../store/view.ts';
 const S_MS = 1_000;
 const EPOCH_MAX = 2 ** 32 - 1;
 
-/** What a user may change in the same write. */
-export interface AloneSettings {
+/** The settings that a user may change when forcing a new cluster. */
+export interface ForcedClusterSettings {
   readonly spec: Partial<ClusterSpec>;
   /** The availability of the manager that continues. */
   readonly availability?: NodeAvailability;
@@ -38,9 +38,9 @@ const FIXED = [
  * Throws INVALID_ARGUMENT for settings that are invalid, or that the cluster cannot change. `cluster` is undefined if this
  * manager has not read its state.
  */
-export function checkAloneSettings(
+export function checkForcedClusterSettings(
   cluster: Cluster | undefined,
-  named: AloneSettings & Partial<Pick<Cluster, (typeof FIXED)[number][0]>>,
+  named: ForcedClusterSettings & Partial<Pick<Cluster, (typeof FIXED)[number][0]>>,
 ): void {
   mergedSpec(cluster?.spec ?? CLUSTER_DEFAULTS, named.spec);
   for (const [key, flag] of FIXED) refuseChange(flag, named[key], cluster?.[key]);
@@ -77,14 +77,14 @@ export function forceNewClusterChanges(
   ];
 }
 
-/** Like `forceNewClusterChanges`, with settings that have passed `checkAloneSettings`. */
-export function aloneChanges(
+/** Like `forceNewClusterChanges`, with settings that have passed `checkForcedClusterSettings`. */
+export function forceNewClusterWithSettings(
   view: Pick<StoreView, 'cluster' | 'nodes'>,
   {
     self,
     nowMs,
     settings,
-  }: { readonly self: NodeId; readonly nowMs: number; readonly settings: AloneSettings },
+  }: { readonly self: NodeId; readonly nowMs: number; readonly settings: ForcedClusterSettings },
   random: Pick<Random, 'bytes'>,
 ): Change[] {
   const cluster = view.cluster && withSpec(view.cluster, settings.spec, random);
@@ -110,7 +110,7 @@ export function nextEpoch(epoch: number, nowMs: number): number {
   return Math.min(EPOCH_MAX, Math.max(epoch + 1, Math.floor(nowMs / S_MS)));
 }
 
-/** Not `down`: the tasks of a node that is about to connect would be replaced. */
+/** The state becomes `unknown`, not `down`, which would replace the tasks of a node that is about to connect. */
 function doubt({ id, status }: Node, nowMs: number): Change[] {
   if (status.state === 'down') return [];
   const message = 'has not reported since the swarm was restored or recovered';

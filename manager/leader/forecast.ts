@@ -41,7 +41,7 @@ export async function forecast(
   return false;
 }
 
-/** Returns changes that let the changed services replace more tasks at a time. They do not affect the tasks. */
+/** Returns changes that raise the update parallelism of the changed services. That makes no task outdated. */
 function largerBatches(before: StoreView, { services, tasks }: StoreView): Change[] {
   const changed = [...services.all()].filter(
     ({ id, specVersion, pendingDelete }) =>
@@ -60,7 +60,7 @@ function largerBatches(before: StoreView, { services, tasks }: StoreView): Chang
   });
 }
 
-/** Jobs whose scheduled time comes during a forecast are no effect of the change. */
+/** Leaves out scheduled jobs: a run that becomes due during a forecast is not an effect of the change. */
 const OPTS: ReconcileOpts = {
   ...RECONCILE_OPTS,
   controllers: CONTROLLERS.filter((controller) => controller !== scheduledJobController),
@@ -144,7 +144,7 @@ function stopsUpdate(change: Change): boolean {
   return change.kind === 'setUpdateStatus' && change.update.state.endsWith('paused');
 }
 
-/** The report of a task's node that the task has reached its desired state. Nodes that are not ready report nothing. */
+/** Returns the report that a task has reached its desired state, as its node would send it. Nodes that are not ready report nothing. */
 function reportOf(view: StoreView, task: Task, nowMs: number): Change[] {
   const { status, desired, released } = task;
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);

@@ -6,7 +6,7 @@ import { type NetworkEncryption, withRotatedKeys } from '#proto/types/encryption
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
-import { nodesOn } from '../orchestrator/network-tasks.ts';
+import { nodesOnNetwork } from '../orchestrator/network-tasks.ts';
 import type { Store, StoreView } from '../store/view.ts';
 
 export interface NetworkKeysModules {
@@ -18,12 +18,12 @@ export interface NetworkKeysModules {
   readonly log: Log;
 }
 
-/** The period of Docker Swarm. */
+/** Docker Swarm rotates keys at the same interval. */
 export const ROTATION_MS = 12 * 3_600_000;
 const CHECK_EVERY_MS = 60_000;
 
 /** Rotates the keys of encrypted networks while this manager leads. Runs until the signal aborts. */
-export async function keepNetworkKeys(modules: NetworkKeysModules, signal: AbortSignal): Promise<void> {
+export async function rotateNetworkKeys(modules: NetworkKeysModules, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     try {
       for (const networks of dueRotations(modules)) await rotate(modules, networks);
@@ -50,7 +50,7 @@ function dueRotations({ store, appliedVersions, clock }: NetworkKeysModules): En
     .filter((networks) => networks.every((network) => isApplied(view, network, appliedVersions())));
 }
 
-/** Groups the encrypted networks by their keys: the kernel encrypts the packets of all its networks with the same. */
+/** Groups the encrypted networks by their keys: all networks that the kernel encrypts share one set. */
 function networksByKeys(view: StoreView): EncryptedNetwork[][] {
   const encrypted = [...view.networks.all()].filter(
     (network): network is EncryptedNetwork => network.encryption !== undefined,
@@ -60,7 +60,7 @@ function networksByKeys(view: StoreView): EncryptedNetwork[][] {
 
 /** Whether all nodes on the network have its current keys. Nodes that are down get them when they return. */
 function isApplied(view: StoreView, network: Network, versions: ReadonlyMap<NodeId, number>): boolean {
-  return [...nodesOn(view, network.id)].every((id) => {
+  return [...nodesOnNetwork(view, network.id)].every((id) => {
     const state = view.nodes.get(id)?.status.state;
     return state === undefined || state === 'down' || (versions.get(id) ?? 0) >= network.version;
   });

@@ -6,7 +6,7 @@ import type { Node } from '#proto/types/objects.ts';
 import type { Consensus, MemberStatus, Membership } from '../consensus/consensus.ts';
 import type { Store } from '../store/view.ts';
 import { UnreachableManagers } from './absences.ts';
-import { lastManager, type RoleDuties, roleDuties } from './roles.ts';
+import { demotedLastManager, type MembershipChanges, membershipChanges } from './roles.ts';
 import { dueReplacement } from './spares.ts';
 
 export interface RoleKeeperModules {
@@ -26,7 +26,7 @@ const RETRY_MS = 2_000;
  * Makes the members of the Raft group match the roles of the nodes while this manager leads. Runs until the signal
  * aborts.
  */
-export async function keepRoles(modules: RoleKeeperModules, signal: AbortSignal): Promise<void> {
+export async function syncRaftMembership(modules: RoleKeeperModules, signal: AbortSignal): Promise<void> {
   const { store, consensus, clock, log } = modules;
   const wake = new WakeSignal();
   const absences = new UnreachableManagers();
@@ -54,9 +54,9 @@ async function doDuties(modules: RoleKeeperModules, absences: UnreachableManager
   const { store, consensus, membership, clock } = modules;
   const { self, members } = await consensus.status();
   absences.saw(members, clock.monotonicMs());
-  const duties = roleDuties(store.view(), members, self.raftId);
+  const duties = membershipChanges(store.view(), members, self.raftId);
   if (duties.changes.length > 0) await store.update({ changes: duties.changes });
-  const last = lastManager(store.view(), members);
+  const last = demotedLastManager(store.view(), members);
   if (last !== undefined) await keepManager(last, modules);
   else if (duties.departure !== undefined) await depart(duties.departure, membership);
   else await maybeReplace(modules, members, absences);
@@ -86,7 +86,7 @@ async function maybeReplace(
 }
 
 async function depart(
-  { raftId, handOver }: NonNullable<RoleDuties['departure']>,
+  { raftId, handOver }: NonNullable<MembershipChanges['departure']>,
   membership: RoleKeeperModules['membership'],
 ): Promise<void> {
   if (handOver) await membership.transferLeadership();

@@ -9,18 +9,18 @@ import type { StoreView } from '../store/view.ts';
  * The changes that make the Raft group and the stored manager status match the roles of the nodes. At most one member
  * leaves at a time.
  */
-export interface RoleDuties {
+export interface MembershipChanges {
   readonly changes: readonly Change[];
   /** The member to remove next. `handOver` is true if it is the leader, which must transfer the leadership first. */
   readonly departure?: { readonly raftId: number; readonly nodeId: NodeId; readonly handOver: boolean };
 }
 
 /** Compares the members of the Raft group with the roles of the nodes and with the stored manager status. */
-export function roleDuties(
+export function membershipChanges(
   view: StoreView,
   members: readonly MemberStatus[],
   selfRaftId: number,
-): RoleDuties {
+): MembershipChanges {
   const changes = [
     ...members.flatMap((status) => standing(view, status, selfRaftId)),
     ...formerManagers(view, members),
@@ -37,7 +37,7 @@ export function roleDuties(
  * manager to which it could transfer the leadership. This happens when the other managers left the swarm at the same
  * time.
  */
-export function lastManager(
+export function demotedLastManager(
   { nodes }: Pick<StoreView, 'nodes'>,
   members: readonly MemberStatus[],
 ): Node | undefined {

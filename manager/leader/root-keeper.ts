@@ -12,14 +12,14 @@ export interface RootKeeperModules {
   readonly log: Log;
 }
 
-/** Checks in between are caused by changes of nodes and of the cluster. */
+/** Longest pause between two checks. A change of a node or of the cluster causes an earlier one. */
 const CHECK_EVERY_MS = 60_000;
 const RETRY_MS = 1_000;
 /** Changes within this time are checked together: each check reads all nodes. */
 const PAUSE_MS = 50;
 
 /** Takes the steps of root rotations while this manager leads. Runs until the signal aborts. */
-export async function keepRoot(modules: RootKeeperModules, signal: AbortSignal): Promise<void> {
+export async function advanceRootRotations(modules: RootKeeperModules, signal: AbortSignal): Promise<void> {
   const { store, clock, log } = modules;
   const wake = new WakeSignal();
   using stack = new DisposableStack();

@@ -22,13 +22,13 @@ interface DatedRecommendation extends Recommendation {
 
 /** The interval of Kubernetes. Nodes measure every 10 s. */
 const EVERY_MS = 15_000;
-/** The load of a program that starts says little about the requests that it will get. */
+/** Tasks younger than this are not measured: their load comes from starting, not from requests. */
 const WARM_UP_MS = 30_000;
 
 type Services = ReadonlySet<ServiceId>;
 
 /**
- * Advises the leader how many tasks services need that follow their load. Remembers the recommendations of each
+ * Recommends the number of tasks for each autoscaled service. Remembers the recommendations of each
  * service's stabilisation time. A new leader begins with the present number of tasks, so that it does not scale in early.
  */
 export class ScaleAdvisor implements LeaderInput {

@@ -12,7 +12,7 @@ export interface Scope {
   readonly nodes: ReadonlySet<NodeId>;
 }
 
-/** What the leader knows apart from the store. Each field comes from a `LeaderInput`; forecasts have none of the real ones. */
+/** What the leader knows apart from the store. Each field comes from a `LeaderInput`, and may be absent in forecasts. */
 export interface Observations {
   /** For each node, the version of the data plane that it has applied. */
   readonly appliedVersions?: Pick<ReadonlyMap<NodeId, number>, 'get'>;

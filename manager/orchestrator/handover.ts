@@ -7,7 +7,7 @@ import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { type ServiceState, updateOrderOf } from './service-state.ts';
 import { activeOf, isUnplaced, type Slot } from './slots.ts';
-import { fitTask, isUp } from './update-progress.ts';
+import { isUp, taskToKeep } from './update-progress.ts';
 
 /**
  * Where a slot has several active tasks, shuts down the old ones in favour of their successor. With update order
@@ -29,7 +29,7 @@ function planSlot(state: ServiceState, slot: Slot, nowMs: number): Plan {
   const active = activeOf(slot);
   if (slot.lost !== undefined && isUp(slot)) return { changes: slot.lost.map(shutDown) };
   if (active.length < 2) return EMPTY_PLAN;
-  const successor = fitTask(state, slot);
+  const successor = taskToKeep(state, slot);
   const others = active.filter((task) => task !== successor);
   // Only the most advanced old task has to run until the successor takes over.
   const keeper = mostAdvanced(others);
@@ -63,7 +63,7 @@ function mayStopAtMs(state: ServiceState, task: Task, successor: Task | undefine
     return mustGo ? 0 : Number.POSITIVE_INFINITY;
   }
   if (isUnplaced(successor)) return 0;
-  // It began while the order was start-first.
+  // The successor was started while the order was still start-first.
   if (successor.desired === TaskState.Running) return Number.POSITIVE_INFINITY;
   return successor.status.state >= TaskState.Ready ? (successor.startAfterMs ?? 0) : Number.POSITIVE_INFINITY;
 }

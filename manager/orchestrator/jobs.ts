@@ -8,7 +8,7 @@ import { jobStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import type { ServiceState } from './service-state.ts';
 import { endedByItself, isAccepting, isUnplaced, newestOf, type Slot } from './slots.ts';
-import { mayStartAtMs, replacementTask, restartOf, successorTask } from './succession.ts';
+import { decideRestart, mayStartAtMs, replacementTask, successorTask } from './succession.ts';
 
 /**
  * Runs jobs. Every accepted update of a job starts a new run, unless `scheduledJobController` starts them. A run is
@@ -50,7 +50,7 @@ export function resultOfRun(state: ServiceState, nowMs: number): 'completed' | '
   return open.every((tasks) => hasGivenUp(state, tasks, nowMs)) ? 'failed' : undefined;
 }
 
-/** Whether the run in progress has no node, or a slot that has failed or found none and still waits for a task that completes. */
+/** Whether the run in progress is stuck: no node suits it, or a task of an unfinished slot has failed or found no node. */
 export function isRunHeldUp(state: ServiceState): boolean {
   const slots = jobSlots(state).map((slot) => tasksOfRun(state, slot));
   if (state.isGlobal && slots.length === 0) return true;
@@ -64,7 +64,7 @@ function hasGivenUp(state: ServiceState, tasks: readonly Task[], nowMs: number):
   const [first] = tasks;
   if (first === undefined || tasks.some(isActive)) return false;
   const run: Slot = { key: slotKeyOf(first), tasks };
-  return endedByItself(newestOf(run)) && restartOf(state, run, nowMs).kind === 'never';
+  return endedByItself(newestOf(run)) && decideRestart(state, run, nowMs).kind === 'never';
 }
 
 function tasksOfRun(state: ServiceState, { tasks }: Slot): Task[] {
@@ -148,7 +148,7 @@ function nextTask(state: ServiceState, slot: Slot, tasks: readonly Task[], nowMs
     return { changes: [toCompletion(successorTask(state, slot, { startFirst: false }))] };
   const run: Slot = { key: slot.key, tasks };
   if (!endedByItself(newestOf(run))) return { changes: [toCompletion(replacementTask(state, run))] };
-  const decision = restartOf(state, run, nowMs);
+  const decision = decideRestart(state, run, nowMs);
   if (decision.kind === 'never') return { changes: [] };
   if (decision.kind === 'wait') return waitUntil(decision.untilMs);
   const { kind: _, ...when } = decision;

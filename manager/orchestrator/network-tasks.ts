@@ -30,7 +30,7 @@ export function hasTasksOn(view: StoreView, network: NetworkId): boolean {
 }
 
 /** The nodes with containers that have addresses on an overlay network. They balance requests to its virtual IPs. */
-export function nodesOn(view: StoreView, network: NetworkId): ReadonlySet<NodeId> {
+export function nodesOnNetwork(view: StoreView, network: NetworkId): ReadonlySet<NodeId> {
   const nodes = new Set<NodeId>();
   for (const [serviceId, versions] of revisionsOn(view, network))
     for (const task of view.tasks.lazyByService(serviceId))

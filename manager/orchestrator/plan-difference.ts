@@ -5,7 +5,7 @@ import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
 import { ServiceState } from './service-state.ts';
 
-/** What changes for one service; part of the reply of POST /shoal/plan. */
+/** What changes for one service, in the reply of POST /shoal/plan. */
 export interface ServicePlan {
   readonly Name: string;
   /** `none` if only its tasks change. */

@@ -17,7 +17,7 @@ const MOVES_MAX = 10;
  * When every slot of a service has had one running task with the current spec for the monitor period: the time may be in the
  * future, and is Infinity if a slot has to change first.
  */
-export function steadyAtMs({ state, config }: Progress): number {
+export function mayRebalanceAtMs({ state, config }: Progress): number {
   const { mode } = state.service.spec;
   if (mode.kind !== 'replicated' || state.slots.length !== mode.replicas) return Number.POSITIVE_INFINITY;
   const sinceMs = (slot: Slot): number => {
@@ -30,7 +30,7 @@ export function steadyAtMs({ state, config }: Progress): number {
 }
 
 /** The nodes from which one task each should move now. */
-export function nodesToRelieve({ state, config }: Progress, usage: CountedNodes): NodeId[] {
+export function nodesToMoveFrom({ state, config }: Progress, usage: CountedNodes): NodeId[] {
   const { view, service, slots } = state;
   const { preferences = [] } = service.spec.task.placement ?? {};
   const used = slots.map((slot) => newestOf(slot).nodeId);

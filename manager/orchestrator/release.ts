@@ -6,7 +6,7 @@ import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, ReconcileContext } from './controller.ts';
-import { nodesOn } from './network-tasks.ts';
+import { nodesOnNetwork } from './network-tasks.ts';
 import { EMPTY_PLAN, waitUntil } from './plans.ts';
 
 /**
@@ -38,7 +38,7 @@ function releaseTask(task: Task): Change {
   return { kind: 'releaseTask', taskId: task.id };
 }
 
-/** Finds the oldest data plane among the nodes that balance requests to a task. Reads nodes only if the task has such nodes. */
+/** Finds the oldest data plane among the nodes that balance requests to a task. */
 class BalancingNodes {
   readonly #view: StoreView;
   readonly #context: ReconcileContext;
@@ -81,7 +81,7 @@ class BalancingNodes {
   #lowestVersionOn(network: NetworkId | undefined): number {
     const known = this.#lowestVersions.get(network);
     if (known !== undefined) return known;
-    const users = network && nodesOn(this.#view, network);
+    const users = network && nodesOnNetwork(this.#view, network);
     const nodes = users === undefined ? this.#all : this.#all.filter(({ id }) => users.has(id));
     const version = lowest(nodes, ({ id }) => this.#context.appliedVersions?.get(id) ?? 0);
     this.#lowestVersions.set(network, version);

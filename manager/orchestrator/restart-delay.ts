@@ -6,11 +6,11 @@ import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 
 /** The longest delay between tasks that fail again and again, as in Kubernetes, unless the policy has a longer one. */
 const DELAY_MS_MAX = 5 * 60_000;
-/** The second delay if the policy has none. */
+/** The delay after the second failure in a row if the policy has no delay. */
 const DELAY_MS_MIN = 1_000;
-/** A task that ran for this long had started successfully: its failure is the first one again. */
+/** A task that ran for this long had started successfully, so the delay after its failure is the shortest again. */
 const SUCCESS_MS = 60_000;
-/** The part of the delay that differs between tasks, so that those that failed together do not start together. */
+/** The share of the delay that differs between tasks, so that those that failed together do not start together. */
 const JITTER = 0.1;
 
 /**

@@ -6,7 +6,7 @@ import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { type ServiceState, updateOrderOf } from './service-state.ts';
 import { isAccepting, type Slot } from './slots.ts';
-import { hasEnded, mayStartAtMs, restartOf, successorTask } from './succession.ts';
+import { decideRestart, mayStartAtMs, needsRestartDecision, successorTask } from './succession.ts';
 
 /**
  * Applies the restart policy. A task that ended by itself gets a successor in its slot, which is prepared at once and
@@ -38,8 +38,8 @@ function retireEnded(slot: Slot): Change[] {
 }
 
 function restartEnded(state: ServiceState, slot: Slot, nowMs: number): Plan {
-  if (!hasEnded(slot) || !mayRestart(state, slot)) return EMPTY_PLAN;
-  const decision = restartOf(state, slot, nowMs);
+  if (!needsRestartDecision(slot) || !mayRestart(state, slot)) return EMPTY_PLAN;
+  const decision = decideRestart(state, slot, nowMs);
   if (decision.kind === 'never') return EMPTY_PLAN;
   if (decision.kind === 'wait') return waitUntil(decision.untilMs);
   const { kind: _, ...when } = decision;

@@ -3,19 +3,19 @@ import { isRebalanced } from '#scheduler/placement-labels.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import { nodesToRelieve, steadyAtMs } from './rebalancing.ts';
+import { mayRebalanceAtMs, nodesToMoveFrom } from './rebalancing.ts';
 import { openCanaryOf, type ServiceState, updateConfigOf, updateOrderOf } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
-import { restartOf, successorTask } from './succession.ts';
+import { decideRestart, successorTask } from './succession.ts';
 import {
   downUntilMs,
-  fitTask,
   hasNeverRun,
   inMoveUntilMs,
   inUpdateUntilMs,
   isUp,
   outdatedSlots,
   type Progress,
+  taskToKeep,
   updatedSlots,
 } from './update-progress.ts';
 
@@ -45,19 +45,19 @@ function planMoves(progress: Progress): Plan {
 }
 
 /** Interval at which a service that is kept balanced is compared with the nodes. */
-const LOOK_AGAIN_MS = 60_000;
+const REBALANCE_EVERY_MS = 60_000;
 
 /** Replaces tasks on nodes with too many of them, while all tasks of the service run as they should. */
 function planRebalancing(progress: Progress, usage: CountedNodes): Plan {
   const { state } = progress;
   if (!isRebalanced(state.service)) return EMPTY_PLAN;
-  const steadyMs = steadyAtMs(progress);
-  if (steadyMs > progress.nowMs) return waitUntil(steadyMs);
-  const nodes = nodesToRelieve(progress, usage);
+  const fromMs = mayRebalanceAtMs(progress);
+  if (fromMs > progress.nowMs) return waitUntil(fromMs);
+  const nodes = nodesToMoveFrom(progress, usage);
   if (nodes.length === 0 && state.service.rebalancing)
     return { changes: [{ kind: 'setRebalancing', serviceId: state.service.id, on: false }] };
-  // Tasks of other services that end make room, which is no change of this one.
-  if (nodes.length === 0) return waitUntil(progress.nowMs + LOOK_AGAIN_MS);
+  // Tasks of other services may end and free resources, which does not queue this service.
+  if (nodes.length === 0) return waitUntil(progress.nowMs + REBALANCE_EVERY_MS);
   const startFirst = updateOrderOf(state.service) === 'start-first';
   const moving = new Set<Slot>();
   for (const nodeId of nodes) {
@@ -69,7 +69,7 @@ function planRebalancing(progress: Progress, usage: CountedNodes): Plan {
 
 /** Whether a slot has a task that must leave its node, and no successor for it yet. */
 function isMisplaced(state: ServiceState, slot: Slot): boolean {
-  if (fitTask(state, slot) !== undefined) return false;
+  if (taskToKeep(state, slot) !== undefined) return false;
   const misfits = activeOf(slot).map((task) => state.misfitOf(task));
   return misfits.includes('drained') || misfits.includes('unsuitable');
 }
@@ -151,7 +151,7 @@ function replaceSlot({ state, nowMs }: Progress, slot: Slot, isUpdate: boolean):
   const newest = newestOf(slot);
   if (!endedByItself(newest) || state.isOutdated(newest))
     return { changes: [successorTask(state, slot, { startFirst, isUpdate })] };
-  const again = restartOf(state, slot, nowMs);
+  const again = decideRestart(state, slot, nowMs);
   if (again.kind === 'never') return EMPTY_PLAN;
   if (again.kind === 'wait') return waitUntil(again.untilMs);
   const { kind: _, ...when } = again;

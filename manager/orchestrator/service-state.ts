@@ -98,13 +98,13 @@ export class ServiceState {
     return isAlone && !this.isOutdated(task) && this.misfitOf(task) === undefined;
   }
 
-  /** Undefined if the task need not be replaced. A task without a node can only be outdated. */
+  /** Returns why a task must be replaced; undefined if it need not be. A task without a node can only be outdated. */
   misfitOf(task: Placed): ReplaceReason | undefined {
     const node = task.nodeId === undefined ? undefined : this.view.nodes.get(task.nodeId);
     if (task.nodeId !== undefined && isGone(node)) return 'lost';
     if (node?.spec.availability === 'drain') return 'drained';
     const isWaiting = this.#waitingSlots.has(slotKeyOf(task));
-    // A task that keeps its old spec keeps that placement, too: where its successor goes, it would be unsuitable again.
+    // While canaries are tried, successors get the old spec, so the old placement decides which nodes are suitable.
     if (node !== undefined && !this.suits(node, isWaiting ? task.specVersion : undefined))
       return 'unsuitable';
     return this.isOutdated(task) && !isWaiting ? 'outdated' : undefined;
@@ -127,8 +127,8 @@ export class ServiceState {
   }
 
   /**
-   * Returns the spec version of a task that is created for another reason than the update: none for the current one. Without
-   * a slot, for a new slot.
+   * Returns the spec version for a new task that is not created by the update, in `slot` or else in a new slot. That is an
+   * old version while the update waits for its canaries; otherwise the result is empty, which means the current one.
    */
   versionFor(slot?: Slot): { readonly specVersion?: number } {
     const waiting = this.#waitingSlots;
@@ -258,8 +258,8 @@ export function openCanaryOf({ spec, update }: Pick<Service, 'spec' | 'update'>)
 }
 
 /**
- * Returns the status of the update to the current spec. That of an earlier one would tell users and clients, just after another
- * change, that it has ended.
+ * Returns the update status only if it is about the current spec. Just after a change, the stored status is still that of the
+ * previous update, and clients would take the new one for finished.
  */
 export function currentUpdateOf({ update, specVersion }: Service): UpdateStatus | undefined {
   return update?.targetVersion === specVersion ? update : undefined;

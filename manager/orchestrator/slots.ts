@@ -53,7 +53,7 @@ export function isRunning(task: Task): boolean {
 }
 
 /** Returns the name of a task in messages, such as `web.3`. */
-export function nameOf({ spec }: Service, { slot, nodeId }: Task): string {
+export function taskNameOf({ spec }: Service, { slot, nodeId }: Task): string {
   return `${spec.name}.${slot || nodeId}`;
 }
 

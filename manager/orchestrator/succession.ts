@@ -26,7 +26,7 @@ export type Restart =
   | { readonly kind: 'wait'; readonly untilMs: number }
   | { readonly kind: 'now'; readonly startAfterMs?: number; readonly attempt: number };
 
-export function restartOf(state: ServiceState, slot: Slot, nowMs: number): Restart {
+export function decideRestart(state: ServiceState, slot: Slot, nowMs: number): Restart {
   const ended = newestOf(slot);
   const policy = policyOf(state, ended);
   const restarts = restartsBefore(state, slot, ended, policy);
@@ -141,6 +141,6 @@ function stopWaitMs(state: ServiceState, task: Task): number {
 }
 
 /** Whether the restart policy must decide: the newest task of the slot ended by itself and no other is active. */
-export function hasEnded(slot: Slot): boolean {
+export function needsRestartDecision(slot: Slot): boolean {
   return activeOf(slot).length === 0 && endedByItself(newestOf(slot));
 }

@@ -19,10 +19,10 @@ export interface Progress {
 }
 
 /**
- * The newest active task of a slot that need not be replaced. One that runs comes first: its node may have returned before its
- * successor ran. If tasks move to emptier nodes, the newest counts, because its predecessor runs as it should.
+ * Returns the newest active task of a slot that need not be replaced. A running one is preferred, because its node may have
+ * returned before its successor ran. During rebalancing it is not: the task to be moved is running, and its successor must stay.
  */
-export function fitTask(state: ServiceState, slot: Slot): Task | undefined {
+export function taskToKeep(state: ServiceState, slot: Slot): Task | undefined {
   const fit = activeOf(slot).filter((task) => state.misfitOf(task) === undefined);
   const running = isRebalanced(state.service) ? undefined : fit.findLast(isRunning);
   return running ?? fit.at(-1);
@@ -32,7 +32,7 @@ export function fitTask(state: ServiceState, slot: Slot): Task | undefined {
  * Whether the task of a slot can be replaced now. A global service keeps its tasks on nodes that accept no new ones, and leaves
  * nodes that do not satisfy the placement.
  */
-export function isOpenSlot(state: ServiceState, slot: Slot): boolean {
+export function isReplaceable(state: ServiceState, slot: Slot): boolean {
   if (!state.isGlobal) return true;
   const node = state.node(slot);
   return isAccepting(node) && state.suits(node);
@@ -40,12 +40,12 @@ export function isOpenSlot(state: ServiceState, slot: Slot): boolean {
 
 /** Slots in which all active tasks or, without any, the last task run an old spec. */
 export function outdatedSlots(state: ServiceState): Slot[] {
-  return state.slotsToCheck.filter((slot) => isOpenSlot(state, slot) && state.isOutdatedSlot(slot));
+  return state.slotsToCheck.filter((slot) => isReplaceable(state, slot) && state.isOutdatedSlot(slot));
 }
 
 /** Slots that the update has changed, or did not have to. */
 export function updatedSlots(state: ServiceState): Slot[] {
-  return state.slots.filter((slot) => isOpenSlot(state, slot) && !state.isOutdatedSlot(slot));
+  return state.slots.filter((slot) => isReplaceable(state, slot) && !state.isOutdatedSlot(slot));
 }
 
 /**
@@ -95,7 +95,7 @@ export function settledAtMs(progress: Progress, status: UpdateStatus, slot: Slot
   const { state, config, nowMs } = progress;
   if (slot.tasks.some((task) => isFailure(progress, status, task))) return 0;
   if (state.isOutdatedSlot(slot)) return Number.POSITIVE_INFINITY;
-  const fit = fitTask(state, slot);
+  const fit = taskToKeep(state, slot);
   if (fit === undefined) return 0;
   const sinceMs = fit.status.state === TaskState.Running ? runningSinceMs(fit) : undefined;
   if (sinceMs !== undefined && !isOfUpdate(status, fit, nowMs)) return 0;
@@ -107,14 +107,14 @@ export function settledAtMs(progress: Progress, status: UpdateStatus, slot: Slot
  * A new task that is already a restart does not count, so that a failing slot does not block the others.
  */
 export function inFlightUntilMs({ state }: Pick<Progress, 'state'>, slot: Slot): number {
-  const fit = fitTask(state, slot);
+  const fit = taskToKeep(state, slot);
   if (fit === undefined || fit.status.state === TaskState.Running) return 0;
   return (fit.attempt ?? 0) > 0 ? 0 : overdueAtMs(state, fit);
 }
 
 /** Like `inFlightUntilMs`, plus the delay of the update settings after each slot. */
 export function inUpdateUntilMs(progress: Progress, status: UpdateStatus, slot: Slot): number {
-  const fit = fitTask(progress.state, slot);
+  const fit = taskToKeep(progress.state, slot);
   // While the update waits for its canaries, the other slots keep the old spec.
   if (fit !== undefined && progress.state.isOutdated(fit)) return 0;
   const sinceMs = fit?.status.state === TaskState.Running ? runningSinceMs(fit) : undefined;
@@ -127,7 +127,7 @@ export function inUpdateUntilMs(progress: Progress, status: UpdateStatus, slot: 
  * that the other slots can still move.
  */
 export function inMoveUntilMs(progress: Pick<Progress, 'state'>, slot: Slot): number {
-  const fit = fitTask(progress.state, slot);
+  const fit = taskToKeep(progress.state, slot);
   return fit !== undefined && isUnplaced(fit) ? 0 : inFlightUntilMs(progress, slot);
 }
 
@@ -151,7 +151,7 @@ export function downUntilMs(state: ServiceState, slot: Slot): number {
   // The slot gets its task in a later pass if this one had too many changes.
   if (!state.isGlobal && isVacant(slot)) return Number.POSITIVE_INFINITY;
   const active = activeOf(slot);
-  if (active.length === 0 || isUp(slot) || hasNeverRun(slot) || !isOpenSlot(state, slot)) return 0;
+  if (active.length === 0 || isUp(slot) || hasNeverRun(slot) || !isReplaceable(state, slot)) return 0;
   if (active.some((task) => task.attempt || isUnplaced(task))) return 0;
   return Math.max(...active.map((task) => overdueAtMs(state, task)));
 }

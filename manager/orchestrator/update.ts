@@ -6,23 +6,23 @@ import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { isRollback, openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
-import { isUnplaced, nameOf } from './slots.ts';
+import { isUnplaced, taskNameOf } from './slots.ts';
 import {
   failuresOf,
-  fitTask,
   inFlightUntilMs,
-  isOpenSlot,
+  isReplaceable,
   outdatedSlots,
   type Progress,
   settledAtMs,
+  taskToKeep,
   updatedSlots,
 } from './update-progress.ts';
-import { type CanaryErrors, errorsOf, MEASURED_EVERY_MS } from './updates/canary-errors.ts';
+import { type CanaryErrors, canaryErrorsOf, MEASURED_EVERY_MS } from './updates/canary-errors.ts';
 import {
-  inheritStable,
+  inheritStableRevision,
   rollbackTarget,
   stableVersionOf,
-  withoutStable,
+  withoutStableRevision,
   withStable,
 } from './updates/stable-revision.ts';
 
@@ -74,7 +74,7 @@ function begin(state: ServiceState, nowMs: number): Plan {
     message: IN_PROGRESS,
     targetVersion,
   };
-  return { changes: [setStatus(state, inheritStable(state, status, nowMs))] };
+  return { changes: [setStatus(state, inheritStableRevision(state, status, nowMs))] };
 }
 
 function continueUpdate(state: ServiceState, status: UpdateStatus, context: ReconcileContext): Plan {
@@ -84,7 +84,7 @@ function continueUpdate(state: ServiceState, status: UpdateStatus, context: Reco
   const [first] = failures;
   if (first !== undefined && areTooMany(progress, failures) && progress.config.failureAction !== 'continue')
     return { changes: [stop(progress, status, reasonOf(state, first))] };
-  const errors = errorsOf(progress, status, context.loads);
+  const errors = canaryErrorsOf(progress, status, context.loads);
   if (errors?.tooMany !== undefined) return { changes: [stop(progress, status, errors.tooMany)] };
   return maybeComplete(progress, status, errors);
 }
@@ -103,7 +103,7 @@ function stop({ state, config }: Progress, status: UpdateStatus, reason: string)
   const { id: serviceId } = state.service;
   const number = state.view.revision(serviceId, target.specVersion ?? 0)?.number;
   const message = `update rolled back ${number ? `to revision ${number}, the last that ran well, ` : ''}${reason}`;
-  const update: UpdateStatus = { ...withoutStable(status), state: 'rollback_started', message };
+  const update: UpdateStatus = { ...withoutStableRevision(status), state: 'rollback_started', message };
   return { kind: 'rollBackService', serviceId, update, ...target };
 }
 
@@ -111,14 +111,14 @@ function reasonOf({ service }: ServiceState, failed: Task): string {
   if (!isActive(failed)) return `due to failure or early termination of task ${failed.id}`;
   const { error, message } = failed.status;
   const limit = `${settingsOf(service.spec).updateDeadlineMs / 1_000} s`;
-  return `because task ${nameOf(service, failed)} was not healthy within ${limit}: ${error ?? message}`;
+  return `because task ${taskNameOf(service, failed)} was not healthy within ${limit}: ${error ?? message}`;
 }
 
 function maybeComplete(progress: Progress, status: UpdateStatus, errors?: CanaryErrors): Plan {
   const { state, nowMs } = progress;
   const canariesOf = openCanaryOf(state.service);
   const isTrial = canariesOf !== undefined && outdatedSlots(state).length > 0;
-  const slots = isTrial ? updatedSlots(state) : state.slots.filter((slot) => isOpenSlot(state, slot));
+  const slots = isTrial ? updatedSlots(state) : state.slots.filter((slot) => isReplaceable(state, slot));
   const settledMs = slots.reduce(
     (last, slot) => Math.max(last, settledAtMs(progress, status, slot)),
     errors?.measuredAtMs ?? 0,
@@ -136,7 +136,7 @@ function maybeComplete(progress: Progress, status: UpdateStatus, errors?: Canary
   return { changes: [setStatus(state, { ...completed(progress, status), completedAtMs: nowMs })] };
 }
 
-/** An update also completes if its failure action is `continue`, or without tasks: its spec has not run well then. */
+/** An update also completes with too many failures (action `continue`) or without tasks. Its spec then does not become the stable one. */
 function completed(progress: Progress, status: UpdateStatus): UpdateStatus {
   const { state } = progress;
   const failures = failuresOf(progress, status);
@@ -145,7 +145,7 @@ function completed(progress: Progress, status: UpdateStatus): UpdateStatus {
     ? { ...status, state: 'rollback_completed', message: `rollback completed${but}${keptReason(status)}` }
     : { ...status, state: 'completed', message: `update completed${but}` };
   const ranWell = state.slots.length > 0 && !areTooMany(progress, failures);
-  return ranWell ? withoutStable(ended) : withStable(state, ended, stableVersionOf(state, status));
+  return ranWell ? withoutStableRevision(ended) : withStable(state, ended, stableVersionOf(state, status));
 }
 
 /** Keeps the message of a rollback unless it only names a task that ended: `docker service ps` shows the error of that. */
@@ -161,11 +161,11 @@ function maybeReport(
   unmeasured: string | undefined,
 ): Plan {
   if (status.state !== 'updating') return EMPTY_PLAN;
-  const waiting = state.slots.map((slot) => fitTask(state, slot)).find((task) => task && isUnplaced(task));
+  const waiting = state.slots.map((slot) => taskToKeep(state, slot)).find((task) => task && isUnplaced(task));
   const { name } = state.service.spec;
   let message = IN_PROGRESS;
   if (waiting !== undefined)
-    message += `: task ${nameOf(state.service, waiting)} waits: ${waiting.status.error}`;
+    message += `: task ${taskNameOf(state.service, waiting)} waits: ${waiting.status.error}`;
   else if (canaries !== undefined)
     message += `: ${canaries} of ${state.slots.length} tasks are canaries; "shoal service promote ${name}" replaces the others now, "shoal service rollback ${name}" goes back`;
   if (unmeasured !== undefined) message += `; it will be rolled back ${unmeasured}`;

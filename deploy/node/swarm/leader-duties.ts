@@ -2,9 +2,9 @@ import type { Consensus, Leadership, Membership } from '#manager/consensus/conse
 import type { RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { ClockSteps } from '#manager/leader/clock-steps.ts';
 import { type LeaderInput, LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
-import { keepNetworkKeys } from '#manager/leader/network-keys.ts';
-import { keepRoles } from '#manager/leader/role-keeper.ts';
-import { keepRoot } from '#manager/leader/root-keeper.ts';
+import { rotateNetworkKeys } from '#manager/leader/network-keys.ts';
+import { syncRaftMembership } from '#manager/leader/role-keeper.ts';
+import { advanceRootRotations } from '#manager/leader/root-keeper.ts';
 import { ScaleAdvisor } from '#manager/leader/scale-advisor.ts';
 import { SilentMachines, type SilentMachinesModules } from '#manager/leader/silent-machines.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
@@ -53,9 +53,9 @@ export function leadWhenElected(
         loop.run(signal),
         scaling.run(signal),
         machines.run(signal),
-        keepRoles({ ...modules, store, consensus, membership }, signal),
-        keepRoot({ ...modules, store }, signal),
-        keepNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
+        syncRaftMembership({ ...modules, store, consensus, membership }, signal),
+        advanceRootRotations({ ...modules, store }, signal),
+        rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
       ]);
     working = working.then(duties);
   };

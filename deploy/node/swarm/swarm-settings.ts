@@ -6,7 +6,7 @@ import { readMembershipFile, writeJson } from '#agent/session/files.ts';
 import { MANAGERS_FILES } from '#agent/session/managers.ts';
 import type { Addresses } from '#manager/api/convert/swarm-requests.ts';
 import { SWARM_DEFAULTS } from '#manager/control/cluster-defaults.ts';
-import type { AloneSettings } from '#manager/leader/force-new-cluster.ts';
+import type { ForcedClusterSettings } from '#manager/leader/force-new-cluster.ts';
 import { invalid } from '#proto/base/errors.ts';
 import {
   addressTowards,
@@ -40,7 +40,7 @@ export interface SwarmSettings {
   /** This manager continues alone: a restart repeats that until this is unset. */
   readonly alone?: boolean;
   /** The swarm settings that were given with `--force-new-cluster`. */
-  readonly aloneSettings?: AloneSettings;
+  readonly aloneSettings?: ForcedClusterSettings;
 }
 
 export interface AddressDefaults {

@@ -2,7 +2,7 @@ import type { Network, Revision, Task, TaskStatus } from '#proto/types/objects.t
 import { type IpamConfig, isJob } from '#proto/types/specs.ts';
 import { taskStateName } from '#proto/types/states.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
-import { nextTryOf, silenceOf } from '../../orchestrator/explain/task-reason.ts';
+import { restartDelayMessage, unconfirmedStateMessage } from '../../orchestrator/explain/task-reason.ts';
 import { iterationOfTasks } from '../../orchestrator/schedules/iteration.ts';
 import type { StoreView } from '../../store/view.ts';
 import { listField } from './fields.ts';
@@ -25,7 +25,7 @@ export function taskView(view: StoreView, task: Task): Record<string, unknown> {
     ServiceID: task.serviceId,
     ...slotView(view, task),
     ...(task.nodeId !== undefined && { NodeID: task.nodeId }),
-    Status: statusView(task.status, silenceOf(task, view.nodes) ?? nextTryOf(task)),
+    Status: statusView(task.status, unconfirmedStateMessage(task, view.nodes) ?? restartDelayMessage(task)),
     DesiredState: taskStateName(task.desired),
     ...(attachments.length > 0 && { NetworksAttachments: attachments }),
     Volumes: null,

@@ -5,8 +5,8 @@ import { autoscalingOf } from './settings.ts';
 const REPLICAS_DEFAULT = 1;
 
 /**
- * Returns the spec with the number of tasks that the service gets, and a warning if that is not the requested one. A
- * service that follows its load stays within its limits, and an update can only make it larger: deploying a stack again
+ * Returns the spec with the number of tasks that the service gets, and a warning if that is not the requested one. An
+ * autoscaled service stays within its limits, and an update can only make it larger: deploying a stack again
  * must not stop tasks that the load needs. 0 stops the service. `before` is the spec that an update replaces.
  */
 export function withAllowedScale(
@@ -26,7 +26,7 @@ export function withAllowedScale(
   return { spec: allowed, warnings: [warning] };
 }
 
-/** Returns the present number of tasks if the service has chosen it, else 0. */
+/** Returns the present number of tasks if autoscaling has chosen it, else 0. */
 function chosenReplicas(spec: ServiceSpec | undefined): number {
   if (spec?.mode.kind !== 'replicated' || autoscalingOf(spec) === undefined) return 0;
   return spec.mode.replicas;

@@ -6,7 +6,7 @@ import { EMPTY_PLAN } from '../plans.ts';
 import { autoscalingOf } from './settings.ts';
 
 /**
- * Gives services that follow their load the recommended number of tasks, except during an update. A service that a user has
+ * Gives autoscaled services the recommended number of tasks, except during an update. A service that a user has
  * scaled to 0 stays stopped.
  */
 export const autoscaleController: Controller = {

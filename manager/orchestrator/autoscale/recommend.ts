@@ -12,7 +12,7 @@ export interface Recommendation {
   readonly reason: string;
 }
 
-/** A load that differs less from its target changes nothing. */
+/** A load that differs from its target by less than this share changes nothing. */
 const TOLERANCE = 0.1;
 /** A service grows at most to twice its size at a time, or by this many tasks: their start may cause load itself. */
 const GROWTH_MIN = 4;
@@ -29,7 +29,7 @@ export function recommend(
   const needs = targets.map((target) => ({ target, replicas: neededFor(target, current, loads) }));
   const largest = needs.reduce((most, next) => (next.replicas > most.replicas ? next : most));
   const grown = Math.min(largest.replicas, Math.max(2 * current, current + GROWTH_MIN));
-  return { replicas: Math.min(Math.max(grown, min), max), reason: comparison(largest.target, loads) };
+  return { replicas: Math.min(Math.max(grown, min), max), reason: describeLoad(largest.target, loads) };
 }
 
 /**
@@ -47,7 +47,7 @@ export function stabilised(
 }
 
 /** Returns the average of the measured tasks and the target, such as `cpu 91%, target 70%`. */
-export function comparison(target: Target, loads: readonly TaskLoad[]): string {
+export function describeLoad(target: Target, loads: readonly TaskLoad[]): string {
   const { name, value, unit, perTask } = target;
   const values = valuesOf(target, loads);
   const average = (total(values) / values.length / perTask) * value;

@@ -1,13 +1,13 @@
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { comparison } from './recommend.ts';
+import { describeLoad } from './recommend.ts';
 import { autoscalingOf } from './settings.ts';
 
-/** How a service follows its load, in replies of the API. */
+/** The state of a service's autoscaling, in replies of the API. */
 export interface ScalingView {
   readonly Min: number;
   readonly Max: number;
-  /** The last change of the number of tasks for this reason. */
+  /** The last time that autoscaling changed the number of tasks. */
   readonly LastChange?: {
     /** RFC 3339. */
     readonly At: string;
@@ -19,7 +19,7 @@ export interface ScalingView {
   readonly Targets?: readonly string[];
 }
 
-/** Returns no field for a service that does not follow its load. */
+/** Returns no field for a service that is not autoscaled. */
 export function scalingView(
   { spec, scaling }: Service,
   loads?: readonly TaskLoad[],
@@ -35,6 +35,6 @@ export function scalingView(
       Reason: scaling.reason,
     },
   };
-  const measured = loads && { Targets: targets.map((target) => comparison(target, loads)) };
+  const measured = loads && { Targets: targets.map((target) => describeLoad(target, loads)) };
   return { Scaling: { Min, Max, ...last, ...measured } };
 }

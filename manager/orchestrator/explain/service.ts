@@ -9,7 +9,7 @@ import type { StoreView } from '../../store/view.ts';
 import { type ScalingView, scalingView } from '../autoscale/view.ts';
 import { ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
-import { reasonOf, shownTask } from './task-reason.ts';
+import { explainSlot, shownTask } from './task-reason.ts';
 
 /** Why the tasks of a service are where they are; also the reply of GET /shoal/services/{id}/explain. */
 export interface ServiceExplanation {
@@ -19,11 +19,11 @@ export interface ServiceExplanation {
   readonly Tasks: readonly TaskExplanation[];
   /** Names of the nodes that could run one more task now. */
   readonly FittingNodes: readonly string[];
-  /** Why the other nodes could not. One node can be in several. */
+  /** Why the other nodes could not. A node can appear under several reasons. */
   readonly Refusals: readonly RefusalView[];
   /** Whether running tasks are moved because a user asked to spread them again. */
   readonly Rebalancing?: boolean;
-  /** Present if the service follows its load. */
+  /** Present if the service is autoscaled. */
   readonly Scaling?: ScalingView;
 }
 
@@ -56,7 +56,7 @@ export function explainService(view: StoreView, usage: CountedNodes, service: Se
       Name: `${service.spec.name}.${task.slot === 0 ? nameOf(node, task) : task.slot}`,
       State: taskStateName(task.status.state),
       ...(task.nodeId && { Node: nameOf(node, task) }),
-      Reason: typeof found === 'string' ? found : reasonOf(state, slot, found),
+      Reason: typeof found === 'string' ? found : explainSlot(state, slot, found),
     };
   };
   return {

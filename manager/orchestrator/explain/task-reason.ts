@@ -13,8 +13,8 @@ import {
   newestOf,
   type Slot,
 } from '../slots.ts';
-import { restartOf } from '../succession.ts';
-import { isOpenSlot } from '../update-progress.ts';
+import { decideRestart } from '../succession.ts';
+import { isReplaceable } from '../update-progress.ts';
 
 /**
  * Returns the task that stands for a slot: the newest that should run, else the newest. A task that failed to replace
@@ -25,16 +25,16 @@ export function shownTask(slot: Slot): Task {
 }
 
 /** Returns why the shown task of a slot is on its node, or what it waits for. */
-export function reasonOf(state: ServiceState, slot: Slot, found: Examination): string {
+export function explainSlot(state: ServiceState, slot: Slot, found: Examination): string {
   const task = shownTask(slot);
   if (isTerminal(task.status.state)) return endReason(state, slot, task);
-  const reason = silenceOf(task, state.view.nodes) ?? livingReason(state, slot, task, found);
+  const reason = unconfirmedStateMessage(task, state.view.nodes) ?? livingReason(state, slot, task, found);
   const before = activeOf(slot).find((other) => other !== task && isRunning(other));
   return before === undefined ? reason : `${reason}; task ${before.id} runs until it is replaced`;
 }
 
 /** Says that the state of a task that has not ended is only the last one known. Clients of Docker show the first 30 characters. */
-export function silenceOf(task: Task, nodes: NodeLookup): string | undefined {
+export function unconfirmedStateMessage(task: Task, nodes: NodeLookup): string | undefined {
   const { status, nodeId } = task;
   if (status.state < TaskState.Assigned || isTerminal(status.state) || !isUnconfirmed(task, nodes))
     return undefined;
@@ -47,9 +47,9 @@ function endReason(state: ServiceState, slot: Slot, task: Task): string {
   const { status } = task;
   if (status.state === TaskState.Complete && isJob(state.service.spec.mode)) return 'has completed';
   const end = status.error ?? status.message;
-  if (endedByItself(task) && restartOf(state, slot, 0).kind === 'never')
+  if (endedByItself(task) && decideRestart(state, slot, 0).kind === 'never')
     return `${end}; the restart policy starts no other task`;
-  if (!isOpenSlot(state, slot)) return `${end}; its node takes no task of this service now`;
+  if (!isReplaceable(state, slot)) return `${end}; its node takes no task of this service now`;
   return `${end}; no other task has been created yet`;
 }
 
@@ -83,14 +83,14 @@ function startReason(slot: Slot, task: Task): string {
   if (status.state < TaskState.Ready)
     return status.error ?? 'its node prepares it, for example pulls the image';
   if (desired === TaskState.Running) return status.error ?? 'its container starts, or is not healthy yet';
-  const nextTry = nextTryOf(task);
+  const nextTry = restartDelayMessage(task);
   if (nextTry === undefined) return 'starts when the task before it has stopped';
   const ended = slot.tasks.findLast((other) => other !== task && endedByItself(other));
   return ended === undefined ? nextTry : `${ended.status.error ?? ended.status.message}; ${nextTry}`;
 }
 
 /** Says when a task starts that waits for its restart delay. Clients of Docker show the first 30 characters. */
-export function nextTryOf({ desired, startAfterMs }: Task): string | undefined {
+export function restartDelayMessage({ desired, startAfterMs }: Task): string | undefined {
   if (desired !== TaskState.Ready || startAfterMs === undefined) return undefined;
   const [date, time] = new Date(startAfterMs).toISOString().split(/[T.]/);
   return `next try at ${time} UTC, ${date}`;

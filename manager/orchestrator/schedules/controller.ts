@@ -9,8 +9,8 @@ import { nextTime } from './next-time.ts';
 import { type ScheduleSettings, scheduleOf } from './settings.ts';
 
 /**
- * Starts and ends the runs of scheduled jobs; `jobController` creates their tasks. The times for which no run is missing
- * are in the store, so that neither a new leader nor a corrected clock repeats one.
+ * Starts and ends the runs of scheduled jobs; `jobController` creates their tasks. The store records up to which time
+ * runs were started, so that neither a new leader nor a corrected clock repeats one.
  */
 export const scheduledJobController: Controller = {
   name: 'scheduled-jobs',
@@ -25,7 +25,7 @@ export const scheduledJobController: Controller = {
 const RUNS_MAX = 20;
 /** Characters kept of the error of a run. */
 const ERROR_CHARS_MAX = 200;
-/** Times that are handled further in the future than this come from a clock that was wrong. */
+/** If runs are recorded further in the future than this, a wrong clock has recorded them. */
 const AHEAD_MS_MAX = 24 * 3_600_000;
 /** Scheduled times that a job leaves out after its clock was set back, because it has run at these already. */
 const LEFT_OUT_MAX = 2;
@@ -130,7 +130,7 @@ function maybeEnd(
   return waitUntil(Math.min(overMs, replacedMs));
 }
 
-/** Without its owner's permission, a run is only replaced if it is held up and its spec has been changed, perhaps to repair it. */
+/** Unless the job's settings allow replacing runs, one is replaced only if it is stuck and the spec has changed, which may repair it. */
 function mayReplace(
   state: ServiceState,
   { specVersion }: JobRun,

@@ -22,7 +22,7 @@ export function iterationOfTasks({ spec, schedule }: Service, specVersion: numbe
   return at < 0 ? specVersion : iterationAfter(runs[at - 1]);
 }
 
-/** Above the iterations and spec versions of all earlier runs; 0, which is no spec version, for the first run in the history. */
+/** Returns a number above the iterations and spec versions of all earlier runs; 0 for the first run in the history. */
 function iterationAfter(run: JobRun | undefined): number {
   return run === undefined ? 0 : run.specVersion + 1;
 }

@@ -6,7 +6,7 @@ import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import type { TaskLoads } from '../controller.ts';
 import { openCanaryOf } from '../service-state.ts';
-import { isRunning, nameOf } from '../slots.ts';
+import { isRunning, taskNameOf } from '../slots.ts';
 import { isOfUpdate, type Progress } from '../update-progress.ts';
 
 /* Decides by the measured connections whether canaries fail: label `shoal.update.canary.errors`. */
@@ -15,7 +15,7 @@ import { isOfUpdate, type Progress } from '../update-progress.ts';
 export const MEASURED_EVERY_MS = 10_000;
 /** A node measures a new task twice before it reports it, with its next heartbeat. */
 const MEASURED_AFTER_MS = 60_000;
-/** Fewer failures can have other reasons, such as a client that was too early. */
+/** Fewer failed connections than this decide nothing: a client may have connected too early. */
 const FAILURES_MIN = 5;
 /** Standard errors by which a share must exceed the limit. Shares are compared often, so each must rule out chance. */
 const DEVIATIONS_MIN = 3;
@@ -24,9 +24,9 @@ const RESETS_MAX = 4;
 
 /** What the connections of canaries say about their update. */
 export interface CanaryErrors {
-  /** Why the update must go back now. */
+  /** Why the update must be rolled back now. */
   readonly tooMany: string | undefined;
-  /** Why the update must go back after the hold time: a canary is not measured. */
+  /** Why the update must be rolled back after the hold time: a canary is not measured. */
   readonly unmeasured: string | undefined;
   /** Until when the update waits for measurements; 0 if it has all. */
   readonly measuredAtMs: number;
@@ -41,7 +41,7 @@ interface MeasuredTask {
 }
 
 /** Returns undefined if the update waits for no canaries, without the label, and in forecasts. */
-export function errorsOf(
+export function canaryErrorsOf(
   progress: Progress,
   status: UpdateStatus,
   loads: TaskLoads | undefined,
@@ -59,14 +59,14 @@ export function errorsOf(
 function measuredTasks({ state, nowMs }: Progress, status: UpdateStatus, loads: TaskLoads): MeasuredTask[] {
   const running = state.slots.flatMap(({ tasks }) => tasks.filter(isRunning));
   return running.map((task) => ({
-    name: nameOf(state.service, task),
+    name: taskNameOf(state.service, task),
     isCanary: isOfUpdate(status, task, nowMs) && !state.isOutdated(task),
     sinceMs: runningSinceMs(task) ?? nowMs,
     counts: loads.of(task)?.connections,
   }));
 }
 
-/** Gives canaries that are not measured some time after the hold time, too: the daemon of their node may be restarting. */
+/** A canary without a measurement gets extra time after the hold time, because the daemon of its node may be restarting. */
 function waitFor(
   missing: readonly MeasuredTask[],
   { config, nowMs }: Progress,
@@ -97,26 +97,26 @@ function tooManyErrors(
     shareOf(others) <= errorsMax && totalOf(others) >= totalOf([counts]);
   for (const { name, counts } of canaries) {
     if (counts === undefined) continue;
-    if (!isAbove(isExact(counts) ? counts : certainErrors(counts), errorsMax)) continue;
+    if (!exceedsErrorShare(isExact(counts) ? counts : certainErrors(counts), errorsMax)) continue;
     const share = `${percent(shareOf([counts]))} of ${totalOf([counts])} connections`;
     return `because task ${name} refused or reset ${share}: the limit is ${percent(errorsMax)}`;
   }
   return undefined;
 }
 
-/** Leaves out what can belong to accepted connections: if a task ends TLS connections itself, it seems to refuse some. */
+/** Omits resets that may belong to accepted connections: a task that closes TLS connections itself seems to refuse some. */
 function certainErrors({ accepted, refused }: ConnectionCounts): ConnectionCounts {
   return { accepted, refused: Math.max(0, refused - RESETS_MAX * accepted), reset: 0 };
 }
 
 /** Whether the share of failed connections is above `allowed`, and more than chance explains. */
-export function isAbove(counts: ConnectionCounts, allowed: number): boolean {
+export function exceedsErrorShare(counts: ConnectionCounts, allowed: number): boolean {
   if (counts.refused + counts.reset < FAILURES_MIN) return false;
   const deviation = Math.sqrt((allowed * (1 - allowed)) / totalOf([counts]));
   return shareOf([counts]) - allowed > DEVIATIONS_MIN * deviation;
 }
 
-/** Returns the failed part of all connections; 0 without any. */
+/** Returns the share of connections that failed; 0 without any. */
 function shareOf(all: readonly ConnectionCounts[]): number {
   const failed = all.reduce((sum, { refused, reset }) => sum + refused + reset, 0);
   return failed / Math.max(1, totalOf(all));

@@ -14,7 +14,7 @@ import { isRunning } from '../slots.ts';
  * nothing that release 0.3.0 cannot read.
  */
 
-/** In place of a spec version: no revision ran well. */
+/** The spec version that stands for "no revision ran well". */
 const NONE = 0;
 
 /** Returns the spec version of the stable revision according to the status of an update. */
@@ -28,7 +28,7 @@ export function stableVersionOf(state: ServiceState, status: UpdateStatus): numb
   return replaced ?? previousVersion(state);
 }
 
-/** Returns the status with its stable revision, unless a manager could not read that. */
+/** Adds the stable revision to the status, unless a manager runs a release that cannot read the field. */
 export function withStable(
   { view }: ServiceState,
   status: UpdateStatus,
@@ -37,7 +37,7 @@ export function withStable(
   return hasOlderManager(view) ? status : { ...status, stableVersion };
 }
 
-export function withoutStable({ stableVersion: _, ...status }: UpdateStatus): UpdateStatus {
+export function withoutStableRevision({ stableVersion: _, ...status }: UpdateStatus): UpdateStatus {
   return status;
 }
 
@@ -48,9 +48,13 @@ function hasOlderManager({ nodes }: StoreView): boolean {
 }
 
 /** Returns the status of an update that begins, with its stable revision. */
-export function inheritStable(state: ServiceState, status: UpdateStatus, nowMs: number): UpdateStatus {
+export function inheritStableRevision(
+  state: ServiceState,
+  status: UpdateStatus,
+  nowMs: number,
+): UpdateStatus {
   const version = lastStableVersion(state, nowMs);
-  // Later changes of labels or update settings are part of what ran well.
+  // Later changes of labels or update settings belong to the spec that ran well.
   const newest = versionsBefore(state).findLast((each) => isAlike(state, each, version)) ?? version;
   const isUsual = newest === previousVersion(state) && !state.isSameTask(newest);
   return isUsual ? status : withStable(state, status, newest);
@@ -69,8 +73,8 @@ function lastStableVersion(state: ServiceState, nowMs: number): number {
 }
 
 /**
- * Returns the earlier spec version that all slots have run for the monitor period, if there is one. No status may tell of it:
- * its update was paused by a failure that has passed, or began when the service had no tasks.
+ * Returns the earlier spec version that all slots have run for the monitor period, if there is one. No update status records that
+ * version if its update was paused by a failure that has passed, or began when the service had no tasks.
  */
 function provenVersion(state: ServiceState, nowMs: number): number | undefined {
   const { specVersion, previousSpec } = state.service;

@@ -20,8 +20,8 @@ export class BeforeImages {
   /** The following segment; undefined for the newest one, which still grows. */
   next: BeforeImages | undefined;
 
-  constructor(words: StringTable) {
-    this.tasks = new PackedTasks(words);
+  constructor(strings: StringTable) {
+    this.tasks = new PackedTasks(strings);
   }
 
   /** True if no task has changed since this segment began. */

@@ -4,7 +4,7 @@ import type { RowOrder } from './sorted-index.ts';
 /*
  * The fixed-size fields of all tasks in typed arrays, which the garbage collector does not scan. The arrays are
  * allocated in pages, so that growing copies nothing. The fields of a row are adjacent: most rows are read in random order, and
- * each further place in memory takes longer than all computing.
+ * each cache miss takes longer than the computing for a row.
  */
 
 const PAGE_BITS = 12;

@@ -155,6 +155,14 @@ export class LiveTasks implements RowSource {
     this.#changeCount += 1;
     const row = this.#find(id);
     if (row === 0) return this.#add(id, task);
+    assert(
+      this.columns.slot(row) === task.slot && this.columns.specVersion(row) === task.specVersion,
+      'a task keeps its slot and revision',
+    );
+    assert(
+      this.columns.slot(row) === task.slot && this.columns.specVersion(row) === task.specVersion,
+      'a task keeps its slot and revision',
+    );
     this.#beforeImages.tasks.addRow(this, row);
     this.#setNode(row, task.nodeId);
     this.#setStates(row, task);

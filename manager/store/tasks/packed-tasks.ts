@@ -88,7 +88,7 @@ export class PackedTasks {
     this.#size += 1;
   }
 
-  /** Ends writing and frees the unused part of the buffer. */
+  /** Ends writing and frees the unused end of the buffer. */
   seal(): void {
     const { bytes, length } = this.#writer;
     // allocUnsafeSlow, because a slice of Node's shared pool would keep the whole pool in memory.

@@ -33,7 +33,7 @@ export class Slab {
   /** Byte strings that are larger than the largest block. */
   readonly #large = new Map<number, Buffer>();
   #largeMade = 0;
-  /** Offset of the free part of the newest chunk. */
+  /** Offset of the free space in the newest chunk. */
   #at = CHUNK_BYTES;
 
   /** Stores a copy of `length` bytes starting at `from` and returns the number of the block, which is never 0. */

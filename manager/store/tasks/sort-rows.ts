@@ -3,7 +3,7 @@ const DIGIT = 2 ** 16;
 /** Rows processed before yielding to the event loop: a few milliseconds of work. */
 const STEP_ROWS = 2 ** 17;
 
-/** Rows with the key of each. */
+/** Row numbers, and the key of each row at the same position. */
 interface Keyed {
   readonly rows: Uint32Array;
   readonly keys: Float64Array;

@@ -1,3 +1,5 @@
+import { assert } from '#proto/base/assert.ts';
+
 /** The order of an index: by key, then by `compare`. */
 export interface RowOrder {
   /** Returns a whole number below 2^26. */
@@ -6,7 +8,7 @@ export interface RowOrder {
   compare(a: number, b: number): number;
 }
 
-/** Rows have lower numbers, so that a key and a row fit into one double. */
+/** All row numbers are below this, so that a key and a row fit into one double. */
 const ROWS = 2 ** 27;
 const LEAF_ROWS = 256;
 
@@ -53,6 +55,7 @@ export class SortedIndex {
     const at = this.#leafFor(base, row);
     const leaf = this.#leaves[at] as Leaf;
     const place = this.#placeIn(leaf, base, row);
+    assert(leaf.entries[place] === base + row, 'a row leaves an index before its sort key changes');
     leaf.entries.copyWithin(place, place + 1, leaf.count);
     leaf.count -= 1;
     this.#firsts[at] = leaf.entries[0] as number;

@@ -155,8 +155,8 @@ export class TaskRows implements TaskTable {
     // Iterates over a copy of the live table, so that changes during the iteration do not affect it.
     const tasks = this.#overlay === undefined ? this.copy() : this;
     const keep = this.#live.isSmall;
-    for (const stride of tasks.#batches())
-      yield* stride.map((item) => (typeof item === 'number' ? this.#live.taskOf(item, keep) : item));
+    for (const batch of tasks.#batches())
+      yield* batch.map((item) => (typeof item === 'number' ? this.#live.taskOf(item, keep) : item));
   }
 
   /**

@@ -2,7 +2,7 @@ import type { Addresses, NamedSettings } from '#manager/api/convert/swarm-reques
 import { refusalOf } from '#manager/api/manager.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
 import { hasRaftState } from '#manager/consensus/state.ts';
-import { checkAloneSettings } from '#manager/leader/force-new-cluster.ts';
+import { checkForcedClusterSettings } from '#manager/leader/force-new-cluster.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { openingLock } from '../manager-lock.ts';
@@ -28,7 +28,7 @@ export function recoverSwarm(
     const { certified } = membership;
     if (settings === undefined || certified === undefined || !holdsManager(membership))
       throw new ShoalError('NOT_MANAGER', NOT_MANAGER);
-    if (named) checkAloneSettings(membership.services?.manager.current?.store.view().cluster, named);
+    if (named) checkForcedClusterSettings(membership.services?.manager.current?.store.view().cluster, named);
     const next = {
       ...withAddresses(settings, requested),
       alone: true,

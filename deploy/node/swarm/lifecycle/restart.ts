@@ -1,5 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type AloneSettings, aloneChanges } from '#manager/leader/force-new-cluster.ts';
+import {
+  type ForcedClusterSettings,
+  forceNewClusterWithSettings,
+} from '#manager/leader/force-new-cluster.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { interfaceAddresses } from '../addresses.ts';
 import type { ManagerStart } from '../manager.ts';
@@ -62,13 +65,13 @@ export async function startAgain(membership: SwarmMembership, settings: SwarmSet
 /** Returns the start of a manager that continues without the others. */
 function aloneBeginning(
   { identity, clock, random }: SwarmServicesModules,
-  settings: AloneSettings = { spec: {} },
+  settings: ForcedClusterSettings = { spec: {} },
 ): ManagerStart {
   const { nodeId } = identity.peer();
   const nowMs = clock.wallMs();
   return {
     start: { kind: 'restart' },
     forceNewCluster: true,
-    firstChanges: (view) => aloneChanges(view, { self: nodeId, nowMs, settings }, random),
+    firstChanges: (view) => forceNewClusterWithSettings(view, { self: nodeId, nowMs, settings }, random),
   };
 }

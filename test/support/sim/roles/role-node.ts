@@ -4,7 +4,7 @@ import type { ManagerHost } from '#deploy/node/swarm/manager-host.ts';
 import { ManagerSwitch } from '#deploy/node/swarm/manager-switch.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import { hasRaftState } from '#manager/consensus/state.ts';
-import { keepRoles } from '#manager/leader/role-keeper.ts';
+import { syncRaftMembership } from '#manager/leader/role-keeper.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -218,7 +218,8 @@ function keepRolesWhileLeading({ store, raftModules, clock }: ProcessState, log:
     if (leading === (term !== undefined)) return;
     term?.abort(new Error('another manager leads'));
     term = leading ? new AbortController() : undefined;
-    if (term !== undefined) void keepRoles({ store, consensus, membership, clock, log }, term.signal);
+    if (term !== undefined)
+      void syncRaftMembership({ store, consensus, membership, clock, log }, term.signal);
   };
   const unfollow = consensus.onLeadership(follow);
   follow(consensus.leadership());

@@ -1,9 +1,9 @@
 import test from 'ava';
 import { initRequest, type NamedSettings } from '#manager/api/convert/swarm-requests.ts';
 import {
-  aloneChanges,
-  checkAloneSettings,
+  checkForcedClusterSettings,
   forceNewClusterChanges,
+  forceNewClusterWithSettings,
   nextEpoch,
 } from '#manager/leader/force-new-cluster.ts';
 import { seededRandom } from '#proto/base/random.ts';
@@ -28,7 +28,7 @@ function node(id: string, role: 'manager' | 'worker', isMember: boolean) {
   } as const;
 }
 
-test('force new cluster: there are other managers, turns them into workers and raises the epoch', async (t) => {
+test('force new cluster: when there are other managers, the leader turns them into workers and raises the epoch', async (t) => {
   const cluster = { kind: 'putCluster', cluster: clusterRow(await testCa()) } as const;
   const rows = [node('m1', 'manager', true), node('m2', 'manager', true), node('w1', 'worker', false)];
   // One that was being demoted when the others were lost.
@@ -50,7 +50,7 @@ test('force new cluster: there are other managers, turns them into workers and r
   for (const id of ['m2', 'm3', 'w1'] as NodeId[]) t.is(nodes.get(id)?.status.state, 'unknown');
 });
 
-test('force new cluster: the clock is wrong, the next epoch is still higher', (t) => {
+test('force new cluster: when the clock is wrong, the next epoch is still higher', (t) => {
   t.is(nextEpoch(1, NOW_MS), NOW_MS / 1_000);
   t.is(nextEpoch(NOW_MS / 1_000, NOW_MS), NOW_MS / 1_000 + 1);
   t.is(nextEpoch(7, 0), 8);
@@ -72,7 +72,7 @@ test('force new cluster: named settings are applied, and all others keep their v
   await using at = await openTestStoreWith([cluster, node('m1', 'manager', true)]);
   const continueWith = async (body: object) => {
     const how = { self: SELF, nowMs: NOW_MS, settings: named(body) };
-    await at.store.update({ changes: aloneChanges(at.store.view(), how, seededRandom(1)) });
+    await at.store.update({ changes: forceNewClusterWithSettings(at.store.view(), how, seededRandom(1)) });
     const { cluster: now, nodes } = at.store.view();
     return { ...now?.spec, unlockKey: now?.unlockKey, availability: nodes.get(SELF)?.spec.availability };
   };
@@ -86,7 +86,7 @@ test('force new cluster: named settings are applied, and all others keep their v
 test('force new cluster: invalid settings, and new values of those that never change, are refused', async (t) => {
   await using at = await openTestStoreWith([{ kind: 'putCluster', cluster: clusterRow(await testCa()) }]);
   const { cluster } = at.store.view();
-  const check = (body: object) => () => checkAloneSettings(cluster, named(body));
+  const check = (body: object) => () => checkForcedClusterSettings(cluster, named(body));
   t.notThrows(check({ DefaultAddrPool: cluster?.addressPools, DataPathPort: cluster?.dataPathPort }));
   t.throws(check({ DataPathPort: 5000 }), { message: /cannot change --data-path-port from 4789 to 5000/ });
   t.throws(check({ DefaultAddrPool: ['172.28.0.0/16'] }), { message: /cannot change --default-addr-pool / });

@@ -52,7 +52,7 @@ function down(node: string): Change {
   };
 }
 
-test('forecast: a service is scaled, only new tasks are created', async (t) => {
+test('forecast: when a service is scaled, only new tasks are created', async (t) => {
   const copy = await clusterWith({});
   t.deepEqual(await change(copy, { mode: { kind: 'replicated', replicas: 5 } }), [
     'service web: update',
@@ -62,7 +62,7 @@ test('forecast: a service is scaled, only new tasks are created', async (t) => {
   ]);
 });
 
-test('forecast: the image changes, replaces every task, however long the update takes', async (t) => {
+test('forecast: when the image changes, the forecast replaces every task, however long the update takes', async (t) => {
   const copy = await clusterWith({ update: { parallelism: 1, delayNs: 3_600e9 } });
   t.deepEqual(await change(copy, { task: { container: { image: 'web:2' } } }), [
     'service web: update',
@@ -72,7 +72,7 @@ test('forecast: the image changes, replaces every task, however long the update 
   ]);
 });
 
-test('forecast: labels of the service change, changes it in place', async (t) => {
+test('forecast: when labels of the service change, the forecast changes it in place', async (t) => {
   const copy = await clusterWith({});
   t.deepEqual(await change(copy, { labels: { team: 'a' } }), [
     'service web: update in place',
@@ -80,7 +80,7 @@ test('forecast: labels of the service change, changes it in place', async (t) =>
   ]);
 });
 
-test('forecast: a node fails, its tasks move, or find no node where the others have no room', async (t) => {
+test('forecast: when a node fails, its tasks move, or find no node where the others have no room', async (t) => {
   const copy = await clusterWith({});
   t.deepEqual(await planned(copy, [down('a')]), [
     'service web: same settings',
@@ -115,7 +115,7 @@ test('forecast: scheduled jobs do not run while an update takes longer', async (
   t.is(copy.view().tasks.serviceTaskCount(id), 0);
 });
 
-test('forecast: a service needs several passes, places and starts all its tasks', async (t) => {
+test('forecast: when a service needs several passes, the forecast places and starts all its tasks', async (t) => {
   const copy = await clusterWith({});
   await change(copy, { mode: { kind: 'replicated', replicas: 2_000 } });
   t.deepEqual([...copy.view().tasks.countByState()], [[TaskState.Running, 2_000]]);

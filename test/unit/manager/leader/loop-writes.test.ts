@@ -3,7 +3,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { lead, quiet, service, tasks, WEB, web } from './leading.ts';
 
-test('leader loop: a spec changes before the plan is committed, discards the plan and plans again', async (t) => {
+test('leader loop: when a spec changes before the plan is committed, the loop discards the plan and plans again', async (t) => {
   let others = 1;
   const led = await lead({}, [web(5)], async ({ store }) => {
     if (others-- > 0) await store.update({ changes: [web(1)] });
@@ -13,7 +13,7 @@ test('leader loop: a spec changes before the plan is committed, discards the pla
   await led.stop();
 });
 
-test('leader loop: a service is scaled up again before the plan that stops its tasks is committed, stops none', async (t) => {
+test('leader loop: when a service is scaled up again before the plan that stops its tasks is committed, the loop stops none', async (t) => {
   let others = 0;
   const led = await lead({}, [web(5)], async ({ store }) => {
     if (others-- > 0) await store.update({ changes: [web(5)] });
@@ -27,7 +27,7 @@ test('leader loop: a service is scaled up again before the plan that stops its t
   await led.stop();
 });
 
-test('leader loop: the plan conflicts in one service, plans the other services again too', async (t) => {
+test('leader loop: when the plan conflicts in one service, the loop plans the other services again too', async (t) => {
   let others = 0;
   const led = await lead({}, [web(1), service('db', 1)], async ({ store }) => {
     if (others-- > 0) await store.update({ changes: [web(3)] });
@@ -40,7 +40,7 @@ test('leader loop: the plan conflicts in one service, plans the other services a
   await led.stop();
 });
 
-test('leader loop: a write is lost with the leadership, plans the same changes again', async (t) => {
+test('leader loop: when a write is lost with the leadership, the loop plans the same changes again', async (t) => {
   let losses = 2;
   const led = await lead({}, [web(4)], async ({ log }) => {
     if (losses-- > 0) log.loseLeadership();
@@ -56,7 +56,7 @@ test('leader loop: a write is lost with the leadership, plans the same changes a
   await led.stop();
 });
 
-test('leader loop: a write is committed only after its time limit, is not planned a second time', async (t) => {
+test('leader loop: when a write is committed only after its time limit, it is not planned a second time', async (t) => {
   let slow = 1;
   const led = await lead({}, [web(4)], async ({ log }) => {
     if (slow-- > 0) log.hold();

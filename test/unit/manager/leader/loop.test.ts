@@ -23,7 +23,7 @@ function counting(plan: Controller['plan'] = () => ({ changes: [] })): Controlle
   };
 }
 
-test('leader loop: a service needs tasks, creates, allocates and assigns them in one entry', async (t) => {
+test('leader loop: when a service needs tasks, the loop creates, allocates and assigns them in one entry', async (t) => {
   const led = await lead();
   t.deepEqual(
     tasks(led).map(({ status, nodeId }) => [status.state, nodeId as string]),
@@ -36,7 +36,7 @@ test('leader loop: a service needs tasks, creates, allocates and assigns them in
   await led.stop();
 });
 
-test('leader loop: nothing has changed, runs no controller until the next change', async (t) => {
+test('leader loop: when nothing has changed, the loop runs no controller until the next change', async (t) => {
   const controller = counting();
   const led = await lead({ controllers: [controller] });
   const before = controller.runs;
@@ -48,7 +48,7 @@ test('leader loop: nothing has changed, runs no controller until the next change
   await led.stop();
 });
 
-test('leader loop: several entries are applied at once, reconciles them in one pass', async (t) => {
+test('leader loop: when several entries are applied at once, the loop reconciles them in one pass', async (t) => {
   const controller = counting();
   const led = await lead({ controllers: [controller] });
   const before = controller.runs;
@@ -59,7 +59,7 @@ test('leader loop: several entries are applied at once, reconciles them in one p
   await led.stop();
 });
 
-test('leader loop: a secret or config changed, runs no controller', async (t) => {
+test('leader loop: when a secret or config changed, the loop runs no controller', async (t) => {
   const controller = counting();
   const led = await lead({ controllers: [controller] });
   const before = controller.runs;
@@ -70,7 +70,7 @@ test('leader loop: a secret or config changed, runs no controller', async (t) =>
   await led.stop();
 });
 
-test('leader loop: a service changed, the scope is that service; a network changed, the scope is everything', async (t) => {
+test('leader loop: a changed service is reconciled alone, a changed network with the whole cluster', async (t) => {
   const scopes: string[][] = [];
   const controller = counting((_view, { scope }) => {
     scopes.push([...scope.services, ...scope.nodes]);
@@ -86,7 +86,7 @@ test('leader loop: a service changed, the scope is that service; a network chang
   await led.stop();
 });
 
-test('leader loop: a controller asks for a requeue time, runs the controllers then', async (t) => {
+test('leader loop: when a controller asks for a requeue time, the loop runs the controllers then', async (t) => {
   const controller = counting((_view, { nowMs }) => ({
     changes: [],
     requeueAtMs: Math.ceil((nowMs + 1) / 5_000) * 5_000,
@@ -98,7 +98,7 @@ test('leader loop: a controller asks for a requeue time, runs the controllers th
   await led.stop();
 });
 
-test('leader loop: a pass over one service follows, keeps the requeue time of a node', async (t) => {
+test('leader loop: when a pass over one service follows, the loop keeps the requeue time of a node', async (t) => {
   const controller = counting((_view, { nowMs, scope }) => {
     return { changes: [], ...(scope.nodes.size > 0 ? { requeueAtMs: nowMs + 5_000 } : {}) };
   });
@@ -111,7 +111,7 @@ test('leader loop: a pass over one service follows, keeps the requeue time of a 
   await led.stop();
 });
 
-test('leader loop: nothing changes, reconciles everything once per resync interval', async (t) => {
+test('leader loop: when nothing changes, the loop reconciles everything once per resync interval', async (t) => {
   const controller = counting();
   const led = await lead({ controllers: [controller] });
   const before = controller.runs;
@@ -120,7 +120,7 @@ test('leader loop: nothing changes, reconciles everything once per resync interv
   await led.stop();
 });
 
-test('leader loop: a node has applied a newer data plane and no task waits for it, runs no controller', async (t) => {
+test('leader loop: when a node has applied a newer data plane and no task waits for it, the loop runs no controller', async (t) => {
   const controller = counting();
   const led = await lead({ controllers: [controller] });
   const before = controller.runs;
@@ -142,7 +142,7 @@ test('leader loop: records the duration of each pass', async (t) => {
   await led.stop();
 });
 
-test('leader loop: a controller throws, the others go on and it is run again later', async (t) => {
+test('leader loop: when a controller throws, the others go on and it is run again later', async (t) => {
   let broken = true;
   const controller = counting(() => {
     if (broken) throw new Error('controller failure');
@@ -160,7 +160,7 @@ test('leader loop: a controller throws, the others go on and it is run again lat
   await led.stop();
 });
 
-test('leader loop: a controller plans changes without end, ends the pass and retries with backoff', async (t) => {
+test('leader loop: when a controller plans changes without end, the loop ends the pass and retries with backoff', async (t) => {
   const endless = counting(() => ({
     changes: [{ kind: 'createTask', serviceId: WEB, slot: 1, desired: TaskState.Running }],
   }));
@@ -173,7 +173,7 @@ test('leader loop: a controller plans changes without end, ends the pass and ret
   await led.stop();
 });
 
-test('leader loop: the manager stops leading, ends without another write and removes its subscriptions', async (t) => {
+test('leader loop: when the manager stops leading, the loop ends without another write and removes its subscriptions', async (t) => {
   const led = await lead();
   led.opened.log.hold();
   const written = led.opened.store.update({ changes: [web(9)] });
@@ -188,7 +188,7 @@ test('leader loop: the manager stops leading, ends without another write and rem
   t.is(led.network.listeners, 0);
 });
 
-test('leader loop: the manager stops leading during a long plan, does not write the rest', async (t) => {
+test('leader loop: when the manager stops leading during a long plan, the loop does not write the rest', async (t) => {
   let writes = 0;
   const led = await lead({ changesMax: 1_500 }, [web(1_500)], async (_opened, leading) => {
     writes++;
@@ -198,7 +198,7 @@ test('leader loop: the manager stops leading during a long plan, does not write 
   t.is(writes, 1);
 });
 
-test('leader loop: the read barrier fails, retries it before the first pass', async (t) => {
+test('leader loop: when the read barrier fails, the loop retries it before the first pass', async (t) => {
   const opened = await openTestStoreWith([
     { kind: 'putCluster', cluster: clusterRow() },
     { kind: 'putNode', node: nodeRow('a') },
@@ -218,7 +218,7 @@ test('leader loop: the read barrier fails, retries it before the first pass', as
   await ended;
 });
 
-test('leader loop: a service needs more than changesMax tasks, each entry creates and assigns that many', async (t) => {
+test('leader loop: when a service needs more than changesMax tasks, each entry creates and assigns that many', async (t) => {
   const led = await lead({}, [web(1_500)]);
   for (let turns = 0; turns < 20; turns++) await quiet();
   t.is(tasks(led).length, 1_500);
@@ -227,7 +227,7 @@ test('leader loop: a service needs more than changesMax tasks, each entry create
   await led.stop();
 });
 
-test('leader loop: a stored service has more replicas than allowed, creates no tasks until it is scaled down', async (t) => {
+test('leader loop: when a stored service has more replicas than allowed, the loop creates no tasks until it is scaled down', async (t) => {
   const led = await lead({}, [web(100_000_000), service('db', 2)]);
   t.is(tasks(led).length, 0);
   t.is(led.opened.store.view().tasks.size, 2, 'other services get their tasks');
@@ -237,7 +237,7 @@ test('leader loop: a stored service has more replicas than allowed, creates no t
   await led.stop();
 });
 
-test('leader loop: several passes are due, lets the event loop run between them', async (t) => {
+test('leader loop: when several passes are due, the loop lets the event loop run between them', async (t) => {
   let hasRun = true;
   const controller = counting(() => {
     t.true(hasRun);
@@ -252,7 +252,7 @@ test('leader loop: several passes are due, lets the event loop run between them'
   await led.stop();
 });
 
-test('leader loop: the cluster is too large for one pass, reconciles it in several with the same result', async (t) => {
+test('leader loop: when the cluster is too large for one pass, the loop reconciles it in several with the same result', async (t) => {
   const names = Array.from({ length: 12 }, (_, number) => `s${number}`);
   const sizes: number[] = [];
   const counter = counting((_view, { scope }) => {
@@ -280,7 +280,7 @@ test('leader loop: the cluster is too large for one pass, reconciles it in sever
   await led.stop();
 });
 
-test('leader loop: only status details of a running task change, runs no controller', async (t) => {
+test('leader loop: when only status details of a running task change, the loop runs no controller', async (t) => {
   const controller = counting();
   const led = await lead({ controllers: [controller] }, [
     web(1),
@@ -304,7 +304,7 @@ test('leader loop: only status details of a running task change, runs no control
   await led.stop();
 });
 
-test('bootstrap: a cluster is new, has the ingress network and the predefined ones of Docker', async (t) => {
+test('bootstrap: when a cluster is new, it has the ingress network and the predefined ones of Docker', async (t) => {
   const led = await lead();
   const networks = [...led.opened.store.view().networks.all()];
   const about = networks.map(({ spec, vni, ipam }) => [spec.name, spec.driver, vni, ipam?.[0]?.subnet]);

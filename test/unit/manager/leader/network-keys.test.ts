@@ -1,7 +1,7 @@
 import test from 'ava';
 import { encryptionFor } from '#manager/control/network-encryption.ts';
 import { Networks } from '#manager/control/networks.ts';
-import { keepNetworkKeys, ROTATION_MS } from '#manager/leader/network-keys.ts';
+import { ROTATION_MS, rotateNetworkKeys } from '#manager/leader/network-keys.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -81,7 +81,7 @@ test('rotation: after 12 hours nodes send with the next key, once all of them ha
   const applied = new Map([['a' as NodeId, created - 1]]);
   const term = new AbortController();
   const modules = { store, clock, random, log: nullLog, appliedVersions: () => applied };
-  const done = keepNetworkKeys(modules, term.signal);
+  const done = rotateNetworkKeys(modules, term.signal);
   const pass = async (ms: number): Promise<(string | undefined)[]> => {
     for (let passed = 0; passed < ms; passed += ms / 10) {
       await clock.advance(ms / 10);

@@ -25,7 +25,7 @@ function controller(plan: Controller['plan']): Controller {
 
 const createTask: Change = { kind: 'createTask', serviceId: WEB, slot: 1, desired: TaskState.Running };
 
-test('reconcile: a controller plans a change, the later ones see it and all run once more', async (t) => {
+test('reconcile: when a controller plans a change, the later ones see it and all run once more', async (t) => {
   const { store } = await openTestStoreWith([{ kind: 'putService', service: { id: WEB, spec: SPEC } }]);
   const seen: number[] = [];
   const maker = controller((view) => ({ changes: view.tasks.size === 0 ? [createTask] : [] }));
@@ -44,7 +44,7 @@ test('reconcile: a controller plans a change, the later ones see it and all run 
   t.is(store.view().tasks.size, 0);
 });
 
-test('reconcile: a round changed a service, the next round covers only that service', async (t) => {
+test('reconcile: when a round changed a service, the next round covers only that service', async (t) => {
   const { store } = await openTestStoreWith([{ kind: 'putService', service: { id: WEB, spec: SPEC } }]);
   const seen: string[][] = [];
   const maker = controller((view, { scope }) => {
@@ -58,7 +58,7 @@ test('reconcile: a round changed a service, the next round covers only that serv
   t.deepEqual(seen, [[WEB, 'db'], [WEB], [WEB]]);
 });
 
-test('reconcile: a controller reaches changesMax, the later ones still run and the pass is truncated', async (t) => {
+test('reconcile: when a controller reaches changesMax, the later ones still run and the pass is truncated', async (t) => {
   const { store } = await openTestStoreWith([{ kind: 'putService', service: { id: WEB, spec: SPEC } }]);
   const maker = controller((view) => {
     const missing = 10 - view.tasks.size;
@@ -75,7 +75,7 @@ test('reconcile: a controller reaches changesMax, the later ones still run and t
   t.is(result.outcome, 'truncated');
 });
 
-test('reconcile: the changed services have more than tasksMax tasks, ends after that round', async (t) => {
+test('reconcile: when the changed services have more than tasksMax tasks, the pass ends after that round', async (t) => {
   const { store } = await openTestStoreWith([{ kind: 'putService', service: { id: WEB, spec: SPEC } }]);
   let rounds = 0;
   const maker = controller((view) => {
@@ -90,7 +90,7 @@ test('reconcile: the changed services have more than tasksMax tasks, ends after 
   t.is(result.outcome, 'done');
 });
 
-test('reconcile: one controller fails, the others run and the earliest requeue time is returned', async (t) => {
+test('reconcile: when one controller fails, the others run and the earliest requeue time is returned', async (t) => {
   const { store } = await openTestStoreWith([]);
   const faults: string[] = [];
   const controllers = [

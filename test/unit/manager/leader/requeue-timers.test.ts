@@ -4,7 +4,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 
 const [A, B] = ['a', 'b'] as ServiceId[] as [ServiceId, ServiceId];
 
-test('requeue timers: a timer expires, its service is returned once', (t) => {
+test('requeue timers: when a timer expires, its service is returned once', (t) => {
   const timers = new RequeueTimers<ServiceId>();
   timers.set([A], 10);
   timers.set([B], 20);

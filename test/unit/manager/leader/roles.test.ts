@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { MemberStatus } from '#manager/consensus/consensus.ts';
-import { lastManager, roleDuties } from '#manager/leader/roles.ts';
+import { demotedLastManager, membershipChanges } from '#manager/leader/roles.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { ManagerStatus } from '#proto/types/objects.ts';
@@ -47,10 +47,10 @@ function status(raftId: number, leader: boolean): ManagerStatus {
 
 async function duties(changes: Change[], members: MemberStatus[], selfRaftId = 1) {
   const { store } = await openTestStoreWith(changes);
-  return roleDuties(store.view(), members, selfRaftId);
+  return membershipChanges(store.view(), members, selfRaftId);
 }
 
-test('roles: the leader is new, writes the manager status of every member', async (t) => {
+test('roles: when the leader is new, it writes the manager status of every member', async (t) => {
   const nodes = [node('a', 'manager'), node('b', 'manager', status(2, true))];
   const { changes, departure } = await duties(nodes, [member(1, 'a'), member(2, 'b')]);
   t.deepEqual(changes, [
@@ -60,18 +60,18 @@ test('roles: the leader is new, writes the manager status of every member', asyn
   t.is(departure, undefined);
 });
 
-test('roles: members, roles and status match, changes nothing', async (t) => {
+test('roles: when members, roles and status match, the leader changes nothing', async (t) => {
   const nodes = [node('a', 'manager', status(1, true)), node('w', 'worker')];
   t.deepEqual(await duties(nodes, [member(1, 'a')]), { changes: [] });
 });
 
-test('roles: a member does not answer, its status becomes unreachable', async (t) => {
+test('roles: when a member does not answer, its status becomes unreachable', async (t) => {
   const nodes = [node('a', 'manager', status(1, true)), node('b', 'manager', status(2, false))];
   const { changes } = await duties(nodes, [member(1, 'a'), member(2, 'b', false)]);
   t.like(changes[0], { nodeId: 'b', manager: { reachability: 'unreachable' } });
 });
 
-test('roles: a manager is demoted, leaves the Raft group before it becomes a worker', async (t) => {
+test('roles: when a manager is demoted, it leaves the Raft group before it becomes a worker', async (t) => {
   const nodes = [node('a', 'manager', status(1, true)), node('b', 'worker', status(2, false))];
   const before = await duties(nodes, [member(1, 'a'), member(2, 'b')]);
   t.deepEqual(before.departure, { raftId: 2, nodeId: 'b' as NodeId, handOver: false });
@@ -79,13 +79,13 @@ test('roles: a manager is demoted, leaves the Raft group before it becomes a wor
   t.deepEqual(after.changes, [{ kind: 'setManagerStatus', nodeId: 'b' as NodeId }]);
 });
 
-test('roles: the leader is demoted, transfers the leadership first', async (t) => {
+test('roles: when the leader is demoted, it transfers the leadership first', async (t) => {
   const nodes = [node('a', 'worker', status(1, true)), node('b', 'manager', status(2, false))];
   const { departure } = await duties(nodes, [member(1, 'a'), member(2, 'b')]);
   t.true(departure?.handOver);
 });
 
-test('roles: the node of a member was removed, the member leaves the Raft group', async (t) => {
+test('roles: when the node of a member was removed, the member leaves the Raft group', async (t) => {
   const { departure } = await duties(
     [node('a', 'manager', status(1, true))],
     [member(1, 'a'), member(9, 'gone')],
@@ -93,7 +93,7 @@ test('roles: the node of a member was removed, the member leaves the Raft group'
   t.is(departure?.raftId, 9);
 });
 
-test('roles: a member has a worker certificate but is promoted again, leaves the Raft group first', async (t) => {
+test('roles: when a member has a worker certificate but is promoted again, it leaves the Raft group first', async (t) => {
   const wiped: Change = {
     kind: 'putNode',
     node: {
@@ -110,7 +110,7 @@ test('roles: a member has a worker certificate but is promoted again, leaves the
   t.is(departure?.raftId, 2);
 });
 
-test('roles: several members leave, removes unreachable ones first and the leader last', async (t) => {
+test('roles: when several members leave, the leader removes unreachable ones first and the leader last', async (t) => {
   const nodes = [node('a', 'worker'), node('b', 'worker'), node('c', 'worker'), node('d', 'manager')];
   const order: number[] = [];
   let members = [member(1, 'a'), member(2, 'b'), member(3, 'c', false), member(4, 'd')];
@@ -122,10 +122,10 @@ test('roles: several members leave, removes unreachable ones first and the leade
   t.deepEqual(order, [3, 2, 1]);
 });
 
-test('roles: the last manager is demoted, keeps its role unless another one can take over', async (t) => {
+test('roles: when the last manager is demoted, it keeps its role unless another one can take over', async (t) => {
   const last = async (others: Change[], members = [member(1, 'a')]): Promise<string | undefined> => {
     const { store } = await openTestStoreWith([node('a', 'worker'), ...others]);
-    return lastManager(store.view(), members)?.id;
+    return demotedLastManager(store.view(), members)?.id;
   };
   const down = node('b', 'manager') as Extract<Change, { kind: 'putNode' }>;
   const left: Change = { ...down, node: { ...down.node, status: { state: 'down' } } };

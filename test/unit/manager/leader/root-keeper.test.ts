@@ -1,5 +1,5 @@
 import test from 'ava';
-import { keepRoot } from '#manager/leader/root-keeper.ts';
+import { advanceRootRotations } from '#manager/leader/root-keeper.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { nullLog } from '#proto/base/log.ts';
 import type { Cluster } from '#proto/types/objects.ts';
@@ -25,7 +25,7 @@ function reported(issuer: string, ...trusted: string[]): Change {
 /** Leads until the store's cluster is as expected. */
 async function lead({ store, clock }: TestStore, until: (row: Cluster) => boolean): Promise<void> {
   const term = new AbortController();
-  const done = keepRoot({ store, clock, log: nullLog }, term.signal);
+  const done = advanceRootRotations({ store, clock, log: nullLog }, term.signal);
   await repeatUntil(
     () => until(store.view().cluster as Cluster),
     () => clock.advance(100).then(settlePromises),

@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { MemberStatus } from '#manager/consensus/consensus.ts';
 import { UnreachableManagers } from '#manager/leader/absences.ts';
-import { roleDuties } from '#manager/leader/roles.ts';
+import { membershipChanges } from '#manager/leader/roles.ts';
 import { dueReplacement, type Replacement } from '#manager/leader/spares.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -62,7 +62,7 @@ async function due(
   return dueReplacement(at.store.view(), members, nowMs);
 }
 
-test('spares: a manager is down for long, exchanges its role with a spare in one transaction', async (t) => {
+test('spares: when a manager is down for long, the leader exchanges its role with a spare in one transaction', async (t) => {
   const found = await due([...MANAGERS, LOST, SPARE], MEMBERS);
   t.is(found?.lost.id as string, 'c');
   t.is(found?.spare.id as string, 's');
@@ -76,7 +76,7 @@ test('spares: a manager is down for long, exchanges its role with a spare in one
   t.is(found?.expects.length, 2);
 });
 
-test('spares: the time in the label has not passed, replaces no manager', async (t) => {
+test('spares: when the time in the label has not passed, the leader replaces no manager', async (t) => {
   const quick = node('s', { role: 'worker', spare: '60' });
   t.is(await due([...MANAGERS, LOST, quick], MEMBERS, 59_000), undefined);
   t.truthy(await due([...MANAGERS, LOST, quick], MEMBERS, 60_000));
@@ -85,13 +85,13 @@ test('spares: the time in the label has not passed, replaces no manager', async 
     t.is(await due([...MANAGERS, LOST, node('s', { role: 'worker', spare })], MEMBERS, 900_000), undefined);
 });
 
-test('spares: a manager or its node is reachable, does not replace it', async (t) => {
+test('spares: when a manager or its node is reachable, the leader does not replace it', async (t) => {
   t.is(await due([...MANAGERS, LOST, SPARE], [...MEMBERS.slice(0, 2), member(3, 'c')]), undefined);
   const up = node('c', { role: 'manager', state: 'ready' });
   t.is(await due([...MANAGERS, up, SPARE], MEMBERS), undefined);
 });
 
-test('spares: a manager does not answer for long although its node is up, replaces it', async (t) => {
+test('spares: when a manager does not answer for long although its node is up, the leader replaces it', async (t) => {
   const up = node('c', { role: 'manager', state: 'ready' });
   await using at = await openTestStoreWith([...MANAGERS, up, SPARE]);
   const absences = new UnreachableManagers();
@@ -107,7 +107,7 @@ test('spares: a manager does not answer for long although its node is up, replac
   t.is(dueAt(301_000), undefined, 'it answered in between');
 });
 
-test('spares: several nodes could be promoted, takes only a ready worker with the label', async (t) => {
+test('spares: when several nodes could be promoted, the leader takes only a ready worker with the label', async (t) => {
   for (const other of [
     node('s', { role: 'worker' }),
     node('s', { role: 'worker', spare: 'false' }),
@@ -123,7 +123,7 @@ test('spares: prefers a node of this release to an older one', async (t) => {
   t.is((await due([...MANAGERS, LOST, old], MEMBERS))?.spare.id as string, 'r');
 });
 
-test('spares: another manager joins or leaves, waits with the replacement', async (t) => {
+test('spares: when another manager joins or leaves, the leader waits with the replacement', async (t) => {
   const second = node('t', { role: 'manager' });
   t.is(await due([...MANAGERS, LOST, SPARE, second], MEMBERS), undefined, 'it has yet to join');
   const catchingUp = [...MEMBERS, member(4, 't', true, true)];
@@ -132,19 +132,19 @@ test('spares: another manager joins or leaves, waits with the replacement', asyn
   t.is(await due([node('a', { role: 'manager' }), leaving, LOST, SPARE], MEMBERS), undefined);
 });
 
-test('spares: the reachable managers have no majority without the lost one, does not replace it', async (t) => {
+test('spares: when the reachable managers have no majority without the lost one, the leader does not replace it', async (t) => {
   const four = [member(1, 'a'), member(2, 'b', false), member(3, 'c', false)];
   const lost = ['b', 'c'].map((id) => node(id, { role: 'manager', state: 'down' }));
   t.is(await due([node('a', { role: 'manager' }), ...lost, SPARE], four), undefined);
 });
 
-test('spares: a promoted node is lost before it has a vote, replaces it', async (t) => {
+test('spares: when a promoted node is lost before it has a vote, the leader replaces it', async (t) => {
   const promoted = node('p', { role: 'manager', state: 'down' });
   const found = await due([...MANAGERS, promoted, SPARE], MEMBERS.slice(0, 2));
   t.is(found?.lost.id as string, 'p');
 });
 
-/** A simulated cluster: managers fail and return, and the Raft group follows the roles as `roleDuties` says. */
+/** A simulated cluster: managers fail and return, and the Raft group follows the roles as `membershipChanges` says. */
 class World {
   readonly #at: TestStore;
   #members: MemberStatus[];
@@ -185,7 +185,7 @@ class World {
     const leader = this.voters.find(({ reachable }) => reachable);
     if (leader === undefined || !this.hasQuorum) return false;
     const view = this.#at.store.view();
-    const { departure } = roleDuties(view, this.voters, leader.member.raftId);
+    const { departure } = membershipChanges(view, this.voters, leader.member.raftId);
     if (departure !== undefined) {
       this.#members = this.#members.filter(({ member: one }) => one.raftId !== departure.raftId);
       await this.#certify(departure.nodeId, 'worker');
@@ -213,7 +213,7 @@ class World {
   }
 }
 
-test('spares: managers fail one at a time, keeps the quorum and the number of managers', async (t) => {
+test('spares: when managers fail one at a time, the leader keeps the quorum and the number of managers', async (t) => {
   const managers = ['a', 'b', 'c'];
   const others = ['s1', 's2', 's3'];
   let replaced = 0;

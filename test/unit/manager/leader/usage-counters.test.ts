@@ -49,7 +49,7 @@ function randomIntOf(random: () => number, below: number): number {
 }
 
 for (const seed of [1, 2, 3, 4]) {
-  test(`usage counters: tasks change during and after the first count, each is counted once (seed ${seed})`, async (t) => {
+  test(`usage counters: when tasks change during and after the first count, each is counted once (seed ${seed})`, async (t) => {
     const random = seededRandom(seed);
     const { store } = await openTestStoreWith([
       { kind: 'putCluster', cluster: clusterRow() },

@@ -31,7 +31,7 @@ test('work queue: fills each scope up to tasksMax, nodes first, and gives a larg
   t.deepEqual(takeAll(queue, sim.view), [['a', 'b', 's0', 's1'], ['s2'], ['s3']]);
 });
 
-test('work queue: a node is down, its tasks count against tasksMax', (t) => {
+test('work queue: when a node is down, its tasks count against tasksMax', (t) => {
   const sim = new SimulatedCluster();
   const queue = new WorkQueue();
   queue.add(withServices(sim, 6), [sim.node('a')]);
@@ -40,7 +40,7 @@ test('work queue: a node is down, its tasks count against tasksMax', (t) => {
   t.deepEqual(takeAll(queue, sim.view), [['a'], ['s0']]);
 });
 
-test('work queue: services are added while others wait, they come after those and none comes twice', (t) => {
+test('work queue: when services are added while others wait, they come after those and none comes twice', (t) => {
   const sim = new SimulatedCluster();
   const queue = new WorkQueue();
   const services = withServices(sim, 9, 9, 9);

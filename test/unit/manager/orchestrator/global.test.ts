@@ -13,7 +13,7 @@ function cluster(spec: Partial<ServiceSpec> = {}): { sim: SimulatedCluster; agen
   return { sim, agent };
 }
 
-test('global: a node is added, runs one task like every other node', (t) => {
+test('global: when a node is added, it runs one task like every other node', (t) => {
   const { sim, agent } = cluster();
   t.is(sim.describeTasks(agent), 'agent:1@a agent:1@b');
   sim.node('c');
@@ -21,7 +21,7 @@ test('global: a node is added, runs one task like every other node', (t) => {
   t.is(sim.describeTasks(agent), 'agent:1@a agent:1@b agent:1@c');
 });
 
-test('global: a node is drained, loses its task until it is active again', (t) => {
+test('global: when a node is drained, it loses its task until it is active again', (t) => {
   const { sim, agent } = cluster();
   sim.node('b', { availability: 'drain' });
   sim.settle();
@@ -31,7 +31,7 @@ test('global: a node is drained, loses its task until it is active again', (t) =
   t.is(sim.describeTasks(agent), 'agent:1@a agent:1@b');
 });
 
-test('global: a node is paused, keeps its task but gets no new one', (t) => {
+test('global: when a node is paused, it keeps its task but gets no new one', (t) => {
   const { sim, agent } = cluster();
   sim.node('b', { availability: 'pause' });
   sim.node('c', { availability: 'pause' });
@@ -39,7 +39,7 @@ test('global: a node is paused, keeps its task but gets no new one', (t) => {
   t.is(sim.describeTasks(agent), 'agent:1@a agent:1@b');
 });
 
-test('global: a node comes back after it was down, keeps its task', (t) => {
+test('global: when a node comes back after it was down, it keeps its task', (t) => {
   const { sim, agent } = cluster();
   const before = sim.tasks(agent).map(({ id }) => id);
   sim.nodeState('b', 'down');
@@ -53,7 +53,7 @@ test('global: a node comes back after it was down, keeps its task', (t) => {
   );
 });
 
-test('global: a node is removed, deletes its tasks', (t) => {
+test('global: when a node is removed, the leader deletes its tasks', (t) => {
   const { sim, agent } = cluster();
   sim.nodeState('b', 'down');
   sim.removeNode('b');
@@ -64,7 +64,7 @@ test('global: a node is removed, deletes its tasks', (t) => {
   );
 });
 
-test('global: node labels change, runs tasks only on nodes that meet the constraints', (t) => {
+test('global: when node labels change, the leader runs tasks only on nodes that meet the constraints', (t) => {
   const task = { container: { image: 'agent:1' }, placement: { constraints: ['node.labels.disk == ssd'] } };
   const { sim, agent } = cluster({ task });
   t.is(sim.describeTasks(agent), 'agent:1@b');
@@ -74,7 +74,7 @@ test('global: node labels change, runs tasks only on nodes that meet the constra
   t.is(sim.describeTasks(agent), 'agent:1@a');
 });
 
-test('global: a task fails, is restarted on its node only if the restart policy says so', (t) => {
+test('global: when a task fails, it is restarted on its node only if the restart policy says so', (t) => {
   for (const condition of ['any', 'none'] as const) {
     const { sim, agent } = cluster({ task: { container: { image: 'agent:1' }, restart: { condition } } });
     const [task] = sim.running(agent);
@@ -87,7 +87,7 @@ test('global: a task fails, is restarted on its node only if the restart policy 
   }
 });
 
-test('global: tasks fail on several nodes, counts restart attempts per node', (t) => {
+test('global: when tasks fail on several nodes, the leader counts restart attempts per node', (t) => {
   const restart = { maxAttempts: 2, delayNs: 1e9 };
   const { sim, agent } = cluster({ task: { container: { image: 'agent:1' }, restart } });
   sim.outcome = (task, _spec, step) => (step === 'run' && task.nodeId === 'a' ? 'fails' : 'works');
@@ -96,7 +96,7 @@ test('global: tasks fail on several nodes, counts restart attempts per node', (t
   t.is(sim.tasks(agent).filter((task) => task.nodeId === 'a').length, 3);
 });
 
-test('global: a node lacks resources, leaves its task pending with the reason', (t) => {
+test('global: when a node lacks resources, the leader leaves its task pending with the reason', (t) => {
   const reservations = { memoryBytes: 5e9 };
   const { sim, agent } = cluster({
     task: { container: { image: 'agent:1' }, resources: { reservations } },
@@ -117,7 +117,7 @@ test('global: a node lacks resources, leaves its task pending with the reason', 
   t.is(sim.describeTasks(second), 'second:1@a second:1@b');
 });
 
-test('global: a node has two tasks, removes one', (t) => {
+test('global: when a node has two tasks, the leader removes one', (t) => {
   const { sim, agent } = cluster();
   sim.commit([
     { kind: 'createTask', serviceId: agent, slot: 0, nodeId: sim.node('a'), desired: TaskState.Running },
@@ -126,7 +126,7 @@ test('global: a node has two tasks, removes one', (t) => {
   t.is(sim.describeTasks(agent), 'agent:1@a agent:1@b');
 });
 
-test('global: some nodes are down during an update, updates the others one by one', (t) => {
+test('global: when some nodes are down during an update, the leader updates the others one by one', (t) => {
   const { sim, agent } = cluster({ update: { monitorNs: 1e9 } });
   sim.node('c');
   sim.settle();
@@ -142,7 +142,7 @@ test('global: some nodes are down during an update, updates the others one by on
   t.is(sim.describeTasks(agent), 'agent:2@a agent:2@b agent:2@c');
 });
 
-test('global: an update with start-first, runs two tasks on a node until the new one takes over', (t) => {
+test('global: an update with start-first runs two tasks on a node until the new one takes over', (t) => {
   const { sim, agent } = cluster({ update: { order: 'start-first' } });
   let fewest = 2;
   sim.invariant = () => {
@@ -154,7 +154,7 @@ test('global: an update with start-first, runs two tasks on a node until the new
   t.is(sim.describeTasks(agent), 'agent:2@a agent:2@b');
 });
 
-test('global: a node stops meeting the constraints during an update, does not delay the other nodes', (t) => {
+test('global: when a node stops meeting the constraints during an update, it does not delay the other nodes', (t) => {
   const { sim, agent } = cluster();
   sim.template(agent, { placement: { constraints: ['node.hostname != a'] } });
   sim.advance(60_000);

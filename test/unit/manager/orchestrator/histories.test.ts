@@ -21,7 +21,7 @@ const NODES = ['a', 'b', 'c', 'd'];
 const HOUR_MS = 3_600_000;
 
 for (const seed of SEEDS) {
-  test(`histories: random changes and failures end, reaches the desired state (seed ${seed})`, (t) => {
+  test(`histories: when random changes and failures end, the cluster reaches the desired state (seed ${seed})`, (t) => {
     try {
       new History(seed).run();
       t.pass();

@@ -29,7 +29,7 @@ function completes(sim: SimulatedCluster): void {
   sim.outcome = (_task, _spec, step) => (step === 'run' ? 'completes' : 'works');
 }
 
-test('replicated job: total completions exceed the concurrency, runs the allowed number at a time until all completed', (t) => {
+test('replicated job: when total completions exceed the concurrency, the leader runs the allowed number at a time until all completed', (t) => {
   const sim = cluster('a', 'b');
   completes(sim);
   let most = 0;
@@ -45,21 +45,21 @@ test('replicated job: total completions exceed the concurrency, runs the allowed
   );
 });
 
-test('replicated job: a concurrency of 0, runs all tasks at once', (t) => {
+test('replicated job: a concurrency of 0 runs all tasks at once', (t) => {
   const sim = cluster('a');
   const id = sim.service('batch', { mode: job(4, 0) });
   sim.settle();
   t.is(sim.tasks(id).filter(isActive).length, 4);
 });
 
-test('replicated job: more tasks than one plan creates, runs all at once', (t) => {
+test('replicated job: when it has more tasks than one pass creates, all still run at once', (t) => {
   const sim = cluster('a');
   const id = sim.service('batch', { mode: job(1_001) });
   sim.settle();
   t.is(sim.tasks(id).filter(isActive).length, 1_001);
 });
 
-test('replicated job: a task fails, is repeated after the delay until it completes', (t) => {
+test('replicated job: when a task fails, it is repeated after the delay until it completes', (t) => {
   const sim = cluster('a');
   let runs = 0;
   sim.outcome = (_task, _spec, step) => {
@@ -75,7 +75,7 @@ test('replicated job: a task fails, is repeated after the delay until it complet
   t.is(runs, 3);
 });
 
-test('replicated job: tasks keep failing, stops after the attempts of the restart policy', (t) => {
+test('replicated job: when tasks keep failing, the leader stops after the attempts of the restart policy', (t) => {
   const sim = cluster('a');
   sim.outcome = (_task, _spec, step) => (step === 'run' ? 'fails' : 'works');
   const id = sim.service('batch', {
@@ -104,7 +104,7 @@ test('scheduled job: changed while its tasks keep failing, stops after the attem
   t.is(sim.get(id).schedule?.runs[0]?.result, 'failed');
 });
 
-test('job: restart condition none, a failed task is not repeated', (t) => {
+test('job: with restart condition none, a failed task is not repeated', (t) => {
   const sim = cluster('a');
   sim.outcome = (_task, _spec, step) => (step === 'run' ? 'fails' : 'works');
   const id = sim.service('batch', {
@@ -115,7 +115,7 @@ test('job: restart condition none, a failed task is not repeated', (t) => {
   t.is(sim.tasks(id).length, 1);
 });
 
-test('job: an update without a change, runs the job again', (t) => {
+test('job: an update without a change runs the job again', (t) => {
   const sim = cluster('a');
   completes(sim);
   const id = sim.service('batch', { mode: job(2) });
@@ -128,7 +128,7 @@ test('job: an update without a change, runs the job again', (t) => {
   t.true(second.every((task) => !first.some((other) => other.id === task.id)));
 });
 
-test('job: an update while tasks run, starts the new run when the old tasks have stopped', (t) => {
+test('job: an update while tasks run starts the new run when the old tasks have stopped', (t) => {
   const sim = cluster('a');
   const id = sim.service('batch', { mode: job(2) });
   sim.settle();
@@ -151,7 +151,7 @@ test('job: an update while tasks run, starts the new run when the old tasks have
   );
 });
 
-test('replicated job: fewer completions are wanted, removes the tasks of the other slots', (t) => {
+test('replicated job: when fewer completions are wanted, the leader removes the tasks of the other slots', (t) => {
   const sim = cluster('a');
   completes(sim);
   const id = sim.service('batch', { mode: job(5) });
@@ -161,7 +161,7 @@ test('replicated job: fewer completions are wanted, removes the tasks of the oth
   t.deepEqual([...new Set(sim.tasks(id).map(({ slot }) => slot))].sort(), [1, 2]);
 });
 
-test('replicated job: a node goes down or is drained, runs its tasks elsewhere and keeps completed ones', (t) => {
+test('replicated job: when a node goes down or is drained, the leader runs its tasks elsewhere and keeps completed ones', (t) => {
   const sim = cluster('a', 'b');
   const id = sim.service('batch', { mode: job(2) });
   sim.settle();
@@ -207,7 +207,7 @@ test('global job: completes once on each suitable node, also on nodes that join 
   );
 });
 
-test('job: the service is removed, its tasks are removed', (t) => {
+test('job: when the service is removed, its tasks are removed', (t) => {
   const sim = cluster('a');
   const id = sim.service('batch', { mode: job(3, 1) });
   sim.settle();

@@ -15,14 +15,14 @@ function cluster(replicas: number): {
   return { sim, web };
 }
 
-test('node down: a node goes down, replaces its tasks without the restart delay', (t) => {
+test('node down: when a node goes down, the leader replaces its tasks without the restart delay', (t) => {
   const { sim, web } = cluster(3);
   sim.nodeState('b', 'down');
   sim.settle();
   t.is(sim.describeTasks(web), '1:web:1@a 2:web:1@a 3:web:1@c');
 });
 
-test('node down: the node comes back, stops the replaced tasks that it still runs', (t) => {
+test('node down: when the node comes back, the leader stops the replaced tasks that it still runs', (t) => {
   const { sim, web } = cluster(3);
   sim.nodeState('b', 'down');
   sim.settle();
@@ -32,7 +32,7 @@ test('node down: the node comes back, stops the replaced tasks that it still run
   t.true(sim.tasks(web).every((task) => task.nodeId !== 'b' || task.status.state === TaskState.Shutdown));
 });
 
-test('node down: the node returns before successors run, keeps its tasks and drops the successors', (t) => {
+test('node down: when the node returns before successors run, the leader keeps its tasks and drops the successors', (t) => {
   const { sim, web } = cluster(3);
   const before = sim.running(web);
   sim.nodeState('b', 'down');
@@ -43,7 +43,7 @@ test('node down: the node returns before successors run, keeps its tasks and dro
   t.deepEqual(sim.running(web), before);
 });
 
-test('node down: all nodes are found down for a moment, no task is replaced', (t) => {
+test('node down: when all nodes are found down for a moment, no task is replaced', (t) => {
   const { sim, web } = cluster(3);
   const agent = sim.service('agent', { mode: { kind: 'global' } });
   sim.settle();
@@ -56,7 +56,7 @@ test('node down: all nodes are found down for a moment, no task is replaced', (t
   t.deepEqual(running(), before);
 });
 
-test('node down: the service is updated meanwhile, replaces the old task when the node returns', (t) => {
+test('node down: when the service is updated meanwhile, the leader replaces the old task when the node returns', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web');
@@ -70,7 +70,7 @@ test('node down: the service is updated meanwhile, replaces the old task when th
   t.is(sim.describeTasks(web), '1:web:2@a');
 });
 
-test('node down: the restart condition is none, replaces the tasks all the same', (t) => {
+test('node down: when the restart condition is none, the leader replaces the tasks all the same', (t) => {
   const { sim, web } = cluster(3);
   sim.template(web, { restart: { condition: 'none' } });
   sim.advance(60_000);
@@ -79,7 +79,7 @@ test('node down: the restart condition is none, replaces the tasks all the same'
   t.is(sim.running(web).length, 3);
 });
 
-test('node down: a node is down for a day, frees the addresses of its tasks only then', (t) => {
+test('node down: when a node is down for a day, the leader frees the addresses of its tasks only then', (t) => {
   const { sim, web } = cluster(3);
   sim.nodeState('b', 'down');
   sim.advance(DAY_MS - 1);
@@ -90,7 +90,7 @@ test('node down: a node is down for a day, frees the addresses of its tasks only
   t.is(sim.tasks(web).find((task) => task.nodeId === 'b')?.status.state, TaskState.Orphaned);
 });
 
-test('node removed: a node with tasks is removed, marks them as orphaned and replaces them', (t) => {
+test('node removed: when a node with tasks is removed, the leader marks them as orphaned and replaces them', (t) => {
   const { sim, web } = cluster(3);
   sim.nodeState('b', 'down');
   sim.removeNode('b');
@@ -99,7 +99,7 @@ test('node removed: a node with tasks is removed, marks them as orphaned and rep
   t.is(sim.tasks(web).find((task) => task.nodeId === 'b')?.status.state, TaskState.Orphaned);
 });
 
-test('node paused: a service is scaled up, gives the paused node no new tasks', (t) => {
+test('node paused: when a service is scaled up, the leader gives the paused node no new tasks', (t) => {
   const { sim, web } = cluster(3);
   sim.node('b', { availability: 'pause' });
   sim.settle();
@@ -109,7 +109,7 @@ test('node paused: a service is scaled up, gives the paused node no new tasks', 
   t.is(sim.running(web).filter((task) => task.nodeId === 'b').length, 1);
 });
 
-test('node unknown or disconnected: the state is not down, does not replace its tasks', (t) => {
+test('node unknown or disconnected: when the state is not down, the leader does not replace its tasks', (t) => {
   for (const state of ['unknown', 'disconnected'] as const) {
     const { sim, web } = cluster(3);
     sim.nodeState('b', state);
@@ -118,7 +118,7 @@ test('node unknown or disconnected: the state is not down, does not replace its 
   }
 });
 
-test('drain: the update parallelism is 1, moves the tasks one at a time', (t) => {
+test('drain: when the update parallelism is 1, the leader moves the tasks one at a time', (t) => {
   const { sim, web } = cluster(9);
   let fewest = 9;
   sim.invariant = (view) => {
@@ -134,7 +134,7 @@ test('drain: the update parallelism is 1, moves the tasks one at a time', (t) =>
   t.true(sim.running(web).every((task) => task.nodeId !== 'b'));
 });
 
-test('drain: the update order is start-first, never runs fewer tasks than replicas', (t) => {
+test('drain: when the update order is start-first, the leader never runs fewer tasks than replicas', (t) => {
   const { sim, web } = cluster(6);
   sim.service('web', { update: { order: 'start-first', parallelism: 2 } });
   let fewest = 6;
@@ -151,7 +151,7 @@ test('drain: the update order is start-first, never runs fewer tasks than replic
   t.true(sim.running(web).every((task) => task.nodeId !== 'b'));
 });
 
-test('drain: no other node is available, stops all tasks all the same', (t) => {
+test('drain: when no other node is available, the leader stops all tasks all the same', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });
@@ -165,7 +165,7 @@ test('drain: no other node is available, stops all tasks all the same', (t) => {
   t.is(sim.running(web).length, 3);
 });
 
-test('drain: start-first finds no other node, keeps the tasks until there is one', (t) => {
+test('drain: when start-first finds no other node, the leader keeps the tasks until there is one', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web', { update: { order: 'start-first' } });
@@ -178,7 +178,7 @@ test('drain: start-first finds no other node, keeps the tasks until there is one
   t.is(sim.describeTasks(web), '1:web:1@b');
 });
 
-test('drain: one slot fails repeatedly, moves the other slots all the same', (t) => {
+test('drain: when one slot fails repeatedly, the leader moves the other slots all the same', (t) => {
   const { sim, web } = cluster(6);
   sim.outcome = (task, _spec, step) => (task.slot === 1 && step === 'run' ? 'fails' : 'works');
   sim.advance(7_000);
@@ -188,7 +188,7 @@ test('drain: one slot fails repeatedly, moves the other slots all the same', (t)
   t.is(sim.running(web).filter((task) => task.slot !== 1).length, 5);
 });
 
-test('drain: the tasks of the node have not started yet, moves them too', (t) => {
+test('drain: when the tasks of the node have not started yet, the leader moves them too', (t) => {
   const { sim, web } = cluster(3);
   sim.node('b', { availability: 'drain' });
   sim.reconcile();
@@ -197,7 +197,7 @@ test('drain: the tasks of the node have not started yet, moves them too', (t) =>
   t.is(sim.describeTasks(web), '1:web:1@c 2:web:1@c 3:web:1@c');
 });
 
-test('constraints: a node loses a required label, moves its tasks or leaves them pending with the reason', (t) => {
+test('constraints: when a node loses a required label, the leader moves its tasks or leaves them pending with the reason', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a', { labels: { disk: 'ssd' } });
   sim.node('b', { labels: { disk: 'ssd' } });
@@ -224,7 +224,7 @@ test('constraints: a node loses a required label, moves its tasks or leaves them
   t.is(sim.describeTasks(db), '1:db:1@b 2:db:1@b');
 });
 
-test('constraints: no node meets the constraints any more, stops the tasks also with start-first', (t) => {
+test('constraints: when no node meets the constraints any more, the leader stops the tasks also with start-first', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a', { labels: { disk: 'ssd' } });
   const db = sim.service('db', {
@@ -237,7 +237,7 @@ test('constraints: no node meets the constraints any more, stops the tasks also 
   t.is(sim.describeTasks(db), '');
 });
 
-test('constraints: a task has an older spec, checks it against the current constraints', (t) => {
+test('constraints: when a task has an older spec, the leader checks it against the current constraints', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a', { labels: { zone: 'x' } });
   const web = sim.service('web', {
@@ -255,7 +255,7 @@ test('constraints: a task has an older spec, checks it against the current const
   );
 });
 
-test('resources: a node reports less memory than its tasks reserve, stops the newest tasks until the rest fits', (t) => {
+test('resources: when a node reports less memory than its tasks reserve, the leader stops the newest tasks until the rest fits', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web', {
@@ -276,7 +276,7 @@ test('resources: a node reports less memory than its tasks reserve, stops the ne
   );
 });
 
-test('resources: a node loses a generic resource, stops only the tasks that reserve it', (t) => {
+test('resources: when a node loses a generic resource, the leader stops only the tasks that reserve it', (t) => {
   const sim = new SimulatedCluster();
   const resources = { nanoCpus: 8e9, memoryBytes: 8e9 };
   const id = sim.node('a');

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
-test('update: the digest moves from the image name to the pinned image, keeps the tasks', (t) => {
+test('update: when the digest moves from the image name to the pinned image, the leader keeps the tasks', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 2 } });

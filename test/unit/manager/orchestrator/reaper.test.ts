@@ -3,7 +3,7 @@ import { TaskState } from '#proto/types/states.ts';
 import { networkRow } from '../leader/rows.ts';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
-test('reaper: a service with many tasks is removed, deletes all of them', (t) => {
+test('reaper: when a service with many tasks is removed, the reaper deletes all of them', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 50 } });
@@ -15,7 +15,7 @@ test('reaper: a service with many tasks is removed, deletes all of them', (t) =>
   t.is(sim.view.services.size, 0);
 });
 
-test('reaper: the tasks of a removed service never had a node, deletes them', (t) => {
+test('reaper: when the tasks of a removed service never had a node, the reaper deletes them', (t) => {
   const sim = new SimulatedCluster();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });
   sim.settle();
@@ -25,7 +25,7 @@ test('reaper: the tasks of a removed service never had a node, deletes them', (t
   t.is(sim.view.services.size, 0);
 });
 
-test('reaper: the tasks of a removed service have ended, deletes them', (t) => {
+test('reaper: when the tasks of a removed service have ended, the reaper deletes them', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const task = { container: { image: 'web:1' }, restart: { condition: 'none' } } as const;
@@ -39,7 +39,7 @@ test('reaper: the tasks of a removed service have ended, deletes them', (t) => {
   t.is(sim.view.tasks.size, 0);
 });
 
-test('reaper: a removed service still has tasks, its name can be used again', (t) => {
+test('reaper: when a removed service still has tasks, its name can be used again', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   sim.outcome = (_task, _spec, step) => (step === 'stop' ? 'hangs' : 'works');
@@ -54,7 +54,7 @@ test('reaper: a removed service still has tasks, its name can be used again', (t
   t.is(sim.describeTasks(again), '1:web:1@a');
 });
 
-test('reaper: a removed network is still in use, deletes it after its last task and service', (t) => {
+test('reaper: when a removed network is still in use, the reaper deletes it after its last task and service', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   sim.commit([{ kind: 'putNetwork', network: networkRow('back') }]);

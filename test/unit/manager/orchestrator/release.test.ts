@@ -32,7 +32,7 @@ function leaving(sim: SimulatedCluster, web: ServiceId): Task {
   return task;
 }
 
-test('release: no node balances requests to the task, releases it at once', (t) => {
+test('release: when no node balances requests to the task, the leader releases it at once', (t) => {
   const { sim, web } = cluster({});
   for (const name of ['a', 'b', 'c', 'd']) sim.silentNodes.add(name as NodeId);
   sim.removeService(web);
@@ -40,7 +40,7 @@ test('release: no node balances requests to the task, releases it at once', (t) 
   t.is(sim.view.services.get(web), undefined);
 });
 
-test('release: the task publishes ports, waits for all nodes that are up', (t) => {
+test('release: when the task publishes ports, the leader waits for all nodes that are up', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED });
   sim.silentNodes.add('d' as NodeId);
   const task = leaving(sim, web);
@@ -51,7 +51,7 @@ test('release: the task publishes ports, waits for all nodes that are up', (t) =
   t.is(sim.view.services.get(web), undefined);
 });
 
-test('release: many tasks wait for a node, reads the version of each node once', (t) => {
+test('release: when many tasks wait for a node, the leader reads the version of each node once', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED, mode: { kind: 'replicated', replicas: 50 } });
   sim.silentNodes.add('d' as NodeId);
   leaving(sim, web);
@@ -66,7 +66,7 @@ test('release: many tasks wait for a node, reads the version of each node once',
   t.deepEqual(asked, ['a', 'b', 'c', 'd']);
 });
 
-test('release: a node is in state unknown after a change of leader, waits for it too', (t) => {
+test('release: when a node is in state unknown after a change of leader, the leader waits for it too', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED });
   sim.nodeState('d', 'unknown');
   t.falsy(leaving(sim, web).released);
@@ -75,7 +75,7 @@ test('release: a node is in state unknown after a change of leader, waits for it
   t.is(sim.view.services.get(web), undefined);
 });
 
-test('release: a node is down, waits as long as a restart of its daemon may take', (t) => {
+test('release: when a node is down, the leader waits as long as a restart of its daemon may take', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED });
   sim.silentNodes.add('d' as NodeId);
   sim.nodeState('d', 'down');
@@ -85,7 +85,7 @@ test('release: a node is down, waits as long as a restart of its daemon may take
   t.is(sim.view.services.get(web), undefined);
 });
 
-test('release: the machine of a node that is down does not answer, does not wait for it', (t) => {
+test('release: when the machine of a node that is down does not answer, the leader does not wait for it', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED });
   sim.silentNodes.add('d' as NodeId);
   sim.nodeState('d', 'down');
@@ -95,7 +95,7 @@ test('release: the machine of a node that is down does not answer, does not wait
   t.is(sim.view.services.get(web), undefined);
 });
 
-test('release: the daemon of a node returns, waits until the node has applied the removal', (t) => {
+test('release: when the daemon of a node returns, the leader waits until the node has applied the removal', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED });
   sim.silentNodes.add('d' as NodeId);
   sim.nodeState('d', 'down');
@@ -108,7 +108,7 @@ test('release: the daemon of a node returns, waits until the node has applied th
   t.is(sim.view.services.get(web), undefined);
 });
 
-test('release: a node has only a container outside services on the task’s network, waits for it too', (t) => {
+test('release: when a node has only a container outside services on the task’s network, the leader waits for it too', (t) => {
   const { sim, web } = cluster({ task: ATTACHED });
   const [networkId, nodeId] = ['net-back' as NetworkId, 'd' as NodeId];
   const attachment = { id: attachmentId('c1', networkId), networkId, nodeId, names: ['shell'] };
@@ -121,7 +121,7 @@ test('release: a node has only a container outside services on the task’s netw
   t.is(sim.view.services.get(web), undefined);
 });
 
-test('release: the task is on an overlay network, waits only for nodes with tasks on that network', (t) => {
+test('release: when the task is on an overlay network, the leader waits only for nodes with tasks on that network', (t) => {
   const { sim, web } = cluster({ task: ATTACHED });
   const other = sim.service('other', { mode: { kind: 'replicated', replicas: 2 }, task: ATTACHED });
   sim.settle();
@@ -138,7 +138,7 @@ test('release: the task is on an overlay network, waits only for nodes with task
   t.true(idle.every((id) => sim.silentNodes.has(id)));
 });
 
-test('release: a node has only applied an older data plane, waits for the newer one', (t) => {
+test('release: when a node has only applied an older data plane, the leader waits for the newer one', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED });
   for (const name of ['a', 'b', 'c', 'd']) sim.silentNodes.add(name as NodeId);
   const task = leaving(sim, web);
@@ -146,7 +146,7 @@ test('release: a node has only applied an older data plane, waits for the newer 
   t.falsy(task.released);
 });
 
-test('release: the task has never run, stops without being released', (t) => {
+test('release: when the task has never run, it stops without being released', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED });
   sim.outcome = (_task, _spec, step) => (step === 'start' ? 'hangs' : 'works');
   const second = sim.service('second', { endpoint: PUBLISHED });
@@ -158,7 +158,7 @@ test('release: the task has never run, stops without being released', (t) => {
   t.is(sim.running(web).length, 1);
 });
 
-test('release: an update replaces a task, stops the old one after all nodes have removed it from balancing', (t) => {
+test('release: when an update replaces a task, the leader stops the old one after all nodes have removed it from balancing', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED });
   sim.silentNodes.add('d' as NodeId);
   sim.image(web, 'web:2');

@@ -9,14 +9,14 @@ function threeNodes(): SimulatedCluster {
   return sim;
 }
 
-test('replicated: a service is created, runs one task per replica in slots from 1', (t) => {
+test('replicated: when a service is created, the leader runs one task per replica in slots from 1', (t) => {
   const sim = threeNodes();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });
   sim.settle();
   t.is(sim.describeTasks(web), '1:web:1@a 2:web:1@b 3:web:1@c');
 });
 
-test('replicated: a task is created, passes all states from New to Running in order', (t) => {
+test('replicated: when a task is created, it passes all states from New to Running in order', (t) => {
   const sim = threeNodes();
   const web = sim.service('web');
   const states: number[] = [];
@@ -29,7 +29,7 @@ test('replicated: a task is created, passes all states from New to Running in or
   t.deepEqual(states, [Assigned, Accepted, Preparing, Ready, Starting, Running]);
 });
 
-test('replicated: a service is scaled up, leaves the existing tasks unchanged', (t) => {
+test('replicated: when a service is scaled up, the leader leaves the existing tasks unchanged', (t) => {
   const sim = threeNodes();
   const web = sim.service('web');
   sim.settle();
@@ -44,7 +44,7 @@ test('replicated: a service is scaled up, leaves the existing tasks unchanged', 
   t.is(sim.get(web).update, undefined);
 });
 
-test('replicated: a service is scaled down, removes the slots with their ended tasks', (t) => {
+test('replicated: when a service is scaled down, the leader removes the slots with their ended tasks', (t) => {
   const sim = threeNodes();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 6 } });
   sim.settle();
@@ -54,7 +54,7 @@ test('replicated: a service is scaled down, removes the slots with their ended t
   t.is(sim.running(web).length, 2);
 });
 
-test('replicated: a service is scaled down, removes slots that are down, then from the fullest node, then the highest', (t) => {
+test('replicated: when a service is scaled down, the leader removes slots that are down, then from the fullest node, then the highest', (t) => {
   const sim = threeNodes();
   sim.outcome = (task, _spec, step) => (task.slot === 2 && step === 'start' ? 'hangs' : 'works');
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 4 } });
@@ -71,7 +71,7 @@ test('replicated: a service is scaled down, removes slots that are down, then fr
   t.is(sim.describeTasks(web), '1:web:1@a');
 });
 
-test('replicated: a service is scaled down by several, leaves the nodes evenly loaded', (t) => {
+test('replicated: when a service is scaled down by several, the leader leaves the nodes evenly loaded', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 6 } });
@@ -85,7 +85,7 @@ test('replicated: a service is scaled down by several, leaves the nodes evenly l
   t.is(sim.describeTasks(web), '1:web:1@a 2:web:1@a 7:web:1@b 8:web:1@b');
 });
 
-test('replicated: a service is scaled to 0 and back, runs the same number of tasks again', (t) => {
+test('replicated: when a service is scaled to 0 and back, the leader runs the same number of tasks again', (t) => {
   const sim = threeNodes();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 2 } });
   sim.settle();
@@ -97,7 +97,7 @@ test('replicated: a service is scaled to 0 and back, runs the same number of tas
   t.is(sim.running(web).length, 2);
 });
 
-test('replicated: a task is deleted from the store, creates it again', (t) => {
+test('replicated: when a task is deleted from the store, the leader creates it again', (t) => {
   const sim = threeNodes();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 2 } });
   sim.settle();
@@ -109,7 +109,7 @@ test('replicated: a task is deleted from the store, creates it again', (t) => {
   );
 });
 
-test('replicated: there is no node, writes the reason once and assigns the tasks when a node joins', (t) => {
+test('replicated: when there is no node, the leader writes the reason once and assigns the tasks when a node joins', (t) => {
   const sim = new SimulatedCluster();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 2 } });
   sim.settle();
@@ -133,7 +133,7 @@ test('replicated: there is no node, writes the reason once and assigns the tasks
   t.true(sim.running(web).every(({ status }) => status.error === undefined));
 });
 
-test('replicated: a service is removed, deletes it after its last task', (t) => {
+test('replicated: when a service is removed, the leader deletes it after its last task', (t) => {
   const sim = threeNodes();
   sim.outcome = (_task, _spec, step) => (step === 'stop' ? 'hangs' : 'works');
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 2 } });
@@ -148,7 +148,7 @@ test('replicated: a service is removed, deletes it after its last task', (t) => 
   t.is(sim.view.tasks.size, 0);
 });
 
-test('replicated: only the registry credentials change, keeps the tasks', (t) => {
+test('replicated: when only the registry credentials change, the leader keeps the tasks', (t) => {
   const sim = threeNodes();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });
   sim.settle();
@@ -160,7 +160,7 @@ test('replicated: only the registry credentials change, keeps the tasks', (t) =>
   t.deepEqual(after, before);
 });
 
-test('replicated: a stored service has more replicas than allowed, keeps and refills its existing slots', (t) => {
+test('replicated: when a stored service has more replicas than allowed, the leader keeps and refills its existing slots', (t) => {
   const sim = threeNodes();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });
   sim.settle();

@@ -37,7 +37,7 @@ const end = (
   sim.settle();
 };
 
-test('restart: a task fails, prepares the new one at once and starts it after the delay', (t) => {
+test('restart: when a task fails, the leader prepares the new one at once and starts it after the delay', (t) => {
   const { sim, web } = cluster();
   end(sim, web);
   t.is(newest(sim, web).desired, TaskState.Ready);
@@ -50,7 +50,7 @@ test('restart: a task fails, prepares the new one at once and starts it after th
   t.true(sim.tasks(web).some((task) => task.desired === TaskState.Shutdown));
 });
 
-test('restart: the delay is 0, starts the new task at once', (t) => {
+test('restart: when the delay is 0, the leader starts the new task at once', (t) => {
   const { sim, web } = cluster({ delayNs: 0 });
   end(sim, web);
   t.is(sim.running(web).length, 1);
@@ -66,7 +66,7 @@ function delaysOfFailures(sim: SimulatedCluster, web: ServiceId, ms: number): nu
   return tasks.map(({ startAfterMs, createdAtMs }) => ((startAfterMs ?? createdAtMs) - createdAtMs) / 1_000);
 }
 
-test('restart: tasks fail again and again, doubles the delay up to 5 minutes until one runs for a minute', (t) => {
+test('restart: when tasks fail again and again, the leader doubles the delay up to 5 minutes until one runs for a minute', (t) => {
   const { sim, web } = cluster();
   const [, first = 0, second = 0, third = 0] = delaysOfFailures(sim, web, 20_000);
   t.is(first, 5);
@@ -79,14 +79,14 @@ test('restart: tasks fail again and again, doubles the delay up to 5 minutes unt
   t.is(newest(sim, web).startAfterMs, sim.nowMs + 5_000);
 });
 
-test('restart: the policy has no delay, restarts at once after the first failure, then waits', (t) => {
+test('restart: when the policy has no delay, the leader restarts at once after the first failure, then waits', (t) => {
   const { sim, web } = cluster({ delayNs: 0 });
   const [, first, second = 0] = delaysOfFailures(sim, web, 500);
   t.is(first, 0);
   t.true(second >= 0.9 && second <= 1, `${second}`);
 });
 
-test('restart: a task exits with 0, restarts it with condition any but not with on-failure', (t) => {
+test('restart: when a task exits with 0, the leader restarts it with condition any but not with on-failure', (t) => {
   for (const [condition, restarts] of [
     ['any', true],
     ['on-failure', false],
@@ -99,7 +99,7 @@ test('restart: a task exits with 0, restarts it with condition any but not with 
   }
 });
 
-test('restart: a task fails, restarts it unless the condition is none', (t) => {
+test('restart: when a task fails, the leader restarts it unless the condition is none', (t) => {
   for (const [condition, restarts] of [
     ['any', true],
     ['on-failure', true],
@@ -111,7 +111,7 @@ test('restart: a task fails, restarts it unless the condition is none', (t) => {
   }
 });
 
-test('restart: a task has ended for good, later passes do not restart it', (t) => {
+test('restart: when a task has ended for good, later passes do not restart it', (t) => {
   const { sim, web } = cluster({ condition: 'none' });
   end(sim, web, TaskState.Complete);
   sim.node('b');
@@ -119,7 +119,7 @@ test('restart: a task has ended for good, later passes do not restart it', (t) =
   t.is(sim.tasks(web).length, 1);
 });
 
-test('restart: maxAttempts is reached, stops restarting until the spec changes', (t) => {
+test('restart: when maxAttempts is reached, the leader stops restarting until the spec changes', (t) => {
   const { sim, web } = cluster({ maxAttempts: 2, delayNs: SECOND_NS });
   sim.outcome = (_task, _spec, step) => (step === 'run' ? 'fails' : 'works');
   sim.advance(60_000);
@@ -130,7 +130,7 @@ test('restart: maxAttempts is reached, stops restarting until the spec changes',
   t.is(sim.tasks(web).filter((task) => sim.imageOf(task) === 'web:2').length, 3);
 });
 
-test('restart: no task history is kept, counts all attempts', (t) => {
+test('restart: when no task history is kept, the leader counts all attempts', (t) => {
   const { sim, web } = cluster({ maxAttempts: 4, delayNs: SECOND_NS });
   const cluster0 = sim.view.cluster;
   if (cluster0 === undefined) return t.fail();
@@ -147,7 +147,7 @@ test('restart: no task history is kept, counts all attempts', (t) => {
   t.is(sim.running(web).length, 0);
 });
 
-test('restart: the policy has a window, counts only attempts within it', (t) => {
+test('restart: when the policy has a window, the leader counts only attempts within it', (t) => {
   const policy = { maxAttempts: 2, delayNs: SECOND_NS, windowNs: 60 * SECOND_NS };
   const { sim, web } = cluster(policy);
   for (let round = 0; round < 6; round++) {
@@ -164,7 +164,7 @@ test('restart: the policy has a window, counts only attempts within it', (t) => 
   t.is(newest(sim, web).id, rested);
 });
 
-test('restart: the policy has a window and no history is kept, counts the attempts within it', (t) => {
+test('restart: when the policy has a window and no history is kept, the leader counts the attempts within it', (t) => {
   const { sim, web } = cluster({ maxAttempts: 4, delayNs: SECOND_NS, windowNs: 600 * SECOND_NS });
   const row = sim.view.cluster;
   if (row === undefined) return t.fail();
@@ -175,7 +175,7 @@ test('restart: the policy has a window and no history is kept, counts the attemp
   t.is(newest(sim, web).attempt, 4);
 });
 
-test('restart: the image is missing, tries to pull it after longer and longer delays', (t) => {
+test('restart: when the image is missing, the leader tries to pull it after longer and longer delays', (t) => {
   const { sim, web } = cluster({ delayNs: 5 * SECOND_NS });
   sim.outcome = (_task, _spec, step) => (step === 'prepare' ? 'fails' : 'works');
   end(sim, web);
@@ -188,7 +188,7 @@ test('restart: the image is missing, tries to pull it after longer and longer de
   t.true(attempts.length >= 4 && attempts.length <= 5, `${attempts.length} attempts in 50 s`);
 });
 
-test('restart: a pass over the whole cluster happens during the delay, restarts the task on time', (t) => {
+test('restart: when a pass over the whole cluster happens during the delay, the leader restarts the task on time', (t) => {
   const { sim, web } = cluster({ delayNs: 5 * SECOND_NS });
   sim.outcome = (_task, _spec, step) => (step === 'prepare' ? 'fails' : 'works');
   end(sim, web);
@@ -200,7 +200,7 @@ test('restart: a pass over the whole cluster happens during the delay, restarts 
   t.not(newest(sim, web).id, before.id);
 });
 
-test('restart: the node goes down, keeps the number of attempts unchanged', (t) => {
+test('restart: when the node goes down, the leader keeps the number of attempts unchanged', (t) => {
   const { sim, web } = cluster({ maxAttempts: 2, delayNs: 0 });
   end(sim, web);
   t.is(newest(sim, web).attempt, 1);
@@ -214,7 +214,7 @@ test('restart: the node goes down, keeps the number of attempts unchanged', (t) 
   t.is(sim.running(web).length, 0);
 });
 
-test('restart: the leader changes during the delay, starts the task at the same time', (t) => {
+test('restart: when the leader changes during the delay, the new one starts the task at the same time', (t) => {
   const { sim, web } = cluster({ delayNs: 30 * SECOND_NS });
   end(sim, web);
   const { startAfterMs } = newest(sim, web);
@@ -228,7 +228,7 @@ test('restart: the leader changes during the delay, starts the task at the same 
   t.is(sim.running(web).length, 1);
 });
 
-test('restart: a task fails repeatedly, its slot never has more than one active task', (t) => {
+test('restart: when a task fails repeatedly, its slot never has more than one active task', (t) => {
   const { sim, web } = cluster({ delayNs: SECOND_NS }, { mode: { kind: 'replicated', replicas: 3 } });
   sim.invariant = (view) => {
     const active = view.tasks.byService(web).filter((task) => task.desired <= TaskState.Running);
@@ -239,7 +239,7 @@ test('restart: a task fails repeatedly, its slot never has more than one active 
   t.is(sim.running(web).filter((task) => task.slot === 2).length, 1);
 });
 
-test('restart: a task has failed only once on its node, is restarted there', (t) => {
+test('restart: when a task has failed only once on its node, it is restarted there', (t) => {
   const { sim, web } = cluster({ delayNs: 0 });
   sim.node('b');
   sim.service('other');
@@ -248,7 +248,7 @@ test('restart: a task has failed only once on its node, is restarted there', (t)
   t.is(sim.describeTasks(web), '1:web:1@a');
 });
 
-test('history: a slot has more ended tasks than the limit, keeps the newest', (t) => {
+test('history: when a slot has more ended tasks than the limit, the reaper keeps the newest', (t) => {
   const { sim, web } = cluster({ delayNs: SECOND_NS });
   for (let round = 0; round < 9; round++) {
     sim.advance(70_000);
@@ -265,7 +265,7 @@ test('history: a slot has more ended tasks than the limit, keeps the newest', (t
   );
 });
 
-test('history: the limit is lowered, deletes older ended tasks', (t) => {
+test('history: when the limit is lowered, the reaper deletes older ended tasks', (t) => {
   const { sim, web } = cluster({ delayNs: 0 });
   for (let round = 0; round < 4; round++) {
     sim.advance(60_000);
@@ -281,7 +281,7 @@ test('history: the limit is lowered, deletes older ended tasks', (t) => {
   t.is(sim.tasks(web).length, 2);
 });
 
-test('history: the limit is 0, does not restart tasks that have ended for good', (t) => {
+test('history: when the limit is 0, the leader does not restart tasks that have ended for good', (t) => {
   const { sim, web } = cluster({ condition: 'none' });
   const row = sim.view.cluster;
   if (row === undefined) return t.fail();

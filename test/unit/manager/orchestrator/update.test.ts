@@ -34,7 +34,7 @@ function failImage(sim: SimulatedCluster, image: string, step: 'prepare' | 'star
   sim.outcome = (_task, spec, at) => (at === step && spec.container.image === image ? 'fails' : 'works');
 }
 
-test('update: the image changes, replaces the tasks slot by slot on the same nodes', (t) => {
+test('update: when the image changes, the update replaces the tasks slot by slot on the same nodes', (t) => {
   const { sim, web } = cluster(3);
   const before = sim.describeTasks(web);
   const fewest = watchFewest(sim, web);
@@ -44,7 +44,7 @@ test('update: the image changes, replaces the tasks slot by slot on the same nod
   t.is(fewest(), 2);
 });
 
-test('update: an update runs, its status has the messages of Swarm', (t) => {
+test('update: when an update runs, its status has the messages of Swarm', (t) => {
   const { sim, web } = cluster(2);
   t.is(sim.get(web).update, undefined);
   sim.image(web, 'web:2');
@@ -72,7 +72,7 @@ for (const [parallelism, fewestExpected] of [
   [3, 7],
   [0, 0],
 ] as const) {
-  test(`update: the parallelism is ${parallelism}, at least ${fewestExpected} of 10 tasks run at any time`, (t) => {
+  test(`update: when the parallelism is ${parallelism}, at least ${fewestExpected} of 10 tasks run at any time`, (t) => {
     const { sim, web } = cluster(10, { parallelism });
     const fewest = watchFewest(sim, web);
     sim.image(web, 'web:2');
@@ -82,7 +82,7 @@ for (const [parallelism, fewestExpected] of [
   });
 }
 
-test('update: the order is start-first, runs from 0 to `parallelism` tasks more than replicas', (t) => {
+test('update: when the order is start-first, the update runs from 0 to `parallelism` tasks more than replicas', (t) => {
   const { sim, web } = cluster(5, { order: 'start-first', parallelism: 2 });
   let [fewest, most] = [5, 5];
   sim.invariant = () => {
@@ -97,7 +97,7 @@ test('update: the order is start-first, runs from 0 to `parallelism` tasks more 
   t.is(imagesOf(sim, web).join(), Array(5).fill('web:2').join());
 });
 
-test('update: the order is stop-first, never runs two tasks in a slot', (t) => {
+test('update: when the order is stop-first, the update never runs two tasks in a slot', (t) => {
   const { sim, web } = cluster(3);
   sim.invariant = () => {
     const running = sim.tasks(web).filter((task) => task.status.state === TaskState.Running);
@@ -108,7 +108,7 @@ test('update: the order is stop-first, never runs two tasks in a slot', (t) => {
   t.is(stateOf(sim, web), 'completed');
 });
 
-test('update: the order is stop-first, prepares the new task before it stops the old one', (t) => {
+test('update: when the order is stop-first, the update prepares the new task before it stops the old one', (t) => {
   const { sim, web } = cluster(1);
   sim.outcome = (task, _spec, step) => {
     if (step === 'prepare')
@@ -120,7 +120,7 @@ test('update: the order is stop-first, prepares the new task before it stops the
   t.is(sim.describeTasks(web), '1:web:2@a');
 });
 
-test('update: a delay is set, waits for it between slots', (t) => {
+test('update: when a delay is set, the update waits for it between slots', (t) => {
   const { sim, web } = cluster(3, { delayNs: 10 * SECOND_NS });
   sim.image(web, 'web:2');
   const updated = (): number => imagesOf(sim, web).filter((image) => image === 'web:2').length;
@@ -134,7 +134,7 @@ test('update: a delay is set, waits for it between slots', (t) => {
   t.is(stateOf(sim, web), 'completed');
 });
 
-test('update: only replicas, service labels or update settings change, replaces no task', (t) => {
+test('update: when only replicas, service labels or update settings change, the leader replaces no task', (t) => {
   const { sim, web } = cluster(3);
   const before = sim.tasks(web);
   sim.service('web', { labels: { team: 'x' }, update: { parallelism: 7 }, rollback: { parallelism: 2 } });
@@ -144,7 +144,7 @@ test('update: only replicas, service labels or update settings change, replaces 
   t.is(sim.get(web).update, undefined);
 });
 
-test('update: forceUpdate or the ports change, replaces the tasks', (t) => {
+test('update: when forceUpdate or the ports change, the update replaces the tasks', (t) => {
   const { sim, web } = cluster(2);
   const before = new Set(sim.running(web).map(({ id }) => id));
   sim.template(web, { forceUpdate: 1 });
@@ -158,7 +158,7 @@ test('update: forceUpdate or the ports change, replaces the tasks', (t) => {
   t.true(sim.running(web).every(({ id }) => !again.has(id)));
 });
 
-test('update: only the placement changes, keeps tasks whose node still satisfies it', (t) => {
+test('update: when only the placement changes, the leader keeps tasks whose node still satisfies it', (t) => {
   const { sim, web } = cluster(3);
   const before = sim.running(web).filter((task) => task.nodeId !== 'b');
   sim.template(web, { placement: { constraints: ['node.hostname != b'] } });
@@ -171,7 +171,7 @@ test('update: only the placement changes, keeps tasks whose node still satisfies
   t.is(sim.running(web).length, 3);
 });
 
-test('update: a new task does not start to run, waits until the deadline without counting a failure', (t) => {
+test('update: when a new task does not start to run, the update waits until the deadline without counting a failure', (t) => {
   const { sim, web } = cluster(3);
   sim.outcome = (_task, spec, step) =>
     step === 'start' && spec.container.image === 'web:2' ? 'hangs' : 'works';
@@ -181,7 +181,7 @@ test('update: a new task does not start to run, waits until the deadline without
   t.is(imagesOf(sim, web).join(), 'web:1,web:1');
 });
 
-test('update: a new task fails, pauses and names the task', (t) => {
+test('update: when a new task fails, the update pauses and names the task', (t) => {
   const { sim, web } = cluster(3);
   failImage(sim, 'web:2', 'start');
   sim.image(web, 'web:2');
@@ -197,7 +197,7 @@ test('update: a new task fails, pauses and names the task', (t) => {
   t.is(imagesOf(sim, web).join(), 'web:1,web:1');
 });
 
-test('update: the new image cannot be pulled, pauses before a task is stopped', (t) => {
+test('update: when the new image cannot be pulled, the update pauses before a task is stopped', (t) => {
   const { sim, web } = cluster(3);
   failImage(sim, 'web:2', 'prepare');
   const fewest = watchFewest(sim, web);
@@ -207,7 +207,7 @@ test('update: the new image cannot be pulled, pauses before a task is stopped', 
   t.is(fewest(), 3);
 });
 
-test('update: a new task fails, counts it only within the monitor period', (t) => {
+test('update: when a new task fails, the update counts it only within the monitor period', (t) => {
   for (const [ranMs, state] of [
     [5_000, 'paused'],
     [5_001, 'completed'],
@@ -224,7 +224,7 @@ test('update: a new task fails, counts it only within the monitor period', (t) =
   }
 });
 
-test('update: a node reports a failure late, uses the times of the node for the monitor period', (t) => {
+test('update: when a node reports a failure late, the update uses the times of the node for the monitor period', (t) => {
   const { sim, web } = cluster(2, { monitorNs: 5 * SECOND_NS, parallelism: 0 });
   sim.image(web, 'web:2');
   sim.settle();
@@ -236,7 +236,7 @@ test('update: a node reports a failure late, uses the times of the node for the 
   t.is(stateOf(sim, web), 'paused');
 });
 
-test('update: tasks fail, pauses only above maxFailureRatio', (t) => {
+test('update: when tasks fail, the update pauses only above maxFailureRatio', (t) => {
   for (const [failing, state] of [
     [2, 'completed'],
     [3, 'paused'],
@@ -251,7 +251,7 @@ test('update: tasks fail, pauses only above maxFailureRatio', (t) => {
   }
 });
 
-test('update: no task history is kept, counts the failures of all slots', (t) => {
+test('update: when no task history is kept, the update counts the failures of all slots', (t) => {
   const { sim, web } = cluster(10, { maxFailureRatio: 0.2 });
   const row = sim.view.cluster;
   if (row === undefined) return t.fail();
@@ -266,7 +266,7 @@ test('update: no task history is kept, counts the failures of all slots', (t) =>
   t.is(stateOf(sim, web), 'paused');
 });
 
-test('update: the failure action is continue, completes despite failed tasks', (t) => {
+test('update: when the failure action is continue, the update completes despite failed tasks', (t) => {
   const { sim, web } = cluster(4, { failureAction: 'continue' });
   failImage(sim, 'web:2', 'start');
   sim.image(web, 'web:2');
@@ -275,7 +275,7 @@ test('update: the failure action is continue, completes despite failed tasks', (
   t.is(sim.running(web).length, 0);
 });
 
-test('update: the failure action is rollback, restores the old spec with the rollback settings', (t) => {
+test('update: when the failure action is rollback, the update restores the old spec with the rollback settings', (t) => {
   const { sim, web } = cluster(
     4,
     { failureAction: 'rollback', parallelism: 1 },
@@ -297,7 +297,7 @@ test('update: the failure action is rollback, restores the old spec with the rol
   t.is(imagesOf(sim, web).join(), 'web:1,web:1,web:1,web:1');
 });
 
-test('update: a rollback starts, keeps the tasks that were not updated yet', (t) => {
+test('update: when a rollback starts, the update keeps the tasks that were not updated yet', (t) => {
   const { sim, web } = cluster(4, { failureAction: 'rollback' });
   const before = new Set(sim.running(web).map(({ id }) => id));
   failImage(sim, 'web:2', 'start');
@@ -306,7 +306,7 @@ test('update: a rollback starts, keeps the tasks that were not updated yet', (t)
   t.is(sim.running(web).filter(({ id }) => before.has(id)).length, 3);
 });
 
-test('update: a task fails during a rollback, pauses the rollback', (t) => {
+test('update: when a task fails during a rollback, the rollback pauses', (t) => {
   const { sim, web } = cluster(3, { failureAction: 'rollback' });
   sim.outcome = (_task, _spec, step) => (step === 'start' ? 'fails' : 'works');
   sim.image(web, 'web:2');
@@ -319,7 +319,7 @@ test('update: a task fails during a rollback, pauses the rollback', (t) => {
   t.is(sim.get(web).spec.task.container.image, 'web:1');
 });
 
-test('update: a user requests a rollback, replaces the tasks with the rollback settings', (t) => {
+test('update: when a user requests a rollback, the update replaces the tasks with the rollback settings', (t) => {
   const { sim, web } = cluster(3, {}, { rollback: { parallelism: 2 } });
   sim.image(web, 'web:2');
   sim.advance(60_000);
@@ -336,7 +336,7 @@ test('update: a user requests a rollback, replaces the tasks with the rollback s
   t.is(imagesOf(sim, web).join(), 'web:1,web:1,web:1');
 });
 
-test('update: the spec changes again during an update, continues with the newest spec', (t) => {
+test('update: when the spec changes again during an update, the update continues with the newest spec', (t) => {
   const { sim, web } = cluster(4, { delayNs: 10 * SECOND_NS });
   sim.image(web, 'web:2');
   sim.advance(15_000);
@@ -348,7 +348,7 @@ test('update: the spec changes again during an update, continues with the newest
   t.like(sim.get(web).update, { state: 'completed', startedAtMs: secondMs });
 });
 
-test('update: the old spec returns during an update, keeps the tasks that still run it', (t) => {
+test('update: when the old spec returns during an update, the update keeps the tasks that still run it', (t) => {
   const { sim, web } = cluster(4, { delayNs: 10 * SECOND_NS });
   const before = new Set(sim.running(web).map(({ id }) => id));
   sim.image(web, 'web:2');
@@ -359,7 +359,7 @@ test('update: the old spec returns during an update, keeps the tasks that still 
   t.is(imagesOf(sim, web).join(), 'web:1,web:1,web:1,web:1');
 });
 
-test('update: an update is paused, scaling leaves it paused and a new spec continues it', (t) => {
+test('update: when an update is paused, scaling leaves it paused and a new spec continues it', (t) => {
   const { sim, web } = cluster(3);
   failImage(sim, 'web:2', 'start');
   sim.image(web, 'web:2');
@@ -374,7 +374,7 @@ test('update: an update is paused, scaling leaves it paused and a new spec conti
   t.is(imagesOf(sim, web).join(), 'web:3,web:3,web:3,web:3');
 });
 
-test('update: a paused update is resumed, counts only later failures', (t) => {
+test('update: when a paused update is resumed, the update counts only later failures', (t) => {
   const { sim, web } = cluster(3);
   let broken = true;
   sim.outcome = (_task, spec, step) => {
@@ -392,7 +392,7 @@ test('update: a paused update is resumed, counts only later failures', (t) => {
   t.is(imagesOf(sim, web).join(), 'web:2,web:2,web:2');
 });
 
-test('update: the service is scaled during an update, adds tasks with the new spec and continues', (t) => {
+test('update: when the service is scaled during an update, the update adds tasks with the new spec and continues', (t) => {
   const { sim, web } = cluster(3, { delayNs: 10 * SECOND_NS });
   sim.image(web, 'web:2');
   sim.advance(5_000);
@@ -404,7 +404,7 @@ test('update: the service is scaled during an update, adds tasks with the new sp
   t.is(imagesOf(sim, web).length, 5);
 });
 
-test('update: an old task never stops, starts the new one after a timeout', (t) => {
+test('update: when an old task never stops, the update starts the new one after a timeout', (t) => {
   const { sim, web } = cluster(2);
   sim.outcome = (_task, spec, step) =>
     step === 'stop' && spec.container.image === 'web:1' ? 'hangs' : 'works';
@@ -415,7 +415,7 @@ test('update: an old task never stops, starts the new one after a timeout', (t) 
   t.is(imagesOf(sim, web).join(), 'web:2,web:2');
 });
 
-test('update: tasks have ended for good, replaces them when the spec changes', (t) => {
+test('update: when tasks have ended for good, the leader replaces them when the spec changes', (t) => {
   const { sim, web } = cluster(
     2,
     {},
@@ -428,7 +428,7 @@ test('update: tasks have ended for good, replaces them when the spec changes', (
   t.is(imagesOf(sim, web).join(), 'web:2,web:2');
 });
 
-test('update: some tasks have no node, updates the running ones all the same', (t) => {
+test('update: when some tasks have no node, the update replaces the running ones all the same', (t) => {
   const reservations = { memoryBytes: 5e9 };
   const { sim, web } = cluster(
     5,
@@ -441,7 +441,7 @@ test('update: some tasks have no node, updates the running ones all the same', (
   t.is(imagesOf(sim, web).join(), 'web:2,web:2,web:2,web:2,web:2');
 });
 
-test('update: an old task does not run yet, stops it as soon as the new one exists', (t) => {
+test('update: when an old task does not run yet, the update stops it as soon as the new one exists', (t) => {
   const { sim, web } = cluster(0, { order: 'start-first' });
   sim.outcome = (_task, _spec, step) => (step === 'start' ? 'hangs' : 'works');
   sim.scale(web, 1);
@@ -457,7 +457,7 @@ test('update: an old task does not run yet, stops it as soon as the new one exis
   );
 });
 
-test('update: the new task finds no node beside the old one, stops the old one first', (t) => {
+test('update: when the new task finds no node beside the old one, the update stops the old one first', (t) => {
   const reservations = { memoryBytes: 8e9 };
   const { sim, web } = cluster(
     3,
@@ -471,7 +471,7 @@ test('update: the new task finds no node beside the old one, stops the old one f
   t.is(fewest(), 2);
 });
 
-test('update: the service publishes host ports, uses stop-first even if start-first is set', (t) => {
+test('update: when the service publishes host ports, the update uses stop-first even if start-first is set', (t) => {
   const endpoint = {
     ports: [{ protocol: 'tcp', targetPort: 80, publishedPort: 80, publishMode: 'host' }],
   } as const;
@@ -481,7 +481,7 @@ test('update: the service publishes host ports, uses stop-first even if start-fi
   t.is(imagesOf(sim, web).join(), 'web:2,web:2,web:2');
 });
 
-test('update: a node goes down during an update, replaces its tasks and completes', (t) => {
+test('update: when a node goes down during an update, the update replaces its tasks and completes', (t) => {
   const { sim, web } = cluster(6, { delayNs: 5 * SECOND_NS });
   sim.image(web, 'web:2');
   sim.advance(12_000);

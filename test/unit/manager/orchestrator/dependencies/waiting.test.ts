@@ -95,7 +95,7 @@ test('depends-on: tasks of a global service still wait when one of their nodes i
   t.is(sim.running(web).length, 0);
 });
 
-test('depends-on: the node of the other service has not reported, its task does not count as healthy', (t) => {
+test('depends-on: when the node of the other service has not reported, its task does not count as healthy', (t) => {
   const sim = cluster();
   const db = sim.service('db');
   sim.settle();

@@ -18,7 +18,7 @@ function updated(sim: SimulatedCluster, web: ServiceId): number {
   return sim.running(web).filter((task) => sim.imageOf(task) === 'web:2').length;
 }
 
-test('canaries: healthy for the hold time, the others are replaced', (t) => {
+test('canaries: when they are healthy for the hold time, the others are replaced', (t) => {
   const { sim, web } = cluster({ 'shoal.update.canary': '20%', 'shoal.update.canary.hold': '10m' });
   sim.image(web, 'web:2');
   sim.advance(MINUTE_MS);
@@ -31,7 +31,7 @@ test('canaries: healthy for the hold time, the others are replaced', (t) => {
   t.is(sim.get(web).update?.state, 'completed');
 });
 
-test('canaries: one fails late within the hold time, rolls the update back whatever its settings are', (t) => {
+test('canaries: when one fails late within the hold time, the leader rolls the update back whatever its settings are', (t) => {
   const labels = { 'shoal.update.canary': '1', 'shoal.update.canary.hold': '10m' };
   const { sim, web } = cluster(labels, { failureAction: 'continue', maxFailureRatio: 1 });
   sim.image(web, 'web:2');
@@ -44,7 +44,7 @@ test('canaries: one fails late within the hold time, rolls the update back whate
   t.is(sim.running(web).length, 10);
 });
 
-test('canaries: promoted by a user, the others are replaced at once', (t) => {
+test('canaries: when a user promotes them, the others are replaced at once', (t) => {
   const { sim, web } = cluster({ 'shoal.update.canary': '1', 'shoal.update.canary.hold': '168h' });
   sim.image(web, 'web:2');
   sim.advance(MINUTE_MS);
@@ -58,7 +58,7 @@ test('canaries: promoted by a user, the others are replaced at once', (t) => {
   t.is(updated(sim, web), 9, 'the next update has canaries again');
 });
 
-test('canaries: as many as the service has tasks, the update ends after the hold time', (t) => {
+test('canaries: when they are as many as the service has tasks, the update ends after the hold time', (t) => {
   const { sim, web } = cluster({ 'shoal.update.canary': '50', 'shoal.update.canary.hold': '5m' });
   sim.image(web, 'web:2');
   sim.advance(4 * MINUTE_MS);
@@ -88,7 +88,7 @@ test('canaries: tasks that fail, move or are added meanwhile keep the old spec',
   t.is(sim.get(web).update?.state, 'completed');
 });
 
-test('canaries: the new spec has another placement, the other tasks stay on their nodes', (t) => {
+test('canaries: when the new spec has another placement, the other tasks stay on their nodes', (t) => {
   const { sim, web } = cluster({ 'shoal.update.canary': '1', 'shoal.update.canary.hold': '1h' });
   sim.image(web, 'web:2');
   sim.template(web, { placement: { constraints: ['node.hostname == c'] } });
@@ -100,7 +100,7 @@ test('canaries: the new spec has another placement, the other tasks stay on thei
   t.true(sim.running(web).every(({ nodeId }) => nodeId === 'c'));
 });
 
-test('canaries: new tasks of the old spec fail again and again, the canary runs all the same', (t) => {
+test('canaries: when new tasks of the old spec fail again and again, the canary runs all the same', (t) => {
   const { sim, web } = cluster({ 'shoal.update.canary': '1', 'shoal.update.canary.hold': '2m' });
   sim.outcome = (_task, spec, at) => (at === 'start' && spec.container.image === 'web:1' ? 'fails' : 'works');
   sim.scale(web, 12);
@@ -112,7 +112,7 @@ test('canaries: new tasks of the old spec fail again and again, the canary runs 
   t.is(updated(sim, web), 12);
 });
 
-test('canaries: one fails after the service was scaled, all tasks go back to the old image', (t) => {
+test('canaries: when one fails after the service was scaled, all tasks go back to the old image', (t) => {
   const { sim, web } = cluster({ 'shoal.update.canary': '1' });
   sim.image(web, 'web:2');
   sim.advance(MINUTE_MS);

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { isAbove } from '#manager/orchestrator/updates/canary-errors.ts';
+import { exceedsErrorShare } from '#manager/orchestrator/updates/canary-errors.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { ConnectionCounts } from '#proto/types/load.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
@@ -39,9 +39,9 @@ function updated(sim: SimulatedCluster, web: ServiceId): number {
   return sim.running(web).filter((task) => sim.imageOf(task) === 'web:2').length;
 }
 
-test('isAbove: few failures, or a share that chance explains, do not decide', (t) => {
+test('exceedsErrorShare: few failures, or a share that chance explains, do not decide', (t) => {
   const above = (accepted: number, refused: number, reset: number, allowed = 0.05): boolean =>
-    isAbove({ accepted, refused, reset }, allowed);
+    exceedsErrorShare({ accepted, refused, reset }, allowed);
   t.false(above(0, 0, 0));
   t.false(above(3, 0, 1), 'one reset among three');
   t.false(above(0, 4, 0));

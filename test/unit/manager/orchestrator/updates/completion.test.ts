@@ -1,7 +1,7 @@
 import test from 'ava';
 import { SimulatedCluster } from '../../leader/simulated-cluster.ts';
 
-test('update: the service is scaled to 0 and gets a new spec during an update, completes', (t) => {
+test('update: when the service is scaled to 0 and gets a new spec during an update, the update completes', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 4 } });

@@ -30,7 +30,7 @@ function updated(sim: SimulatedCluster, web: ServiceId): number {
 const ALL = [1, 2, 3, 4];
 
 for (const step of ['prepare', 'start'] as const) {
-  test(`deadline: new tasks hang when they ${step}, the update is paused with the reason`, (t) => {
+  test(`deadline: if new tasks hang when they ${step}, the update is paused with the reason`, (t) => {
     const { sim, web } = cluster({});
     hang(sim, step, ALL);
     sim.image(web, 'web:2');
@@ -46,7 +46,7 @@ for (const step of ['prepare', 'start'] as const) {
   });
 }
 
-test('deadline: the failure action is rollback, the old tasks run again', (t) => {
+test('deadline: when the failure action is rollback, the old tasks run again', (t) => {
   const { sim, web } = cluster({ failureAction: 'rollback', order: 'start-first' });
   hang(sim, 'start', ALL);
   sim.image(web, 'web:2');
@@ -55,7 +55,7 @@ test('deadline: the failure action is rollback, the old tasks run again', (t) =>
   t.is(sim.describeTasks(web).replaceAll(/@./g, ''), '1:web:1 2:web:1 3:web:1 4:web:1');
 });
 
-test('deadline: the failure action is continue, a hanging task delays the others once', (t) => {
+test('deadline: when the failure action is continue, a hanging task delays the others once', (t) => {
   const { sim, web } = cluster({ failureAction: 'continue' });
   hang(sim, 'start', [1]);
   sim.image(web, 'web:2');
@@ -79,7 +79,7 @@ test('deadline: tasks that become healthy one after the other extend it', (t) =>
   t.is(sim.get(web).update?.state, 'completed');
 });
 
-test('deadline: no node can take the new tasks, the status says why at once, and the update ends', (t) => {
+test('deadline: when no node can take the new tasks, the status says why at once, and the update ends', (t) => {
   const { sim, web } = cluster({ order: 'start-first' }, {});
   const { container } = sim.get(web).spec.task;
   const reservations = { memoryBytes: 1e12 };

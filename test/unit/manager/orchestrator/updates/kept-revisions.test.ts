@@ -3,7 +3,7 @@ import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { nodeRow } from '../../leader/rows.ts';
 import { SimulatedCluster } from '../../leader/simulated-cluster.ts';
 
-test('kept revisions: an upgrade ends, starts to keep them when the last node has the new release', (t) => {
+test('kept revisions: when an upgrade ends, the leader starts to keep them when the last node has the new release', (t) => {
   const sim = new SimulatedCluster();
   const { keepsRevisions: _, ...cluster } = sim.view.cluster ?? t.fail();
   sim.commit([{ kind: 'putCluster', cluster }]);

@@ -2,7 +2,7 @@ import test from 'ava';
 import { TaskState } from '#proto/types/states.ts';
 import { SimulatedCluster } from '../../leader/simulated-cluster.ts';
 
-test('update: an old task that failed again and again fails meanwhile, its successor starts without a delay', (t) => {
+test('update: when an old task that failed again and again fails meanwhile, its successor starts without a delay', (t) => {
   const sim = new SimulatedCluster();
   sim.node('a');
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });

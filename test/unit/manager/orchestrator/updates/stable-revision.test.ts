@@ -79,7 +79,7 @@ for (const order of ['start-first', 'stop-first'] as const)
     ['a continued', 'crash:1', 'continue'],
     ['a rolled back', 'crash:1', 'rollback'],
   ] as const)
-    test(`stable revision: a bad update follows ${what} one with ${order}, goes back to the good spec`, (t) => {
+    test(`stable revision: when a bad update follows ${what} one with ${order}, the update goes back to the good spec`, (t) => {
       const web = new Web('good:1', order);
       web.update(image, action);
       web.update('crash:2');
@@ -87,7 +87,7 @@ for (const order of ['start-first', 'stop-first'] as const)
       t.is(web.sim.get(web.id).update?.stableVersion, undefined);
     });
 
-test('stable revision: more changes follow than are kept, goes back and keeps the number of tasks', (t) => {
+test('stable revision: when more changes follow than are kept, the update goes back and keeps the number of tasks', (t) => {
   const web = new Web();
   web.label('team', 'blue');
   for (let round = 0; round < 12; round++) {
@@ -104,7 +104,7 @@ test('stable revision: more changes follow than are kept, goes back and keeps th
   );
 });
 
-test('stable revision: canaries of two bad updates, goes back to the spec of the other tasks', (t) => {
+test('stable revision: after canaries of two bad updates, the service goes back to the spec of the other tasks', (t) => {
   const web = new Web();
   web.label('shoal.update.canary', '1');
   web.update('good:2');
@@ -112,14 +112,14 @@ test('stable revision: canaries of two bad updates, goes back to the spec of the
   t.is(web.result, BACK);
 });
 
-test('stable revision: two specs arrive before the leader plans, goes back to the one that has tasks', (t) => {
+test('stable revision: when two specs arrive before the leader plans, the update goes back to the one that has tasks', (t) => {
   const web = new Web();
   web.sim.image(web.id, 'crash:1');
   web.update('crash:2');
   t.is(web.result, BACK);
 });
 
-test('stable revision: an update was paused by a failure that has passed, goes back to its spec', (t) => {
+test('stable revision: when an update was paused by a failure that has passed, the update goes back to its spec', (t) => {
   const web = new Web('good:0', 'stop-first');
   web.scale(1);
   const { outcome } = web.sim;
@@ -132,7 +132,7 @@ test('stable revision: an update was paused by a failure that has passed, goes b
   t.is(web.result, 'rollback_completed good:1 [good:1]');
 });
 
-test('stable revision: a bad update completes because the service has no tasks, is no target', (t) => {
+test('stable revision: when a bad update completes because the service has no tasks, it is no rollback target', (t) => {
   const web = new Web();
   web.update('hang:1');
   web.scale(0);
@@ -141,7 +141,7 @@ test('stable revision: a bad update completes because the service has no tasks, 
   t.is(web.result, BACK);
 });
 
-test('stable revision: a user rolls back to a bad spec, that is no target', (t) => {
+test('stable revision: when a user rolls back to a bad spec, that spec is no rollback target', (t) => {
   const web = new Web();
   web.update('hang:1');
   web.update('hang:2');
@@ -151,7 +151,7 @@ test('stable revision: a user rolls back to a bad spec, that is no target', (t) 
   t.is(web.result, BACK);
 });
 
-test('stable revision: a user rolls a good update back to the bad one before it, that is no target', (t) => {
+test('stable revision: when a user rolls a good update back to the bad one before it, that spec is no rollback target', (t) => {
   const web = new Web('good:0');
   web.update('crash:1', 'pause');
   web.update('good:1');
@@ -160,7 +160,7 @@ test('stable revision: a user rolls a good update back to the bad one before it,
   t.is(web.result, BACK);
 });
 
-test('stable revision: none ever ran well, pauses the update and says why', (t) => {
+test('stable revision: when none ever ran well, the update pauses and says why', (t) => {
   const web = new Web('crash:0');
   for (const image of ['crash:1', 'crash:2']) {
     web.update(image);
@@ -169,20 +169,20 @@ test('stable revision: none ever ran well, pauses the update and says why', (t) 
   }
 });
 
-test('completion: the failure action is continue and tasks fail, the message counts them', (t) => {
+test('completion: when the failure action is continue and tasks fail, the message counts them', (t) => {
   const web = new Web();
   web.update('crash:1', 'continue');
   t.is(web.message, 'update completed, but 2 of 2 tasks failed');
 });
 
-test('stable revision: an update follows a completed one, the status does not name it', (t) => {
+test('stable revision: when an update follows a completed one, the status does not name it', (t) => {
   const web = new Web();
   web.update('good:2');
   web.update('hang:1');
   t.like(web.sim.get(web.id).update, { state: 'updating', stableVersion: undefined });
 });
 
-test('stable revision: a manager runs release 0.3.0, the status has nothing that it cannot read', (t) => {
+test('stable revision: when a manager runs release 0.3.0, the status has nothing that it cannot read', (t) => {
   const web = new Web();
   const description = {
     ...(nodeRow('a').description ?? t.fail()),
