@@ -15,7 +15,7 @@ import { type Affected, PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, type ReconcileResult, reconcile } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
 
-export const RECONCILE_OPTS: ReconcileOpts = { controllers: CONTROLLERS, tasksMax: 4_000, changesMax: 500 };
+export const RECONCILE_OPTS: ReconcileOpts = { controllers: CONTROLLERS, tasksMax: 2_000, changesMax: 500 };
 
 /** After this long without a pass the whole cluster is reconciled, in case an event was missed. */
 const RESYNC_MS = 60_000;

@@ -13,6 +13,8 @@ import { WorkQueue } from './work-queue.ts';
 
 /** Changes of these tables need no pass. */
 const IGNORED_TABLES: ReadonlySet<TableName> = new Set(['revision', 'secret', 'config']);
+/** The services of a lost node get larger scopes: few of their slots are decoded, and each further pass waits for a commit. */
+const URGENT_SCOPE_FACTOR = 6;
 
 /** Which services need a pass: the named ones, all, or those whose tasks wait to be released. */
 export type Affected = ReadonlySet<ServiceId> | 'all' | 'stopping';
@@ -74,7 +76,7 @@ export class PendingWork {
     }
     this.#isPassDue = this.#isAllChanged = false;
     this.#source = this.#urgent.isEmpty ? this.#queue : this.#urgent;
-    return this.#source.take(view, this.#tasksMax);
+    return this.#source.take(view, this.#tasksMax * (this.#urgent.isEmpty ? 1 : URGENT_SCOPE_FACTOR));
   }
 
   /** Sets the timers of a scope after its pass. `draft` includes the changes of the pass. */
