@@ -101,7 +101,7 @@ function changesTable(change: NamespaceChange | undefined): boolean {
   return 'replace' in table || ('chains' in table ? table.chains : table.commands).length > 0;
 }
 
-/** Returns the changed objects without those that are as the daemon's own change left them. */
+/** Returns the changed objects whose state differs from the result of the daemon's own change. */
 function changedByOthers(items: ChangedItems, own: NamespaceChange | undefined): ChangedItems {
   if (items.size === 0 || own === undefined) return items;
   const others = new Map(items);

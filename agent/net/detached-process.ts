@@ -31,7 +31,7 @@ export interface DetachedProcessOpts<Config> {
 
 /** The process's answer when it has applied its configuration. */
 export interface DetachedReply {
-  /** Problems by the number of what they concern; under 0 those that concern everything. */
+  /** Error messages by VXLAN id or port; key 0 is for an error that affects all of them. */
   readonly failures: Readonly<Record<number, string>>;
 }
 

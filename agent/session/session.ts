@@ -53,7 +53,10 @@ const LASTING_MS = 5_000;
 /** If managers have older assignments than this node for so long, the cluster was restored from a backup. */
 const BEHIND_MS_MAX = 30_000;
 const GOODBYE_MS_MAX = 2_000;
-/** A manager with old state refuses a node that has just joined. This many refusals in a row have another reason. */
+/**
+ * Refusals in a row after which the node counts as removed. Fewer may come from a lagging manager that does not know a new
+ * node yet.
+ */
 const REFUSALS_MIN = 3;
 
 /** Keeps one session with any of the managers. Sends the node's reports and stores its assignments. */

@@ -23,7 +23,7 @@ export function sourceOptions(what: string): Option[] {
   ];
 }
 
-/** Creates a client for a Docker daemon of any release: with an older one, it speaks that one's API version. */
+/** Creates a client for a Docker daemon of any release. If the daemon is older, the client uses the daemon's API version. */
 export async function sourceClient(opts: SourceOpts): Promise<EngineClient> {
   const { host, tls } = endpointOf(opts.from, opts);
   const client = new EngineClient(host, undefined, tls);

@@ -35,9 +35,11 @@ export class StatusWriter {
   constructor(modules: StatusWriterModules) {
     this.#modules = modules;
     // Docker Swarm's metric of the same name.
-    const name = 'swarm_dispatcher_scheduling_delay_seconds';
-    const help = 'From the creation of a task until it runs';
-    this.#delay = modules.metrics.histogram(name, help, [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300]);
+    this.#delay = modules.metrics.histogram(
+      'swarm_dispatcher_scheduling_delay_seconds',
+      'From the creation of a task until it runs',
+      [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300],
+    );
   }
 
   addStatus(nodeId: NodeId, taskId: TaskId, status: TaskStatus): void {

@@ -1,6 +1,6 @@
 /**
- * Divides a number of places among containers. A container gets another place only while at least as many are free as
- * it has, so it can use half of all places alone, and always leaves some for the others.
+ * Divides a number of slots among containers. A container gets another slot only while at least as many are free as it
+ * holds. So one container takes at most half of the slots.
  */
 export class FairShares {
   readonly #placesMax: number;

@@ -97,9 +97,9 @@ export function dnatRule({ addresses, byClient, clientIsPort, port }: Destinatio
 }
 
 /**
- * Returns the target of each part of the client addresses. By rendezvous hashing, only the clients of an ended replica
- * get another one, and a new replica takes an equal share from all others. With very many replicas, each has one part.
- * The addresses of one replica share its parts.
+ * Returns the target for each hash bucket of client addresses. With rendezvous hashing, only the clients of an ended
+ * replica move, and a new replica takes an equal share from all others. With very many replicas, each has one bucket. The
+ * addresses of one replica share its buckets.
  */
 function targetOfEachPart(targets: readonly Target[]): readonly Target[] {
   if (targets.length > STABLE_REPLICAS_MAX) return targets;

@@ -100,8 +100,8 @@ function merge(old: FragmentPart | undefined, more: Partial<FragmentPart>): Frag
 type Add = (id: NamespaceId, more: Partial<FragmentPart>) => void;
 
 /**
- * Whether a container with `gw0` has its default route on a bridge: if that was its first network that is not internal.
- * Then its connections outlive `docker network connect` to an overlay network.
+ * Whether a container with `gw0` keeps its default route on a bridge, so that its connections outlive `docker network
+ * connect` to an overlay network. True if its first network that is not internal is a bridge.
  */
 function leavesByBridge(locals: Locals, { attachments, mesh }: SandboxRecord): boolean {
   const first = attachments.find((on) => !(on.overlay ?? locals.get(on.networkId))?.internal);

@@ -32,7 +32,7 @@ export function containerRequest(
   };
 }
 
-/** Names the containers whose namespaces or links it uses, instead of their ids, and all volumes that it has. */
+/** Returns a container's HostConfig for Shoal: other containers are referred to by name instead of id, and all volumes are listed. */
 function hostConfigOf(container: ApiContainer, others: readonly ApiContainer[]): HostConfig {
   const { HostConfig: config } = container;
   const mounts = config.Mounts?.filter((mount) => !isUnnamed(mount));

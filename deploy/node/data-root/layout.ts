@@ -5,7 +5,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 
 /* Paths below the data root. Folders end in a slash and come before their content; `*` stands for any text in a name. */
 
-/** The daemon creates these again, or finds by itself what is lost with them. */
+/** Entries whose loss the daemon repairs or reports by itself. */
 const REBUILT = [
   ...['damaged.txt', 'reserve/', 'tmp/', 'seccomp/', 'seccomp/*'],
   ...['upper/', 'work/', 'container.log'].map((path) => `containers/*/${path}`),

@@ -7,7 +7,7 @@ import { type DiskStats, fullBelowBytes, spareRoom } from './disk-space.ts';
 /** Many files, because a disk may lack inodes, and because other writers soon take what is given up. */
 const FILES = 64;
 
-/** The files that each purpose gives up at a time, and those that it leaves for more important ones. */
+/** For each purpose: how many reserve files are freed at a time, and how many stay for more important purposes. */
 const PURPOSES = {
   start: { files: 16, left: 0 },
   removal: { files: 4, left: 0 },

@@ -5,6 +5,7 @@ import { apiPage } from './api-page.ts';
 import { cliPage } from './cli-page.ts';
 import { configurationPage } from './configuration.ts';
 import { labelsPage } from './labels-page.ts';
+import { metricsPage } from './metrics-page.ts';
 
 const DOCS = join(import.meta.dirname, '../../../docs');
 
@@ -13,6 +14,7 @@ for (const [name, text] of Object.entries({
   'api.md': apiPage(),
   'labels.md': labelsPage(),
   'cli.md': cliPage(),
+  'metrics.md': metricsPage(),
 })) {
   const file = join(DOCS, name);
   if (!process.argv.includes('--check')) writeFileSync(file, text);

@@ -89,7 +89,7 @@ export class CacheFolders implements KeptFolders {
     }
   }
 
-  /** Marks a folder as being written. Empties it if an earlier daemon left it so. Returns whether it is new. */
+  /** Marks a folder as being written, and empties it if an earlier daemon left that mark. Returns whether the folder is new. */
   async #prepare(path: string, opts: CacheOpts): Promise<boolean> {
     const [content, mark] = [join(path, CONTENT), join(path, UNSYNCED)];
     const isMarked = existsSync(mark);

@@ -142,7 +142,7 @@ export class FileHelpers implements Disposable {
   }
 
   #take(): HelperProcess {
-    // The newest one, so that the others end.
+    // Reuse the newest helper, so that the others stay idle and exit.
     const [idle, cancel] = [...this.#idle].at(-1) ?? [];
     cancel?.();
     if (idle && this.#idle.delete(idle)) return idle;

@@ -21,8 +21,8 @@ export function mountOverlay(layers: OverlayLayers, target: string): void {
 }
 
 /**
- * Mounts a writable overlay that is needed for a moment. Unmounting it does not write the whole file system below to its disk,
- * as for other writable ones: the caller sees to that, if the files are to stay.
+ * Mounts a short-lived writable overlay. Its unmount does not sync the underlying file system, so the caller must sync
+ * files that it keeps.
  */
 export function mountVolatileOverlay(layers: OverlayLayers, target: string): void {
   const data = `${optionString(layers)},volatile`;

@@ -1,0 +1,50 @@
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { code, table } from './configuration.ts';
+
+const REPO = join(import.meta.dirname, '../../..');
+const SOURCES = '{agent,deploy,manager,proto,scheduler}/**/*.ts';
+/** A call of a method of `Metrics`: type, name, help text, and the names of labels if they follow as the next argument. */
+const DECLARATION = /\b(counter|gauge|histogram)\(\s*'(\w+)',\s*'([^']+)'(?:,\s*\w+)?(?:,\s*\[('[^\]]+)\])?/g;
+const METRIC_NAME = /'((?:shoal|swarm)_\w+)'/g;
+
+/**
+ * Returns docs/metrics.md. Modules declare their metrics when they start, so the declarations are read from the source.
+ * Throws if the source names a metric whose declaration is not found.
+ */
+export function metricsPage(): string {
+  const source = globSync(SOURCES, { cwd: REPO })
+    .map((path) => readFileSync(join(REPO, path), 'utf8'))
+    .join('\n');
+  const rows = new Map([...source.matchAll(DECLARATION)].map((match) => [match[2] ?? '', rowOf(match)]));
+  for (const [, name = ''] of source.matchAll(METRIC_NAME)) {
+    if (!rows.has(name))
+      throw new Error(
+        `metric ${name} has no declaration: pass its name and help text to \`Metrics\` as string literals`,
+      );
+  }
+  const tableOf = (prefix: string): string[] => {
+    const names = [...rows.keys()].filter((name) => name.startsWith(prefix)).sort();
+    return table(
+      ['name', 'type', 'labels', 'meaning'],
+      names.map((name) => rows.get(name) ?? []),
+    );
+  };
+  return [
+    '<!-- Generated from the declarations in the source by `npm run gen`. Do not edit. -->',
+    '# Metrics\n',
+    "`shoald --metrics-addr HOST:PORT` serves `/metrics` in Prometheus' format, without TLS or authentication. Every node has",
+    "`shoal_node_condition` and prom-client's `process_*` and `nodejs_*`; the other metrics are those of managers.\n",
+    "## Shoal's own\n",
+    ...tableOf('shoal_'),
+    "## With Docker Swarm's names\n",
+    ...tableOf('swarm_'),
+  ]
+    .join('\n')
+    .trimEnd()
+    .concat('\n');
+}
+
+function rowOf([, type = '', name = '', help = '', labels = '']: RegExpExecArray): string[] {
+  return [code(name), type, labels.replaceAll("'", '`'), help];
+}
