@@ -12,7 +12,10 @@ import { volumeView } from './volumes.ts';
 export interface SystemModules {
   readonly engine: Engine;
   /** The field `Swarm` of GET /info, and the header `Swarm` of a ping. */
-  readonly swarm?: () => { readonly info: Promise<unknown> | unknown; readonly header: string };
+  readonly swarm?: () => {
+    readonly info: Promise<{ readonly Warnings?: readonly string[] }> | undefined;
+    readonly header: string;
+  };
   readonly images?: ImageStoreInfo;
   readonly opts?: InfoOpts;
 }
@@ -80,8 +83,11 @@ async function info(
   { engine, swarm, images, opts = {} }: SystemModules,
   { version }: ApiRequest,
 ): Promise<Reply> {
-  const view = infoView(engine, opts, images?.count() ?? 0);
-  return json(infoOfVersion({ ...view, Swarm: (await swarm?.().info) ?? INACTIVE }, version.minor));
+  const Swarm = await swarm?.().info;
+  // Docker's client shows only the warnings at the top level, so dockerd repeats those of the swarm there.
+  const warnings = [...(opts.warnings ?? []), ...(Swarm?.Warnings ?? [])];
+  const view = infoView(engine, { ...opts, warnings }, images?.count() ?? 0);
+  return json(infoOfVersion({ ...view, Swarm: Swarm ?? INACTIVE }, version.minor));
 }
 
 const DF_TYPES = ['container', 'image', 'volume', 'build-cache'];

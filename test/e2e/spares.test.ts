@@ -10,6 +10,11 @@ const PATIENCE_MS = 300_000;
 
 test('spare manager: replaces a lost manager, which returns as a worker', async (t) => {
   await using lab = await SwarmLab.open('esp', 3, 2);
+  await lab.docker('m1', 'node', 'update', '--label-add', 'shoal.spare_manager=30', 'w1');
+  t.regex(
+    (await lab.docker('m1', 'info')).err,
+    /node w1: unknown node label shoal.spare_manager: .* shoal.spare-manager/,
+  );
   const labelled = await lab.docker('m1', 'node', 'update', '--label-add', 'shoal.spare-manager=30', 'w2');
   t.is(labelled.code, 0, labelled.err);
   await lab.kill('m3');

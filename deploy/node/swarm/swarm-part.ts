@@ -49,7 +49,7 @@ export class LazySwarm implements AsyncDisposable {
     return this.#loaded?.swarm;
   }
 
-  info(): { readonly info: Promise<unknown> | undefined; readonly header: string } {
+  info(): { readonly info: Promise<Record<string, unknown>> | undefined; readonly header: string } {
     return this.#loaded?.api.info() ?? NOT_IN_ONE;
   }
 

@@ -95,6 +95,11 @@ test('volumes: a volume that is a bind mount is filled from the image like any o
   t.true(existsSync(join(folder, 'busybox')));
 });
 
+test('volumes: docker info warns of an unknown shoal.* label', async (t) => {
+  await docker('volume', 'create', '--label', 'shoal.backup=daily', 'labelled');
+  t.regex(await docker('info', '-f', '{{.Warnings}}'), /volume labelled: unknown volume label shoal.backup/);
+});
+
 interface Inspected {
   readonly Mounts: readonly { readonly Destination: string }[];
   readonly Config: { readonly Entrypoint: readonly string[] | null; readonly Env: readonly string[] };
