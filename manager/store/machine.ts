@@ -5,7 +5,6 @@ import type { CommittedEntry, StateMachine } from '../consensus/consensus.ts';
 import { applyTransaction, type Outcome } from './apply/transaction.ts';
 import { eventOf } from './apply/writer.ts';
 import { stateHash } from './hash.ts';
-import { EventHistory } from './history.ts';
 import { decodeEntry, decodeParts, type EntryContent, type LoggedTransaction } from './log-entry.ts';
 import { missingPartError, NO_PARTS, type TransactionName, updateParts } from './parts.ts';
 import { TABLES } from './schema.ts';
@@ -14,9 +13,6 @@ import { StoreCopy } from './store-copy.ts';
 import { keyOf, Tables } from './tables.ts';
 import { TablesDraft, TablesView } from './tables-view.ts';
 import type { Draft, EventBatch, StoreEvent, StoreView } from './view.ts';
-
-/** Events kept for watchers that reconnect: a few seconds on a busy cluster. Each event keeps its rows in memory. */
-const HISTORY_EVENTS_MAX = 10_000;
 
 /** Rows compared before yielding to the event loop: a few milliseconds of work. */
 const SLICE_ROWS = 1_000;
@@ -31,7 +27,6 @@ export interface TransactionResult extends TransactionName {
 }
 
 export interface StoreMachineOpts {
-  readonly historyEventsMax?: number;
   /** State that needs a later release than this one is refused. Tests set an older one than `SHOAL_VERSION`. */
   readonly release?: string;
 }
@@ -41,7 +36,6 @@ export interface StoreMachineOpts {
  * consensus, which drives it, and to the Store, which proposes changes.
  */
 export class StoreMachine implements StateMachine {
-  readonly #history: EventHistory;
   readonly #subscribers = new Set<(batch: EventBatch) => void>();
   readonly #resultListeners = new Set<(settled: TransactionResult) => void>();
   #tables = new Tables();
@@ -52,8 +46,7 @@ export class StoreMachine implements StateMachine {
 
   readonly #release: string;
 
-  constructor({ historyEventsMax = HISTORY_EVENTS_MAX, release = SHOAL_VERSION }: StoreMachineOpts = {}) {
-    this.#history = new EventHistory(historyEventsMax);
+  constructor({ release = SHOAL_VERSION }: StoreMachineOpts = {}) {
     this.#release = release;
   }
 
@@ -85,16 +78,6 @@ export class StoreMachine implements StateMachine {
   /** See Store.subscribe. */
   subscribe(applied: (batch: EventBatch) => void): () => void {
     return addTo(this.#subscribers, applied);
-  }
-
-  /** See Store.watchFrom. */
-  watchFrom(version: number, applied: (batch: EventBatch) => void): (() => void) | undefined {
-    const missed = this.#history.after(version);
-    if (missed === undefined) return undefined;
-    for (const batch of missed) applied(batch);
-    return this.subscribe((batch) => {
-      if (batch.version > version) applied(batch);
-    });
   }
 
   /** Calls back with the outcome of each transaction after its entry was applied. */
@@ -130,8 +113,7 @@ export class StoreMachine implements StateMachine {
     this.#tables = tables;
     this.#parts = parts;
     this.#setVersion(version);
-    if (events === undefined) this.#history.restart(version);
-    else this.#publish({ version, events });
+    if (events !== undefined) this.#publish({ version, events });
   }
 
   #applyEntry({ index, term, data }: CommittedEntry): void {
@@ -169,7 +151,6 @@ export class StoreMachine implements StateMachine {
   }
 
   #publish(batch: EventBatch): void {
-    this.#history.add(batch);
     for (const applied of [...this.#subscribers]) {
       try {
         applied(batch);

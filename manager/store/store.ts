@@ -77,10 +77,6 @@ export class ReplicatedStore implements Store, AsyncDisposable {
     return this.#modules.machine.subscribe(applied);
   }
 
-  watchFrom(version: number, applied: (batch: EventBatch) => void): (() => void) | undefined {
-    return this.#modules.machine.watchFrom(version, applied);
-  }
-
   readBarrier(signal?: AbortSignal): Promise<void> {
     return this.#timed(this.#readSeconds, () => this.#modules.raftLog.readBarrier(signal));
   }

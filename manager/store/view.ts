@@ -106,11 +106,6 @@ export interface Store {
   copy(): StoreCopy;
   /** Calls back synchronously after each applied entry, in order. Call the returned function to unsubscribe. */
   subscribe(applied: (batch: EventBatch) => void): () => void;
-  /**
-   * Subscribes and first replays the events since `version`, so that a watcher can resume. Returns undefined if some of
-   * them were dropped: then take a view and watch from its version.
-   */
-  watchFrom(version: number, applied: (batch: EventBatch) => void): (() => void) | undefined;
   /** Resolves when a view taken now contains all writes acknowledged before the call (Raft ReadIndex). */
   readBarrier(signal?: AbortSignal): Promise<void>;
 }

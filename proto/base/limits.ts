@@ -15,8 +15,6 @@ export const LIMITS = {
    */
   heartbeatPeriodMsMin: 100,
   heartbeatPeriodMsMax: 3_600_000,
-  /** From this many nodes on, managers accept small delays to save work (docs/cluster.md). */
-  largeClusterNodesMin: 200,
   /**
    * Length of a Raft tick. Heartbeats go out every `raftHeartbeatTicks`; an election starts after 1 to 2 times
    * `raftElectionTicks`.

@@ -106,8 +106,7 @@ class Channels implements RpcDialer, AsyncDisposable {
       closing: this.#closing.signal,
       open: () => {
         const channel = this.#channel(addr, expect);
-        const retire = (): void => this.#retire(keyOf(addr, expect));
-        return { client: channel.client, ended: channel.begin(), retire };
+        return { client: channel.client, ended: channel.begin() };
       },
     };
     const calls = methodsOf(service).map((method) => [method.name, invoke(method, route)]);

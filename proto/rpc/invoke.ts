@@ -12,8 +12,8 @@ export interface Route {
   readonly addr: string;
   /** Aborts when the dialer is disposed. */
   readonly closing: AbortSignal;
-  /** Returns the current connection. Call `ended` once when the call is over. After `retire`, calls get another one. */
-  open(): { readonly client: Client; ended(): void; retire(): void };
+  /** Returns the current connection. Call `ended` once when the call is over. */
+  open(): { readonly client: Client; ended(): void };
 }
 
 type Source = AsyncIterable<unknown>;
@@ -52,7 +52,7 @@ async function answered(
   start: (client: Client, done: Done) => Outgoing,
 ): Promise<unknown> {
   using limits = combined(route, opts);
-  const { client, ended, retire } = route.open();
+  const { client, ended } = route.open();
   try {
     const bytes = await new Promise<Buffer>((resolve, reject) => {
       const done: Done = (error, answer) => (error === null ? resolve(answer as Buffer) : reject(error));
@@ -61,7 +61,6 @@ async function answered(
     });
     return decodeAnswer(method, bytes);
   } catch (error) {
-    if (opts.closeOnFailure) retire();
     throw failureOf(error, method, route, limits.signal);
   } finally {
     ended();

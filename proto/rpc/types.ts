@@ -66,8 +66,6 @@ export interface CallOpts {
   readonly signal?: AbortSignal;
   /** Applies to calls with a single response. Streams have no time limit by default. */
   readonly timeoutMs?: number;
-  /** If a call with a single response fails, closes its connection, which would otherwise be opened again as soon as possible. */
-  readonly closeOnFailure?: boolean;
 }
 
 type Call<M extends Method> = M extends { requestStream: true; responseStream: true }

@@ -3,13 +3,8 @@ import { StoreMachine } from '#manager/store/machine.ts';
 import type { EventBatch } from '#manager/store/view.ts';
 import { encode } from '#proto/rpc/codec.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import { TaskState } from '#proto/types/states.ts';
 import { openTestStore } from '../../../support/local-log.ts';
-import { createTask, N1, N2, putNode, putService, S1, specOf, statusOf } from './fixtures.ts';
-
-function versionsOf(batches: readonly EventBatch[]): number[] {
-  return batches.map(({ version }) => version);
-}
+import { N1, N2, putNode, putService, S1, specOf } from './fixtures.ts';
 
 test('view: does not change when later entries are applied', async (t) => {
   const { store } = openTestStore();
@@ -73,76 +68,6 @@ test('subscribe: calls back for each entry in order with the matching view, unti
   ]);
 });
 
-test('watchFrom: replays missed events and then continues with new ones', async (t) => {
-  const { store } = openTestStore();
-  for (let i = 0; i < 5; i++) await store.update({ changes: [putNode(N1)] });
-  const seen: EventBatch[] = [];
-  const end = store.watchFrom(2, (batch) => seen.push(batch));
-  t.deepEqual(versionsOf(seen), [3, 4, 5]);
-  await store.update({ changes: [putNode(N1)] });
-  t.deepEqual(versionsOf(seen), [3, 4, 5, 6]);
-  end?.();
-  await store.update({ changes: [putNode(N1)] });
-  t.is(seen.length, 4);
-});
-
-test('watchFrom: replayed events equal the original ones', async (t) => {
-  const { store, machine } = openTestStore();
-  const batches: EventBatch[] = [];
-  machine.subscribe((batch) => batches.push(batch));
-  await store.update({ changes: [putService(S1, specOf('web')), putNode(N1)] });
-  await store.update({ changes: [createTask(S1, 1), putNode(N2), createTask(S1, 2)] });
-  const ids = [...store.view().tasks.all()].map(({ id }) => id);
-  const status = statusOf(TaskState.Failed, 'no such image');
-  await store.update({ changes: ids.map((taskId) => ({ kind: 'setTaskStatus', taskId, status })) });
-  await store.update({
-    changes: [...ids.map((id) => ({ kind: 'delete', table: 'task', id }) as const), putNode(N1)],
-  });
-  const remembered: EventBatch[] = [];
-  machine.watchFrom(0, (batch) => remembered.push(batch));
-  t.is(batches.length, 4);
-  t.deepEqual(remembered, batches);
-});
-
-test('watchFrom: a version that is not applied yet yields only later events', async (t) => {
-  const { store } = openTestStore();
-  await store.update({ changes: [putNode(N1)] });
-  const seen: EventBatch[] = [];
-  store.watchFrom(2, (batch) => seen.push(batch));
-  for (let i = 0; i < 2; i++) await store.update({ changes: [putNode(N1)] });
-  t.deepEqual(versionsOf(seen), [3]);
-});
-
-test('watchFrom: returns undefined for dropped events, and the history is bounded', async (t) => {
-  const { store, log } = openTestStore();
-  for (let i = 0; i < 30; i++) await store.update({ changes: [putNode(N1)] });
-  const machine = new StoreMachine({ historyEventsMax: 10 });
-  machine.apply(log.entries);
-  t.is(
-    machine.watchFrom(0, () => t.fail()),
-    undefined,
-  );
-  t.is(
-    machine.watchFrom(15, () => t.fail()),
-    undefined,
-  );
-  const seen: EventBatch[] = [];
-  t.truthy(machine.watchFrom(28, (batch) => seen.push(batch)));
-  t.deepEqual(versionsOf(seen), [29, 30]);
-});
-
-test('watchFrom: an entry with more events than the history holds is dropped', async (t) => {
-  const { store, log } = openTestStore();
-  await store.update({ changes: Array.from({ length: 30 }, (_, i) => putNode(`n${i}` as NodeId)) });
-  const machine = new StoreMachine({ historyEventsMax: 10 });
-  machine.apply(log.entries);
-  t.is(
-    machine.watchFrom(0, () => t.fail()),
-    undefined,
-  );
-  t.truthy(machine.watchFrom(1, () => t.fail()));
-});
-
 test('apply: entries without data only change the version', (t) => {
   const { machine, log } = openTestStore();
   const before = machine.hash();
@@ -197,17 +122,6 @@ test('restore: replaces the state and emits the differences to subscribers', asy
       ],
     ],
   );
-});
-
-test('restore: without subscribers, earlier events are dropped', async (t) => {
-  const [source, target] = [openTestStore(), openTestStore({ seed: 2 })];
-  for (let i = 0; i < 3; i++) await source.store.update({ changes: [putNode(N1)] });
-  await target.machine.restore(source.machine.snapshot(), 3);
-  t.is(
-    target.store.watchFrom(2, () => t.fail()),
-    undefined,
-  );
-  t.truthy(target.store.watchFrom(3, () => t.fail()));
 });
 
 test('restore: a snapshot with another index than announced fails an assertion', async (t) => {

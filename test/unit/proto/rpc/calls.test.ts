@@ -6,7 +6,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
-import type { CallInfo, Client, Implementation, RpcServer } from '#proto/rpc/types.ts';
+import type { Client, Implementation, RpcServer } from '#proto/rpc/types.ts';
 import { repeatUntil } from '#test/support/wait-for.ts';
 import { type TestNode, testCa } from '../../../support/certificates.ts';
 
@@ -466,20 +466,4 @@ test('worker thread: calls with an identity received in a message', async (t) =>
   });
   t.is(said, 'from a thread');
   await worker.terminate();
-});
-
-test('call: fails with closeOnFailure, the next one has a new connection', async (t) => {
-  await using net = await wire();
-  const from: string[] = [];
-  net.server.add('Dispatcher', 'node', {
-    session: async function* () {},
-    async standby(_request: object, call: CallInfo) {
-      from.push(call.peerAddr);
-      throw new ShoalError('UNAVAILABLE', 'not now');
-    },
-  });
-  for (const closeOnFailure of [false, true, false])
-    await fails(t, net.dispatcher.standby({}, { closeOnFailure }), 'UNAVAILABLE');
-  t.is(from[1], from[0]);
-  t.not(from[2], from[1]);
 });
