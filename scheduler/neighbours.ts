@@ -3,7 +3,6 @@ import type { Node, Service } from '#proto/types/objects.ts';
 import type { Relation } from '#proto/types/settings/value-types.ts';
 import { type ByName, findByNames } from '#proto/types/stacks.ts';
 import { labelOf } from './comparisons.ts';
-import type { Demand } from './demand.ts';
 
 /** A requirement for the node of a task: another service must run there, or must not. */
 export interface Neighbour {
@@ -21,16 +20,25 @@ export interface Services extends ByName<Service> {
   get(id: ServiceId): Service | undefined;
 }
 
+/** The fields of a Demand that name other services. */
+interface ServiceRelations {
+  readonly serviceId: ServiceId;
+  readonly relations?: readonly Relation[] | undefined;
+}
+
 export interface NeighbourFacts {
   readonly services: Services;
   /** The nodes of all active tasks of a service. */
   nodesOf(id: ServiceId): readonly Node[];
   /** The demands that must run apart from some service. They bind that service too, whichever is placed first. */
-  readonly antiAffinities: Iterable<Demand>;
+  readonly antiAffinities: Iterable<ServiceRelations>;
 }
 
 /** Returns the requirements that follow from the present tasks of other services; undefined if there are none. */
-export function neighboursOf(demand: Demand, facts: NeighbourFacts): readonly Neighbour[] | undefined {
+export function neighboursOf(
+  demand: ServiceRelations,
+  facts: NeighbourFacts,
+): readonly Neighbour[] | undefined {
   const own = demand.relations?.map((relation) => neighbourOf(relation, facts)) ?? [];
   const others = [...facts.antiAffinities].flatMap((other) => {
     if (other.serviceId === demand.serviceId) return [];

@@ -3,6 +3,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { changedRows } from '#proto/base/changed-rows.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
+import { maybeReadJson } from '../core/linux/files/maybe-read.ts';
 
 /** The tables of a cluster state, and the key of their rows. */
 const KEYS = { peers: 'nodeId', networks: 'id', services: 'id', endpoints: 'taskId' } as const;
@@ -155,9 +156,5 @@ function readLines(path: string): ChangeJson[] {
 
 /** Returns undefined if the file does not exist or is incomplete. */
 export function readJson<T>(path: string): T | undefined {
-  try {
-    return JSON.parse(readFileSync(path, 'utf8')) as T;
-  } catch {
-    return undefined;
-  }
+  return maybeReadJson(path) as T | undefined;
 }

@@ -1,3 +1,4 @@
+import { formatAddress, parseCidrAddress, parseSubnet, type Subnet } from '#proto/base/ip.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network, Task } from '#proto/types/objects.ts';
 import type { IpamConfig, LabelMap } from '#proto/types/specs.ts';
@@ -6,8 +7,7 @@ import { isDead } from '#scheduler/slots.ts';
 import { uncounted } from '#scheduler/uncounted.ts';
 import type { AddressUsage, Usage } from '../orchestrator/controller.ts';
 import type { StoreView } from '../store/view.ts';
-import { isIpv4, subnetOf } from './networks.ts';
-import { type AddressRange, formatAddress, parseAddress, parseSubnet } from './subnet.ts';
+import { allocatedSubnet, isIpv4 } from './networks.ts';
 
 /**
  * The free addresses of all overlay networks. An address is free if no virtual IP, gateway, task that has not ended or container
@@ -38,7 +38,7 @@ function poolsOf(view: StoreView, usage: Usage): ReadonlyMap<NetworkId, AddressP
     isFilled = true;
   };
   for (const network of view.networks.all()) {
-    const subnet = subnetOf(network);
+    const subnet = allocatedSubnet(network);
     if (subnet !== undefined)
       pools.set(network.id, new AddressPool(network, subnet, fill, usage.addresses.of(network.id)));
   }
@@ -79,9 +79,9 @@ function tasksAllocatedSince(view: StoreView, version: number): Task[] {
  * connection tracking may still have entries for the earlier user.
  */
 export class AddressPool {
-  readonly #subnet: AddressRange;
+  readonly #subnet: Subnet;
   /** The part of the subnet from which addresses are chosen. */
-  readonly #usable: AddressRange;
+  readonly #usable: Subnet;
   readonly #fill: () => void;
   readonly #counted: AddressUsage | undefined;
   readonly #held = new Set<number>();
@@ -92,7 +92,7 @@ export class AddressPool {
   #next: number;
 
   /** `fill` is called before an address is taken. It marks the addresses that `counted` does not include, in all pools. */
-  constructor(network: Network, subnet: AddressRange, fill: () => void, counted?: AddressUsage) {
+  constructor(network: Network, subnet: Subnet, fill: () => void, counted?: AddressUsage) {
     this.#fill = fill;
     this.#counted = counted;
     const config = network.ipam?.find(isIpv4);
@@ -106,13 +106,13 @@ export class AddressPool {
 
   /** Marks an address as used. A prefix length after it is ignored. */
   hold(address: string): void {
-    const value = parseAddress(address);
+    const value = parseCidrAddress(address);
     if (value !== undefined) this.#held.add(value);
   }
 
   /** Marks the address of a task as used or, if the task has ended, as used before. */
   holdFor(task: Task, address: string): void {
-    const value = parseAddress(address);
+    const value = parseCidrAddress(address);
     if (value === undefined) return;
     (isDead(task) ? this.#usedBefore : this.#held).add(value);
     if (this.#newest !== undefined && compareCreation(this.#newest, task) > 0) return;
@@ -133,7 +133,7 @@ export class AddressPool {
   /** Takes this address and returns it with its prefix length; undefined if it is in use or outside of the subnet. */
   takeRequested(text: string): string | undefined {
     this.#fill();
-    const address = parseAddress(text);
+    const address = parseCidrAddress(text);
     const { first, last } = this.#subnet;
     if (address === undefined || address < first || address > last || this.#isHeld(address)) return undefined;
     this.#held.add(address);
@@ -141,18 +141,18 @@ export class AddressPool {
   }
 
   #format(address: number): string {
-    return `${formatAddress(address)}/${this.#subnet.prefixBits}`;
+    return `${formatAddress(address)}/${this.#subnet.bits}`;
   }
 
   /** Frees an address returned by `take`. */
   giveBack(address: string): void {
-    const value = parseAddress(address);
+    const value = parseCidrAddress(address);
     if (value !== undefined) this.#held.delete(value);
   }
 
   /** Whether an address lies in the range of the network, which may have changed since the address was given out. */
   includes(address: string): boolean {
-    const value = parseAddress(address);
+    const value = parseCidrAddress(address);
     return value !== undefined && value >= this.#usable.first && value <= this.#usable.last;
   }
 
@@ -175,7 +175,7 @@ export class AddressPool {
   }
 }
 
-function usableRange(config: IpamConfig | undefined, subnet: AddressRange): AddressRange {
+function usableRange(config: IpamConfig | undefined, subnet: Subnet): Subnet {
   return (config?.range === undefined ? undefined : parseSubnet(config.range)) ?? subnet;
 }
 

@@ -1,9 +1,9 @@
+import { parseCidrAddress } from '#proto/base/ip.ts';
 import type { NetworkId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { AddressUsage } from '../orchestrator/controller.ts';
-import { parseAddress } from './subnet.ts';
 
 /** Counters are kept in pages: addresses are given out in rising order, and there may be many small networks. */
 const ADDRESSES_PER_PAGE = 256;
@@ -33,7 +33,7 @@ export class AddressCounters {
   #add(task: Task, weight: number): void {
     for (const { networkId, addresses } of task.networks) {
       for (const text of addresses) {
-        const address = parseAddress(text);
+        const address = parseCidrAddress(text);
         if (address !== undefined) this.#countersOf(networkId).add(task, address, weight);
       }
     }

@@ -1,4 +1,14 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import {
+  containsSubnet,
+  firstFreeSubnet,
+  formatAddress,
+  formatSubnet,
+  overlaps,
+  parseCidrAddress,
+  parseSubnet,
+  type Subnet,
+} from '#proto/base/ip.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import type { IpamConfig, NetworkSpec } from '#proto/types/specs.ts';
@@ -6,16 +16,6 @@ import type { Controller } from '../orchestrator/controller.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { allocateIpv6, checkIpv6 } from './dual-stack.ts';
-import {
-  type AddressRange,
-  firstFreeSubnet,
-  formatAddress,
-  formatSubnet,
-  parseAddress,
-  parseSubnet,
-  rangeContains,
-  rangesOverlap,
-} from './subnet.ts';
 import { checkVxlanIds, chooseVni, requestedVxlanId } from './vxlan-ids.ts';
 
 /** Smaller subnets have no addresses left after the gateway, a virtual IP and a task. */
@@ -68,7 +68,7 @@ export function isOverlay({ spec }: Pick<Network, 'spec'>): boolean {
 }
 
 /** The allocated IPv4 subnet of a network; undefined before allocation. */
-export function subnetOf(network: Network): AddressRange | undefined {
+export function allocatedSubnet(network: Network): Subnet | undefined {
   const config = network.ipam?.find(isIpv4);
   return config?.subnet === undefined ? undefined : parseSubnet(config.subnet);
 }
@@ -79,7 +79,7 @@ export function isIpv4(config: IpamConfig): boolean {
 }
 
 interface Taken {
-  readonly range: AddressRange;
+  readonly range: Subnet;
   /** The network or pool that has the range, for error messages. */
   readonly of: string;
 }
@@ -97,13 +97,13 @@ function takenSubnets(view: StoreView, except?: NetworkId): Taken[] {
   const mesh = view.cluster && parseSubnet(view.cluster.meshPool);
   if (mesh !== undefined) taken.push({ range: mesh, of: "the nodes' mesh addresses" });
   for (const network of view.networks.all()) {
-    const range = network.id === except ? undefined : subnetOf(network);
+    const range = network.id === except ? undefined : allocatedSubnet(network);
     if (range !== undefined) taken.push({ range, of: describe(network) });
   }
   return taken;
 }
 
-function chooseSubnet(view: StoreView, spec: NetworkSpec, taken: readonly Taken[]): AddressRange | undefined {
+function chooseSubnet(view: StoreView, spec: NetworkSpec, taken: readonly Taken[]): Subnet | undefined {
   const requested = requestedSubnet(spec);
   if (requested !== undefined) return isTaken(requested, taken) ? undefined : requested;
   const bits = view.cluster?.subnetBits ?? 24;
@@ -116,11 +116,11 @@ function chooseSubnet(view: StoreView, spec: NetworkSpec, taken: readonly Taken[
   return undefined;
 }
 
-function isTaken(subnet: AddressRange, taken: readonly Taken[]): boolean {
-  return taken.some(({ range }) => rangesOverlap(range, subnet));
+function isTaken(subnet: Subnet, taken: readonly Taken[]): boolean {
+  return taken.some(({ range }) => overlaps(range, subnet));
 }
 
-function requestedSubnet(spec: NetworkSpec): AddressRange | undefined {
+function requestedSubnet(spec: NetworkSpec): Subnet | undefined {
   const subnet = spec.ipam?.configs?.find(isIpv4)?.subnet;
   return subnet === undefined ? undefined : parseSubnet(subnet);
 }
@@ -128,7 +128,7 @@ function requestedSubnet(spec: NetworkSpec): AddressRange | undefined {
 /**
  * The requested IPAM entries with the chosen subnets, IPv4 first. The default gateway is the first address of the subnet.
  */
-function ipamOf({ id, spec }: Network, subnet: AddressRange): IpamConfig[] {
+function ipamOf({ id, spec }: Network, subnet: Subnet): IpamConfig[] {
   const requested = spec.ipam?.configs ?? [];
   const ipv4 = requested.find(isIpv4);
   const gateway = ipv4?.gateway ?? formatAddress(subnet.first + 1);
@@ -143,13 +143,13 @@ function ipamOf({ id, spec }: Network, subnet: AddressRange): IpamConfig[] {
 /** The number of the IPv4 gateway in its subnet. */
 function gatewayNumber(spec: NetworkSpec): number {
   const subnet = requestedSubnet(spec);
-  const gateway = parseAddress(spec.ipam?.configs?.find(isIpv4)?.gateway ?? '');
+  const gateway = parseCidrAddress(spec.ipam?.configs?.find(isIpv4)?.gateway ?? '');
   return subnet === undefined || gateway === undefined ? 1 : gateway - subnet.first;
 }
 
 /** The error text for a task that finds no free address in the network. */
 export function noFreeAddress(network: Network): string {
-  const subnet = subnetOf(network);
+  const subnet = allocatedSubnet(network);
   const where = subnet === undefined ? 'its subnet' : formatSubnet(subnet);
   return `${describe(network)} has no free address in ${where}: scale its services down, or use a network with a larger --subnet`;
 }
@@ -158,8 +158,7 @@ export function noFreeAddress(network: Network): string {
 export function whyUnallocated(view: StoreView, network: Network): string | undefined {
   if (!isOverlay(network) || network.ipam !== undefined) return undefined;
   const requested = requestedSubnet(network.spec);
-  const other =
-    requested && takenSubnets(view, network.id).find(({ range }) => rangesOverlap(range, requested));
+  const other = requested && takenSubnets(view, network.id).find(({ range }) => overlaps(range, requested));
   if (requested !== undefined && other !== undefined)
     return `${describe(network)} has no addresses: its subnet ${formatSubnet(requested)} overlaps that of ${other.of}`;
   return `${describe(network)} has no addresses: the cluster's address pools are exhausted`;
@@ -182,7 +181,7 @@ export function checkAddressing(view: StoreView, spec: NetworkSpec, id?: Network
     checkIpv6(view, spec, gatewayNumber(spec));
   }
   const requested = isOverlay({ spec }) ? requestedSubnet(spec) : undefined;
-  const other = requested && takenSubnets(view, id).find(({ range }) => rangesOverlap(range, requested));
+  const other = requested && takenSubnets(view, id).find(({ range }) => overlaps(range, requested));
   if (requested === undefined || other === undefined) return;
   throw invalid(
     `invalid pool request: Pool overlaps with other one on this address space: ${formatSubnet(requested)} and ` +
@@ -194,12 +193,12 @@ function checkConfig({ subnet: text, range, gateway }: IpamConfig): void {
   if (text?.includes(':')) return;
   const subnet = text === undefined ? undefined : parseSubnet(text);
   if (text !== undefined && subnet === undefined) throw invalid(`ipam configuration: invalid subnet ${text}`);
-  if (subnet !== undefined && subnet.prefixBits > PREFIX_BITS_MAX)
+  if (subnet !== undefined && subnet.bits > PREFIX_BITS_MAX)
     throw invalid(`ipam configuration: subnet ${text} is too small, at most /${PREFIX_BITS_MAX} is expected`);
   const inner = range === undefined ? undefined : parseSubnet(range);
-  if (range !== undefined && (inner === undefined || subnet === undefined || !rangeContains(subnet, inner)))
+  if (range !== undefined && (inner === undefined || subnet === undefined || !containsSubnet(subnet, inner)))
     throw invalid(`ipam configuration: invalid range ${range}`);
-  const address = gateway === undefined ? undefined : parseAddress(gateway);
+  const address = gateway === undefined ? undefined : parseCidrAddress(gateway);
   if (gateway === undefined) return;
   if (address === undefined) throw invalid(`ipam configuration: invalid gateway ${gateway}`);
   if (subnet === undefined || address <= subnet.first || address >= subnet.last)

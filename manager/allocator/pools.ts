@@ -1,5 +1,12 @@
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
-import { type AddressRange, firstFreeSubnet, formatSubnet, parseSubnet, rangesOverlap } from './subnet.ts';
+import {
+  firstFreeSubnet,
+  formatSubnet,
+  overlaps,
+  parseSubnet,
+  parseSubnets,
+  type Subnet,
+} from '#proto/base/ip.ts';
 
 /*
  * The address ranges of a new cluster. They never change afterwards.
@@ -28,26 +35,28 @@ export function chooseMeshPool(
   requested: string | undefined,
   { routes, addressPools }: { readonly routes: readonly string[]; readonly addressPools: readonly string[] },
 ): string {
-  const routed = rangesOf(routes).filter(({ prefixBits }) => prefixBits >= ROUTE_BITS_MIN);
+  const routed = parseSubnets(routes).filter(({ bits }) => bits >= ROUTE_BITS_MIN);
   if (requested !== undefined) return checkedMeshPool(requested, routed);
-  const taken = [...routed, ...rangesOf(addressPools)];
-  const [free] = rangesOf(MESH_CANDIDATES).flatMap((range) => firstFreeSubnet(range, MESH_BITS, taken) ?? []);
+  const taken = [...routed, ...parseSubnets(addressPools)];
+  const [free] = parseSubnets(MESH_CANDIDATES).flatMap(
+    (range) => firstFreeSubnet(range, MESH_BITS, taken) ?? [],
+  );
   if (free !== undefined) return formatSubnet(free);
   throw invalid(
     `no /${MESH_BITS} of ${MESH_CANDIDATES.join(' or ')} is free for the routing mesh: name a range that no node has a route to with "shoal swarm init --mesh-addr-pool"`,
   );
 }
 
-function checkedMeshPool(text: string, routed: readonly AddressRange[]): string {
+function checkedMeshPool(text: string, routed: readonly Subnet[]): string {
   const pool = parseSubnet(text);
   const refusal = (reason: string): ShoalError => invalid(`invalid mesh address pool ${text}: ${reason}`);
-  if (pool === undefined || pool.prefixBits < MESH_BITS_MIN || pool.prefixBits > MESH_BITS_MAX)
+  if (pool === undefined || pool.bits < MESH_BITS_MIN || pool.bits > MESH_BITS_MAX)
     throw refusal(
       `expected an IPv4 subnet from /${MESH_BITS_MIN} to /${MESH_BITS_MAX}; each node takes a /20`,
     );
-  const unusable = rangesOf(UNUSABLE).find((range) => rangesOverlap(range, pool));
+  const unusable = parseSubnets(UNUSABLE).find((range) => overlaps(range, pool));
   if (unusable) throw refusal(`containers cannot have the addresses ${formatSubnet(unusable)}`);
-  const route = routed.find((range) => rangesOverlap(range, pool));
+  const route = routed.find((range) => overlaps(range, pool));
   if (route) throw refusal(`this machine has a route to ${formatSubnet(route)}: choose another range`);
   return formatSubnet(pool);
 }
@@ -57,20 +66,16 @@ export function chooseIngressSubnet(
   addressPools: readonly string[],
   subnetBits: number,
   meshPool: string,
-): AddressRange {
-  const pools = rangesOf(addressPools);
-  const small = pools.find(({ prefixBits }) => prefixBits > subnetBits);
+): Subnet {
+  const pools = parseSubnets(addressPools);
+  const small = pools.find(({ bits }) => bits > subnetBits);
   if (small)
     throw invalid(
-      `default address pool ${formatSubnet(small)} is smaller than its subnets of /${subnetBits}: set --default-addr-pool-mask-length to ${small.prefixBits} or more`,
+      `default address pool ${formatSubnet(small)} is smaller than its subnets of /${subnetBits}: set --default-addr-pool-mask-length to ${small.bits} or more`,
     );
-  const [first] = pools.flatMap((pool) => firstFreeSubnet(pool, subnetBits, rangesOf([meshPool])) ?? []);
+  const [first] = pools.flatMap((pool) => firstFreeSubnet(pool, subnetBits, parseSubnets([meshPool])) ?? []);
   if (first !== undefined) return first;
   throw invalid(
     `the mesh address pool ${meshPool} leaves no subnet in the default address pool ${addressPools.join(', ')}: choose ranges that do not overlap`,
   );
-}
-
-function rangesOf(subnets: readonly string[]): AddressRange[] {
-  return subnets.flatMap((subnet) => parseSubnet(subnet) ?? []);
 }

@@ -141,38 +141,3 @@ interface Port<Out, In> {
 
 export type ServerPort = Port<ToClient, ToServer>;
 export type ClientPort = Port<ToServer, ToClient>;
-
-/**
- * Returns both ends of a channel within one thread. Messages are delivered in a later microtask, so `post` never calls
- * back into its caller.
- */
-export function inProcessPorts(): { core: ServerPort; host: ClientPort } {
-  const toCore = new InProcessPort<ToServer>();
-  const toHost = new InProcessPort<ToClient>();
-  return {
-    core: { post: (message) => toHost.deliver(message), onMessage: (receive) => toCore.listen(receive) },
-    host: { post: (message) => toCore.deliver(message), onMessage: (receive) => toHost.listen(receive) },
-  };
-}
-
-class InProcessPort<T> {
-  #receive: ((message: T) => void) | undefined;
-  #waiting: T[] = [];
-
-  deliver(message: T): void {
-    this.#waiting.push(message);
-    if (this.#waiting.length === 1) queueMicrotask(() => this.#flush());
-  }
-
-  listen(receive: (message: T) => void): void {
-    this.#receive = receive;
-    queueMicrotask(() => this.#flush());
-  }
-
-  #flush(): void {
-    if (this.#receive === undefined) return;
-    const messages = this.#waiting;
-    this.#waiting = [];
-    for (const message of messages) this.#receive(message);
-  }
-}

@@ -1,12 +1,12 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { parseCidrAddress } from '#proto/base/ip.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
 import { type AttachmentId, attachmentId, type NodeId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Network } from '#proto/types/objects.ts';
 import { ipv4AddressFor } from '../allocator/dual-stack.ts';
-import { isOverlay, noFreeAddress, subnetOf } from '../allocator/networks.ts';
-import { parseAddress } from '../allocator/subnet.ts';
+import { allocatedSubnet, isOverlay, noFreeAddress } from '../allocator/networks.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findNetwork } from './lookup.ts';
 
@@ -118,8 +118,8 @@ function checkEncryption(view: StoreView, { spec, encryption }: Network, nodeId:
 
 function checkRequestedAddress(network: Network, text: string): void {
   if (text === '') return;
-  const address = parseAddress(text);
-  const subnet = subnetOf(network);
+  const address = parseCidrAddress(text);
+  const subnet = allocatedSubnet(network);
   const isInside = address !== undefined && subnet && address > subnet.first && address < subnet.last;
   if (!isInside) throw invalid(`no configured subnet contains IP address ${text}`);
 }

@@ -5,8 +5,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Store } from '../store/view.ts';
 import { type LoadSummary, summarize } from './cluster-summary.ts';
-import type { DashboardModules } from './server.ts';
-import type { ServicePaths } from './service-paths.ts';
+import type { ServicePaths, TaskConnections } from './service-paths.ts';
 import { pathsOf } from './store-paths.ts';
 
 /** Minimum time between two updates. */
@@ -16,6 +15,14 @@ const UNSENT_BYTES_MAX = 1024 * 1024;
 const VIEWERS_MAX = 100;
 /** The counters of a load generator are hidden this long after its last report. */
 const LOAD_SHOWN_MS = 10_000;
+
+/** What this node knows of the way that requests take. */
+export interface LocalBalancing {
+  /** Name of this node. */
+  readonly hostname: string;
+  /** Returns what the load balancing of this node knows of a service. */
+  readonly connections: (serviceId: string) => Promise<readonly TaskConnections[]>;
+}
 
 export interface FeedModules {
   readonly clock: Clock;
@@ -54,7 +61,7 @@ export class Feed implements Disposable {
   /** Returns how requests reach a service; undefined if it does not exist. */
   async paths(
     serviceId: string,
-    { hostname, connections }: Pick<DashboardModules, 'hostname' | 'connections'>,
+    { hostname, connections }: LocalBalancing,
   ): Promise<ServicePaths | undefined> {
     const found = await connections(serviceId);
     return pathsOf(this.#modules.store.view(), serviceId as ServiceId, found, hostname);

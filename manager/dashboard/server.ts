@@ -7,23 +7,18 @@ import { type ApiServer, serveApi } from '#proto/http/server.ts';
 import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import { type Asset, pageAssets } from './assets.ts';
 import type { LoadSummary } from './cluster-summary.ts';
-import type { Feed } from './feed.ts';
-import type { TaskConnections } from './service-paths.ts';
+import type { Feed, LocalBalancing } from './feed.ts';
 
 export interface DashboardOpts {
   readonly host: string;
   readonly port: number;
 }
 
-export interface DashboardModules {
+export interface DashboardModules extends LocalBalancing {
   /** Returns the metrics in Prometheus text format. */
   readonly metrics: () => Promise<string>;
   /** Returns undefined on a worker, which serves metrics but no page. */
   readonly feed: () => Feed | undefined;
-  /** Name of this node. */
-  readonly hostname: string;
-  /** Returns what the load balancing of this node knows of a service. */
-  readonly connections: (serviceId: string) => Promise<readonly TaskConnections[]>;
   readonly permits: AccessCheck;
   readonly log: Log;
 }

@@ -1,3 +1,4 @@
+import { memoize } from '#proto/base/memoize.ts';
 import type {
   AssignedSecretOrConfig,
   AssignedTask,
@@ -58,22 +59,28 @@ export function drainOf(view: StoreView, task: Task): Pick<AssignedTask, 'drainM
   return drainMs === undefined ? {} : { drainMs };
 }
 
-/** One object for all nodes, so that it is converted for the wire only once. */
-const revisionsForNodes = new WeakMap<Revision, Revision>();
-
 /** Returns a revision with the pinned image, and with the cluster's default log driver if the service names none. */
-export function revisionForNodes(
-  stored: Revision,
-  defaults: Pick<ClusterSpec, 'defaultLogDriver'> = {},
-): Revision {
-  const logDriver = stored.task.logDriver ?? defaults.defaultLogDriver;
-  const known = revisionsForNodes.get(stored);
-  if (known !== undefined && known.task.logDriver === logDriver) return known;
-  const { settings: _settings, outcome: _outcome, ...rest } = stored;
-  const revision = { ...rest, task: { ...withPinnedImage(stored.task), ...(logDriver && { logDriver }) } };
-  revisionsForNodes.set(stored, revision);
-  return revision;
+export function revisionForNodes(stored: Revision, { defaultLogDriver }: TaskDefaults = {}): Revision {
+  const revision = pinnedRevision(stored);
+  const needsDefault = stored.task.logDriver === undefined && defaultLogDriver !== undefined;
+  return needsDefault ? withLogDriver(defaultLogDriver)(revision) : revision;
 }
+
+type TaskDefaults = Pick<ClusterSpec, 'defaultLogDriver'>;
+
+// Memoized, so that all nodes get the same object, which is converted for the wire only once.
+const pinnedRevision = memoize(
+  new WeakMap<Revision, Revision>(),
+  ({ settings: _settings, outcome: _outcome, ...rest }) => ({ ...rest, task: withPinnedImage(rest.task) }),
+);
+const withLogDriver = memoize(
+  new WeakMap<NonNullable<TaskDefaults['defaultLogDriver']>, (revision: Revision) => Revision>(),
+  (logDriver) =>
+    memoize(new WeakMap<Revision, Revision>(), (revision) => ({
+      ...revision,
+      task: { ...revision.task, logDriver },
+    })),
+);
 
 /** Returns the secrets and configs of these revisions. */
 export function secretAndConfigIdsOf(

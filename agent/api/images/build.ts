@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { registryAuths } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, type Reply } from '#proto/http/types.ts';
@@ -120,13 +121,8 @@ function tagOf(text: string): BuildOptions['tags'][number] {
 function jsonMap(query: URLSearchParams, name: string): Record<string, unknown> {
   const text = query.get(name) ?? '';
   if (text === '') return {};
-  try {
-    const parsed: unknown = JSON.parse(text);
-    if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed))
-      return parsed as Record<string, unknown>;
-  } catch {
-    // Invalid JSON gives the same error as JSON that is not an object.
-  }
+  const parsed = maybeParseJson(text);
+  if (isJsonObject(parsed)) return parsed;
   throw invalid(`error reading build args: ${name} must be a JSON object`);
 }
 

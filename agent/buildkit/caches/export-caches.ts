@@ -1,5 +1,6 @@
 import { CACHE_CONFIG_TYPE, cacheDocumentOf } from '../../core/build/cache/cache-document.ts';
 import type { StepResults } from '../../core/build/step-results.ts';
+import { singleChunk } from '../../core/image/blobs.ts';
 import type { ContentLease } from '../../core/image/content-leases.ts';
 import { type Digest, sha256Of } from '../../core/image/digest.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
@@ -78,7 +79,7 @@ async function exportCache(
   if (option.type === 'local') {
     const target = new ClientContent(session, `local:${attributeOf(option, 'dest')}`, signal);
     for (const layer of layers) await target.write(layer, store.blobs.stream(layer.digest));
-    for (const document of [config, manifest]) await target.write(document, inOne(document.bytes));
+    for (const document of [config, manifest]) await target.write(document, singleChunk(document.bytes));
   } else {
     const reference = withDefaultTag(parseReference(attributeOf(option, 'ref')));
     const auth = await credentialsFor(session, reference.domain, signal);
@@ -117,10 +118,6 @@ async function cacheImageOf(
 function documentOf(content: object, mediaType: string): Document {
   const bytes = Buffer.from(JSON.stringify(content));
   return { mediaType, digest: sha256Of(bytes), size: bytes.length, bytes };
-}
-
-async function* inOne(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
 }
 
 /**

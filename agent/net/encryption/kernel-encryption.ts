@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
+import { maybeReadJson } from '../../core/linux/files/maybe-read.ts';
 import { runProgram } from '../../core/linux/net/net-program.ts';
 import {
   type EspFacts,
@@ -45,7 +46,7 @@ export class KernelEncryption {
     this.#file = join(directory, 'esp.json');
     this.#modules = modules;
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-    const known = readRecord(this.#file);
+    const known = maybeReadJson(this.#file) as SessionRecord | undefined;
     this.#record = known?.bootId === bootId ? known : this.#newRecord(bootId);
   }
 
@@ -159,12 +160,4 @@ async function run(
   const { code, stdout, stderr } = await runProgram(undefined, argv, input, modules);
   if (code === 0) return stdout;
   throw new ShoalError('UNAVAILABLE', `cannot encrypt with ESP: ${stderr.trim().split('\n')[0]}`);
-}
-
-function readRecord(path: string): SessionRecord | undefined {
-  try {
-    return JSON.parse(readFileSync(path, 'utf8')) as SessionRecord;
-  } catch {
-    return undefined;
-  }
 }

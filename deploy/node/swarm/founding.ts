@@ -1,6 +1,5 @@
 import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
 import { chooseIngressSubnet, chooseMeshPool } from '#manager/allocator/pools.ts';
-import { formatAddress, formatSubnet } from '#manager/allocator/subnet.ts';
 import type { InitRequest } from '#manager/api/convert/swarm-requests.ts';
 import { newClusterState } from '#manager/ca/found.ts';
 import { unlockKeyFor } from '#manager/ca/unlock-key.ts';
@@ -10,6 +9,7 @@ import { freshNetworks } from '#manager/leader/bootstrap.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
+import { formatAddress, formatSubnet } from '#proto/base/ip.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';

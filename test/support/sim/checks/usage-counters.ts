@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { AddressCounters } from '#manager/allocator/address-counters.ts';
-import { parseAddress } from '#manager/allocator/subnet.ts';
 import type { UsageCounters } from '#manager/leader/usage-counters.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import { assert } from '#proto/base/assert.ts';
+import { parseCidrAddress } from '#proto/base/ip.ts';
 import { NodeCounters } from '#scheduler/node-counters.ts';
 
 /** Asserts that counters updated by events equal new ones that count all stored tasks. */
@@ -23,7 +23,7 @@ export function checkUsageCounters(updated: UsageCounters, view: StoreView): voi
   for (const { networks } of tasks) {
     for (const { networkId, addresses: ofTask } of networks) {
       for (const text of ofTask) {
-        const address = parseAddress(text) ?? 0;
+        const address = parseCidrAddress(text) ?? 0;
         const [actual, expected] = [updated.addresses.of(networkId), addresses.of(networkId)];
         assert(actual?.isHeld(address) === expected?.isHeld(address), `${text}: isHeld is right`);
         assert(actual?.wasHeld(address) === expected?.wasHeld(address), `${text}: wasHeld is right`);

@@ -3,7 +3,7 @@ import type { Member, RaftLog, RaftModules, StateMachine } from '#manager/consen
 import { ConsensusServer } from '#manager/consensus/consensus-server.ts';
 import type { ServerOpts, StartOpts } from '#manager/consensus/opts.ts';
 import type { StartTransport, Transport, TransportEvents } from '#manager/consensus/peers/transport.ts';
-import { inProcessPorts, type ServerPort, toPostedError } from '#manager/consensus/protocol.ts';
+import { type ServerPort, toPostedError } from '#manager/consensus/protocol.ts';
 import { hasRaftState } from '#manager/consensus/state.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS } from '#manager/store/proposer.ts';
@@ -16,6 +16,7 @@ import { SimDisk } from '../../../unit/manager/consensus/support/sim-disk.ts';
 import { CheckedMachine, checkedLog } from '../checks/checked-machine.ts';
 import type { RaftChecker } from '../checks/raft-checker.ts';
 import { type Owner, type SimTime, SkewedClock } from '../time.ts';
+import { inProcessPorts } from './in-process.ts';
 import type { SimNetwork } from './network.ts';
 import { ProcessDisk } from './process-disk.ts';
 

@@ -1,6 +1,5 @@
 import test from 'ava';
 import type { StartOpts } from '#manager/consensus/opts.ts';
-import { openInProcessConsensus } from '#manager/consensus/tools/in-process.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS, type ProposerOpts } from '#manager/store/proposer.ts';
@@ -8,6 +7,7 @@ import { ReplicatedStore } from '#manager/store/store.ts';
 import { assert } from '#proto/base/assert.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { openInProcessConsensus } from '#test/support/sim/group/in-process.ts';
 import { Group } from '../consensus/support/group.ts';
 import { createTask, N1, putNode, putService, S1, specOf } from './fixtures.ts';
 

@@ -9,11 +9,11 @@ import type {
 } from '#manager/consensus/consensus.ts';
 import type { Peer } from '#manager/consensus/log/membership.ts';
 import { type ConsensusLimits, DEFAULT_LIMITS, type StartOpts } from '#manager/consensus/opts.ts';
-import { openInProcessConsensus } from '#manager/consensus/tools/in-process.ts';
 import { type Log, nullLog } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
 import { type Random, seededRandom } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { openInProcessConsensus } from '#test/support/sim/group/in-process.ts';
 import { settlePromises, VirtualClock } from '#test/support/virtual-clock.ts';
 import { MemoryNetwork } from './memory-network.ts';
 import { SimDisk } from './sim-disk.ts';
