@@ -10,13 +10,11 @@ import { Demands } from './demands.ts';
 import { explain, fits } from './filters.ts';
 import { neighboursOf } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
-import type { CountedNodes, NodeLoads } from './node-loads.ts';
+import type { NodeLoads } from './node-loads.ts';
 import { countByNode, type ServiceNodes, serviceNodesOf } from './service-nodes.ts';
 import { compareAge, isActive } from './slots.ts';
 import { Spreader } from './spread.ts';
 import { uncounted } from './uncounted.ts';
-
-export type { CountedNodes };
 
 export interface Placement {
   readonly placed: readonly { readonly task: Task; readonly nodeId: NodeId }[];

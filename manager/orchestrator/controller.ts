@@ -1,7 +1,7 @@
 import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Task } from '#proto/types/objects.ts';
-import type { CountedNodes } from '#scheduler/place.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { Change } from '../store/changes.ts';
 import type { Draft } from '../store/view.ts';
 import type { Recommendation } from './autoscale/recommend.ts';

@@ -2,7 +2,7 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { examine } from '#scheduler/examine.ts';
-import type { CountedNodes } from '#scheduler/place.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
 import { crowdedNodes, sharesOf } from '#scheduler/rebalance.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';

@@ -1,4 +1,4 @@
-import type { CountedNodes } from '#scheduler/place.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
 import { isRebalanced } from '#scheduler/placement-labels.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
