@@ -14,7 +14,7 @@ import type {
 } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { Client } from '#proto/rpc/types.ts';
-import { type AssignmentDiff, concernsNetwork, type NodeAssignments } from '#proto/types/assignments.ts';
+import { type AssignmentDiff, changesDataPlane, type NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
@@ -212,7 +212,7 @@ export class ManagerStream {
       const found = `found version ${known.version}, the changes apply to ${diff.appliesTo}`;
       throw new ShoalError('OUT_OF_SEQUENCE', `assignments were missed: ${found}`);
     }
-    if (concernsNetwork(diff)) this.#awaitedVersion = diff.version;
+    if (changesDataPlane(diff)) this.#awaitedVersion = diff.version;
     this.#building = next;
     this.#complete ||= diff.complete;
     if (more) return;

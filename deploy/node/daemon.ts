@@ -75,7 +75,7 @@ interface RunningNode extends AsyncDisposable {
   stopContainers(): Promise<void>;
 }
 
-/** Starts all parts in order. Disposing of the result stops them in reverse order and leaves containers running. */
+/** Starts all modules in order. Disposing of the result stops them in reverse order and leaves containers running. */
 async function startNode(
   given: DaemonOpts,
   log: DaemonLog,

@@ -40,13 +40,13 @@ async function list(view: StoreView, { query }: ApiRequest, self: NodeId): Promi
   const services = resolved(filters, 'service', (ref) => findService(view, ref).id);
   const nodes = resolved(filters, 'node', (ref) => nodeIdOf(view, ref, self));
   const isShown = filters.has(UP_TO_DATE) ? upToDate(view) : () => true;
-  const parts: unknown[][] = [];
+  const pages: unknown[][] = [];
   for (const some of slices(candidates(view, services, nodes))) {
     const chosen = some.filter((task) => isChosen(view, task, filters) && isShown(task));
-    if (chosen.length > 0) parts.push(chosen.map((task) => taskView(view, task)));
+    if (chosen.length > 0) pages.push(chosen.map((task) => taskView(view, task)));
     await yieldToEventLoop();
   }
-  return parts.length > 1 ? await longList(parts) : json(parts[0] ?? []);
+  return pages.length > 1 ? await longList(pages) : json(pages[0] ?? []);
 }
 
 function* slices(lists: Iterable<readonly Task[]>): Generator<readonly Task[]> {
@@ -58,10 +58,10 @@ function* slices(lists: Iterable<readonly Task[]>): Generator<readonly Task[]> {
  * Writes a list in several pieces, because serializing ten thousand tasks at once would block the event loop for 0.1 s
  * or more.
  */
-async function longList(parts: readonly unknown[][]): Promise<Reply> {
+async function longList(pages: readonly unknown[][]): Promise<Reply> {
   const texts: Buffer[] = [];
-  for (const part of parts) {
-    texts.push(Buffer.from(`${texts.length === 0 ? '[' : ','}${JSON.stringify(part).slice(1, -1)}`));
+  for (const views of pages) {
+    texts.push(Buffer.from(`${texts.length === 0 ? '[' : ','}${JSON.stringify(views).slice(1, -1)}`));
     await yieldToEventLoop();
   }
   const body = Buffer.concat([...texts, Buffer.from(']\n')]);

@@ -4,7 +4,7 @@ import { WakeSignal } from '#proto/base/wake.ts';
 import { assignments } from '#proto/convert/assignments.ts';
 import type { ManagerMessage } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
-import { type AssignmentDiff, concernsNetwork } from '#proto/types/assignments.ts';
+import { type AssignmentDiff, changesDataPlane } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import { UnacknowledgedVersions } from './applied-versions.ts';
@@ -200,7 +200,7 @@ export class AgentSession {
     const was = this.networks;
     this.#sent = sent;
     if (was !== sent.networks) this.#modules.networksChanged(was, sent.networks);
-    if (concernsNetwork(diff)) this.#versions.sent(diff.version, since);
+    if (changesDataPlane(diff)) this.#versions.sent(diff.version, since);
   }
 }
 

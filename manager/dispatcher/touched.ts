@@ -3,7 +3,7 @@ import type { Cluster, ContainerAttachment, Network, Node, Service, Task } from 
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { sameValue } from '../store/same.ts';
-import type { EventBatch, RowEvent, StoreEvent, StoreView } from '../store/view.ts';
+import { type EventBatch, notifies, type RowEvent, type StoreEvent, type StoreView } from '../store/view.ts';
 import {
   attachedEndpoint,
   balancedAs,
@@ -52,6 +52,7 @@ export function changedRows(batch: EventBatch, view: StoreView): ChangedRow[] {
 }
 
 function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
+  if (!notifies('dispatcher', event)) return [];
   switch (event.table) {
     case 'task':
       return taskTouches(event, view);
@@ -65,10 +66,6 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
       return clusterTouches(event);
     case 'attachment':
       return attachmentTouches(event);
-    case 'revision':
-    case 'secret':
-    case 'config':
-      return [];
   }
 }
 

@@ -151,6 +151,7 @@ export interface AssignmentDiff {
   readonly removeTasks: readonly TaskId[];
   readonly putRevisions: readonly Revision[];
   readonly removeRevisions: readonly RevisionKey[];
+  /** Secrets and configs. These two fields have the names of the message. */
   readonly putFiles: readonly AssignedSecretOrConfig[];
   readonly removeFiles: readonly SecretOrConfigId[];
   readonly putPeers: readonly NetworkPeer[];
@@ -195,7 +196,7 @@ export function revisionKey(serviceId: ServiceId, specVersion: number): string {
 }
 
 /** Whether the diff changes the node's data plane, so that the node must acknowledge it once applied. */
-export function concernsNetwork(diff: AssignmentDiff): boolean {
+export function changesDataPlane(diff: AssignmentDiff): boolean {
   const rows = [
     diff.putPeers,
     diff.removePeers,

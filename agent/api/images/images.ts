@@ -147,9 +147,9 @@ async function pushImage(
   const reference = pulledReference(ref, query.get('tag') ?? '');
   const auth = registryAuth(headers);
   const { images, registries } = modules;
-  const parts = { store: images.store, registries, ...images.transfers };
+  const pushModules = { store: images.store, registries, ...images.transfers };
   return await streamMessages(signal, (out, stop) =>
-    push(reference, { auth, progress: out.progress, signal: stop }, parts),
+    push(reference, { auth, progress: out.progress, signal: stop }, pushModules),
   );
 }
 

@@ -28,7 +28,7 @@ export class NetworkLab implements AsyncDisposable {
   readonly #programs: Programs;
   readonly #stack = new AsyncDisposableStack();
   #grouped: Promise<GroupedPrograms> | undefined;
-  #cluster: Promise<ClusterParts> | undefined;
+  #cluster: Promise<ClusterModules> | undefined;
   #encrypted: Promise<Containers> | undefined;
   #plain: Promise<PlainVxlan> | undefined;
 
@@ -85,7 +85,7 @@ export class NetworkLab implements AsyncDisposable {
     return this.#grouped;
   }
 
-  async #openCluster(): Promise<ClusterParts> {
+  async #openCluster(): Promise<ClusterModules> {
     const topology = this.#stack.use(new Topology('bench', 2));
     const containers = await openContainers(topology);
     const programs = await this.#inGroup();
@@ -119,7 +119,7 @@ export class NetworkLab implements AsyncDisposable {
   }
 }
 
-interface ClusterParts {
+interface ClusterModules {
   readonly topology: Topology;
   readonly containers: Containers;
 }

@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Change } from '#manager/store/changes.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import type { AssignmentDiff, NodeAssignments } from '#proto/types/assignments.ts';
-import { concernsNetwork } from '#proto/types/assignments.ts';
+import { changesDataPlane } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
 import { clusterRow } from '../../../support/certificates.ts';
@@ -317,9 +317,9 @@ test('diff: changes of tasks alone need no acknowledgement of the data plane', a
   );
   const n1 = new Listener(at, 'n1');
   await placeTask(at, { service: 's1', slot: 1, node: 'n1' });
-  t.false(concernsNetwork(n1.next() as AssignmentDiff));
+  t.false(changesDataPlane(n1.next() as AssignmentDiff));
   await placeTask(at, { service: 's2', slot: 1, node: 'n1', networks: ['net1'] });
-  t.true(concernsNetwork(n1.next() as AssignmentDiff));
+  t.true(changesDataPlane(n1.next() as AssignmentDiff));
 });
 
 const NODES = ['n1', 'n2', 'n3'];
