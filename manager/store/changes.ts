@@ -42,10 +42,6 @@ export function perPut<Value>(make: (table: PutTable) => Value): Record<Put['kin
   return Object.fromEntries(entries) as Record<Put['kind'], Value>;
 }
 
-export function isPut(change: Change): change is Put {
-  return PUT_TABLES.has(change.kind);
-}
-
 /** Returns the table and the id of the row that a change replaces; undefined for changes that set single fields. */
 export function replacedRow(change: Change): { table: PutTable | 'service'; id: string } | undefined {
   const table = change.kind === 'putService' ? 'service' : PUT_TABLES.get(change.kind);
