@@ -14,32 +14,19 @@ export interface ClusterNetworks {
   prune(query: URLSearchParams, caller: Caller): Promise<readonly string[]>;
 }
 
-/** Returns the cluster's answer, or `otherwise` on a node that is no manager. */
-export async function askCluster<T>(ask: () => Promise<T> | T, otherwise: T): Promise<T> {
-  return await answerOr(ask, otherwise, ['NOT_MANAGER']);
-}
+/** The failures of a cluster without a leader, or on a worker. Requests about local networks must succeed despite them. */
+export const UNANSWERED = ['NOT_MANAGER', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'] as const;
 
-/**
- * Like `askCluster`, but also returns `otherwise` if the cluster has no leader, so that requests about local
- * networks still succeed.
- */
-export async function askClusterIfAvailable<T>(
+/** Returns the cluster's answer, or `otherwise` after one of the `tolerated` failures. */
+export async function askCluster<T>(
   ask: () => Promise<T> | T,
   otherwise: T,
-  instead: readonly FailureCode[] = ['NOT_MANAGER', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'],
-): Promise<T> {
-  return await answerOr(ask, otherwise, instead);
-}
-
-async function answerOr<T>(
-  ask: () => Promise<T> | T,
-  otherwise: T,
-  instead: readonly FailureCode[],
+  tolerated: readonly FailureCode[] = ['NOT_MANAGER'],
 ): Promise<T> {
   try {
     return await ask();
   } catch (error) {
-    if (instead.includes(codeOf(error))) return otherwise;
+    if (tolerated.includes(codeOf(error))) return otherwise;
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 import type { NetworkRecord } from '../core/networks/network-record.ts';
 import type { LocalNetworks } from '../core/networks/networks.ts';
-import { askCluster, askClusterIfAvailable, type ClusterNetworks } from './cluster-networks.ts';
+import { askCluster, type ClusterNetworks, UNANSWERED } from './cluster-networks.ts';
 import type { NetworkView } from './network-views.ts';
 
 /** Returns the cluster's networks; undefined if this node does not know them. */
@@ -29,7 +29,9 @@ export async function findShared(cluster: KnownCluster, ref: string): Promise<Ne
 /** Returns the cluster's network with this name; undefined if there is none, or no leader to ask. */
 export async function sharedNamed(cluster: KnownCluster, name: string): Promise<NetworkView | undefined> {
   // INVALID_ARGUMENT: several ids begin with the name, and no network has it.
-  const without = ['NOT_MANAGER', 'UNAVAILABLE', 'DEADLINE_EXCEEDED', 'INVALID_ARGUMENT'] as const;
-  const found = await askClusterIfAvailable(() => cluster?.()?.find(name), undefined, without);
+  const found = await askCluster(() => cluster?.()?.find(name), undefined, [
+    ...UNANSWERED,
+    'INVALID_ARGUMENT',
+  ]);
   return found?.Name === name ? found : undefined;
 }

@@ -2,11 +2,10 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import {
   type Filters,
   flagFilter,
-  lacksLabels,
   matchesFilter,
   matchesLabels,
   parseFilters,
-  parseMoment,
+  pruneFilter,
 } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
@@ -15,7 +14,7 @@ import { clusterNetworkOf } from '../core/networks/network-membership.ts';
 import type { IpamConfig, NetworkRequest } from '../core/networks/network-record.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { checkedBody } from './body-shape.ts';
-import { askClusterIfAvailable } from './cluster-networks.ts';
+import { askCluster, UNANSWERED } from './cluster-networks.ts';
 import { NETWORK, NETWORK_MEMBER } from './containers/container-shape.ts';
 import { findLocal, findShared, type KnownCluster, sharedNamed } from './find-network.ts';
 import { localNetworkView, type NetworkView, networkContainersView } from './network-views.ts';
@@ -50,7 +49,7 @@ async function list({ engine, cluster }: NetworkModules, { query, version }: Api
   const members = version.minor <= MEMBERS_MINOR_MAX;
   const filters = parseFilters(query, KEYS);
   const local = engine.modules.networks.list().map((record) => localNetworkView(engine, record, members));
-  const shared = (await askClusterIfAvailable(() => cluster?.()?.list(), [])) ?? [];
+  const shared = (await askCluster(() => cluster?.()?.list(), [], UNANSWERED)) ?? [];
   const all = [...local, ...shared];
   return json(all.filter((network) => isChosen(engine, network, filters)));
 }
@@ -213,19 +212,16 @@ function sharedNetwork(view: NetworkView | undefined) {
 }
 
 async function prune({ engine, cluster }: NetworkModules, { query, caller }: ApiRequest): Promise<Reply> {
-  const filters = parseFilters(query, ['label', 'label!', 'until']);
   const { networks, clock } = engine.modules;
-  const [until] = filters.get('until') ?? [];
-  const before = until === undefined ? Number.POSITIVE_INFINITY : parseMoment(until, clock.wallMs());
+  const isPruned = pruneFilter(query, clock.wallMs());
   const deleted: string[] = [];
   for (const { id, name, labels, createdAt } of networks.list()) {
     const used = engine.modules.containers.all().some(({ spec }) => name in spec.endpoints);
-    if (networks.isBuiltIn(name) || networks.isReserved(name) || used || Date.parse(createdAt) >= before)
-      continue;
-    if (!matchesLabels(filters, labels) || !lacksLabels(filters, labels)) continue;
+    if (used || networks.isBuiltIn(name) || networks.isReserved(name)) continue;
+    if (!isPruned(labels, Date.parse(createdAt))) continue;
     await networks.remove(id, () => false);
     deleted.push(name);
   }
-  deleted.push(...((await askClusterIfAvailable(() => cluster?.()?.prune(query, caller), [])) ?? []));
+  deleted.push(...((await askCluster(() => cluster?.()?.prune(query, caller), [], UNANSWERED)) ?? []));
   return json({ NetworksDeleted: deleted.length > 0 ? deleted : null });
 }

@@ -1,6 +1,6 @@
 import { codeOf } from '#proto/base/errors.ts';
 import type { Caller } from '#proto/http/access.ts';
-import { lacksLabels, matchesLabels, parseFilters, parseMoment } from '#proto/http/filters.ts';
+import { pruneFilter } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { Network } from '#proto/types/objects.ts';
@@ -68,13 +68,8 @@ export function networkCallRoutes({ writes }: Handlers, { clock }: ClusterApiMod
     return json({ Id: await control.networks.create(spec), Warning: '' }, 201);
   });
   const prune = writes(async ({ control }, { query }) => {
-    const filters = parseFilters(query, ['label', 'label!', 'until']);
-    const [until] = filters.get('until') ?? [];
-    const beforeMs = until === undefined ? Number.POSITIVE_INFINITY : parseMoment(until, clock.wallMs());
-    const names = await control.networks.prune(
-      ({ spec, createdAtMs }) =>
-        createdAtMs < beforeMs && matchesLabels(filters, spec.labels) && lacksLabels(filters, spec.labels),
-    );
+    const isPruned = pruneFilter(query, clock.wallMs());
+    const names = await control.networks.prune(({ spec, createdAtMs }) => isPruned(spec.labels, createdAtMs));
     return json({ NetworksDeleted: names.length === 0 ? null : names });
   });
   const remove = writes(({ control }, { ref }) => control.networks.remove(ref).then(() => emptyReply()));

@@ -5,6 +5,8 @@ import { isJsonObject, maybeParseJson } from '../base/json.ts';
 /** The `filters` parameter of a list or prune request: values by key. */
 export type Filters = ReadonlyMap<string, readonly string[]>;
 
+type Labels = Readonly<Record<string, string>> | null | undefined;
+
 /**
  * Parses the `filters` parameter: JSON of the form `{"key": ["value"]}` or the older `{"key": {"value": true}}`.
  * INVALID_ARGUMENT with Docker's message for anything else, and for keys that this kind of object does not have.
@@ -37,20 +39,25 @@ export function matchesFilter(filters: Filters, key: string, test: (value: strin
 }
 
 /** Whether the labels match all `label` filters (`name` or `name=value`). */
-export function matchesLabels(
-  filters: Filters,
-  labels: Readonly<Record<string, string>> | null | undefined,
-  key = 'label',
-): boolean {
+export function matchesLabels(filters: Filters, labels: Labels, key = 'label'): boolean {
   return (filters.get(key) ?? []).every((wanted) => hasLabel(labels ?? {}, wanted));
 }
 
 /** Whether the labels match none of the `label!` filters of a prune request. */
-export function lacksLabels(
-  filters: Filters,
-  labels: Readonly<Record<string, string>> | null | undefined,
-): boolean {
+export function lacksLabels(filters: Filters, labels: Labels): boolean {
   return (filters.get('label!') ?? []).every((unwanted) => !hasLabel(labels ?? {}, unwanted));
+}
+
+/** Parses the filters of a request that prunes containers or networks. Returns whether they choose an object. */
+export function pruneFilter(
+  query: URLSearchParams,
+  nowMs: number,
+): (labels: Labels, createdAtMs: number) => boolean {
+  const filters = parseFilters(query, ['label', 'label!', 'until']);
+  const [until] = filters.get('until') ?? [];
+  const beforeMs = until === undefined ? Number.POSITIVE_INFINITY : parseMoment(until, nowMs);
+  return (labels, createdAtMs) =>
+    createdAtMs < beforeMs && matchesLabels(filters, labels) && lacksLabels(filters, labels);
 }
 
 function hasLabel(labels: Readonly<Record<string, string>>, wanted: string): boolean {

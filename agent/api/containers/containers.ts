@@ -1,5 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { lacksLabels, matchesLabels, parseFilters, parseMoment } from '#proto/http/filters.ts';
+import { pruneFilter } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply, streamReply } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
@@ -169,18 +169,12 @@ async function top(engine: Engine, { ref, query }: ApiRequest): Promise<Reply> {
   );
 }
 
-const PRUNE_KEYS = ['label', 'label!', 'until'];
-
 async function prune({ containers, modules }: Engine, { query }: ApiRequest): Promise<Reply> {
-  const filters = parseFilters(query, PRUNE_KEYS);
-  const [until] = filters.get('until') ?? [];
-  const before = until === undefined ? Number.POSITIVE_INFINITY : parseMoment(until, modules.clock.wallMs());
+  const isPruned = pruneFilter(query, modules.clock.wallMs());
   const deleted: string[] = [];
   let bytes = 0;
   for (const { id, spec, isRunning } of containers.all()) {
-    if (isRunning || !matchesLabels(filters, spec.config.Labels) || !lacksLabels(filters, spec.config.Labels))
-      continue;
-    if (Date.parse(spec.createdAt) >= before) continue;
+    if (isRunning || !isPruned(spec.config.Labels, Date.parse(spec.createdAt))) continue;
     bytes += await modules.rootfs.changedBytes(id);
     await containers.remove(id);
     deleted.push(id);
