@@ -3,8 +3,8 @@ import { clientFor, collectValues } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { parseBytes, parseCpus, parseWhole } from './option-values.ts';
 import { followProgress } from './progress.ts';
+import { addSettingOptions } from './service/setting-options.ts';
 import { type CreateOpts, type SecretOrConfigIds, specOf } from './service-spec.ts';
-import { addSettingOptions } from './setting-options.ts';
 
 const MODES = ['replicated', 'global', 'replicated-job', 'global-job'];
 
@@ -23,7 +23,7 @@ export function addCreate(service: Command): void {
     .option('-l, --label <key=value>', 'label of the service', collectValues, [])
     .option('--constraint <expression>', 'where tasks may run', collectValues, [])
     .option('-d, --detach', 'do not wait until it has converged', false);
-  addSettingOptions(create, 'service');
+  addSettingOptions(create);
   addResources(create);
   addContainerSettings(create);
   create

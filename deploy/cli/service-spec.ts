@@ -2,7 +2,7 @@ import { InvalidArgumentError } from 'commander';
 import { parseKeyValues } from './context.ts';
 import { mountOf } from './mount-option.ts';
 import { parseFields, parseFileMode } from './option-values.ts';
-import { withSettingOptions } from './setting-options.ts';
+import { withSettingOptions } from './service/setting-options.ts';
 
 export interface ApiService {
   readonly ID: string;
@@ -75,7 +75,7 @@ export function specOf(
 ): object {
   return {
     Name: opts.name,
-    Labels: withSettingOptions('service', parseKeyValues(opts.label), opts),
+    Labels: withSettingOptions(parseKeyValues(opts.label), opts),
     TaskTemplate: {
       ContainerSpec: {
         Image: image,

@@ -9,10 +9,10 @@ import { addRevisions, rollBack } from './revisions/service-revisions.ts';
 import { addExplain } from './service/explain.ts';
 import { addLoad } from './service/load.ts';
 import { addSchedule } from './service/schedule.ts';
+import { addSettingOptions, withSettingOptions } from './service/setting-options.ts';
 import { addCreate } from './service-create.ts';
 import { addRebalance } from './service-rebalance.ts';
 import { type ApiPort, type ApiService, type ApiServiceSpec, NOT_GLOBAL } from './service-spec.ts';
-import { addSettingOptions, withSettingOptions } from './setting-options.ts';
 import { printTasks } from './tasks.ts';
 
 /** `shoal service …`. */
@@ -95,7 +95,7 @@ function addChanges(service: Command): void {
     .option('--label-rm <key>', 'remove a label', collectValues, [])
     .option('--force', 'restart every task even if nothing changed', false)
     .option('-d, --detach', 'do not wait until it has converged', false);
-  addSettingOptions(update, 'service').action(async (name: string, opts: UpdateOpts, command: Command) => {
+  addSettingOptions(update).action(async (name: string, opts: UpdateOpts, command: Command) => {
     const query = opts.image === undefined ? {} : { resolveImage: '1' };
     await change(clientFor(command), name, (spec) => updated(spec, opts), opts.detach, query);
   });
@@ -131,7 +131,7 @@ interface UpdateOpts {
 function updated(spec: ApiServiceSpec, opts: UpdateOpts): object {
   if (opts.replicas !== undefined && !spec.Mode.Replicated) throw new Error(NOT_GLOBAL);
   const template = spec.TaskTemplate as ApiServiceSpec['TaskTemplate'] & { readonly ForceUpdate?: number };
-  const labels = withSettingOptions('service', { ...spec.Labels, ...parseKeyValues(opts.labelAdd) }, opts);
+  const labels = withSettingOptions({ ...spec.Labels, ...parseKeyValues(opts.labelAdd) }, opts);
   for (const key of opts.labelRm) delete labels[key];
   return {
     ...spec,

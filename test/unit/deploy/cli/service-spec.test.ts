@@ -1,8 +1,8 @@
 import test from 'ava';
 import { mountOf } from '#deploy/cli/mount-option.ts';
 import { parseBytes, parseCpus, parseFields, parseFileMode } from '#deploy/cli/option-values.ts';
+import { withSettingOptions } from '#deploy/cli/service/setting-options.ts';
 import { type CreateOpts, specOf } from '#deploy/cli/service-spec.ts';
-import { withSettingOptions } from '#deploy/cli/setting-options.ts';
 
 const NONE: CreateOpts = {
   mode: 'replicated',
@@ -136,10 +136,10 @@ test('service create: a job runs all its tasks at once unless told otherwise', (
 
 test('load balancing: options become labels, and an empty value removes one', (t) => {
   const labels = { 'shoal.network.affinity': 'client', 'shoal.network.drain': '1m', tier: 'web' };
-  t.deepEqual(withSettingOptions('service', labels, { affinity: '', prefer: 'local' }), {
+  t.deepEqual(withSettingOptions(labels, { affinity: '', prefer: 'local' }), {
     'shoal.network.drain': '1m',
     'shoal.network.prefer': 'local',
     tier: 'web',
   });
-  t.deepEqual(withSettingOptions('service', labels, {}), labels);
+  t.deepEqual(withSettingOptions(labels, {}), labels);
 });
