@@ -1,4 +1,5 @@
 import type * as wire from '../gen/shoal.ts';
+import { decode, type EncodableMessage, encode, type MessageName } from '../rpc/codec.ts';
 import type {
   AssignedTask,
   AssignmentDiff,
@@ -103,6 +104,17 @@ const endpoint = messageConverter<EndpointInfo, wire.EndpointInfo>('endpoint', {
   standby: optional(flag),
 });
 
+/** For immutable rows that are sent to many nodes. */
+function encodedOnce<Row extends object, Name extends MessageName>(
+  name: Name,
+  converter: Converter<Row, wire.Messages[Name]>,
+): Converter<Row, Uint8Array> {
+  return memoized({
+    toWire: (row) => encode(name, converter.toWire(row) as EncodableMessage<wire.Messages[Name]>),
+    fromWire: (bytes) => converter.fromWire(decode(name, bytes)),
+  });
+}
+
 export const assignments: Converter<AssignmentDiff, wire.Assignments> = messageConverter<
   AssignmentDiff,
   wire.Assignments
@@ -117,12 +129,12 @@ export const assignments: Converter<AssignmentDiff, wire.Assignments> = messageC
   removeRevisions: list(revisionKey),
   putFiles: list(assignedSecretOrConfig),
   removeFiles: list(id<SecretOrConfigId>()),
-  putPeers: list(peer),
+  putPeers: list(encodedOnce('NetworkPeer', peer)),
   removePeers: list(id<NodeId>()),
   putNetworks: list(assignedNetwork),
   removeNetworks: list(id<NetworkId>()),
-  putServices: list(service),
+  putServices: list(encodedOnce('ServiceInfo', service)),
   removeServices: list(id<ServiceId>()),
-  putEndpoints: list(endpoint),
+  putEndpoints: list(encodedOnce('EndpointInfo', endpoint)),
   removeEndpoints: list(id<EndpointId>()),
 });

@@ -10,6 +10,7 @@ import type { Random } from '#proto/base/random.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import type { ProcessState } from '../group/manager.ts';
 import type { CallProcess, SimCalls } from './calls.ts';
+import { checkSharedRows } from './shared-rows.ts';
 
 export interface ControlPlaneModules {
   readonly calls: SimCalls;
@@ -34,6 +35,7 @@ export function startControlPlane(
   const { consensus, membership } = process.owner.raftModules as RaftModules;
   const store = process.owner.store as ReplicatedStore;
   const shared = { clock: store.clock, storeClock: store.clock, random, log, store, consensus, membership };
+  checkSharedRows(store);
   const { nodeId } = process.peer;
   const dialer = calls.dialer(process);
   const dispatcher = openDispatcher({ ...shared, nodeId, dialer, metrics: nullMetrics });
