@@ -156,7 +156,8 @@ export class Services {
     write: (expects: readonly Expectation[]) => Promise<number>,
   ): Promise<void> {
     const { store, mutex } = this.#modules;
-    if (before !== undefined && usesSameResources(before.spec, spec)) return void (await write([]));
+    if (sameValue(before === undefined ? NO_RESOURCES : resourcesOf(before.spec), resourcesOf(spec)))
+      return void (await write([]));
     await mutex.run(() =>
       retryOutOfSequence(async () => write(checkClusterState(store.view(), spec, before?.id))),
     );
@@ -186,15 +187,18 @@ function isScaledOnly(before: ServiceSpec, after: ServiceSpec): boolean {
   return !sameValue(before.mode, after.mode) && sameValue({ ...before, mode: after.mode }, after);
 }
 
-/** Returns whether networks, secrets, configs, ports and dependencies are unchanged, so that no other object must be checked. */
-function usesSameResources(before: ServiceSpec, after: ServiceSpec): boolean {
-  return (
-    sameValue(before.task.networks, after.task.networks) &&
-    sameValue(secretsAndConfigsOf(before.task.container), secretsAndConfigsOf(after.task.container)) &&
-    sameValue(before.endpoint, after.endpoint) &&
-    sameValue(settingsOf(before).dependsOn, settingsOf(after).dependsOn)
-  );
+/** Returns what a spec shares with other objects. A write that leaves it unchanged need not wait for other writes. */
+function resourcesOf(spec: ServiceSpec): unknown[] {
+  const { task, endpoint } = spec;
+  return [
+    task.networks,
+    secretsAndConfigsOf(task.container),
+    endpoint?.ports,
+    settingsOf(spec).dependsOn,
+  ].map((list) => list ?? []);
 }
+
+const NO_RESOURCES = [[], [], [], []];
 
 /**
  * Checks the spec against other objects: networks, secrets, configs, dependencies, ports and the total number of
