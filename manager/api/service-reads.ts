@@ -1,8 +1,9 @@
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import { isScheduled, iterationOf } from '#proto/types/job-schedule.ts';
-import type { Service } from '#proto/types/objects.ts';
+import type { Node, Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { findService } from '../control/lookup.ts';
@@ -23,9 +24,11 @@ export async function listServices(view: StoreView, { query, version }: ApiReque
   const withCounts = boolQuery(query, 'status') && version.minor >= STATUS_SINCE_MINOR;
   const chosen = [...view.services.all()].filter((service) => isChosen(service, filters));
   const views: ReturnType<typeof serviceView>[] = [];
+  // Each task needs its node, and a Map finds it several times faster than the store's tree.
+  const nodes = new Map(withCounts ? [...view.nodes.all()].map((node) => [node.id, node]) : []);
   let counted = 0;
   for (const service of chosen) {
-    views.push(viewOf(view, service, withCounts ? { counts: taskCounts(view, service) } : {}));
+    views.push(viewOf(view, service, withCounts ? { counts: taskCounts(view, nodes, service) } : {}));
     counted += withCounts ? view.tasks.serviceTaskCount(service.id) : 0;
     if (counted < SLICE_TASKS) continue;
     counted = 0;
@@ -65,7 +68,7 @@ function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): Retur
  * Returns the running, desired and completed tasks of a service. Tasks on nodes that are down do not count, those on nodes
  * that have not reported not as running, and tasks of a job only in its current run.
  */
-function taskCounts(view: StoreView, service: Service): TaskCounts {
+function taskCounts(view: StoreView, nodes: ReadonlyMap<NodeId, Node>, service: Service): TaskCounts {
   const isOfJob = isJob(service.spec.mode);
   const run = iterationOf(service);
   let running = 0;
@@ -74,9 +77,9 @@ function taskCounts(view: StoreView, service: Service): TaskCounts {
   for (const task of view.tasks.lazyByService(service.id)) {
     const { state, specVersion } = task;
     if (isOfJob && specVersion !== run) continue;
-    if (state === TaskState.Running && !isUnconfirmed(task, view.nodes)) running++;
+    if (state === TaskState.Running && !isUnconfirmed(task, nodes)) running++;
     if (isOfJob && state === TaskState.Complete) completed++;
-    else if (!isAskedToStop(task) && !isLost(task, view.nodes)) wanted++;
+    else if (!isAskedToStop(task) && !isLost(task, nodes)) wanted++;
   }
   return { running, desired: desiredTasks(service, wanted), completed };
 }

@@ -2,11 +2,11 @@ import type { Clock } from '#proto/base/clock.ts';
 
 /**
  * A message costs much more than one more row in it, and a change of the data plane concerns hundreds of nodes. So after this
- * many messages, sessions take turns at 250 messages a second, and each message holds more changes.
+ * many messages, sessions take turns at 100 messages a second, and each message holds more changes.
  */
 const BURST_MAX = 1_000;
 const MESSAGES_PER_TICK = 10;
-const TICK_MS = 40;
+const TICK_MS = 100;
 /** Sessions woken before the event loop runs again: some milliseconds of work. */
 const SLICE_SESSIONS = 10;
 

@@ -3,6 +3,9 @@ import type { Scope } from '../orchestrator/controller.ts';
 import { isGone } from '../orchestrator/slots.ts';
 import type { StoreView } from '../store/view.ts';
 
+/** An update decodes all tasks of its service in each round, and other passes only few. Requests wait while a pass runs. */
+const UPDATE_WEIGHT = 5;
+
 /** Services and nodes that wait for a pass, each once, first in, first out. */
 export class WorkQueue {
   readonly #services = new Set<ServiceId>();
@@ -42,8 +45,12 @@ export class WorkQueue {
   }
 }
 
-/** Returns the number of tasks that a service has, or is about to get. */
+/** Returns the number of tasks that a service has, or is about to get. Each counts several times during an update. */
 function expectedTasks({ services, tasks }: StoreView, id: ServiceId): number {
-  const mode = services.get(id)?.spec.mode;
-  return Math.max(tasks.serviceTaskCount(id), mode?.kind === 'replicated' ? mode.replicas : 0);
+  const { spec, update } = services.get(id) ?? {};
+  const count = Math.max(
+    tasks.serviceTaskCount(id),
+    spec?.mode.kind === 'replicated' ? spec.mode.replicas : 0,
+  );
+  return update?.state === 'updating' || update?.state === 'rollback_started' ? count * UPDATE_WEIGHT : count;
 }

@@ -1,7 +1,7 @@
 import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CallOpts, EngineClient } from '#deploy/cli/engine-client.ts';
-import { quantile } from '../statistics.ts';
+import { median, quantile } from '../statistics.ts';
 import type { Sample } from '../subject.ts';
 import { serviceName, serviceSpec, type Workload } from './workload.ts';
 
@@ -23,6 +23,8 @@ export class Commands {
   async stop(): Promise<Sample[]> {
     this.#stopping.abort();
     await this.#running;
+    for (const [command, values] of Object.entries(this.#tookMs))
+      console.error(`service ${command}: ${values.length} requests, median ${Math.round(median(values))} ms`);
     const percentiles = Object.entries(this.#tookMs).map(([command, values]) => ({
       figure: `service-${command}-p99`,
       value: quantile(values, 0.99),

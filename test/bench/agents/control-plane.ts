@@ -11,7 +11,8 @@ import { networkSpec, serviceName, serviceSpec, type Workload } from './workload
 
 const CLUSTER = 'bencha';
 const MANAGERS = 3;
-const REQUESTS_IN_FLIGHT = 4;
+/** With few, the time of the start would be that of the requests, and the leader would never have a backlog. */
+const REQUESTS_IN_FLIGHT = 50;
 const LIST_EVERY_MS = 500;
 /** Share of the tasks that run when a node is lost during the start. */
 const LOSS_AT_SHARE = 1 / 3;

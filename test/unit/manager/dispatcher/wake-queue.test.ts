@@ -36,7 +36,7 @@ test('wake queue: the event loop runs before hundreds of sessions are all woken'
 test('wake queue: after a burst, sessions wake at a limited rate, in the order of their changes', async (t) => {
   const { sessions, woken, after } = queueOf(2_000);
   const burst = await after(0);
-  t.is((await after(1_000)) - burst, 250);
+  t.is((await after(1_000)) - burst, 100);
   await after(10_000);
   t.deepEqual(woken, [...sessions.keys()]);
 });
