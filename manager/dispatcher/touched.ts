@@ -82,7 +82,10 @@ function taskTouches({ id, row, previous }: RowEvent<'task', Task>, view: StoreV
 /** Whether the task replaces another one, or an update waits for it to start or stop. Thousands of others may come or go at once. */
 function isAwaited(task: Task, previous: Task | undefined, { services, tasks }: StoreView): boolean {
   if (task.desired === TaskState.Remove || isTerminal(task.status.state)) return false;
-  if ((task.attempt ?? 0) > 0 || (previous !== undefined && isAssigned(previous))) return true;
+  if (isAskedToStop(task)) return task.released === true;
+  if ((task.attempt ?? 0) > 0) return true;
+  if (task.desired !== TaskState.Running) return false;
+  if (previous !== undefined && isAssigned(previous)) return true;
   const mode = services.get(task.serviceId)?.spec.mode;
   return mode?.kind === 'replicated' && tasks.serviceTaskCount(task.serviceId) > mode.replicas;
 }
