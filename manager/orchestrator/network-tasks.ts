@@ -1,5 +1,6 @@
-import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NetworkId, NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
+import type { Revision } from '#proto/types/objects.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isOver } from '#scheduler/slots.ts';
@@ -10,37 +11,41 @@ import type { StoreView } from '../store/view.ts';
  * are few revisions for many tasks.
  */
 
-/** For each service with tasks on the network, the spec versions of those tasks. */
-function revisionsOn(view: StoreView, network: NetworkId): Map<ServiceId, Set<number>> {
-  const found = new Map<ServiceId, Set<number>>();
+/** For each network, the revisions that have tasks on it. */
+export type NetworkRevisions = ReadonlyMap<string, readonly Revision[]>;
+
+export function revisionsByNetwork(view: StoreView): NetworkRevisions {
+  const found = new Map<string, Revision[]>();
   for (const { serviceId, specVersion } of view.tasks.revisions()) {
     const revision = view.revision(serviceId, specVersion);
-    if (revision === undefined || !networkIdsOf(revision.task).includes(network)) continue;
-    found.set(serviceId, (found.get(serviceId) ?? new Set<number>()).add(specVersion));
+    if (revision === undefined) continue;
+    for (const id of networkIdsOf(revision.task))
+      if (found.get(id)?.push(revision) === undefined) found.set(id, [revision]);
   }
   return found;
 }
 
+/** Returns the tasks that have addresses on a network: they do from state Pending until they end. */
+function tasksOn(view: StoreView, network: NetworkId, revisions: NetworkRevisions): LazyTask[] {
+  return (revisions.get(network) ?? []).flatMap(({ serviceId, specVersion }) =>
+    view.tasks
+      .lazyByService(serviceId)
+      .filter((task) => task.specVersion === specVersion && task.state > TaskState.New && !isOver(task)),
+  );
+}
+
 /** Whether the network has tasks that have not ended. */
 export function hasTasksOn(view: StoreView, network: NetworkId): boolean {
-  for (const serviceId of revisionsOn(view, network).keys())
-    for (const each of view.tasks.lazyByService(serviceId))
-      if (!isOver(each) && each.task.networks.some(({ networkId }) => networkId === network)) return true;
-  return false;
+  return tasksOn(view, network, revisionsByNetwork(view)).length > 0;
 }
 
-/** The nodes with containers that have addresses on an overlay network. They balance requests to its virtual IPs. */
-export function nodesOnNetwork(view: StoreView, network: NetworkId): ReadonlySet<NodeId> {
-  const nodes = new Set<NodeId>();
-  for (const [serviceId, versions] of revisionsOn(view, network))
-    for (const task of view.tasks.lazyByService(serviceId))
-      if (task.nodeId !== undefined && versions.has(task.specVersion) && hasAddresses(task))
-        nodes.add(task.nodeId);
+/** Returns the nodes with containers that have addresses on an overlay network. They balance requests to its virtual IPs. */
+export function nodesOnNetwork(
+  view: StoreView,
+  network: NetworkId,
+  revisions = revisionsByNetwork(view),
+): ReadonlySet<NodeId> {
+  const nodes = new Set(tasksOn(view, network, revisions).flatMap(({ nodeId }) => nodeId ?? []));
   for (const { networkId, nodeId } of view.attachments.all()) if (networkId === network) nodes.add(nodeId);
   return nodes;
-}
-
-/** A task has addresses from state Pending until it ends. */
-function hasAddresses(task: LazyTask): boolean {
-  return task.state > TaskState.New && !isOver(task);
 }

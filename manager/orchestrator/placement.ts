@@ -1,5 +1,5 @@
 import type { Node } from '#proto/types/objects.ts';
-import { type Platform, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
+import { type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import {
   type Constraint,
   meetsConstraints,
@@ -7,14 +7,20 @@ import {
   parseConstraints,
 } from '#scheduler/constraints.ts';
 
-/** What the spec of a task demands of its node, apart from resources. */
-export interface Placement {
-  readonly constraints: readonly Constraint[];
-  readonly platforms: readonly Platform[];
-}
+/** Whether a node has the platform and meets the constraints of a spec. Resources are not checked. */
+export type PlacementCheck = (node: Node) => boolean;
 
-export function placementOf(task: TaskSpec): Placement {
-  return { constraints: readConstraints(task), platforms: withPinnedImage(task).placement?.platforms ?? [] };
+/** Returns the check for a spec. It remembers its results, because controllers ask several times for each task. */
+export function placementCheckOf(task: TaskSpec): PlacementCheck {
+  const constraints = readConstraints(task);
+  const platforms = withPinnedImage(task).placement?.platforms ?? [];
+  const results = new Map<Node, boolean>();
+  return (node) => {
+    const result =
+      results.get(node) ?? (meetsConstraints(node, constraints) && meetsPlatforms(node, platforms));
+    results.set(node, result);
+    return result;
+  };
 }
 
 /** Invalid constraints must not stop running tasks. The scheduler reports them for pending tasks. */
@@ -24,8 +30,4 @@ function readConstraints(task: TaskSpec): readonly Constraint[] {
   } catch {
     return [];
   }
-}
-
-export function satisfies(node: Node, { constraints, platforms }: Placement): boolean {
-  return meetsConstraints(node, constraints) && meetsPlatforms(node, platforms);
 }

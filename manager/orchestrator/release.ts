@@ -6,7 +6,7 @@ import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, ReconcileContext } from './controller.ts';
-import { nodesOnNetwork } from './network-tasks.ts';
+import { type NetworkRevisions, nodesOnNetwork, revisionsByNetwork } from './network-tasks.ts';
 import { EMPTY_PLAN, waitUntil } from './plans.ts';
 
 /**
@@ -43,6 +43,7 @@ class BalancingNodes {
   readonly #view: StoreView;
   readonly #context: ReconcileContext;
   #nodes: readonly Node[] | undefined;
+  #revisions: NetworkRevisions | undefined;
   /** The lowest applied version on each network; under `undefined`, of all nodes. */
   readonly #lowestVersions = new Map<NetworkId | undefined, number>();
 
@@ -68,6 +69,11 @@ class BalancingNodes {
     return lowest(this.#all, balancesUntilMs);
   }
 
+  get #revisionsByNetwork(): NetworkRevisions {
+    this.#revisions ??= revisionsByNetwork(this.#view);
+    return this.#revisions;
+  }
+
   get #all(): readonly Node[] {
     const { silentMachines, nowMs } = this.#context;
     this.#nodes ??= [...this.#view.nodes.all()].filter(
@@ -81,7 +87,7 @@ class BalancingNodes {
   #lowestVersionOn(network: NetworkId | undefined): number {
     const known = this.#lowestVersions.get(network);
     if (known !== undefined) return known;
-    const users = network && nodesOnNetwork(this.#view, network);
+    const users = network && nodesOnNetwork(this.#view, network, this.#revisionsByNetwork);
     const nodes = users === undefined ? this.#all : this.#all.filter(({ id }) => users.has(id));
     const version = lowest(nodes, ({ id }) => this.#context.appliedVersions?.get(id) ?? 0);
     this.#lowestVersions.set(network, version);

@@ -17,7 +17,7 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
-import { type Placement, placementOf, satisfies } from './placement.ts';
+import { type PlacementCheck, placementCheckOf } from './placement.ts';
 import { decodeSlot, groupBySlot, isGone, newestOf, type Slot } from './slots.ts';
 import { Deadline } from './updates/deadline.ts';
 
@@ -43,7 +43,7 @@ export class ServiceState {
   #waiting: ReadonlyMap<SlotKey, Slot> | undefined;
   /** Both by spec version. */
   readonly #differences = new Map<number, Difference>();
-  readonly #placements = new Map<number, Placement>();
+  readonly #placementChecks = new Map<number, PlacementCheck>();
 
   constructor(view: StoreView, service: Service) {
     this.view = view;
@@ -170,18 +170,14 @@ export class ServiceState {
   }
 
   /** Whether a node satisfies the placement of a spec: without a version, of the one that new tasks have. */
-  suits(node: Node, specVersion?: number): boolean {
-    return satisfies(node, this.#placementOf(specVersion));
-  }
-
-  #placementOf(specVersion = taskVersionOf(this.service)): Placement {
-    const cached = this.#placements.get(specVersion);
-    if (cached !== undefined) return cached;
+  suits(node: Node, specVersion = taskVersionOf(this.service)): boolean {
+    const known = this.#placementChecks.get(specVersion);
+    if (known !== undefined) return known(node);
     const { service, view } = this;
     const revision = specVersion === service.specVersion ? undefined : view.revision(service.id, specVersion);
-    const placement = placementOf(revision?.task ?? service.spec.task);
-    this.#placements.set(specVersion, placement);
-    return placement;
+    const check = placementCheckOf(revision?.task ?? service.spec.task);
+    this.#placementChecks.set(specVersion, check);
+    return check(node);
   }
 
   node(slot: Slot): Node | undefined {
