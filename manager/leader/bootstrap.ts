@@ -24,7 +24,7 @@ function predefined(name: string, driver: string): NetworkSpec {
  * The networks of a new cluster, written in the transaction that creates it. They are never created later, so that an
  * ingress network stays removed.
  */
-export function freshNetworks(random: Random, ingressAddresses = DEFAULT_INGRESS): Change[] {
+export function initialNetworks(random: Random, ingressAddresses = DEFAULT_INGRESS): Change[] {
   const ipam = { driver: 'default', configs: [ingressAddresses] };
   const ingress: NetworkSpec = { name: 'ingress', driver: 'overlay', ingress: true, ipam };
   return [ingress, ...PREDEFINED].map((spec) => ({

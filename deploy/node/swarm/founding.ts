@@ -5,7 +5,7 @@ import { newClusterState } from '#manager/ca/found.ts';
 import { unlockKeyFor } from '#manager/ca/unlock-key.ts';
 import { mergedSpec } from '#manager/control/cluster.ts';
 import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
-import { freshNetworks } from '#manager/leader/bootstrap.ts';
+import { initialNetworks } from '#manager/leader/bootstrap.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
@@ -67,7 +67,7 @@ export async function newSwarm(
       { kind: 'putCluster', cluster },
       { kind: 'putNode', node },
       { kind: 'setNodeSpec', nodeId: node.id, spec: node.spec },
-      ...freshNetworks(modules.random, ingressAddresses(cluster)),
+      ...initialNetworks(modules.random, ingressAddresses(cluster)),
     ],
   };
 }

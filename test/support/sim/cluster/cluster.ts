@@ -1,4 +1,4 @@
-import { freshNetworks } from '#manager/leader/bootstrap.ts';
+import { initialNetworks } from '#manager/leader/bootstrap.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
@@ -272,7 +272,7 @@ export class SimCluster {
       const nodes = ids.map((id) => joined(id, 'manager'));
       const changes: Change[] = [
         { kind: 'putCluster', cluster: CLUSTER },
-        ...freshNetworks(this.random),
+        ...initialNetworks(this.random),
         ...nodes,
       ];
       await first.life?.store?.update({ changes });

@@ -5,7 +5,7 @@ import { leaderRoutes } from '#manager/api/routes.ts';
 import type { Consensus, Membership } from '#manager/consensus/consensus.ts';
 import { type Control, openControl } from '#manager/control/control.ts';
 import type { ImageResolver } from '#manager/control/image-pin.ts';
-import { freshNetworks } from '#manager/leader/bootstrap.ts';
+import { initialNetworks } from '#manager/leader/bootstrap.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { Store, StoreView } from '#manager/store/view.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -130,7 +130,7 @@ export class ApiLab implements AsyncDisposable {
     const lab = new ApiLab(...args);
     await lab.write(
       { kind: 'putCluster', cluster: await row },
-      ...freshNetworks(seededRandom(3)),
+      ...initialNetworks(seededRandom(3)),
       node(SELF, { role: 'manager' }),
     );
     return lab;

@@ -55,17 +55,17 @@ async function passesToReplace(running: readonly Change[], starting: readonly Ch
   return lost.every(hasSuccessor) ? versions.size : Number.POSITIVE_INFINITY;
 }
 
-test('large cluster: a node is lost while 1,000 services start 100,000 tasks, the next pass replaces its tasks', async (t) => {
+test('large cluster: when a node is lost while 1,000 services start 100,000 tasks, the next pass replaces its tasks', async (t) => {
   const starting = Array.from({ length: 1_000 }, (_, at) => service(`new-${at}`, 100));
   t.is(await passesToReplace(SERVICES, starting), 1);
 });
 
-test('large cluster: a node is lost while its own services grow to 20,000 tasks, one pass for the node and one for each service replace its tasks', async (t) => {
+test('large cluster: when a node is lost while its own services grow to 20,000 tasks, one pass for the node and one for each service replace its tasks', async (t) => {
   const growing = ['web', 'db', 'cache', 'queue'].map((name) => service(name, 20_000));
   t.is(await passesToReplace(SERVICES, growing), 1 + growing.length);
 });
 
-test('large cluster: many tasks wait for a node, each pass serves one service, and then no pass follows', async (t) => {
+test('large cluster: when many tasks wait for a node, each pass serves one service, and then no pass follows', async (t) => {
   const changedInPass: number[] = [];
   const last: Controller = {
     name: 'last',
@@ -86,7 +86,7 @@ test('large cluster: many tasks wait for a node, each pass serves one service, a
   t.is(Math.max(...changedInPass), 100);
 });
 
-test('large cluster: many tasks wait for their release, each pass releases those of one service', async (t) => {
+test('large cluster: when many tasks wait for their release, each pass releases those of one service', async (t) => {
   const ports = [{ protocol: 'tcp', targetPort: 80, publishMode: 'ingress' }] as const;
   const published = SERVICES.map((change): Change => {
     const { id, spec } = (change as ChangeOf<'putService'>).service;

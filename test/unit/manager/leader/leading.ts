@@ -1,4 +1,4 @@
-import { freshNetworks } from '#manager/leader/bootstrap.ts';
+import { initialNetworks } from '#manager/leader/bootstrap.ts';
 import {
   type LeaderInput,
   LeaderLoop,
@@ -69,7 +69,7 @@ export async function lead(
 ): Promise<Led> {
   const opened = await openTestStoreWith([
     { kind: 'putCluster', cluster: clusterRow() },
-    ...freshNetworks(seededRandom(1)),
+    ...initialNetworks(seededRandom(1)),
     { kind: 'putNode', node: nodeRow('a') },
     ...changes,
   ]);
