@@ -1,3 +1,4 @@
+import { assert } from '#proto/base/assert.ts';
 import type { AssignedTask, AssignmentDiff, EndpointId, RevisionKey } from '#proto/types/assignments.ts';
 import {
   isAttachmentId,
@@ -87,7 +88,8 @@ export function changedAssignments(
   sent: SentState,
   dirty: DirtyRows,
 ): NextAssignments {
-  const { view } = source;
+  const { view, dataPlane } = source;
+  assert(dataPlane.version === view.version, 'the rows of the data plane are updated for every log entry');
   const [putTasks, removeTasks] = putOrRemoved(dirty.tasks, (id) => ownTask(view, nodeId, id));
   const mayNeedLess =
     removeTasks.length > 0 ||

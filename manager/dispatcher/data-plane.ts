@@ -26,8 +26,11 @@ export class DataPlaneRows {
   readonly peers = new SharedTable(sharedPeer);
   readonly services = new SharedTable(sharedService);
   readonly endpoints = new SharedTable(sharedEndpoint);
+  /** The store version that the rows reflect. */
+  version: number;
 
   constructor(view: StoreView) {
+    this.version = view.version;
     for (const { id } of view.nodes.peers.all()) this.peers.update(view, id);
     for (const { id } of view.attachments.all()) this.endpoints.update(view, id);
     for (const service of view.services.all()) {
@@ -37,8 +40,9 @@ export class DataPlaneRows {
     }
   }
 
-  /** Must be called for every log entry, before assignments are computed; `view` is the store after it. */
+  /** Applies the changed rows of one log entry; `view` is the store after it. */
   update(view: StoreView, rows: readonly ChangedRow[]): void {
+    this.version = view.version;
     for (const { topic, id } of rows)
       if (topic === 'peers' || topic === 'services' || topic === 'endpoints')
         this[topic].update(view, id as never);
