@@ -5,6 +5,7 @@ import { join } from 'node:path';
 const REPO = join(import.meta.dirname, '..');
 const modules = (path: string): string => join(REPO, 'node_modules', path);
 const arch = process.arch === 'arm64' ? 'arm64' : 'x64';
+const knip = [modules('knip/bin/knip.js'), '--no-progress'];
 
 const checks: readonly { name: string; command: string; args: readonly string[] }[] = [
   { name: 'generated code', command: process.execPath, args: ['proto/generate.ts', '--check'] },
@@ -19,6 +20,8 @@ const checks: readonly { name: string; command: string; args: readonly string[] 
     command: modules(`@biomejs/cli-linux-${arch}/biome`),
     args: ['check', '--diagnostic-level=warn', '--error-on-warnings', '.'],
   },
+  { name: 'unused code', command: process.execPath, args: knip },
+  { name: 'code that only tests use', command: process.execPath, args: [...knip, '--production'] },
   { name: 'typed lint', command: process.execPath, args: [modules('eslint/bin/eslint.js'), '.'] },
 ];
 

@@ -30,15 +30,13 @@ const MODULES: Readonly<Record<string, Module>> = {
   'proto/gen': { sees: [], packages: [] },
   'proto/go-template': { sees: ['proto/go-template', 'proto/base'], packages: [], pure: true },
   'proto/types': { sees: ['proto/types', 'proto/go-template', 'proto/base'], packages: [], pure: true },
-  // Not pure by itself, because it remembers the labels that it has parsed.
-  'proto/types/settings/read.ts': { sees: ['proto/types'], packages: [] },
   'proto/convert': { sees: ['proto'], packages: [] },
   'proto/rpc': { sees: ['proto'], packages: ['@grpc/grpc-js', 'protobufjs/light.js'] },
   'proto/http': { sees: ['proto'], packages: [] },
   'proto/generate.ts': { sees: [], packages: ['protobufjs'] },
   scheduler: {
     sees: ['scheduler', 'proto/types', 'proto/base'],
-    packages: ['ip-address'],
+    packages: [],
     pure: true,
   },
   'manager/raft/src': { sees: ['manager/raft/src'], packages: [], pure: true },
@@ -71,7 +69,7 @@ const MODULES: Readonly<Record<string, Module>> = {
       'scheduler/slots.ts',
       'scheduler/uncounted.ts',
     ],
-    packages: ['ip-address'],
+    packages: [],
     pure: true,
   },
   'manager/dispatcher/assignments.ts': {
@@ -106,7 +104,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   'agent/task': { sees: ['agent/task', 'proto/types', 'proto/base'], packages: [], pure: true },
   'agent/net/plan': {
     sees: ['agent/net/plan', 'agent/net/node-network.ts', 'proto/types', 'proto/base'],
-    packages: ['ip-address'],
+    packages: [],
     pure: true,
   },
   'agent/core/build/language/lint': {
@@ -115,7 +113,7 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'agent/core/linux': { sees: ['proto/base', 'proto/types', 'agent/core/linux'], packages: ['koffi'] },
-  'agent/net': { sees: ['proto', 'agent'], packages: ['dns-packet', 'ip-address'] },
+  'agent/net': { sees: ['proto', 'agent'], packages: ['dns-packet'] },
   'agent/net/tunnel': { sees: ['proto/base', 'agent/core/linux', 'agent/net/tunnel'], packages: ['koffi'] },
   'agent/session': { sees: ['proto', 'agent'], packages: ['@peculiar/x509', 'reflect-metadata'] },
   'agent/api': { sees: ['proto', 'agent'], packages: ['ws'] },
@@ -215,6 +213,44 @@ test('purity: pure modules never wait, and read no clock, randomness, environmen
   }
 });
 
+test('purity: pure modules keep no state at module level, except through proto/base/memoize.ts', (t) => {
+  for (const [file, source] of sources)
+    if (moduleOf(file).module.pure) t.deepEqual(moduleState(source), [], file);
+});
+
+test('purity: variables, mutable collections and changed constants count as state', (t) => {
+  const text = `let a = 0; const b = new Map(); const c = []; const d = { n: 0 }; class E { static e = 0; }
+    const F: ReadonlySet<number> = new Set([1]); const G = [1]; function f() { c.push(G[0]); d.n += 1; }`;
+  t.deepEqual(moduleState(ts.createSourceFile('', text, ts.ScriptTarget.Latest, true)), [
+    'a',
+    'b',
+    'c',
+    'd',
+    'e',
+  ]);
+});
+
+/** Returns the names of top-level variables and static fields that can change. */
+function moduleState(source: ts.SourceFile): string[] {
+  const code = withoutComments(source);
+  const variables = source.statements
+    .filter(ts.isVariableStatement)
+    .flatMap(({ declarationList }) =>
+      declarationList.declarations
+        .filter((node) => !(declarationList.flags & ts.NodeFlags.Const) || isMutable(node, code))
+        .map(({ name }) => name.getText()),
+    );
+  return [...variables, ...(code.match(/(?<=\bstatic )#?\w+(?= =|:)/g) ?? [])];
+}
+
+function isMutable({ name, type, initializer }: ts.VariableDeclaration, code: string): boolean {
+  if (!ts.isIdentifier(name) || type?.getText().toLowerCase().startsWith('readonly')) return false;
+  if (/^new (?!RegExp|Text(En|De)coder|Uint8Array\(\))/.test(initializer?.getText() ?? '')) return true;
+  const change =
+    /(\.(push|pop|shift|unshift|splice|set|add|delete|clear)\(|(\.\w+|\[[^\]]*\])(\+\+|--| (\+|-|\?\?)?= ))/;
+  return new RegExp(`(?<![\\w.#])${name.text}${change.source}`).test(code);
+}
+
 test('programs: only agent/core/linux and deploy run programs', (t) => {
   for (const [file, source] of sources) {
     if (RUNS_PROGRAMS.some((prefix) => within(file, prefix))) continue;
@@ -222,28 +258,19 @@ test('programs: only agent/core/linux and deploy run programs', (t) => {
   }
 });
 
-test('imports: none are circular', (t) => {
+test('imports: none are circular, not even those of types', (t) => {
   const done = new Set<string>();
   const visit = (file: string, path: readonly string[]): void => {
     t.false(path.includes(file), [...path.slice(path.indexOf(file)), file].join(' -> '));
     const source = sources.get(file);
     if (done.has(file) || path.includes(file) || source === undefined) return;
-    for (const target of valueImports(file, source)) visit(target, [...path, file]);
+    for (const target of importsOf(source).flatMap((specifier) => targetOf(file, specifier) ?? []))
+      visit(target, [...path, file]);
     done.add(file);
   };
   for (const file of sources.keys()) visit(file, []);
   t.pass();
 });
-
-/** Returns the files that this file imports values from; type imports are left out. */
-function valueImports(file: string, source: ts.SourceFile): string[] {
-  return source.statements.flatMap((node) => {
-    if (!ts.isImportDeclaration(node) || node.importClause?.phaseModifier === ts.SyntaxKind.TypeKeyword)
-      return [];
-    const target = targetOf(file, (node.moduleSpecifier as ts.StringLiteral).text);
-    return target === undefined ? [] : [target];
-  });
-}
 
 test(`size: no file over ${FILE_LINES_MAX} lines, no function over ${FUNCTION_LINES_MAX}`, (t) => {
   for (const [file, source] of sources) {

@@ -152,6 +152,6 @@ function rowOf({ ID, Description, Status, Spec, ManagerStatus }: ApiNode, self: 
   ];
 }
 
-export function capitalized(text: string): string {
+function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

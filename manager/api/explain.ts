@@ -31,7 +31,7 @@ export function explainRoutes({ reads }: Handlers, { clock }: Pick<ClusterApiMod
 }
 
 /** Counts what the tasks of a view use. Takes seconds for a million tasks, in slices of some milliseconds. */
-export async function countedUsage(view: StoreView): Promise<UsageCounters> {
+async function countedUsage(view: StoreView): Promise<UsageCounters> {
   const usage = new UsageCounters((id, version) => view.revision(id, version));
   while (usage.countSome(view)) await yieldToEventLoop();
   return usage;

@@ -2,7 +2,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Addresses, InitRequest, JoinRequest, RestoreRequest } from './convert/swarm-requests.ts';
 
 /** Swarm state of this node in GET /info. */
-export type LocalNodeState = 'inactive' | 'pending' | 'active' | 'error' | 'locked';
+type LocalNodeState = 'inactive' | 'pending' | 'active' | 'error' | 'locked';
 
 export interface LocalSwarmInfo {
   readonly state: LocalNodeState;

@@ -43,7 +43,7 @@ export function loadRoutes({ writes }: Handlers): Route[] {
   ];
 }
 
-export function serviceLoad(
+function serviceLoad(
   { tasks, nodes }: StoreView,
   loads: Pick<MeasuredLoads, 'of'>,
   service: Service,

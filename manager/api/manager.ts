@@ -10,8 +10,7 @@ import type { Consensus } from '../consensus/consensus.ts';
 import type { Control } from '../control/control.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
 import type { LogBroker } from '../logs/broker.ts';
-import type { StoreCopy } from '../store/store-copy.ts';
-import type { Store } from '../store/view.ts';
+import type { Store, StoreCopy } from '../store/view.ts';
 import type { SwarmLifecycle } from './lifecycle.ts';
 
 /** The modules of a running manager that the API uses. */

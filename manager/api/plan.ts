@@ -15,8 +15,7 @@ import {
   serviceDifference,
 } from '../orchestrator/plan-difference.ts';
 import type { Change } from '../store/changes.ts';
-import type { StoreCopy } from '../store/store-copy.ts';
-import type { StoreView } from '../store/view.ts';
+import type { StoreCopy, StoreView } from '../store/view.ts';
 import {
   booleanField,
   decodeBody,
@@ -31,7 +30,7 @@ import { managerViews } from './nodes.ts';
 import { hasQuorum, type Quorum, quorumOf } from './quorum.ts';
 
 /** A request of the Engine API to try out, such as POST /services/create. */
-export interface PlannedRequest {
+interface PlannedRequest {
   readonly method?: string;
   /** With its query, without an API version. */
   readonly path?: string;

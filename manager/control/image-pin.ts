@@ -8,7 +8,7 @@ import { type ImageName, parseImageName, pinnedName } from './image-name.ts';
 import { withAuth } from './registry-auth.ts';
 
 /** The digest and platforms that an image name currently refers to. */
-export interface ResolvedImage {
+interface ResolvedImage {
   readonly digest: string;
   readonly platforms: readonly { readonly architecture: string; readonly os: string }[];
   /** For the user: a node's tag stands in for the registry. */

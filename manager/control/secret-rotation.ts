@@ -86,7 +86,7 @@ function archived(view: StoreView, kind: SecretOrConfigKind, { spec }: SecretOrC
   return { ...spec, name, labels: { ...spec.labels, [VERSION_OF]: spec.name } };
 }
 
-export const NAME_CHARS_MAX = 64;
+const NAME_CHARS_MAX = 64;
 
 /** Earlier versions that neither a service's current, previous or stable spec nor a stored task uses. */
 function unusedVersions(

@@ -79,7 +79,7 @@ export function failuresOf(progress: Progress, status: UpdateStatus): Task[] {
  * When a task that is not healthy yet has taken too long, by the label `shoal.update.deadline`: Infinity if it runs, or has
  * to wait for others. Preparing and starting it have the same limit. Each task that becomes healthy in time extends it.
  */
-export function overdueAtMs(state: ServiceState, task: Task): number {
+function overdueAtMs(state: ServiceState, task: Task): number {
   const { status, desired, createdAtMs, startAfterMs = 0 } = task;
   const isHeld = status.state === TaskState.Ready && desired === TaskState.Ready;
   if (isHeld || status.state >= TaskState.Running) return Number.POSITIVE_INFINITY;

@@ -9,10 +9,10 @@ import { decodeEntry, decodeParts, type EntryContent, type LoggedTransaction } f
 import { missingPartError, NO_PARTS, type TransactionName, updateParts } from './parts.ts';
 import { TABLES } from './schema.ts';
 import { readSnapshot, writeSnapshot } from './snapshot.ts';
-import { StoreCopy } from './store-copy.ts';
+import { TablesCopy } from './store-copy.ts';
 import { keyOf, Tables } from './tables.ts';
 import { TablesDraft, TablesView } from './tables-view.ts';
-import type { Draft, EventBatch, StoreEvent, StoreView } from './view.ts';
+import type { Draft, EventBatch, StoreCopy, StoreEvent, StoreView } from './view.ts';
 
 /** Rows compared before yielding to the event loop: a few milliseconds of work. */
 const SLICE_ROWS = 1_000;
@@ -67,7 +67,7 @@ export class StoreMachine implements StateMachine {
 
   /** `atMs` becomes the time of writes to the copy. */
   copy(atMs: number): StoreCopy {
-    return new StoreCopy(this.#tables.copy(), this.#version, atMs);
+    return new TablesCopy(this.#tables.copy(), this.#version, atMs);
   }
 
   /** See stateHash(). */

@@ -2,11 +2,9 @@ import { applyTransaction } from './apply/transaction.ts';
 import type { Change, Expectation, Update } from './changes.ts';
 import type { Tables } from './tables.ts';
 import { TablesDraft, TablesView } from './tables-view.ts';
-import type { Draft, EventBatch, Store, StoreView } from './view.ts';
+import type { Draft, EventBatch, StoreCopy, StoreView } from './view.ts';
 
-/** A private copy of the store, with the same rules. Writes to it change neither the store nor the log. */
-export class StoreCopy implements Pick<Store, 'view' | 'update' | 'subscribe' | 'readBarrier' | 'copy'> {
-  /** Time of all following writes. */
+export class TablesCopy implements StoreCopy {
   nowMs: number;
   readonly #tables: Tables;
   readonly #subscribers = new Set<(batch: EventBatch) => void>();
@@ -28,10 +26,9 @@ export class StoreCopy implements Pick<Store, 'view' | 'update' | 'subscribe' | 
   }
 
   copy(): StoreCopy {
-    return new StoreCopy(this.#tables.copy(), this.#version, this.nowMs);
+    return new TablesCopy(this.#tables.copy(), this.#version, this.nowMs);
   }
 
-  /** Applies a transaction at once. Throws like Store.update. */
   write(changes: readonly Change[], expects: readonly Expectation[] = []): void {
     const version = this.#version + 1;
     const outcome = applyTransaction(this.#tables, { atMs: this.nowMs, expects, changes }, version);

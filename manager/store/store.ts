@@ -6,8 +6,7 @@ import type { Update } from './changes.ts';
 import type { StoreMachine } from './machine.ts';
 import { Proposer, type ProposerOpts } from './proposer.ts';
 import { StoreClock } from './store-clock.ts';
-import type { StoreCopy } from './store-copy.ts';
-import type { Draft, EventBatch, Store, StoreView } from './view.ts';
+import type { Draft, EventBatch, Store, StoreCopy, StoreView } from './view.ts';
 
 export interface ReplicatedStoreModules {
   readonly machine: StoreMachine;

@@ -1,7 +1,7 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Cluster, Revision } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
-import type { Change, Update } from './changes.ts';
+import type { Change, Expectation, Update } from './changes.ts';
 import {
   type Notified,
   type RowOf,
@@ -10,15 +10,12 @@ import {
   type TableName,
   type TablesNotifying,
 } from './schema.ts';
-import type { StoreCopy } from './store-copy.ts';
 import type { TaskTable } from './tasks/task-table.ts';
 
 /** A table without the methods that change it. Rows are frozen. */
-export type ReadonlyTable<Table extends TableName> = Table extends 'task'
+type ReadonlyTable<Table extends TableName> = Table extends 'task'
   ? TaskTable
   : Omit<RowsOf<Table>, 'put' | 'remove' | 'copy'>;
-
-export type NodeTable = ReadonlyTable<'node'>;
 
 /** `nodes`, `services` and so on: one property for each table of the schema. */
 export type ReadonlyTables = { readonly [Table in TableName as `${Table}s`]: ReadonlyTable<Table> };
@@ -108,4 +105,13 @@ export interface Store {
   subscribe(applied: (batch: EventBatch) => void): () => void;
   /** Resolves when a view taken now contains all writes acknowledged before the call (Raft ReadIndex). */
   readBarrier(signal?: AbortSignal): Promise<void>;
+}
+
+/** A private copy of the store, with the same rules. Writes to it change neither the store nor the log. */
+export interface StoreCopy
+  extends Pick<Store, 'view' | 'draft' | 'update' | 'subscribe' | 'readBarrier' | 'copy'> {
+  /** Time of all following writes. */
+  nowMs: number;
+  /** Applies a transaction at once. Throws like Store.update. */
+  write(changes: readonly Change[], expects?: readonly Expectation[]): void;
 }

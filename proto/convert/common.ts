@@ -68,7 +68,7 @@ export const driver = messageConverter<Driver, wire.Driver>('driver', {
   options: optional(textMap),
 });
 
-export const port = messageConverter<PortConfig, wire.PortConfig>('port', {
+const port = messageConverter<PortConfig, wire.PortConfig>('port', {
   name: optional(text),
   protocol: word<PortProtocol>('port protocol', { tcp: true, udp: true, sctp: true }),
   targetPort: uint32,

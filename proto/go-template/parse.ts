@@ -4,7 +4,7 @@ import { invalid, type ShoalError } from '../base/errors.ts';
 
 export type TemplateNode = { readonly text: string } | TemplateAction | TemplateBlock;
 
-export interface TemplateAction {
+interface TemplateAction {
   readonly pipeline: TemplatePipeline;
   readonly assignment?: TemplateAssignment | undefined;
 }
@@ -24,7 +24,7 @@ export interface TemplateAssignment {
 
 /** Commands of a pipeline. The result of each is the last argument of the next. */
 export type TemplatePipeline = readonly TemplateCommand[];
-export type TemplateCommand = readonly TemplateOperand[];
+type TemplateCommand = readonly TemplateOperand[];
 export type TemplateOperand =
   | { readonly literal: string | number | boolean }
   /** Fields of `.`, or of a variable such as `$x`. */
@@ -128,10 +128,10 @@ const TOKEN = /\s*(?:("(?:[^"\\]|\\.)*")|`([^`]*)`|(-?\d+)|(\$\w*(?:\.\w+)*|(?:\
 /** Parses a pipeline such as `a b | c (d e)`. */
 function pipelineOf(action: string): TemplatePipeline {
   const open: TemplateOperand[][][] = [[[]]];
-  TOKEN.lastIndex = 0;
-  while (TOKEN.lastIndex < action.length) {
-    const from = TOKEN.lastIndex;
-    const match = TOKEN.exec(action);
+  const tokens = new RegExp(TOKEN);
+  while (tokens.lastIndex < action.length) {
+    const from = tokens.lastIndex;
+    const match = tokens.exec(action);
     if (match === null)
       throw invalidTemplate(`unexpected ${JSON.stringify(action.slice(from))} in {{${action}}}`);
     const [, , , , , , mark] = match;

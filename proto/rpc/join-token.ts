@@ -2,7 +2,7 @@ import { createHash, X509Certificate } from 'node:crypto';
 import { invalid } from '../base/errors.ts';
 
 const PREFIX = 'SWMTKN-1';
-export const DIGEST_CHARS = 50;
+const DIGEST_CHARS = 50;
 export const SECRET_CHARS = 25;
 const SHAPE = new RegExp(`^${PREFIX}-([0-9a-z]{${DIGEST_CHARS}})-([0-9a-z]{${SECRET_CHARS}})$`);
 

@@ -9,7 +9,7 @@ import type { NodeAvailability, NodeRole } from './states.ts';
 
 export type LabelMap = Readonly<Record<string, string>>;
 
-export interface Annotations {
+interface Annotations {
   readonly name: string;
   readonly labels?: LabelMap;
 }

@@ -33,7 +33,7 @@ export interface RaftView {
   readonly AutoLock: boolean;
 }
 
-export interface SpareView {
+interface SpareView {
   readonly NodeID: string;
   readonly Hostname: string;
   readonly Ready: boolean;

@@ -27,7 +27,7 @@ export interface ServiceExplanation {
   readonly Scaling?: ScalingView;
 }
 
-export interface TaskExplanation {
+interface TaskExplanation {
   readonly ID: string;
   readonly Name: string;
   readonly State: string;

@@ -90,7 +90,7 @@ export const SPARE_DELAY: ValueType<number | false> = {
 };
 
 /** Another service that a label names. */
-export interface ServiceReference {
+interface ServiceReference {
   /** As the user wrote it. */
   readonly service: string;
   /** The names that `service` can have in the swarm, in order of preference. */

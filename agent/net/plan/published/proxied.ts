@@ -55,7 +55,7 @@ export function isProxied(
 }
 
 /** Returns the address that stands for the tasks behind a published port. */
-export function balancedAddress({ balancedSubnet }: InstanceNames, publishedPort: number): string {
+function balancedAddress({ balancedSubnet }: InstanceNames, publishedPort: number): string {
   return formatAddress(subnetOf(balancedSubnet).first + publishedPort);
 }
 

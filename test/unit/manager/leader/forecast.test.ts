@@ -3,8 +3,9 @@ import { planLines } from '#deploy/cli/plan/plan-text.ts';
 import { forecast } from '#manager/leader/forecast.ts';
 import { serviceDifference } from '#manager/orchestrator/plan-difference.ts';
 import type { Change } from '#manager/store/changes.ts';
-import { StoreCopy } from '#manager/store/store-copy.ts';
+import { TablesCopy } from '#manager/store/store-copy.ts';
 import { Tables } from '#manager/store/tables.ts';
+import type { StoreCopy } from '#manager/store/view.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -14,7 +15,7 @@ const WEB = 'service-web' as ServiceId;
 
 /** Returns a cluster of three nodes, on which the tasks of `web` run. */
 async function clusterWith(spec: Partial<ServiceSpec>): Promise<StoreCopy> {
-  const copy = new StoreCopy(new Tables(), 1, 1_700_000_000_000);
+  const copy = new TablesCopy(new Tables(), 1, 1_700_000_000_000);
   copy.write([
     { kind: 'putCluster', cluster: clusterRow() },
     {
