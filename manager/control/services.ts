@@ -19,7 +19,7 @@ import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
 import { ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
-import { stableVersionOf, withStable } from '../orchestrator/updates/stable-revision.ts';
+import { stableVersionOf, withStableRevision } from '../orchestrator/updates/stable-revision.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -179,7 +179,7 @@ export function changesTo(view: StoreView, service: Service, spec: ServiceSpec):
   const state = new ServiceState(view, service);
   const isDone = outdatedSlots(state).length === 0 && state.slots.every(isUp);
   if (isScaledOnly(before, spec) && !isDone) return [change];
-  const resumed = withStable(state, NOT_UPDATED, stableVersionOf(state, update));
+  const resumed = withStableRevision(state, NOT_UPDATED, stableVersionOf(state, update));
   return [change, { kind: 'setUpdateStatus', serviceId: id, update: resumed }];
 }
 

@@ -23,7 +23,7 @@ import {
   rollbackTarget,
   stableVersionOf,
   withoutStableRevision,
-  withStable,
+  withStableRevision,
 } from './updates/stable-revision.ts';
 
 const IN_PROGRESS = 'update in progress';
@@ -55,7 +55,9 @@ function planService(state: ServiceState, context: ReconcileContext): Plan {
   // The change of the spec does not affect tasks, for example scaling during an update: the update continues.
   const continued = { ...status, targetVersion: specVersion };
   if (isRollback(status)) return { changes: [setStatus(state, continued)] };
-  return { changes: [setStatus(state, withStable(state, continued, stableVersionOf(state, status)))] };
+  return {
+    changes: [setStatus(state, withStableRevision(state, continued, stableVersionOf(state, status)))],
+  };
 }
 
 function isUnfinished({ state }: UpdateStatus): boolean {
@@ -145,7 +147,9 @@ function completed(progress: Progress, status: UpdateStatus): UpdateStatus {
     ? { ...status, state: 'rollback_completed', message: `rollback completed${but}${keptReason(status)}` }
     : { ...status, state: 'completed', message: `update completed${but}` };
   const ranWell = state.slots.length > 0 && !areTooMany(progress, failures);
-  return ranWell ? withoutStableRevision(ended) : withStable(state, ended, stableVersionOf(state, status));
+  return ranWell
+    ? withoutStableRevision(ended)
+    : withStableRevision(state, ended, stableVersionOf(state, status));
 }
 
 /** Keeps the message of a rollback unless it only names a task that ended: `docker service ps` shows the error of that. */

@@ -29,7 +29,7 @@ export function stableVersionOf(state: ServiceState, status: UpdateStatus): numb
 }
 
 /** Adds the stable revision to the status, unless a manager runs a release that cannot read the field. */
-export function withStable(
+export function withStableRevision(
   { view }: ServiceState,
   status: UpdateStatus,
   stableVersion: number,
@@ -57,7 +57,7 @@ export function inheritStableRevision(
   // Later changes of labels or update settings belong to the spec that ran well.
   const newest = versionsBefore(state).findLast((each) => isAlike(state, each, version)) ?? version;
   const isUsual = newest === previousVersion(state) && !state.isSameTask(newest);
-  return isUsual ? status : withStable(state, status, newest);
+  return isUsual ? status : withStableRevision(state, status, newest);
 }
 
 function lastStableVersion(state: ServiceState, nowMs: number): number {
@@ -135,7 +135,7 @@ export function requestedRollback(
   const target = openCanaryOf(state.service) && rollbackTarget(state, before);
   if (target && !('refusal' in target)) return { update, ...target };
   const stable = stableVersionOf(state, before);
-  return { update: stable === previousVersion(state) ? update : withStable(state, update, stable) };
+  return { update: stable === previousVersion(state) ? update : withStableRevision(state, update, stable) };
 }
 
 /** Whether the update to a replaced revision did not complete, or only with failures. */
