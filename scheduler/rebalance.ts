@@ -1,4 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { labelOf } from './comparisons.ts';
 import type { Examination } from './examine.ts';
 
@@ -77,4 +79,18 @@ function bestMove(shares: readonly Share[], level: number): Move | undefined {
 
 function tasksIn(shares: readonly Share[]): number {
   return shares.reduce((sum, { tasks }) => sum + tasks, 0);
+}
+
+/** Why the running tasks of a service cannot be spread again; undefined if they can. */
+export function rebalancingRefusal({ spec }: Pick<Service, 'spec'>): string | undefined {
+  if (spec.mode.kind !== 'replicated') return 'only replicated services can be spread again';
+  if (settingsOf(spec).strategy === 'binpack')
+    return 'its label shoal.placement.strategy=binpack fills one node after the other';
+  return undefined;
+}
+
+/** Whether running tasks of a service move to nodes with fewer of them. */
+export function isRebalanced(service: Service): boolean {
+  const isAsked = service.rebalancing === true || settingsOf(service.spec).rebalance === 'auto';
+  return isAsked && rebalancingRefusal(service) === undefined;
 }

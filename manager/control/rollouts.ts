@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { rebalancingRefusal } from '#scheduler/placement-labels.ts';
+import { rebalancingRefusal } from '#scheduler/rebalance.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { openCanaryOf, ServiceState } from '../orchestrator/service-state.ts';
 import { requestedRollback } from '../orchestrator/updates/stable-revision.ts';

@@ -1,7 +1,7 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import { isRebalanced } from '#scheduler/placement-labels.ts';
+import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Scope } from '../orchestrator/controller.ts';
 import { tasksAwaitingRelease } from '../orchestrator/release.ts';
 import { isGone } from '../orchestrator/slots.ts';

@@ -1,5 +1,5 @@
 import type { CountedNodes } from '#scheduler/node-loads.ts';
-import { isRebalanced } from '#scheduler/placement-labels.ts';
+import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';

@@ -2,7 +2,7 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import type { UpdateConfig } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { isRebalanced } from '#scheduler/placement-labels.ts';
+import { isRebalanced } from '#scheduler/rebalance.ts';
 import { compareAge, endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import type { ServiceState } from './service-state.ts';
 import { activeOf, endedByItself, isAccepting, isRunning, isUnplaced, isVacant, type Slot } from './slots.ts';
