@@ -58,7 +58,7 @@ export class AgentSession {
   #sent: SentState | undefined;
   #clusterInfoDue = true;
   /** Set by `wake`. Until then, changed assignments are held back, also when other messages are sent. */
-  #assignmentsDue = true;
+  #assignmentsDue = false;
   #storedDue: number | undefined;
   #storing = false;
   #closing = false;

@@ -142,6 +142,8 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       ?.end(new ShoalError('CANCELLED', 'the node has started another session'));
     const sent = known && this.#resumptions.of(this.#modules.store.view(), nodeId, known);
     if (sent) session.resume(sent);
+    // Complete assignments can have 10,000 rows, and must not delay the welcome of other agents.
+    else this.#wakeQueue.paced(session);
     const { reporter } = this.#modules;
     if (movesItself)
       session.setCannotServe(isCurrent ? reporter.contact.reasonToLeave() : reporter.contact.reasonToAvoid());

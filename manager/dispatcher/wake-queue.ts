@@ -7,8 +7,12 @@ import type { Clock } from '#proto/base/clock.ts';
 const BURST_MAX = 1_000;
 const MESSAGES_PER_TICK = 10;
 const TICK_MS = 100;
-/** Sessions woken before the event loop runs again: some milliseconds of work. */
-const SLICE_SESSIONS = 10;
+/**
+ * Sessions woken in one turn of the event loop. At 1,000 nodes a message takes up to 30 ms, and requests and new sessions
+ * wait meanwhile. The successors of a lost node's tasks take one or two turns.
+ */
+const URGENT_PER_TURN = 32;
+const PACED_PER_TURN = 3;
 
 interface Waiting {
   wake(): void;
@@ -53,8 +57,8 @@ export class WakeQueue implements Disposable {
   }
 
   #wakeSome(): void {
-    const urgent = this.#wakeFirst(this.#urgent, SLICE_SESSIONS);
-    const paced = this.#wakeFirst(this.#paced, Math.min(SLICE_SESSIONS - urgent, this.#credit));
+    this.#wakeFirst(this.#urgent, URGENT_PER_TURN);
+    const paced = this.#wakeFirst(this.#paced, Math.min(PACED_PER_TURN, this.#credit));
     if (paced > 0) this.#changeCredit(-paced);
     this.#isScheduled = false;
     this.#schedule();
