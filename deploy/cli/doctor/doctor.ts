@@ -1,7 +1,6 @@
 import { Command } from 'commander';
 import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
-import { diagnose } from './checks.ts';
 import { findConditions } from './conditions.ts';
 import type { Finding } from './finding.ts';
 
@@ -15,6 +14,7 @@ export function doctorCommand(): Command {
     .option('--json', 'print the findings as JSON', false)
     .action(async (opts: { dataRoot: string; json: boolean }, command: Command) => {
       const { readClusterFacts, readMachineFacts } = await import('./facts.ts');
+      const { diagnose } = await import('./checks.ts');
       const cluster = await readClusterFacts(clientFor(command));
       const facts = {
         ...(await readMachineFacts(opts.dataRoot)),
