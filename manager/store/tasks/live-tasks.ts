@@ -159,22 +159,6 @@ export class LiveTasks implements RowSource {
       this.columns.slot(row) === task.slot && this.columns.specVersion(row) === task.specVersion,
       'a task keeps its slot and revision',
     );
-    assert(
-      this.columns.slot(row) === task.slot && this.columns.specVersion(row) === task.specVersion,
-      'a task keeps its slot and revision',
-    );
-    assert(
-      this.columns.slot(row) === task.slot && this.columns.specVersion(row) === task.specVersion,
-      'a task keeps its slot and revision',
-    );
-    assert(
-      this.columns.slot(row) === task.slot && this.columns.specVersion(row) === task.specVersion,
-      'a task keeps its slot and revision',
-    );
-    assert(
-      this.columns.slot(row) === task.slot && this.columns.specVersion(row) === task.specVersion,
-      'a task keeps its slot and revision',
-    );
     this.#beforeImages.tasks.addRow(this, row);
     this.#setNode(row, task.nodeId);
     this.#setStates(row, task);
