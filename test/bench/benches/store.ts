@@ -13,7 +13,6 @@ const ASKED: Readonly<Record<string, readonly Sample[]>> = {
     { figure: 'full-pass-stall-max-ms', value: 30 },
     { figure: 'full-pass-work-max-ms', value: 30 },
   ],
-  decide: [],
   snapshot: [
     { figure: 'snapshot-stall-max-ms', value: 30 },
     { figure: 'snapshot-work-max-ms', value: 30 },
@@ -87,5 +86,6 @@ function figure(
   unit: Bench['figures'][number]['unit'],
   meaning: string,
 ): Bench['figures'][number] {
-  return { name, unit, meaning, goal: 1 };
+  const hasGoal = Object.values(ASKED).some((samples) => samples.some((sample) => sample.figure === name));
+  return { name, unit, meaning, ...(hasGoal && { goal: 1 }) };
 }
