@@ -5,6 +5,7 @@ import type { ProgramFault } from '../../node/program-versions.ts';
 import type { LinuxProgram } from '../../node/programs.ts';
 import type { Finding } from './finding.ts';
 import { checkMeshRange, type RouteFacts } from './mesh-range.ts';
+import { checkNode, type NodeFacts } from './node-checks.ts';
 import { checkTables } from './tables.ts';
 
 /** What a machine is and can do. Undefined values could not be determined. */
@@ -45,14 +46,6 @@ export interface ClusterFacts {
   readonly nodes: readonly NodeFacts[];
   /** The reason why the nodes could not be read, for example because there is no leader. */
   readonly failure?: string;
-}
-
-export interface NodeFacts {
-  readonly name: string;
-  readonly state: string;
-  readonly version: string;
-  /** Ports of the node that did not answer from here. */
-  readonly closedPorts: readonly number[];
 }
 
 const KERNEL_MIN = [5, 10] as const;
@@ -202,24 +195,4 @@ function checkNodes(cluster: ClusterFacts | undefined): Finding[] {
   const findings = cluster.nodes.flatMap((node) => checkNode(node, cluster.version));
   if (findings.length > 0) return findings;
   return [{ level: 'ok', what: `all ${cluster.nodes.length} nodes answer and have the same version` }];
-}
-
-/** Returns the problems of one node, as seen from a node of version `ownVersion`. */
-export function checkNode({ name, state, version, closedPorts }: NodeFacts, ownVersion: string): Finding[] {
-  const findings: Finding[] = [];
-  if (state !== 'ready')
-    findings.push({ level: 'warning', what: `node ${name} is ${state}`, advice: `look at its daemon's log` });
-  for (const port of state === 'ready' ? closedPorts : [])
-    findings.push({
-      level: 'error',
-      what: `port ${port} of node ${name} does not answer`,
-      advice: `allow TCP port ${port} between the nodes in every firewall`,
-    });
-  if (version !== '' && version !== ownVersion)
-    findings.push({
-      level: 'warning',
-      what: `node ${name} runs version ${version}, this one ${ownVersion}`,
-      advice: 'finish the upgrade',
-    });
-  return findings;
 }

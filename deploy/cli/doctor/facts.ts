@@ -24,8 +24,9 @@ import { findProgram } from '../../node/find-program.ts';
 import { programFaults, VERSIONS_MIN } from '../../node/program-versions.ts';
 import { LINUX_PROGRAMS } from '../../node/programs.ts';
 import type { EngineClient } from '../engine-client.ts';
-import type { ClusterFacts, MachineFacts, NodeFacts } from './checks.ts';
+import type { ClusterFacts, MachineFacts } from './checks.ts';
 import { parseRouteFacts, type RouteFacts } from './mesh-range.ts';
+import type { NodeFacts } from './node-checks.ts';
 
 const MODULES = ['overlay', 'vxlan', 'nf_tables', 'nf_conntrack'];
 /** Ports on which every node, and every manager, accepts connections of the other nodes. */
