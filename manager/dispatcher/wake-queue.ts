@@ -13,6 +13,12 @@ const TICK_MS = 100;
  */
 const URGENT_PER_TURN = 32;
 const PACED_PER_TURN = 3;
+/**
+ * Node accepts one connection in each turn, and hundreds arrive after a failover. So while many sessions wait, this many
+ * short turns follow each one that sends paced messages.
+ */
+const SHORT_TURNS = 16;
+const MANY_SESSIONS = 32;
 
 interface Waiting {
   wake(): void;
@@ -25,6 +31,7 @@ export class WakeQueue implements Disposable {
   /** In the order of their oldest change. */
   readonly #paced = new Set<Waiting>();
   #credit = BURST_MAX;
+  #shortTurnsLeft = 0;
   #isScheduled = false;
   #cancelTick: (() => void) | undefined;
 
@@ -58,10 +65,17 @@ export class WakeQueue implements Disposable {
 
   #wakeSome(): void {
     this.#wakeFirst(this.#urgent, URGENT_PER_TURN);
-    const paced = this.#wakeFirst(this.#paced, Math.min(PACED_PER_TURN, this.#credit));
-    if (paced > 0) this.#changeCredit(-paced);
+    if (this.#shortTurnsLeft > 0) this.#shortTurnsLeft--;
+    else this.#wakePaced();
     this.#isScheduled = false;
     this.#schedule();
+  }
+
+  #wakePaced(): void {
+    const woken = this.#wakeFirst(this.#paced, Math.min(PACED_PER_TURN, this.#credit));
+    if (woken === 0) return;
+    this.#changeCredit(-woken);
+    if (this.#paced.size >= MANY_SESSIONS) this.#shortTurnsLeft = SHORT_TURNS;
   }
 
   /** Returns the number of sessions that were woken. */
