@@ -8,7 +8,7 @@ test('leaving: a container that can’t be removed or disconnected does not keep
   const applied: unknown[] = [];
   const machine = {
     engine: {
-      parts: { state: { tasks, facts: new Map() } },
+      modules: { state: { tasks, facts: new Map() } },
       membership: { leaveCluster: () => Promise.reject(new Error('it did not leave')) },
     },
     network: { applyCluster: async (state: unknown) => void applied.push(state) },
