@@ -124,16 +124,16 @@ export function textOfAmount(name: string, amount: number): string {
 }
 
 /** The option of `docker service create` and `update` that reserves a resource. */
-export function flagOf(name: string): string {
+export function reservationFlagOf(name: string): string {
   if (name === NANO_CPUS) return '--reserve-cpu';
   return name === MEMORY_BYTES ? '--reserve-memory' : `--generic-resource ${name.slice(GENERIC.length)}`;
 }
 
 /**
- * An amount as the value of `flagOf`, rounded down to what the option takes: `1.5`, `3GiB`, `2`. Undefined if nothing is
+ * An amount as the value of `reservationFlagOf`, rounded down to what the option takes: `1.5`, `3GiB`, `2`. Undefined if nothing is
  * left.
  */
-export function flagValueOf(name: string, amount: number): string | undefined {
+export function reservationFlagValueOf(name: string, amount: number): string | undefined {
   const [unit, size] =
     name === MEMORY_BYTES
       ? (MEMORY_UNITS.find(([, bytes]) => amount >= bytes) ?? ['B', 1])

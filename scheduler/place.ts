@@ -11,7 +11,7 @@ import { explain, fits } from './filters.ts';
 import { neighboursOf } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
 import type { NodeLoads } from './node-loads.ts';
-import { countByNode, type ServiceNodes, serviceNodesOf } from './service-nodes.ts';
+import { countFailuresByNode, type ServiceNodes, serviceNodesOf } from './service-nodes.ts';
 import { compareAge, isActive } from './slots.ts';
 import { Spreader } from './spread.ts';
 import { uncounted } from './uncounted.ts';
@@ -109,13 +109,13 @@ class PlacementPass {
   #placeRevision(tasks: readonly Task[], failed: readonly LazyTask[]): void {
     const demand = this.#demandOf(tasks[0] as Task);
     if (typeof demand === 'string') return this.#refuse(tasks, demand);
-    const avoidedNodes = countByNode(failed.filter(({ state }) => state === TaskState.Rejected));
+    const avoidedNodes = countFailuresByNode(failed.filter(({ state }) => state === TaskState.Rejected));
     const attempts = [demand];
     if (avoidedNodes !== undefined) attempts.unshift({ ...demand, avoidedNodes });
     if (this.#hasAvoidedNodes) attempts.unshift({ ...demand, avoidedNodes, avoidsConditions: true });
     let next = 0;
     for (const attempt of attempts)
-      for (const load of this.#spreader.bestNodes(attempt, countByNode(failed))) {
+      for (const load of this.#spreader.bestNodes(attempt, countFailuresByNode(failed))) {
         this.#assign(tasks[next++] as Task, load, demand);
         if (next === tasks.length) return;
       }

@@ -2,7 +2,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { labelOf } from './comparisons.ts';
-import type { Examination } from './examine.ts';
+import type { NodeFilterResult } from './filter-nodes.ts';
 
 /** The number of tasks that one node has of the service that is being rebalanced. */
 export interface Share {
@@ -15,8 +15,8 @@ export interface Share {
 }
 
 /** Returns the share of each node. `avoided` are nodes that get no more tasks. Preferences that name no label are ignored. */
-export function sharesOf(
-  { loads, fitting }: Examination,
+export function taskSharesPerNode(
+  { loads, fitting }: NodeFilterResult,
   preferences: readonly string[],
   avoided: ReadonlySet<NodeId>,
 ): Share[] {

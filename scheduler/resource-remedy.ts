@@ -1,4 +1,4 @@
-import { type Amounts, type Demand, flagOf, flagValueOf } from './demand.ts';
+import { type Amounts, type Demand, reservationFlagOf, reservationFlagValueOf } from './demand.ts';
 import type { NodeLoad } from './node-load.ts';
 
 /**
@@ -11,10 +11,12 @@ export function resourceRemedy(loads: readonly NodeLoad[], amounts: Amounts, clo
     (closest === undefined ? loads : [closest]).some((load) => isShort(load, name, amount)),
   );
   if (closest === undefined)
-    return `lower ${short.map(([name]) => flagOf(name)).join(' and ')} or add a node`;
-  if (short.some(([name]) => flagValueOf(name, closest.freeOf(name)) === undefined))
+    return `lower ${short.map(([name]) => reservationFlagOf(name)).join(' and ')} or add a node`;
+  if (short.some(([name]) => reservationFlagValueOf(name, closest.freeOf(name)) === undefined))
     return 'add a node or remove tasks';
-  const lowered = short.map(([name]) => `${flagOf(name)} to ${flagValueOf(name, closest.freeOf(name))}`);
+  const lowered = short.map(
+    ([name]) => `${reservationFlagOf(name)} to ${reservationFlagValueOf(name, closest.freeOf(name))}`,
+  );
   return `lower ${lowered.join(' and ')} or add a node`;
 }
 

@@ -32,7 +32,7 @@ export function serviceNodesOf(tasks: readonly LazyTask[], nowMs: number): Servi
 }
 
 /** Counts the failed tasks of each node; undefined if there are none. */
-export function countByNode(failed: readonly LazyTask[]): Failures | undefined {
+export function countFailuresByNode(failed: readonly LazyTask[]): Failures | undefined {
   const counts = new Map<NodeId, number>();
   for (const nodeId of assignedNodes(failed)) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
   return counts.size === 0 ? undefined : counts;

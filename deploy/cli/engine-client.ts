@@ -50,7 +50,7 @@ export class EngineClient {
 
   /** Returns the JSON of the response, or undefined if it has no body. Throws ApiError with the engine's message. */
   async call<T>(method: string, path: string, opts: CallOpts = {}): Promise<T> {
-    const text = await textOf(await this.open(method, path, opts));
+    const text = await readBodyText(await this.open(method, path, opts));
     try {
       return (text === '' ? undefined : JSON.parse(text)) as T;
     } catch (error) {
@@ -78,7 +78,7 @@ export class EngineClient {
     const response = await this.#send(method, path, opts);
     const status = response.statusCode ?? 500;
     if (status < 400) return response;
-    throw new ApiError(status, messageOf(await textOf(response), status));
+    throw new ApiError(status, messageOf(await readBodyText(response), status));
   }
 
   #send(method: string, path: string, opts: CallOpts): Promise<IncomingMessage> {
@@ -138,7 +138,7 @@ async function sendContent(call: ClientRequest, data: AsyncIterable<Uint8Array> 
   else await pipeline(data, call);
 }
 
-async function textOf(response: IncomingMessage): Promise<string> {
+async function readBodyText(response: IncomingMessage): Promise<string> {
   response.setEncoding('utf8');
   let text = '';
   for await (const chunk of response) text += chunk;

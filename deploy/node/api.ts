@@ -24,7 +24,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type BuilderSetting, buildCacheRules } from './config/build-cache-rules.ts';
 import type { Machine } from './machine.ts';
-import type { LazySwarm } from './swarm/swarm-part.ts';
+import type { LazySwarm } from './swarm/lazy-swarm.ts';
 
 export interface NodeApiModules {
   readonly machine: Machine;

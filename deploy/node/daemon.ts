@@ -15,7 +15,7 @@ import { explainedStartFailure, withRoomForRemovals } from './data-root/full-dis
 import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { type DaemonLog, openLog } from './log.ts';
-import { type Machine, openMachine } from './machine.ts';
+import { type Machine, openContainerCore } from './machine.ts';
 import { keepMemorySmall } from './memory.ts';
 import type { MetricsRegistry } from './metrics.ts';
 import { writePidFile } from './pid-file.ts';
@@ -24,8 +24,8 @@ import { answerWatchdog, notifyServiceManager } from './service-manager.ts';
 import { STOP_CONTAINERS_SIGNAL, stopForShutdown } from './shutdown.ts';
 import { hostPortOf } from './swarm/addresses.ts';
 import { AttachableSwitch } from './swarm/attachable-switch.ts';
+import { LazySwarm, type LazySwarmModules } from './swarm/lazy-swarm.ts';
 import { PeersSwitch } from './swarm/peers-switch.ts';
-import { LazySwarm, type SwarmPartModules } from './swarm/swarm-part.ts';
 import { watchUncaught } from './uncaught.ts';
 
 /** Runs a node until it is told to stop. `readAgain` reads the configuration again on SIGHUP. */
@@ -95,7 +95,12 @@ async function startNode(
   let swarm: LazySwarm | undefined;
   const attachable = new AttachableSwitch(() => (swarm?.info().header ?? 'inactive') !== 'inactive');
   const machine = stack.use(
-    await openMachine(opts, { ...shared, peers, attachable, dataPathAddr: () => swarm?.node?.dataPathAddr }),
+    await openContainerCore(opts, {
+      ...shared,
+      peers,
+      attachable,
+      dataPathAddr: () => swarm?.node?.dataPathAddr,
+    }),
   );
   // Before the engine is disposed of, which waits for containers that are starting.
   stack.defer(() => attachable.resumed());
@@ -150,7 +155,7 @@ function metricsWhenAsked(): () => Promise<MetricsRegistry> {
 
 async function maybeServeDashboard(
   opts: DaemonOpts,
-  { metrics, swarm, machine, permits, log }: SwarmPartModules & { readonly swarm: LazySwarm },
+  { metrics, swarm, machine, permits, log }: LazySwarmModules & { readonly swarm: LazySwarm },
   stack: AsyncDisposableStack,
 ): Promise<void> {
   if (opts.metricsAddr === undefined) return;

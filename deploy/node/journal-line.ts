@@ -8,12 +8,12 @@ const INFO = 6;
  */
 export function journalLine(line: string): string {
   const { level, time: _time, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
-  const shown = Object.entries(fields).map(([name, value]) => ` ${name}=${textOf(value)}`);
+  const shown = Object.entries(fields).map(([name, value]) => ` ${name}=${formatFieldValue(value)}`);
   // Line ends would make several entries of one.
   const text = `${String(msg ?? '')}${shown.join('')}`.replaceAll('\n', '\\n');
   return `<${PRIORITIES[Number(level)] ?? INFO}>${text}\n`;
 }
 
-function textOf(value: unknown): string {
+function formatFieldValue(value: unknown): string {
   return typeof value === 'string' && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
 }

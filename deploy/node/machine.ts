@@ -67,7 +67,7 @@ export function bridgeAddresses({ engine }: Pick<Machine, 'engine'>): ReadonlySe
 }
 
 /** Opens the container core and adopts containers that an earlier daemon left running. */
-export async function openMachine(
+export async function openContainerCore(
   opts: RemappedOpts & Pick<EngineOpts, 'isShuttingDown'>,
   modules: MachineModules,
 ): Promise<Machine> {
@@ -144,7 +144,7 @@ export function openStoppedMachine(
     attachable: NO_ATTACHABLE_NETWORKS,
     dataPathAddr: () => undefined,
   };
-  return openMachine({ ...opts, isShuttingDown: true }, { ...modules, ...alone });
+  return openContainerCore({ ...opts, isShuttingDown: true }, { ...modules, ...alone });
 }
 
 async function openImageStore(

@@ -2,7 +2,7 @@ import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import { isScheduled, iterationOf } from '#proto/types/job-schedule.ts';
+import { isScheduled, jobIterationOf } from '#proto/types/job-schedule.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
@@ -70,7 +70,7 @@ function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): Retur
  */
 function taskCounts(view: StoreView, nodes: ReadonlyMap<NodeId, Node>, service: Service): TaskCounts {
   const isOfJob = isJob(service.spec.mode);
-  const run = iterationOf(service);
+  const run = jobIterationOf(service);
   let running = 0;
   let wanted = 0;
   let completed = 0;

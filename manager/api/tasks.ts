@@ -4,7 +4,7 @@ import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import { isScheduled, iterationOf } from '#proto/types/job-schedule.ts';
+import { isScheduled, jobIterationOf } from '#proto/types/job-schedule.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState, taskStateName } from '#proto/types/states.ts';
@@ -155,7 +155,9 @@ export function upToDate(view: StoreView): (task: Task) => boolean {
  */
 function isAwaited(service: Service, { specVersion }: Task): boolean {
   const { spec } = service;
-  return (isScheduled(spec) && spec.mode.kind === 'replicated-job') || specVersion === iterationOf(service);
+  return (
+    (isScheduled(spec) && spec.mode.kind === 'replicated-job') || specVersion === jobIterationOf(service)
+  );
 }
 
 /** Whether the node of a task is down, or stopped it because it accepts no tasks of the service. */

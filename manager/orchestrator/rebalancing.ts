@@ -1,9 +1,9 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { examine } from '#scheduler/examine.ts';
+import { filterNodes } from '#scheduler/filter-nodes.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
-import { crowdedNodes, sharesOf } from '#scheduler/rebalance.ts';
+import { crowdedNodes, taskSharesPerNode } from '#scheduler/rebalance.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import type { Progress } from './update-progress.ts';
@@ -38,8 +38,8 @@ export function nodesToMoveFrom({ state, config }: Progress, usage: CountedNodes
   if (preferences.length === 0 && new Set(used).size === used.length) return [];
   const revision = view.revision(service.id, service.specVersion);
   if (revision === undefined) return [];
-  const found = examine(view, usage, revision, false);
-  const shares = sharesOf(found, preferences, nodesWithFailures(slots));
+  const found = filterNodes(view, usage, revision, false);
+  const shares = taskSharesPerNode(found, preferences, nodesWithFailures(slots));
   return crowdedNodes(shares, config.parallelism || MOVES_MAX);
 }
 

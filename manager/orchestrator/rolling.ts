@@ -8,10 +8,10 @@ import { openCanaryOf, type ServiceState, updateConfigOf, updateOrderOf } from '
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import { decideRestart, successorTask } from './succession.ts';
 import {
+  blocksUpdateUntilMs,
   downUntilMs,
   hasNeverRun,
   inMoveUntilMs,
-  inUpdateUntilMs,
   isUp,
   outdatedSlots,
   type Progress,
@@ -84,7 +84,7 @@ function planUpdate(progress: Progress): Plan {
   if (status === undefined || status.targetVersion !== state.service.specVersion) return EMPTY_PLAN;
   if (status.state === 'paused' || status.state === 'rollback_paused') return EMPTY_PLAN;
   const outdated = inOrder(outdatedSlots(state)).slice(0, replaceableSlots(state));
-  return replaceSlots(progress, outdated, true, (slot) => inUpdateUntilMs(progress, status, slot));
+  return replaceSlots(progress, outdated, true, (slot) => blocksUpdateUntilMs(progress, status, slot));
 }
 
 /** Returns how many more slots may be replaced while the update waits for its canaries; otherwise Infinity. */

@@ -113,7 +113,7 @@ export function inFlightUntilMs({ state }: Pick<Progress, 'state'>, slot: Slot):
 }
 
 /** Like `inFlightUntilMs`, plus the delay of the update settings after each slot. */
-export function inUpdateUntilMs(progress: Progress, status: UpdateStatus, slot: Slot): number {
+export function blocksUpdateUntilMs(progress: Progress, status: UpdateStatus, slot: Slot): number {
   const fit = taskToKeep(progress.state, slot);
   // While the update waits for its canaries, the other slots keep the old spec.
   if (fit !== undefined && progress.state.isOutdated(fit)) return 0;

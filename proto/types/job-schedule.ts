@@ -16,7 +16,7 @@ export function taskVersionOf({ schedule, specVersion }: Pick<Service, 'schedule
  * Returns the number by which clients know a job's run. While a forced run has not started yet, it returns the spec's
  * version, so that a waiting client does not take the end of the previous run for the end of this one.
  */
-export function iterationOf(service: Service): number {
+export function jobIterationOf(service: Service): number {
   const { schedule, spec, specVersion } = service;
   const isForced = schedule !== undefined && schedule.forceUpdate !== (spec.task.forceUpdate ?? 0);
   return isForced ? specVersion : taskVersionOf(service);

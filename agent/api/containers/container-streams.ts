@@ -8,7 +8,7 @@ import type { LogOpts, LogRecord } from '../../core/engine.ts';
 import type { Attachment } from '../../core/execs/io.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { parseDetachKeys } from './detach-keys.ts';
-import { streamFrame, streamType } from './frames.ts';
+import { streamFrame, streamMediaType } from './frames.ts';
 import { pumpInput, writeTo } from './pump.ts';
 
 const NS_PER_SECOND = 1_000_000_000n;
@@ -24,7 +24,7 @@ export function logs({ containers }: Engine, { ref, query, version, signal }: Ap
     timestamps: boolQuery(query, 'timestamps'),
     details: boolQuery(query, 'details') ? detailsOf(container, Labels ?? {}) : undefined,
   };
-  return streamReply(streamType(tty, version.minor), shaped(records, shape));
+  return streamReply(streamMediaType(tty, version.minor), shaped(records, shape));
 }
 
 function logOpts(query: URLSearchParams): LogOpts {
@@ -93,7 +93,7 @@ export async function attach(engine: Engine, request: ApiRequest): Promise<Reply
   const tty = container.spec.config.Tty ?? false;
   const wants = readAttachOptions(query, !tty);
   await skipBody(request);
-  connectClient(engine, container, wants, () => request.hijack(streamType(tty, version.minor)));
+  connectClient(engine, container, wants, () => request.hijack(streamMediaType(tty, version.minor)));
   return { kind: 'hijacked' };
 }
 

@@ -12,7 +12,7 @@ import { checkedBody } from '../body-shape.ts';
 import { EXEC, EXEC_START } from './container-shape.ts';
 import { terminalSize } from './containers.ts';
 import { parseDetachKeys } from './detach-keys.ts';
-import { streamFrame, streamType } from './frames.ts';
+import { streamFrame, streamMediaType } from './frames.ts';
 import { pumpInput, writeTo } from './pump.ts';
 
 /** Routes for commands in running containers. */
@@ -73,7 +73,7 @@ async function start(engine: Engine, request: ApiRequest): Promise<Reply> {
   }
   // As with Docker, `Tty` of the start request decides about the format, not that of the command.
   const raw = body.Tty ?? false;
-  const client = request.hijack(streamType(raw, request.version.minor));
+  const client = request.hijack(streamMediaType(raw, request.version.minor));
   void runWithClient(engine, exec, client, raw).catch(() => client.destroy());
   return { kind: 'hijacked' };
 }

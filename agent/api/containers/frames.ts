@@ -15,6 +15,6 @@ const MULTIPLEXED_STREAM = 'application/vnd.docker.multiplexed-stream';
 const MULTIPLEXED_SINCE_MINOR = 42;
 
 /** Returns the media type of an attach, exec or logs response. */
-export function streamType(tty: boolean, apiMinor: number): string {
+export function streamMediaType(tty: boolean, apiMinor: number): string {
   return tty || apiMinor < MULTIPLEXED_SINCE_MINOR ? RAW_STREAM : MULTIPLEXED_STREAM;
 }

@@ -15,7 +15,7 @@ export interface OciLayout {
 }
 
 /** Parses `STORE@DIGEST`, possibly with a tag. Undefined if it has no valid digest. Pure. */
-export function ociLayoutIn(address: string): OciLayout | undefined {
+export function parseOciLayoutAddress(address: string): OciLayout | undefined {
   const [, store, digest = ''] = /^([^@:]+)(?::[^@]*)?@(.+)$/.exec(address) ?? [];
   return store !== undefined && isDigest(digest) ? { store, digest } : undefined;
 }

@@ -10,7 +10,7 @@ import { GET_SECRET } from '../session/session-methods.ts';
 import { ForwardedAgent } from '../session/ssh-agent.ts';
 import { type ClientFiles, fetchIgnorePatterns } from './dockerfile-source.ts';
 import type { FrontendOptions } from './frontend.ts';
-import { fetchLayout, type OciLayout, ociLayoutIn } from './oci-layout.ts';
+import { fetchLayout, type OciLayout, parseOciLayoutAddress } from './oci-layout.ts';
 import { withPrefix } from './options.ts';
 import { type FetchModules, fetchRemote, parseRemoteSource, type RemoteSource } from './remote-source.ts';
 import { type BuildResultsById, resultIdIn } from './results.ts';
@@ -78,7 +78,7 @@ export class SessionSources implements BuildSources, Disposable {
     if (kind === 'input') return this.#result(name, value);
     const remote = parseRemoteSource(source);
     if (remote) return { folder: await this.#remote(name, source, remote) };
-    const layout = ociLayoutIn(source.replace(/^oci-layout:(\/\/)?/, ''));
+    const layout = parseOciLayoutAddress(source.replace(/^oci-layout:(\/\/)?/, ''));
     if (layout) return await this.#layout(name, layout);
     throw new ShoalError(
       'NOT_IMPLEMENTED',

@@ -49,7 +49,7 @@ export class TaskFiles {
     const { data, template } = this.#get(reference);
     if (!template) return data;
     const functions = this.#functions(context.revision.task.container);
-    const text = textOf(data, reference);
+    const text = decodeUtf8(data, reference);
     try {
       return Buffer.from(executeTemplate(text, templateData(templateFactsOf(context)), functions));
     } catch (error) {
@@ -77,7 +77,7 @@ export class TaskFiles {
     const contentOf =
       (kind: string, references: readonly SecretOrConfigReference[]) => (wanted?: unknown) => {
         const found = references.find(({ target }) => target?.name === wanted);
-        if (found !== undefined) return textOf(this.#get(found).data, found);
+        if (found !== undefined) return decodeUtf8(this.#get(found).data, found);
         throw invalid(`${kind} target ${String(wanted)} not found`);
       };
     return {
@@ -88,7 +88,7 @@ export class TaskFiles {
   }
 }
 
-function textOf(data: Uint8Array, { name }: SecretOrConfigReference): string {
+function decodeUtf8(data: Uint8Array, { name }: SecretOrConfigReference): string {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(data);
   } catch {

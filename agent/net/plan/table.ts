@@ -120,10 +120,11 @@ export function changeTable(table: string, before: TableContents, after: TableCo
 export function changedChains(before: TableContents, after: TableContents): readonly Chain[] | undefined {
   const old = new Map(before.chains.map((chain) => [chainKey(chain), chain]));
   const sameChains = old.size === after.chains.length && after.chains.every((one) => old.has(chainKey(one)));
-  const textOf = (element: SetElement): string => `${elementKey(element)} ${element.value ?? ''}`;
-  const elements = new Set(before.elements.map(textOf));
+  const formatElement = (element: SetElement): string => `${elementKey(element)} ${element.value ?? ''}`;
+  const elements = new Set(before.elements.map(formatElement));
   const sameElements =
-    elements.size === after.elements.length && after.elements.every((one) => elements.has(textOf(one)));
+    elements.size === after.elements.length &&
+    after.elements.every((one) => elements.has(formatElement(one)));
   if (!sameChains || !sameElements) return undefined;
   return after.chains.filter((chain) => !sameRules(old.get(chainKey(chain)), chain));
 }

@@ -28,12 +28,12 @@ function keyOf(value: SpecValue): string {
 
 function valuesOf(value: unknown, path: readonly string[]): SpecValue[] {
   if (value === undefined || value === null) return [];
-  if (Array.isArray(value)) return value.map((item) => ({ path, value: textOf(item) }));
-  if (typeof value !== 'object') return [{ path, value: textOf(value) }];
+  if (Array.isArray(value)) return value.map((item) => ({ path, value: formatValue(item) }));
+  if (typeof value !== 'object') return [{ path, value: formatValue(value) }];
   return Object.entries(value).flatMap(([name, inner]) => valuesOf(inner, [...path, name]));
 }
 
-function textOf(value: unknown): string {
+function formatValue(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 

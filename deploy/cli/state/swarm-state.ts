@@ -21,7 +21,7 @@ export async function backupSwarm(file: string, opts: BackupOpts, command: Comma
   const response = await clientFor(command).open('GET', '/shoal/backup', { query });
   const bytes = await writeBackupFile(path, response, { passphrase, random: systemRandom });
   const header = await checkedHeader(path, passphrase);
-  console.log(`${path}: ${humanSize(bytes)}, ${textOf(header)}.`);
+  console.log(`${path}: ${humanSize(bytes)}, ${describeBackup(header)}.`);
   if (passphrase === undefined) {
     console.log(
       'It is not encrypted, and anyone who can read it can become a manager of this cluster: protect it like a key.',
@@ -44,7 +44,7 @@ export async function restoreSwarm(file: string, opts: RestoreOpts, command: Com
   const path = resolve(file);
   const passphrase = passphraseIn(opts.passphraseFile);
   const header = await checkedHeader(path, passphrase);
-  console.log(`${path}: ${textOf(header)}.`);
+  console.log(`${path}: ${describeBackup(header)}.`);
   if (opts.dryRun) return;
   const { advertiseAddr, listenAddr, availability } = opts;
   const { NodeID } = await clientFor(command).call<{ NodeID: string }>('POST', '/shoal/restore', {
@@ -66,7 +66,7 @@ async function checkedHeader(path: string, passphrase: string | undefined): Prom
   return header;
 }
 
-function textOf({ ClusterID, CreatedAt, Index, Version, Counts }: BackupHeader): string {
+function describeBackup({ ClusterID, CreatedAt, Index, Version, Counts }: BackupHeader): string {
   const { Nodes, Services, Networks, Tasks } = Counts;
   const counts = `${Nodes} nodes, ${Services} services, ${Networks} networks, ${Tasks} tasks`;
   return `cluster ${ClusterID} at ${CreatedAt} (entry ${Index}, Shoal ${Version}): ${counts}`;

@@ -18,7 +18,7 @@ export interface HostPort {
   readonly port: number;
 }
 
-export function textOf({ host, port }: HostPort): string {
+export function formatHostPort({ host, port }: HostPort): string {
   return `${host}:${port}`;
 }
 
@@ -44,7 +44,7 @@ export function managerAddress(text: string): string {
     throw invalid(
       `invalid address of a manager: ${JSON.stringify(text)}: expected HOST[:PORT], as in 10.0.0.1:2377`,
     );
-  return textOf({ host: isIPv6(host) ? `[${host}]` : host, port });
+  return formatHostPort({ host: isIPv6(host) ? `[${host}]` : host, port });
 }
 
 /** Returns the address to listen on, from an address or interface name with or without a port. */

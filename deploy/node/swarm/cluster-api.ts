@@ -14,7 +14,7 @@ import type { AccessCheck } from '#proto/http/access.ts';
 import type { Route } from '#proto/http/router.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { Machine } from '../machine.ts';
-import type { ManagerPart } from './manager.ts';
+import type { LocalManager } from './manager.ts';
 import type { SwarmNode } from './swarm-node.ts';
 
 export interface ApiModules {
@@ -27,7 +27,7 @@ export interface ApiModules {
 
 /** The modules of a running manager that the API uses, for users and for operators. */
 interface OfferedManager {
-  readonly of: ManagerPart;
+  readonly of: LocalManager;
   readonly api: ManagerApiModules;
   readonly operator: OperatorModules;
 }
@@ -43,7 +43,7 @@ export class ClusterApi {
   }
 
   /** Connects a started manager to the API, and serves requests that other managers forward to it. */
-  readonly onManager = (manager: ManagerPart, dialer: RpcDialer): void => {
+  readonly onManager = (manager: LocalManager, dialer: RpcDialer): void => {
     const { machine, random, log, permits } = this.#modules;
     const { store, consensus, membership, server, nodeId, identity } = manager;
     const others = { consensus, membership, identity, images: machine.images, clock: store.clock, log };

@@ -4,7 +4,7 @@ import type { NodeDescription } from '#proto/types/objects.ts';
 import type { GenericResource } from '#proto/types/specs.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { DaemonOpts } from '../config/flags.ts';
-import { type HostPort, ownAddresses, textOf } from './addresses.ts';
+import { formatHostPort, type HostPort, ownAddresses } from './addresses.ts';
 
 const CPU_NANOS = 1_000_000_000;
 
@@ -36,7 +36,7 @@ export function describeNode(
       ...(opts.labels.length === 0 ? {} : { labels }),
       plugins: PLUGINS,
     },
-    peerAddr: textOf(reached.peer),
+    peerAddr: formatHostPort(reached.peer),
     dataPathAddr: reached.dataPathAddr,
     addresses: ownAddresses(),
     ...encryption,

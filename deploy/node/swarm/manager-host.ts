@@ -2,9 +2,9 @@ import type { NodeIdentity } from '#agent/session/identity.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
 import { hasRaftState } from '#manager/consensus/state.ts';
 import {
+  type LocalManager,
   type ManagerModules,
   type ManagerOpts,
-  type ManagerPart,
   type ManagerStart,
   startManager,
 } from './manager.ts';
@@ -12,7 +12,7 @@ import { ManagerLock, openingLock } from './manager-lock.ts';
 import type { SwarmFolder, SwarmSettings } from './swarm-settings.ts';
 
 export interface RunningManager {
-  readonly manager: ManagerPart;
+  readonly manager: LocalManager;
   readonly lock: Pick<ManagerLock, 'rotateKey'> & AsyncDisposable;
 }
 

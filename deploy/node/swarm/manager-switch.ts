@@ -6,9 +6,9 @@ import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
-import { textOf } from './addresses.ts';
+import { formatHostPort } from './addresses.ts';
 import { askToJoin, askToLeave, type RaftCaller } from './join-raft.ts';
-import { controlAddrOf, type ManagerPart, type ManagerStart } from './manager.ts';
+import { controlAddrOf, type LocalManager, type ManagerStart } from './manager.ts';
 import type { ManagerHost, RunningManager } from './manager-host.ts';
 import type { SwarmFolder, SwarmSettings } from './swarm-settings.ts';
 
@@ -25,7 +25,7 @@ export interface ManagerSwitchModules {
   /** Called when the managers refuse this node's certificate: the node should request a new one. */
   readonly onRefused: () => void;
   /** Called when a manager has started: adds services beyond its own. */
-  readonly onStarted?: (manager: ManagerPart, dialer: RpcDialer) => void;
+  readonly onStarted?: (manager: LocalManager, dialer: RpcDialer) => void;
 }
 
 const RETRY = { firstMs: 500, maxMs: 4_000 };
@@ -57,7 +57,7 @@ export class ManagerSwitch implements AsyncDisposable {
   }
 
   /** The running manager; undefined if there is none. */
-  get current(): ManagerPart | undefined {
+  get current(): LocalManager | undefined {
     return this.#running?.manager;
   }
 
@@ -212,7 +212,7 @@ export class ManagerSwitch implements AsyncDisposable {
   }
 
   /** Stops a manager that was removed from its group, whatever role its certificate still has. */
-  #watchRemoval(manager: ManagerPart): void {
+  #watchRemoval(manager: LocalManager): void {
     const removed = (): void => {
       if (!this.#isLeaving) this.#turn = this.#turn.then(() => this.#handleRemoval(manager));
     };
@@ -221,7 +221,7 @@ export class ManagerSwitch implements AsyncDisposable {
   }
 
   /** Stops a manager that was removed from its group, and starts it again if the node still has that role. */
-  async #handleRemoval(manager: ManagerPart): Promise<void> {
+  async #handleRemoval(manager: LocalManager): Promise<void> {
     if (this.current !== manager || this.#stopping.signal.aborted) return;
     const { folder, log } = this.#modules;
     const wantedRole = manager.store.view().nodes.get(manager.nodeId)?.spec.role;
@@ -250,7 +250,7 @@ export class ManagerSwitch implements AsyncDisposable {
     const { advertiseHost, raftPort } = this.#settings;
     return {
       nodeId: this.#modules.identity.peer().nodeId,
-      raftAddr: textOf({ host: advertiseHost, port: raftPort }),
+      raftAddr: formatHostPort({ host: advertiseHost, port: raftPort }),
       controlAddr: controlAddrOf(this.#settings),
     };
   }

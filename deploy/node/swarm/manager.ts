@@ -26,7 +26,7 @@ import { listenRpc } from '#proto/rpc/server.ts';
 import type { IdentitySource, Implementation, RpcDialer, RpcServer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { raiseManagerPriority } from '../manager-priority.ts';
-import { type HostPort, textOf } from './addresses.ts';
+import { formatHostPort, type HostPort } from './addresses.ts';
 import { type LeaderDutyModules, leadWhenElected } from './leader-duties.ts';
 import { followLeaderGrace } from './leader-grace.ts';
 import { followSnapshotPolicy } from './snapshot-policy.ts';
@@ -70,7 +70,7 @@ export interface ManagerModules {
 }
 
 /** A running manager: replicated store, dispatcher, and the leader's work while it is elected. */
-export interface ManagerPart extends Omit<RaftModules, 'raftLog'> {
+export interface LocalManager extends Omit<RaftModules, 'raftLog'> {
   readonly nodeId: NodeId;
   readonly store: ReplicatedStore;
   readonly health: RaftHealth;
@@ -92,7 +92,7 @@ export function controlAddrOf({
   advertiseHost,
   listen,
 }: Pick<ManagerOpts, 'advertiseHost' | 'listen'>): string {
-  return textOf({ host: advertiseHost, port: listen.port });
+  return formatHostPort({ host: advertiseHost, port: listen.port });
 }
 
 /** Starts all modules of a manager; disposing of the result stops them in reverse order. */
@@ -100,7 +100,7 @@ export async function startManager(
   opts: ManagerOpts,
   modules: ManagerModules,
   signal: AbortSignal,
-): Promise<ManagerPart> {
+): Promise<LocalManager> {
   await using stack = new AsyncDisposableStack();
   const { clock, random, log, metrics, dialer } = modules;
   raiseManagerPriority(log);
@@ -163,7 +163,7 @@ function openConsensus(
   modules: ManagerModules,
 ): Promise<RaftModules> {
   const { nodeId, stateDir, beginning, advertiseHost, raftPort, listen, lock } = opts;
-  const raftAddr = textOf({ host: advertiseHost, port: raftPort });
+  const raftAddr = formatHostPort({ host: advertiseHost, port: raftPort });
   return startConsensus(
     {
       stateDir,

@@ -19,7 +19,7 @@ import type { TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
-import { textOf } from './addresses.ts';
+import { formatHostPort } from './addresses.ts';
 import { controlAddrOf } from './manager.ts';
 import type { SwarmSettings } from './swarm-settings.ts';
 
@@ -87,7 +87,7 @@ function addressesOf({ advertiseHost, listen, raftPort }: SwarmSettings): {
   controlAddr: string;
 } {
   return {
-    raftAddr: textOf({ host: advertiseHost, port: raftPort }),
+    raftAddr: formatHostPort({ host: advertiseHost, port: raftPort }),
     controlAddr: controlAddrOf({ advertiseHost, listen }),
   };
 }

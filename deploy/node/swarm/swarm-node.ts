@@ -23,7 +23,7 @@ import { resumeSwarm } from './lifecycle/restart.ts';
 import { settingsOf } from './lifecycle/state.ts';
 import { SwarmMembership } from './lifecycle/swarm-membership.ts';
 import { unlockSwarm } from './lifecycle/unlock.ts';
-import type { ManagerPart } from './manager.ts';
+import type { LocalManager } from './manager.ts';
 import type { SwarmServicesModules } from './swarm-services.ts';
 import { SwarmFolder } from './swarm-settings.ts';
 
@@ -47,7 +47,7 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
   }
 
   /** The manager of this node, if one runs. */
-  get manager(): ManagerPart | undefined {
+  get manager(): LocalManager | undefined {
     return this.#membership.services?.manager.current;
   }
 

@@ -22,7 +22,7 @@ import { type AgentModules, type RunningAgent, startAgent } from './agent.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 import { describeNode } from './describe.ts';
 import { keepGatewayNetwork } from './gateway-network.ts';
-import type { ManagerPart, ManagerStart } from './manager.ts';
+import type { LocalManager, ManagerStart } from './manager.ts';
 import { machineHost } from './manager-host.ts';
 import { ManagerSwitch } from './manager-switch.ts';
 import { isPeer } from './peer-admission.ts';
@@ -59,7 +59,7 @@ export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'>
   /** Called with an unrecoverable failure: the daemon should end. */
   readonly onFailure: (error: Error) => void;
   /** Called when a manager has started: adds services beyond its own. */
-  readonly onManager: (manager: ManagerPart, dialer: RpcDialer) => void;
+  readonly onManager: (manager: LocalManager, dialer: RpcDialer) => void;
 }
 
 /** Starts the peer services, the manager if the node has that role, and the agent. */
@@ -157,19 +157,19 @@ function offerPeers(
 }
 
 /** Returns the address of this node's own manager once its store knows this node. */
-function localManager(own: ManagerPart | undefined): string | undefined {
+function localManager(own: LocalManager | undefined): string | undefined {
   return own?.store.view().nodes.get(own.nodeId) === undefined ? undefined : own.addr;
 }
 
 /** Returns how this node's manager answers signing requests of its own node; undefined unless it leads. */
-function leadingCa(own: ManagerPart | undefined): ReturnType<AgentModules['ownCa']> {
+function leadingCa(own: LocalManager | undefined): ReturnType<AgentModules['ownCa']> {
   return own?.consensus.leadership().leading ? (csr) => own.ca.renewOwn(csr) : undefined;
 }
 
 /**
  * Returns the managers known before the first session: this node's own and its members, or those it joined through.
  */
-function knownManagers(own: ManagerPart | undefined, remoteAddrs: readonly string[]): KnownManager[] {
+function knownManagers(own: LocalManager | undefined, remoteAddrs: readonly string[]): KnownManager[] {
   if (own === undefined) return remoteAddrs.map((addr) => ({ addr }));
   const others = own.consensus.members().filter(({ nodeId }) => nodeId !== own.nodeId);
   return [
@@ -179,7 +179,7 @@ function knownManagers(own: ManagerPart | undefined, remoteAddrs: readonly strin
 }
 
 /** Whether most other nodes, and at least two, report ClockOff. With only one, either clock may be wrong. */
-function areOthersOff(own: ManagerPart | undefined): boolean {
+function areOthersOff(own: LocalManager | undefined): boolean {
   const nodes = [...(own?.store.view().nodes.all() ?? [])];
   const others = nodes.filter(({ id, status }) => id !== own?.nodeId && status.state === 'ready');
   const off = others.filter((node) => clockOffIn(conditionsOf(node)) !== undefined);

@@ -11,6 +11,7 @@ import { invalid } from '#proto/base/errors.ts';
 import {
   addressTowards,
   advertiseAddress,
+  formatHostPort,
   freePort,
   type HostPort,
   interfaceAddresses,
@@ -18,7 +19,6 @@ import {
   ownAddresses,
   ownAddressOf,
   PEER_PORT,
-  textOf,
 } from './addresses.ts';
 
 /** This node's settings in a swarm, stored for a restart. */
@@ -112,9 +112,9 @@ export function isBehindNat({ dataPathAddr, dataPathDevice }: SwarmSettings): bo
  */
 export function directAddress(settings: SwarmSettings, addr: string): string {
   const { advertiseHost: host, advertiseDevice, listen, peerPort } = settings;
-  const port = [listen.port, peerPort].find((own) => addr === textOf({ host, port: own }));
+  const port = [listen.port, peerPort].find((own) => addr === formatHostPort({ host, port: own }));
   if (port === undefined || advertiseDevice !== undefined || host.startsWith('127.')) return addr;
-  return textOf({ host: listen.host === '0.0.0.0' ? '127.0.0.1' : listen.host, port });
+  return formatHostPort({ host: listen.host === '0.0.0.0' ? '127.0.0.1' : listen.host, port });
 }
 
 /**

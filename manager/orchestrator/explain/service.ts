@@ -1,7 +1,7 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { taskStateName } from '#proto/types/states.ts';
-import { type Examination, examine } from '#scheduler/examine.ts';
+import { filterNodes, type NodeFilterResult } from '#scheduler/filter-nodes.ts';
 import type { Refusal } from '#scheduler/filters.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
@@ -74,11 +74,11 @@ export function explainService(view: StoreView, usage: CountedNodes, service: Se
 function examineService(
   { view, service, isGlobal }: ServiceState,
   usage: CountedNodes,
-): Examination | string {
+): NodeFilterResult | string {
   const revision = view.revision(service.id, service.specVersion);
   if (revision === undefined) return 'the spec of the service is missing';
   try {
-    return examine(view, usage, revision, isGlobal);
+    return filterNodes(view, usage, revision, isGlobal);
   } catch (error) {
     return messageOf(error);
   }

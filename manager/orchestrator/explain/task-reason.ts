@@ -1,7 +1,7 @@
 import type { Service, Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import type { Examination } from '#scheduler/examine.ts';
+import type { NodeFilterResult } from '#scheduler/filter-nodes.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
 import { currentUpdateOf, type ServiceState } from '../service-state.ts';
 import {
@@ -25,7 +25,7 @@ export function shownTask(slot: Slot): Task {
 }
 
 /** Returns why the shown task of a slot is on its node, or what it waits for. */
-export function explainSlot(state: ServiceState, slot: Slot, found: Examination): string {
+export function explainSlot(state: ServiceState, slot: Slot, found: NodeFilterResult): string {
   const task = shownTask(slot);
   if (isTerminal(task.status.state)) return endReason(state, slot, task);
   const reason = unconfirmedStateMessage(task, state.view.nodes) ?? livingReason(state, slot, task, found);
@@ -53,7 +53,7 @@ function endReason(state: ServiceState, slot: Slot, task: Task): string {
   return `${end}; no other task has been created yet`;
 }
 
-function livingReason(state: ServiceState, slot: Slot, task: Task, found: Examination): string {
+function livingReason(state: ServiceState, slot: Slot, task: Task, found: NodeFilterResult): string {
   const { status, nodeId } = task;
   if (isAskedToStop(task)) return 'was asked to stop';
   if (status.state < TaskState.Pending) return status.error ?? 'waits for its addresses';

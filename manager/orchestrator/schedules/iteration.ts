@@ -1,4 +1,4 @@
-import { isScheduled, iterationOf } from '#proto/types/job-schedule.ts';
+import { isScheduled, jobIterationOf } from '#proto/types/job-schedule.ts';
 import type { JobRun, Service } from '#proto/types/objects.ts';
 
 /*
@@ -8,7 +8,7 @@ import type { JobRun, Service } from '#proto/types/objects.ts';
 
 /** Returns the iteration that clients wait for: that of the first or a forced run if it is still to come, else of the last. */
 export function awaitedIteration(service: Service): number {
-  const version = iterationOf(service);
+  const version = jobIterationOf(service);
   if (!isScheduled(service.spec)) return version;
   const runs = service.schedule?.runs ?? [];
   const hasStarted = runs.at(-1)?.specVersion === version;

@@ -3,7 +3,7 @@ import { join, relative } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import type { JobContext, PackedTree } from '../../image/jobs/job-context.ts';
 import { packChunks } from '../../image/jobs/pack.ts';
-import { nameOf, type TarEntry, textOf } from '../../image/tar/entry.ts';
+import { decodeFileName, nameOf, type TarEntry } from '../../image/tar/entry.ts';
 import { headerOf, paddingOf, TAR_END } from '../../image/tar/writer.ts';
 import { clampedTime, lstatIfExists, setTime, xattrsOf } from '../../image/tree/attributes.ts';
 import { archiveOf, contentOf, itemsOf, READ_BYTES } from '../../image/tree/tree-reader.ts';
@@ -136,7 +136,7 @@ function* copied(
 /** In the upper folder of an overlay mount, such a device would delete a file. Overlay mounts refuse it as well. */
 function refuseWhiteout({ name, type, major, minor }: TarEntry): void {
   if (type === 'char' && major === 0 && minor === 0)
-    throw invalid(`${textOf(name)}: a device 0:0 cannot be copied`);
+    throw invalid(`${decodeFileName(name)}: a device 0:0 cannot be copied`);
 }
 
 function namesBelow(prefix: string, { name, type, linkName }: TarEntry): Pick<TarEntry, 'name' | 'linkName'> {

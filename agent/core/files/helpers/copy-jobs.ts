@@ -4,7 +4,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { MountPoint } from '../../containers/record.ts';
 import { DiskReserve } from '../../image/disk.ts';
 import { decompressed } from '../../image/jobs/compression.ts';
-import { nameOf, textOf } from '../../image/tar/entry.ts';
+import { decodeFileName, nameOf } from '../../image/tar/entry.ts';
 import { TarReader } from '../../image/tar/reader.ts';
 import { isWhiteout, lstatIfExists } from '../../image/tree/attributes.ts';
 import { findInLayers } from '../../image/tree/folder-map.ts';
@@ -177,7 +177,10 @@ export function changesOf(
         'RESOURCE_EXHAUSTED',
         `the container has more than ${changes.length} changed files, too many to list: see ${upper}`,
       );
-    changes.push({ Path: `/${textOf(name)}`, Kind: isWhiteout(stats) ? 2 : isBelow(layers, name) ? 0 : 1 });
+    changes.push({
+      Path: `/${decodeFileName(name)}`,
+      Kind: isWhiteout(stats) ? 2 : isBelow(layers, name) ? 0 : 1,
+    });
   }
   return changes;
 }

@@ -49,6 +49,6 @@ export function nameOf(text: string): string {
 }
 
 /** Converts a file name to text for messages. Invalid UTF-8 becomes replacement characters. */
-export function textOf(name: string): string {
+export function decodeFileName(name: string): string {
   return Buffer.from(name, 'latin1').toString('utf8');
 }

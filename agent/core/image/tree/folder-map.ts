@@ -1,7 +1,7 @@
 import { lchownSync, mkdirSync, readlinkSync } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
 import { Handle } from '../../linux/files/handle.ts';
-import { pathOf, textOf } from '../tar/entry.ts';
+import { decodeFileName, pathOf } from '../tar/entry.ts';
 import { invalidArchiveError } from '../tar/fields.ts';
 import { copyAttributes, lstatIfExists, setMode } from './attributes.ts';
 
@@ -101,7 +101,7 @@ export class FolderMap implements Disposable {
       if (target === undefined) continue;
       links += 1;
       if (links > LINKS_MAX)
-        throw invalidArchiveError(`too many links on the way to ${textOf(parts.join('/'))}`);
+        throw invalidArchiveError(`too many links on the way to ${decodeFileName(parts.join('/'))}`);
       if (target.startsWith('/')) resolved.length = 0;
       waiting.push(...target.split('/').reverse());
     }
@@ -116,7 +116,7 @@ export class FolderMap implements Disposable {
     const existing = lstatIfExists(path);
     if (existing?.isSymbolicLink()) return readlinkSync(pathOf(path), 'latin1');
     if (existing !== undefined && !existing.isDirectory())
-      throw invalidArchiveError(`${textOf(part)} is not a directory`);
+      throw invalidArchiveError(`${decodeFileName(part)} is not a directory`);
     if (existing === undefined) this.#make(path, [...resolved, part].join('/'));
     resolved.push(part);
     return undefined;
@@ -160,6 +160,6 @@ function withoutLinks(root: string, parts: readonly string[]): string | undefine
 function replaced(name: string): ShoalError {
   return new ShoalError(
     'CONFLICT',
-    `another process removed or replaced the folder ${textOf(name)} while files were copied into it: copy again`,
+    `another process removed or replaced the folder ${decodeFileName(name)} while files were copied into it: copy again`,
   );
 }

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, readlinkSync, readSync, type Stats } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
 import { Handle, unlessMissing } from '../../linux/files/handle.ts';
-import { type EntryType, nameOf, pathOf, type TarEntry, textOf } from '../tar/entry.ts';
+import { decodeFileName, type EntryType, nameOf, pathOf, type TarEntry } from '../tar/entry.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '../tar/writer.ts';
 import { isOpaque, isWhiteout, lstatIfExists, xattrsOf } from './attributes.ts';
 
@@ -126,7 +126,10 @@ function openRegular(path: string): number | undefined {
 }
 
 function changed({ name }: TarEntry, how: string): ShoalError {
-  return new ShoalError('CONFLICT', `${textOf(name) || 'the file'} was ${how} while it was read: try again`);
+  return new ShoalError(
+    'CONFLICT',
+    `${decodeFileName(name) || 'the file'} was ${how} while it was read: try again`,
+  );
 }
 
 export function typeOf(stats: Stats): EntryType {

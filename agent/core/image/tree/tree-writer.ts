@@ -16,7 +16,7 @@ import {
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import { mkfifo, mknod } from '../../linux/sys.ts';
 import { DiskReserve } from '../disk.ts';
-import { type EntryType, nameOf, pathOf, type TarEntry, type TarSink, textOf } from '../tar/entry.ts';
+import { decodeFileName, type EntryType, nameOf, pathOf, type TarEntry, type TarSink } from '../tar/entry.ts';
 import { invalidArchiveError } from '../tar/fields.ts';
 import {
   clampedTime,
@@ -246,17 +246,19 @@ export class TreeWriter implements TarSink {
       const found = copyUp(this.#folders, parts, base, path);
       if (!found)
         throw invalidArchiveError(
-          `hard link ${textOf(entry.name)} to ${textOf(entry.linkName)}, which is not there`,
+          `hard link ${decodeFileName(entry.name)} to ${decodeFileName(entry.linkName)}, which is not there`,
         );
     } else if (existing.isDirectory()) {
-      throw invalidArchiveError(`hard link ${textOf(entry.name)} to the directory ${textOf(entry.linkName)}`);
+      throw invalidArchiveError(
+        `hard link ${decodeFileName(entry.name)} to the directory ${decodeFileName(entry.linkName)}`,
+      );
     }
     return path;
   }
 
   #whiteout(parent: string, base: string, entry: TarEntry): void {
     if (entry.size > 0 && entry.type === 'file')
-      throw invalidArchiveError(`whiteout ${textOf(entry.name)} with content`);
+      throw invalidArchiveError(`whiteout ${decodeFileName(entry.name)} with content`);
     if (base === OPAQUE) return setOpaque(`${parent}/.`);
     if (base.startsWith(WHITEOUT_META)) return;
     const deletedName = base.slice(WHITEOUT.length);
@@ -287,8 +289,8 @@ function requireSameKind(path: string, entry: TarEntry): void {
     return;
   throw invalid(
     existing.isDirectory()
-      ? `cannot overwrite directory "${textOf(entry.name)}" with non-directory`
-      : `cannot overwrite non-directory "${textOf(entry.name)}" with directory`,
+      ? `cannot overwrite directory "${decodeFileName(entry.name)}" with non-directory`
+      : `cannot overwrite non-directory "${decodeFileName(entry.name)}" with directory`,
   );
 }
 
@@ -304,5 +306,5 @@ function cleanParts(name: string): string[] {
 }
 
 function breakout(name: string): ShoalError {
-  return invalidArchiveError(`"${textOf(name)}" is outside of the directory it is unpacked into`);
+  return invalidArchiveError(`"${decodeFileName(name)}" is outside of the directory it is unpacked into`);
 }

@@ -1,6 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { writeFailure } from '../disk.ts';
-import { textOf } from '../tar/entry.ts';
+import { decodeFileName } from '../tar/entry.ts';
 
 /** System call errors caused by the archive's content, with their usual messages. */
 const REASONS: Readonly<Record<string, string>> = {
@@ -28,5 +28,5 @@ export function entryFailure(error: unknown, name: string): unknown {
   if (error instanceof ShoalError) return error;
   const reason = REASONS[(error as NodeJS.ErrnoException).code ?? ''];
   if (reason === undefined) return writeFailure(error);
-  return invalid(`archive/tar: ${textOf(name)}: ${reason}`, { cause: error });
+  return invalid(`archive/tar: ${decodeFileName(name)}: ${reason}`, { cause: error });
 }

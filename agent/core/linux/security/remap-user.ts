@@ -101,7 +101,7 @@ function addUser(name: string, modules: AccountModules): void {
       ['subuid', '--add-subuids'],
       ['subgid', '--add-subgids'],
     ] as const) {
-      const text = textOf(file, modules);
+      const text = readAccountFile(file, modules);
       if (subordinateIds(text, `/etc/${file}`, [name]).length > 0) continue;
       const first = firstFree(text);
       modules.run(['usermod', option, `${first}-${first + ID_COUNT - 1}`, name]);
@@ -111,7 +111,7 @@ function addUser(name: string, modules: AccountModules): void {
   }
 }
 
-function textOf(file: string, { read }: AccountModules): string {
+function readAccountFile(file: string, { read }: AccountModules): string {
   try {
     return read(file);
   } catch {

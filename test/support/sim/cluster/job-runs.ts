@@ -1,6 +1,6 @@
 import { isAccepting, isLost } from '#manager/orchestrator/slots.ts';
 import type { EventBatch, StoreView } from '#manager/store/view.ts';
-import { isScheduled, iterationOf } from '#proto/types/job-schedule.ts';
+import { isScheduled, jobIterationOf } from '#proto/types/job-schedule.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -16,7 +16,7 @@ export function jobDifference(view: StoreView, service: Service): string | undef
     // A run that has ended does not go on when other nodes join.
     if (schedule?.runs.at(-1)?.endedAtMs !== undefined || schedule?.runs.length === 0) return undefined;
   }
-  const run = iterationOf(service);
+  const run = jobIterationOf(service);
   const tasks = view.tasks.byService(id).filter(({ specVersion }) => specVersion === run);
   const open = tasks.filter(isActive);
   if (open.some(({ status }) => status.error !== undefined)) return undefined;

@@ -1,6 +1,6 @@
 import { revisionsOf, specOfRevision } from '#manager/control/revisions.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
-import { iterationOf } from '#proto/types/job-schedule.ts';
+import { jobIterationOf } from '#proto/types/job-schedule.ts';
 import type { NodeSpec, ServiceMode, ServiceSpec } from '#proto/types/specs.ts';
 import type { SimCluster } from './cluster.ts';
 import { randomJob } from './random-jobs.ts';
@@ -64,15 +64,15 @@ export class Operators {
       forced({ ...spec, task: { ...spec.task, container, restart: {} } }),
     );
     const service = this.#cluster.view()?.services.byName(name);
-    if (service !== undefined) this.#awaited.set(name, iterationOf(service));
+    if (service !== undefined) this.#awaited.set(name, jobIterationOf(service));
   }
 
   /** Clients that wait for a run find it by the number that they saw after the update. */
   checkAwaited(): void {
     for (const [name, run] of this.#awaited) {
       const service = this.#cluster.view()?.services.byName(name);
-      if (service !== undefined && iterationOf(service) !== run)
-        this.#cluster.group.checker.violate(`job ${name}: run ${run} has become ${iterationOf(service)}`);
+      if (service !== undefined && jobIterationOf(service) !== run)
+        this.#cluster.group.checker.violate(`job ${name}: run ${run} has become ${jobIterationOf(service)}`);
     }
   }
 

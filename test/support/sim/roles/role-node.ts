@@ -1,5 +1,5 @@
 import { Renewal } from '#agent/session/renewal.ts';
-import type { ManagerPart } from '#deploy/node/swarm/manager.ts';
+import type { LocalManager } from '#deploy/node/swarm/manager.ts';
 import type { ManagerHost } from '#deploy/node/swarm/manager-host.ts';
 import { ManagerSwitch } from '#deploy/node/swarm/manager-switch.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
@@ -183,16 +183,16 @@ export class RoleDaemon implements Owner {
         const { life } = raft;
         if (life?.raftModules === undefined) throw new ShoalError('UNAVAILABLE', 'the manager ended');
         const lock = { rotateKey: async () => undefined, [Symbol.asyncDispose]: async () => undefined };
-        return { manager: this.#part(life), lock };
+        return { manager: this.#manager(life), lock };
       },
     };
   }
 
   /** Returns what ManagerSwitch uses of a manager; it keeps the roles while it leads. */
-  #part(life: ProcessState): ManagerPart {
+  #manager(life: ProcessState): LocalManager {
     const stop = keepRolesWhileLeading(life, this.#modules.log);
     const { raft, id } = this.#node;
-    const part = {
+    const manager = {
       nodeId: id,
       store: life.store,
       ...life.raftModules,
@@ -201,7 +201,7 @@ export class RoleDaemon implements Owner {
         await raft.stop();
       },
     };
-    return part as unknown as ManagerPart;
+    return manager as unknown as LocalManager;
   }
 
   #write(): Promise<void> {

@@ -3,7 +3,7 @@ import { statusText } from '#agent/api/containers/container-list.ts';
 import { unixTimeNs } from '#agent/api/containers/container-streams.ts';
 import { DetachScanner, parseDetachKeys } from '#agent/api/containers/detach-keys.ts';
 import { humanDuration } from '#agent/api/containers/duration.ts';
-import { streamFrame, streamType } from '#agent/api/containers/frames.ts';
+import { streamFrame, streamMediaType } from '#agent/api/containers/frames.ts';
 import type { Container } from '#agent/core/containers/container.ts';
 import { type ContainerRun, NEW_RUN } from '#agent/core/containers/record.ts';
 
@@ -50,9 +50,9 @@ test('status: shows state, duration and health', (t) => {
 test('frames: contain stream number, length and data', (t) => {
   t.deepEqual([...streamFrame('stderr', Buffer.from('ab'))], [2, 0, 0, 0, 0, 0, 0, 2, 97, 98]);
   t.is(streamFrame('stdout', Buffer.alloc(300)).readUInt32BE(4), 300);
-  t.is(streamType(false, 42), 'application/vnd.docker.multiplexed-stream');
-  t.is(streamType(false, 41), 'application/vnd.docker.raw-stream');
-  t.is(streamType(true, 51), 'application/vnd.docker.raw-stream');
+  t.is(streamMediaType(false, 42), 'application/vnd.docker.multiplexed-stream');
+  t.is(streamMediaType(false, 41), 'application/vnd.docker.raw-stream');
+  t.is(streamMediaType(true, 51), 'application/vnd.docker.raw-stream');
 });
 
 test('detach keys: parsed from text; the scanner passes all input except the complete sequence', (t) => {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
-import { type TarEntry, type TarSink, textOf } from '#agent/core/image/tar/entry.ts';
+import { decodeFileName, type TarEntry, type TarSink } from '#agent/core/image/tar/entry.ts';
 import { TarReader } from '#agent/core/image/tar/reader.ts';
 
 /** What two images must have in common to count as equal, without times and ids of the build. */
@@ -94,7 +94,7 @@ function textIn(files: ReadonlyMap<string, ArchiveFile>, name: string): string {
 function filesIn(layers: readonly Buffer[]): Record<string, string> {
   const found = new Map<string, string>();
   for (const layer of layers.filter(({ length }) => length > 0))
-    for (const [name, file] of contentOf(layer)) found.set(`/${textOf(name)}`, describe(file));
+    for (const [name, file] of contentOf(layer)) found.set(`/${decodeFileName(name)}`, describe(file));
   for (const path of MOUNT_POINTS) found.delete(path);
   return Object.fromEntries([...found].sort(([a], [b]) => (a < b ? -1 : 1)));
 }

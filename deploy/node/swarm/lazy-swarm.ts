@@ -10,7 +10,7 @@ import type { MetricsRegistry } from '../metrics.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import type { SwarmNode, SwarmNodeModules } from './swarm-node.ts';
 
-export interface SwarmPartModules extends Omit<SwarmNodeModules, 'metrics' | 'onManager'> {
+export interface LazySwarmModules extends Omit<SwarmNodeModules, 'metrics' | 'onManager'> {
   readonly metrics: () => Promise<MetricsRegistry>;
   readonly permits: AccessCheck;
 }
@@ -30,11 +30,11 @@ const NOT_IN_ONE = { info: undefined, header: 'inactive' } as const;
  */
 export class LazySwarm implements AsyncDisposable {
   readonly #opts: DaemonOpts;
-  readonly #modules: SwarmPartModules;
+  readonly #modules: LazySwarmModules;
   #loaded: Loaded | undefined;
   #loading: Promise<Loaded> | undefined;
 
-  constructor(opts: DaemonOpts, modules: SwarmPartModules) {
+  constructor(opts: DaemonOpts, modules: LazySwarmModules) {
     this.#opts = opts;
     this.#modules = modules;
   }

@@ -10,7 +10,7 @@ import type { NodeLoad } from './node-load.ts';
 import { type CountedNodes, NodeLoads } from './node-loads.ts';
 
 /** Which nodes could run one more task of a revision now, and why the others could not. */
-export interface Examination {
+export interface NodeFilterResult {
   /** All nodes, with the load of their present tasks. */
   readonly loads: ReadonlyMap<NodeId, NodeLoad>;
   readonly fitting: readonly NodeLoad[];
@@ -21,12 +21,12 @@ export interface Examination {
  * Applies the scheduler's filters to every node, for a global service to those without a task of it. Throws INVALID_ARGUMENT
  * for invalid constraints.
  */
-export function examine(
+export function filterNodes(
   facts: ClusterFacts,
   usage: CountedNodes,
   revision: Revision,
   isGlobal: boolean,
-): Examination {
+): NodeFilterResult {
   const nodes = new NodeLoads(facts.nodes.all(), usage);
   nodes.beginService(placedTasks(facts, revision.serviceId).map(({ nodeId }) => nodeId));
   const loads = nodes.all;
