@@ -13,8 +13,9 @@ export interface KnownNetworks {
 }
 
 /**
- * Adds the networks that a worker knows. As in Docker, it lists only those that its containers use. Unlike in Docker, it
- * also finds the attachable ones, because Compose looks for a network before it creates containers.
+ * Extends `cluster` so that it also answers on a worker. As in Docker, `list` returns only the networks that the
+ * worker's containers use. Unlike in Docker, `find` also returns attachable networks, because Compose looks up a
+ * network before it creates containers.
  */
 export function withKnownNetworks(cluster: ClusterNetworks, known: KnownNetworks): ClusterNetworks {
   return {

@@ -46,7 +46,10 @@ export interface Membership extends AsyncDisposable {
   readonly dialer: RpcDialer;
   /** Requests a new certificate at once, because managers reject the current one. */
   readonly renewNow: () => void;
-  /** Whether the tag of a worker may stand in for a registry; false until a manager has told this node. */
+  /**
+   * Whether an image that was tagged on a worker may be used if the registry cannot resolve the tag. False until a
+   * manager has sent the cluster's setting.
+   */
   readonly allowsWorkerImages: () => boolean;
 }
 

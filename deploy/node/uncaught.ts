@@ -17,9 +17,9 @@ const CONNECTION_CODES = new Set([
 ]);
 
 /**
- * Returns true if `error` is the failure of one connection, emitted as an 'error' event without a listener. Node emits it
- * between two pieces of this program's code, so that no change was interrupted. A rejected promise is different: it may
- * be a loop that has ended, and the daemon would continue without it.
+ * Returns true if `error` is a connection's 'error' event that had no listener. The daemon can safely continue: Node.js
+ * emits the event from the event loop, so it interrupts none of the daemon's code. Returns false for an unhandled
+ * rejection, which may mean that a background loop has ended.
  */
 export function isStrayConnectionError(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): boolean {
   if (origin !== 'uncaughtException' || !(error instanceof Error)) return false;

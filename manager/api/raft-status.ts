@@ -19,7 +19,7 @@ export interface RaftStatusSources {
 
 export interface RaftStatusModules extends RaftStatusSources {
   readonly dialer: Pick<RpcDialer, 'client'>;
-  /** See ManagerParts. */
+  /** Returns a message if this node's clock is off; otherwise undefined. */
   readonly clockOff?: () => string | undefined;
 }
 

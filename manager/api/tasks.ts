@@ -160,7 +160,9 @@ function isAwaited(service: Service, { specVersion }: Task): boolean {
   );
 }
 
-/** Whether the node of a task is down, or stopped it because it accepts no tasks of the service. */
+/**
+ * Whether a task's node is down or removed, or the task was asked to stop and its node no longer accepts the service.
+ */
 function isWithoutNode(state: ServiceState, task: Task): boolean {
   const { nodes } = state.view;
   if (isLost(task, nodes)) return true;

@@ -2,10 +2,9 @@ import type { Node } from '#proto/types/objects.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 
 /**
- * Returns the role for a node's certificate: that of its spec, except while the node is a member of the Raft group. A
- * member keeps its current role. A manager therefore keeps its certificate until it is removed from the group, and a
- * node with a worker's certificate must be removed from the group before it can be a manager again, because it has
- * deleted its state.
+ * Returns the role for a node's certificate: the current role while the node is a Raft member, otherwise the role in
+ * its spec. A demoted manager thus keeps its certificate until it has left the Raft group. A member that already has a
+ * worker's certificate has deleted its Raft state, so it must leave the group before it can be promoted again.
  */
 export function certificateRole(node: Pick<Node, 'spec' | 'role' | 'manager'>, isMember = false): NodeRole {
   return isMember || node.manager !== undefined ? node.role : node.spec.role;

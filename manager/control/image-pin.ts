@@ -137,7 +137,7 @@ function currentPin({ pinned, container }: TaskSpec, tag: ImageName): PinnedImag
   return pinnedName(name, name.digest) === pinnedName(tag, name.digest) ? current : undefined;
 }
 
-/** Whether a lookup knows nothing that is newer than a spec that was written at this time. */
+/** Whether an image lookup failed, or returned a cached digest from before the spec was written at `writtenAtMs`. */
 function isOlderThan(writtenAtMs: number, outcome: Outcome): boolean {
   if ('error' in outcome) return true;
   const { mayHaveMoved = false, taggedAtMs = 0 } = outcome.found;

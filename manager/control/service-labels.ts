@@ -69,7 +69,7 @@ function checkBalancing(spec: ServiceSpec): void {
   throw refusal(spec, SERVICE_SETTINGS.proxyProtocol, `port ${port.targetPort}/${port.protocol} ${reason}`);
 }
 
-/** A service that depends on itself is refused with other cycles (dependencies/cycles.ts). */
+/** Refuses placement labels that name the service itself. Dependency cycles are checked in dependencies/cycles.ts. */
 function checkReferences(spec: ServiceSpec): void {
   for (const key of ['placeWith', 'placeApartFrom'] as const) {
     const own = settingsOf(spec)[key]?.find(({ fullNames }) => fullNames.includes(spec.name));

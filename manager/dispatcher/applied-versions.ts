@@ -52,8 +52,8 @@ export class UnacknowledgedVersions {
 }
 
 /**
- * Decides which applied versions the next report to the leader must contain. Nodes without an outstanding change share one
- * common version, so that a report names only the others. Nothing is reported while no task waits for its release.
+ * Selects the applied versions for the next report to the leader. A report has one common version for all up-to-date
+ * nodes and lists only the other nodes. Versions are reported only while a task waits for permission to stop.
  */
 export class UnreportedVersions {
   /** Returns the current applied version of a node; undefined if no change is outstanding. */
@@ -69,7 +69,7 @@ export class UnreportedVersions {
     this.#current = current;
   }
 
-  /** The version last reported for all nodes that the report did not name. */
+  /** The applied version that the last report gave for all nodes that it did not list individually. */
   get common(): number {
     return this.#common;
   }

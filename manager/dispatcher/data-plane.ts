@@ -65,7 +65,9 @@ export class SharedTable<Id, Row> {
     return shared?.needs.every((list) => list.some((each) => networks.has(each))) ? shared.row : undefined;
   }
 
-  /** Returns the rows that a node may need because it is on this network; for `all`, those that every node needs. */
+  /**
+   * Returns the ids of the rows that nodes on this network may need. With `all`, returns the ids that every node needs.
+   */
   idsOn(network: NetworkId | 'all'): Iterable<Id> {
     return this.#ids.get(network) ?? [];
   }

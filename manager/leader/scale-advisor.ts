@@ -81,7 +81,8 @@ export class ScaleAdvisor implements LeaderInput {
     const before = this.#histories.get(id) ?? [];
     const history = before.filter((each) => atMs - each.atMs < autoscaling.stabilisationMs);
     const known = this.#advice.get(id);
-    // The first time, and after a user has scaled the service, the present number counts as needed.
+    // On the first run and after manual scaling, record the current replica count as a recommendation, so that the
+    // stabilisation window applies to it.
     if (known?.replicas !== current && known?.current !== current)
       history.push({ atMs, replicas: current, reason: '' });
     history.push({ atMs, ...newest });

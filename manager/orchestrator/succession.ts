@@ -36,7 +36,7 @@ export function decideRestart(state: ServiceState, slot: Slot, nowMs: number): R
   if (!keepsSpec(state, slot, ended)) return { kind: 'now', attempt: 0 };
   if (ended.startAfterMs !== undefined && nowMs < ended.startAfterMs)
     return { kind: 'wait', untilMs: ended.startAfterMs };
-  // The last attempt waits, so that a short failure of a registry does not use up all of them.
+  // The last attempt always waits for the restart delay, so that a short registry outage cannot use up all attempts.
   const isLast = restarts + 1 === policy.maxAttempts;
   const delayMs = !isLast && triesAnotherNode(state, slot, ended) ? 0 : restartDelayMs(ended, policy);
   return {

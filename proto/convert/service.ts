@@ -102,8 +102,8 @@ const CANARIES: Need = { release: '0.3.0', what: 'canaries of updates' };
 const SUSPEND_WORDS: Need = { release: '0.4.0', what: 'other words than true and false in labels' };
 
 /**
- * An older leader would run scheduled jobs at once, replace all tasks instead of waiting for canaries, and drop a schedule
- * with `suspend=no`.
+ * Converts service labels and marks those that need a newer release. An older leader would run a scheduled job at once,
+ * skip the canary phase of an update, or drop a schedule that has `suspend=no`.
  */
 const serviceLabels = since(
   SUSPEND_WORDS,

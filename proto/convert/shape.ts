@@ -16,7 +16,10 @@ import { isOlder, type Need, SHOAL_VERSION } from '../types/version.ts';
 export interface Converter<Domain, Wire> {
   toWire(value: Domain): Wire;
   fromWire(wire: Wire): Domain;
-  /** Returns what older releases cannot read in a value. Absent if every release reads all values. */
+  /**
+   * Returns the newest feature that a value uses and the oldest release that can read it. Absent if every release can
+   * read all values.
+   */
   needOf?(value: Domain): Need | undefined;
 }
 

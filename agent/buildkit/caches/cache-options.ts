@@ -12,7 +12,7 @@ import {
 /** A cache that a client names with `--cache-to` or `--cache-from`: its type and attributes. */
 export type CacheOption = BuildMessages['Typed'];
 
-/** The compression of layers is checked with the other options of images. */
+/** Options common to cache exports. The compression values are validated later, with the image export options. */
 const WRITTEN = {
   mode: /^(min|max)$/,
   compression: ANY,

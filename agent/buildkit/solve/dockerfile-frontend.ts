@@ -44,7 +44,7 @@ export interface FrontendModules extends BuildkitModules {
   readonly trees: ContextTrees;
 }
 
-/** Builds what a Dockerfile of the client describes. BuildKit runs the steps later; clients see no difference. */
+/** Builds the client's Dockerfile. The steps run at once, whereas BuildKit defers them; clients see no difference. */
 export async function solveDockerfile(
   build: BuildRecord,
   { frontend, options, inputs }: FrontendRequest,

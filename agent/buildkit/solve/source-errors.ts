@@ -23,7 +23,10 @@ function detail(type: string, value: unknown): ErrorDetail {
   return { typeUrl: `${TYPES}/${type}+json`, value: Buffer.from(JSON.stringify(value)) };
 }
 
-/** Returns the failure of a build in the form in which clients show the line of the Dockerfile and the step's output. */
+/**
+ * Converts a build failure to a gRPC error with the details that clients need to show the Dockerfile line and the
+ * step's output.
+ */
 export function sourceError(
   error: unknown,
   { name, text }: SourceFile,

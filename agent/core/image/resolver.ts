@@ -52,7 +52,8 @@ export interface LookupOpts {
 export type Lookup = { readonly registry: ResolvedReference } | { readonly tag: KnownTag };
 
 /**
- * Time limit for the registry if a node knows the tag. Callers that pin an image wait about three times as long.
+ * Timeout of the registry request if a node already has a digest for the tag. About a third of the callers' timeout for
+ * pinning an image.
  */
 const REFRESH_MS_MAX = 5_000;
 /**

@@ -97,8 +97,8 @@ export interface RequestedAddresses {
 }
 
 /**
- * Returns the addresses that a container requests on a network. As with Docker, an IPv6 address has no effect on a
- * network that has IPv6 subnets but not IPv6 itself.
+ * Returns the addresses that a container requests on a network. If the network has an IPv6 subnet but IPv6 is disabled,
+ * a requested IPv6 address is ignored, as in Docker.
  */
 export function requestedAddresses(
   { ipv6, ipamConfigs = [] }: Pick<NetworkRecord, 'ipv6' | 'ipamConfigs'>,

@@ -49,7 +49,7 @@ class NetworkNames {
     return this.#services.get(name) ?? this.#containers.get(name);
   }
 
-  /** Sets what serves the ports of a name. The first call wins. */
+  /** Sets the targets and named ports for SRV queries of a name. The first call wins. */
   addServers(name: string, servers: NamedServers): void {
     const key = name.toLowerCase();
     if (!this.#servers.has(key)) this.#servers.set(key, servers);

@@ -24,10 +24,10 @@ export interface StaleFlows {
 }
 
 /**
- * Returns the flows to tasks that left load balancing. UDP flows have no end, so they are deleted as soon as a task
- * gets no new traffic. TCP connections and SCTP associations continue until the task is removed; remaining ones then fail
- * immediately. Entries of closed connections are deleted at once, because the kernel sends a new connection from the same client port to the
- * same task. `current` finds the tasks of `after`.
+ * Returns the conntrack entries to delete for tasks that left load balancing. UDP entries are deleted at once, because
+ * UDP flows never close. So are entries of closed TCP connections, which would send a new connection from the same
+ * client port to the old task. Open TCP and SCTP connections keep their entries until the task is removed. `current`
+ * looks up the tasks of `after` by address.
  */
 export function staleFlows(
   before: NetworkState | undefined,

@@ -14,7 +14,7 @@ interface Listener {
   readonly listensAt: number;
 }
 
-/** Accepts the connections to published ports that need a header. */
+/** Accepts connections to the published ports whose tasks expect a PROXY protocol header. */
 export class Listeners {
   readonly #listeners = new Map<number, Listener>();
   readonly #clients = new Set<Socket>();

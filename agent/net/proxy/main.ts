@@ -31,7 +31,7 @@ function failure(error: unknown): string {
   return JSON.stringify({ ...last, failures: { 0: `cannot apply the configuration: ${messageOf(error)}` } });
 }
 
-/** Without ports there is nothing to do until the daemon starts a new process. */
+/** Exits if no port and no connection is left. The daemon starts a new proxy process when it needs one. */
 function maybeEnd(): void {
   if (listeners.isIdle) process.exit();
 }

@@ -87,7 +87,7 @@ export class PortProxy implements AsyncDisposable {
     await this.#process.apply({ ports: [], endsConnections: true });
   }
 
-  /** The process continues without the daemon. */
+  /** Disconnects from the proxy process, which keeps running. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#process[Symbol.asyncDispose]();
   }

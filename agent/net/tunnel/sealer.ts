@@ -21,7 +21,7 @@ export class Sealer {
   readonly frame: FixedMemory = fixedMemory(MEMORY_BYTES);
   /** Where `send` finds the datagrams. */
   readonly out: FixedMemory = fixedMemory(MEMORY_BYTES);
-  /** Description and headers of the current segment. */
+  /** Buffer for the metadata (`DESCRIPTION`) and packet headers of the segment that is being encrypted. */
   readonly #head = fixedMemory(DESCRIPTION.bytes + HEADERS_BYTES_MAX);
   #serial = 0;
 

@@ -11,7 +11,7 @@ export interface ImportPlan {
   readonly volumes: readonly ApiVolume[];
   readonly networks: readonly { readonly name: string; readonly request: object }[];
   readonly containers: readonly { readonly name: string; readonly request: object }[];
-  /** Containers that run on Docker, or that it would start by itself; also those that Shoal has already. */
+  /** Names of the containers to start: those that Docker runs or would restart, even if imported earlier. */
   readonly starts: readonly string[];
   /** What does not carry over, each with the reason. */
   readonly lost: readonly string[];

@@ -66,7 +66,7 @@ export class ClusterApi {
     server.add('Control', 'manager', controlService(manager, { routes: leaderRoutes(cluster), permits }));
   };
 
-  /** Returns every route of the cluster; called once, when the swarm part is loaded. */
+  /** Returns every route of the cluster; called once, when the swarm code is loaded. */
   routes(swarm: SwarmNode): Route[] {
     this.#swarm = swarm;
     const { clock } = this.#modules;

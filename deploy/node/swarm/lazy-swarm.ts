@@ -25,8 +25,8 @@ interface Loaded {
 const NOT_IN_ONE = { info: undefined, header: 'inactive' } as const;
 
 /**
- * The swarm part of this node. It is most of the daemon's code, so it is loaded only if the node is in a swarm, or
- * when a request needs it.
+ * Loads the swarm code on demand: if the node is in a swarm, or when a request needs it. It is most of the daemon's
+ * code.
  */
 export class LazySwarm implements AsyncDisposable {
   readonly #opts: DaemonOpts;
@@ -44,7 +44,7 @@ export class LazySwarm implements AsyncDisposable {
     if (existsSync(join(this.#opts.dataRoot, 'swarm'))) await this.#load();
   }
 
-  /** This node's membership; undefined until the swarm part is loaded. */
+  /** This node's swarm membership; undefined until the swarm code is loaded. */
   get node(): SwarmNode | undefined {
     return this.#loaded?.swarm;
   }

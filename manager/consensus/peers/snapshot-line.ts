@@ -31,8 +31,8 @@ export class SnapshotLine implements Disposable {
   }
 
   /**
-   * Sends a frame and resolves with the number of bytes that the receiver has. Rejects if the receiver refuses or the
-   * line breaks.
+   * Sends a frame and resolves with the number of snapshot bytes received so far. Rejects if the receiver refuses or
+   * the connection breaks.
    */
   async ask(frame: EncodableMessage<RaftFrame>): Promise<number> {
     this.#answer = Promise.withResolvers<number>();

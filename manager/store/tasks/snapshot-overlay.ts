@@ -24,7 +24,7 @@ export class SnapshotOverlay implements RowSource {
   /** A scratch row with the last written id. It is in no index. */
   readonly #lastWrittenRow = this.columns.add();
   #hasWritten = false;
-  /** A scratch row for the limit of rowsUpTo(). */
+  /** A scratch row that holds the highest task id that rowsUpTo() may return. */
   readonly #limitRow = this.columns.add();
 
   /** Adds the previous values of tasks that are not written yet. Existing values are older and stay. */

@@ -77,7 +77,10 @@ const SPARE_MS_DEFAULT = 300_000;
 /** A shorter absence may be a restart of the machine. */
 const SPARE_MS_MIN = 30_000;
 
-/** Milliseconds, or false. A number is in seconds, also `1`; a label without a value means true. */
+/**
+ * Parses a delay to milliseconds, or to false if disabled. A bare number means seconds, so `1` is not read as true. An
+ * empty value means true, which selects the default delay.
+ */
 export const SPARE_DELAY: ValueType<number | false> = {
   expected: 'true (5m), false, or a duration or number of seconds, such as 10m; less than 30s counts as 30s',
   parse(text) {
@@ -97,7 +100,7 @@ interface ServiceReference {
   readonly fullNames: readonly string[];
 }
 
-/** More would make each placement and start slow, and no service needs so many others. */
+/** Maximum number of services that one label may name. Each of them slows down placement and task start. */
 const REFERENCES_MAX = 20;
 
 /** Services separated by commas. A name may be followed by `suffix`, whose first group is passed to `detailsOf`. */

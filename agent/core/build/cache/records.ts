@@ -25,7 +25,7 @@ export interface CacheRule {
   readonly matches?: (record: CacheRecord) => boolean;
   /** Keeps records that were used within this time. */
   readonly keepMs?: number;
-  /** Keeps this much in any case. */
+  /** Cache size in bytes that is kept regardless of the other limits. */
   readonly reservedBytes?: number;
   /** Removes records until the cache is not larger than this. */
   readonly usedBytesMax?: number;

@@ -65,7 +65,8 @@ export function proposeAsLeader(raft: Raft, proposals: readonly Proposal[]): boo
 }
 
 function whyNoProposals(raft: Raft, proposals: readonly Proposal[]): DroppedProposal | undefined {
-  // A removed leader accepts no proposals: their positions could not be told from those of the next leader's entries.
+  // A removed leader accepts no proposals: a proposer could not tell its entry from one that the next leader appends at
+  // the same index.
   if (raft.self === undefined) return 'removed';
   // During a transfer no proposals are accepted, because the next leader would no longer be up to date.
   if (raft.transferee !== NO_MEMBER) return 'transferring';
