@@ -94,14 +94,8 @@ async function startNode(
   const peers = new PeersSwitch();
   let swarm: LazySwarm | undefined;
   const attachable = new AttachableSwitch(() => (swarm?.info().header ?? 'inactive') !== 'inactive');
-  const machine = stack.use(
-    await openContainerCore(opts, {
-      ...shared,
-      peers,
-      attachable,
-      dataPathAddr: () => swarm?.node?.dataPathAddr,
-    }),
-  );
+  const dataPathAddr = (): string | undefined => swarm?.node?.dataPathAddr;
+  const machine = stack.use(await openContainerCore(opts, { ...shared, peers, attachable, dataPathAddr }));
   // Before the engine is disposed of, which waits for containers that are starting.
   stack.defer(() => attachable.resumed());
   const modules = { ...shared, machine, metrics, onFailure, peers, attachable };
