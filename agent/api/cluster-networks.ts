@@ -14,10 +14,10 @@ export interface ClusterNetworks {
   prune(query: URLSearchParams, caller: Caller): Promise<readonly string[]>;
 }
 
-/** The failures of a cluster without a leader, or on a worker. Requests about local networks must succeed despite them. */
+/** Error codes on a worker or without a leader. Requests for local networks must succeed despite these errors. */
 export const UNANSWERED = ['NOT_MANAGER', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'] as const;
 
-/** Returns the cluster's answer, or `otherwise` after one of the `tolerated` failures. */
+/** Returns the result of `ask`, or `otherwise` if it fails with one of the `tolerated` error codes. */
 export async function askCluster<T>(
   ask: () => Promise<T> | T,
   otherwise: T,

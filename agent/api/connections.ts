@@ -11,7 +11,7 @@ export interface ConnectionsView {
   readonly Connections?: number;
 }
 
-/** The route for what this node's load balancing knows of a service. Workers answer it, too. */
+/** Route that reports this node's load balancer state for a service. Also served on workers. */
 export function connectionRoutes(net: Pick<NodeNetwork, 'endpointConnections'>): Route[] {
   return [
     route(
@@ -23,7 +23,7 @@ export function connectionRoutes(net: Pick<NodeNetwork, 'endpointConnections'>):
   ];
 }
 
-/** Returns what this node's load balancing knows of the tasks of a service. */
+/** Returns the tasks of a service in this node's load balancer, each with its number of open connections. */
 export async function connectionsOf(
   net: Pick<NodeNetwork, 'endpointConnections'>,
   serviceId: string,

@@ -3,12 +3,12 @@ import type { LocalNetworks } from '../core/networks/networks.ts';
 import { askCluster, type ClusterNetworks, UNANSWERED } from './cluster-networks.ts';
 import type { NetworkView } from './network-views.ts';
 
-/** Returns the cluster's networks; undefined if this node does not know them. */
+/** Getter for the cluster's networks; it returns undefined if this node has no access to them. */
 export type KnownCluster = (() => ClusterNetworks | undefined) | undefined;
 
 /**
- * Finds a network of this machine by id, name or start of the id; returns undefined if there is none. Names such as `db`
- * can be the start of an id, too: a network of the cluster with this name comes first.
+ * Finds a local network by id, name or id prefix; returns undefined if there is none. A name such as `db` is also a valid
+ * id prefix, so the prefix match is skipped if a cluster network has exactly that name.
  */
 export async function findLocal(
   networks: Pick<LocalNetworks, 'find' | 'list'>,
@@ -28,7 +28,7 @@ export async function findShared(cluster: KnownCluster, ref: string): Promise<Ne
 
 /** Returns the cluster's network with this name; undefined if there is none, or no leader to ask. */
 export async function sharedNamed(cluster: KnownCluster, name: string): Promise<NetworkView | undefined> {
-  // INVALID_ARGUMENT: several ids begin with the name, and no network has it.
+  // INVALID_ARGUMENT means that no network has this name, but it is a prefix of several ids.
   const found = await askCluster(() => cluster?.()?.find(name), undefined, [
     ...UNANSWERED,
     'INVALID_ARGUMENT',

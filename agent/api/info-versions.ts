@@ -2,19 +2,19 @@
  * GET /info for clients of older API versions (moby's api/docs/CHANGELOG.md).
  */
 
-/** Up to API 1.24 security options have no keys, and the response has the field `ExecutionDriver`. */
+/** Up to API 1.24 security options are plain names (no `name=`), and the response has the field `ExecutionDriver`. */
 const OLD_SECURITY_MINOR_MAX = 24;
 /** Up to API 1.43 runtimes have no `status`, and the response has no `CDISpecDirs`. */
 const RUNTIME_PATHS_MINOR_MAX = 43;
-/** Up to API 1.48 commits name the expected one, and the response has no `FirewallBackend`. */
+/** Up to API 1.48 `RuncCommit` and similar fields include `Expected`, and the response has no `FirewallBackend`. */
 const EXPECTED_COMMIT_MINOR_MAX = 48;
-/** Up to API 1.49 the response says whether bridges pass the machine's firewall. */
+/** Up to API 1.49 the response has the fields `BridgeNfIptables` and `BridgeNfIp6tables`. */
 const BRIDGE_FILTER_MINOR_MAX = 49;
 
 type Info = Readonly<Record<string, unknown>>;
 type Commit = { readonly ID: string };
 
-/** Returns the body of GET /info as an API version defines it. `info` is that of the newest version. */
+/** Converts `info`, the body of GET /info in the newest API version, to the format of API 1.`minor`. */
 export function infoOfVersion(info: Info, minor: number): Info {
   const { RegistryConfig, ...rest } = info;
   return {

@@ -58,7 +58,7 @@ const FIXED = {
 };
 
 function warningsOf({ net, machine, volumes }: Engine['modules'], opts: InfoOpts): readonly string[] | null {
-  // Docker's client shows no warnings when it creates a volume.
+  // Label warnings of volumes are reported here, because `docker volume create` cannot show warnings.
   const ofVolumes = volumes
     .list()
     .values()
@@ -135,7 +135,7 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
   };
 }
 
-/** A field of Shoal's own, for `shoal doctor`. */
+/** Returns the field `Conditions`, a Shoal extension that `shoal doctor` reads. */
 function conditionsView({ conditions = [] }: InfoOpts): object {
   if (conditions.length === 0) return {};
   return { Conditions: conditions.map(({ kind, message }) => ({ Kind: kind, Message: message })) };

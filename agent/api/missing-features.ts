@@ -40,7 +40,7 @@ function refuseSearch(): never {
   );
 }
 
-/** No plugin is ever installed, so each one is unknown. `ref` may end in an operation, such as `/json`. */
+/** Throws NOT_FOUND, because no plugin is ever installed. `ref` may end in an operation, such as `/json`. */
 function refusePlugin({ ref }: ApiRequest): never {
   const name = ref.replace(/\/(json|enable|disable|upgrade|push|set)$/, '');
   throw new ShoalError('NOT_FOUND', `plugin "${name}" not found`);

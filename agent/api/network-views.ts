@@ -54,8 +54,8 @@ export function localNetworkView(engine: Engine, record: NetworkRecord, members:
 }
 
 /**
- * Returns the subnets as the client sent them, with chosen values for missing fields, plus subnets that the engine
- * chose itself.
+ * Returns `IPAM.Config`: the subnets as the client sent them, with empty fields filled in, plus any subnet that the engine
+ * allocated itself.
  */
 function ipamConfig(record: NetworkRecord): readonly IpamConfig[] | null {
   const { subnet, gateway = '', ipRange, auxiliary, ipv6, ipamConfigs = [] } = record;

@@ -41,7 +41,7 @@ async function commitContainer({ engine, store }: CommitModules, request: ApiReq
     createdBy: [spec.path, ...spec.args].join(' '),
     container: { id: spec.id, config: spec.config },
   };
-  // The files of suspended processes form a consistent image.
+  // Freeze the container's processes during the commit, so that the image is consistent.
   const suspends = boolQuery(query, 'pause', true) && container.hasProcess;
   using _suspension = suspends ? await suspend(container, cgroupOf(engine.modules, container)) : undefined;
   const { id } = await commit(store, opts, signal);

@@ -74,7 +74,7 @@ async function withSizes(
   );
 }
 
-/** Returns one container of the list. `linkNames`: its additional names from links. */
+/** Returns one item of GET /containers/json. `linkNames`: the container's additional names from links. */
 export function listView(
   container: Container,
   nowMs: number,

@@ -47,7 +47,7 @@ function statsView(
 ): Record<string, unknown> {
   const { usage } = now;
   const group = usage?.group;
-  // cgroup v2 provides only the service bytes.
+  // cgroup v2 provides only `io_service_bytes_recursive`; the other blkio lists are null there.
   const none = group && machine.cgroupVersion === 1 ? [] : null;
   return {
     name: `/${name}`,

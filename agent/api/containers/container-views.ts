@@ -71,7 +71,7 @@ const HOST_CONFIG_DEFAULTS: HostConfig & Readonly<Record<string, unknown>> = {
   IOMaximumBandwidth: 0,
 };
 
-/** API minor version from which on `Aliases` contains only the aliases given by the user. */
+/** Since API 1.45, `Aliases` contains only the aliases given by the user. */
 const ALIASES_AS_GIVEN_MINOR = 45;
 
 /** Returns the body of GET /containers/{id}/json for API 1.`minor`, without sizes. */
@@ -110,7 +110,7 @@ export function inspectView(engine: Engine, container: Container, minor: number)
   };
 }
 
-/** Returns the requested host ports. Each has both fields, even if the client sent one. */
+/** Returns the requested port bindings, each with `HostIp` and `HostPort`, even if the client omitted one of them. */
 export function portBindingsView({ PortBindings }: HostConfig): Record<string, unknown> {
   const bindings = Object.entries(PortBindings ?? {}).map(
     ([port, given]) => [port, given?.map((one) => ({ HostIp: '', HostPort: '', ...one })) ?? null] as const,
@@ -274,7 +274,7 @@ export function networksView(container: Container): Record<string, NetworkOfCont
   return Object.fromEntries([...local, ...cluster]);
 }
 
-/** As in Docker, an address from the managers is shown like one that the user chose. */
+/** As in Docker, an address that the managers allocated appears in `IPAMConfig`, as if the user had requested it. */
 function allocatedAddress(info: AttachmentInfo | undefined): { IPv4Address: string } | null {
   return info ? { IPv4Address: withoutPrefixLength(info.address) } : null;
 }

@@ -133,8 +133,8 @@ function wait({ containers }: Engine, { ref, query, signal }: ApiRequest): Reply
 }
 
 /**
- * Yields the exit code. `says`: include the error of a failed start. Clients that wait for the next exit get that
- * error from their own start request.
+ * Yields the response body with the exit code. If `says` is true, it includes the error of a failed start. Clients that
+ * wait for the next exit get that error from their own start request instead.
  */
 async function* waitBody(waiting: ReturnType<Container['wait']>, says: boolean): AsyncGenerator<string> {
   const { exitCode, error } = await waiting;

@@ -70,7 +70,7 @@ function mountOfVersion(mount: MountConfig, minor: number): MountConfig {
   };
 }
 
-/** Before 1.44, mounts below a read-only one stayed writable. */
+/** Before API 1.44, the submounts of a read-only bind mount stay writable. */
 function readOnlyOfVersion(mount: MountConfig, minor: number): MountConfig {
   if (minor >= 44 || mount.Type !== 'bind' || !mount.ReadOnly) return mount;
   return { ...mount, BindOptions: { ...mount.BindOptions, ReadOnlyNonRecursive: true } };

@@ -71,7 +71,7 @@ async function start(engine: Engine, request: ApiRequest): Promise<Reply> {
     await startDetached(engine, exec);
     return emptyReply(200);
   }
-  // As with Docker, `Tty` of the start request decides about the format, not that of the command.
+  // As in Docker, the stream format depends on `Tty` in the start request, not on `Tty` in the exec's configuration.
   const raw = body.Tty ?? false;
   const client = request.hijack(streamMediaType(raw, request.version.minor));
   void runWithClient(engine, exec, client, raw).catch(() => client.destroy());

@@ -11,7 +11,7 @@ const STREAMS = { stdin: 0, stdout: 1, stderr: 2 } as const;
 
 const RAW_STREAM = 'application/vnd.docker.raw-stream';
 const MULTIPLEXED_STREAM = 'application/vnd.docker.multiplexed-stream';
-/** API minor version from which on multiplexed streams have their own media type. */
+/** Since API 1.42, multiplexed streams have their own media type. */
 const MULTIPLEXED_SINCE_MINOR = 42;
 
 /** Returns the media type of an attach, exec or logs response. */

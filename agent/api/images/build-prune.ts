@@ -57,7 +57,7 @@ function onlyValue(values: readonly string[]): string | undefined {
   return values[0];
 }
 
-/** Ids match by a part of them, as in Docker. */
+/** Converts a filter to a condition for `recordTest`. As in Docker, `id` may match partially, other keys exactly. */
 function condition(key: string, value: string | undefined): string {
   if (value === undefined) return key;
   return `${key}${key === 'id' ? '~=' : '=='}${value}`;

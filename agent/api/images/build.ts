@@ -14,7 +14,7 @@ import { parseReference } from '../../core/image/reference.ts';
 import { pruneBuildCache } from './build-prune.ts';
 import { type MessageStream, streamMessages } from './message-stream.ts';
 
-/** The running builds by the id that the client chose for POST /build/cancel. */
+/** The running builds, keyed by the client's `buildid`, which POST /build/cancel refers to. */
 type Running = Map<string, AbortController>;
 
 /** Returns BuildKit's API of this node, which is loaded at its first use. */

@@ -52,7 +52,7 @@ export function configFields(image: Omit<Partial<ImageConfig>, 'rootfs'>, minor:
   };
 }
 
-/** Returns the configuration of the container that the image was committed from or whose step built it. */
+/** Returns `ContainerConfig`: the configuration of the committed container, or of the image's last build step. */
 function containerConfig(image: Parameters<typeof configFields>[0], minor: number): object {
   const { container_config: committed, config, history } = image;
   if (committed) return { ...runConfigFields(committed, minor), ...committed };

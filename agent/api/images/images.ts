@@ -68,8 +68,8 @@ async function create(request: ApiRequest, images: Images): Promise<Reply> {
 }
 
 /**
- * Combines the query parameters `fromImage` and `tag`. `tag` may be a tag or a digest; if both parameters lack them,
- * the result means all tags.
+ * Combines the query parameters `fromImage` and `tag` (a tag or a digest) into a reference. If the result has neither tag
+ * nor digest, a pull fetches all tags.
  */
 function pulledReference(fromImage: string, tag: string): Reference {
   const reference = parseReference(fromImage);

@@ -2,9 +2,9 @@ import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { type Reply, streamReply } from '#proto/http/types.ts';
 import type { Progress } from '../../core/image/progress.ts';
 
-/** Number of messages that may wait for the client before writers have to wait. */
+/** Maximum number of queued messages; beyond it, `write` waits for the client to read. */
 const WAITING_MAX = 256;
-/** Progress is reported after each percent, and for large files after each of these many bytes. */
+/** Progress is reported after each percent or after this many bytes, whichever is less. */
 const BAR_BYTES = 512 * 1024;
 
 /**
