@@ -5,7 +5,7 @@ import { parseMountInfo } from '../linux/files/mounts.ts';
 import { rootOf } from '../linux/processes/process.ts';
 import type { Accounts } from '../oci/user.ts';
 
-/** Enough for 50,000 users, and parsed on the main thread. */
+/** Size limit of an account file: enough for 50,000 users, yet small enough to parse on the main thread. */
 const BYTES_MAX = 4 * 1024 * 1024;
 
 /** Reads the users and groups of a root file system. Throws as `readTextInRoot` does. */
@@ -14,12 +14,12 @@ export function accountsIn(root: string, opts: { sameMount?: boolean } = {}): Ac
 }
 
 /**
- * Like `accountsIn` for a running container, without the risk of waiting for a server: returns undefined unless both files
+ * Like `accountsIn` for a running container, but never blocks on a network file system: returns undefined unless both files
  * are on the container's own overlay mount.
  */
 export function localAccountsOf(pid: number): Accounts | undefined {
   try {
-    // A process may have changed its root to a volume.
+    // The process may have called chroot into a volume.
     const mounts = parseMountInfo(readFileSync(`/proc/${pid}/mountinfo`, 'latin1'));
     if (mounts.findLast(({ target }) => target === '/')?.type !== 'overlay') return undefined;
     return accountsIn(rootOf(pid), { sameMount: true });

@@ -21,7 +21,7 @@ export interface PathStat {
   readonly linkTarget: string;
 }
 
-/** The root folder of a container, and the name by which the client called the container. */
+/** The root folder of a container, and the container's name or id as given in the request. */
 export interface ContainerRoot {
   readonly folder: Handle;
   readonly container: string;
@@ -33,7 +33,7 @@ export interface ContainerRoot {
 interface FoundFile extends Disposable {
   readonly name: string;
   readonly file: Handle;
-  /** Path through the descriptor of its folder, for calls that follow no symbolic link. */
+  /** The file's path via the descriptor of its parent folder (/proc/self/fd/N/name), for calls such as readlink. */
   readonly path: string;
 }
 
@@ -64,7 +64,7 @@ export function folderAt(root: ContainerRoot, path: string): Handle {
   throw invalid('extraction point is not a directory');
 }
 
-/** Returns a path of a container without symbolic links. Missing parts are kept unchanged. */
+/** Resolves all symbolic links in a container path. Components that do not exist are kept unchanged. */
 export function resolvedPath(root: ContainerRoot, path: string): string {
   const targetOf = (part: string): string | undefined => {
     using folder = root.folder.folderBelow(dirname(part));
@@ -168,8 +168,8 @@ function* archiveParts(entries: Iterable<Located>): Generator<Buffer> {
 }
 
 /**
- * Changes the owners of archive entries to ids of the machine. `owner` replaces those in the archive; both are the ids that
- * the container sees.
+ * Wraps `sink` so that the owners of entries are mapped from container ids to host ids. If `owner` (also in container ids)
+ * is given, it replaces the owner of every entry.
  */
 export function withOwners(
   sink: TarSink,

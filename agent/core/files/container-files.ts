@@ -21,10 +21,10 @@ type Modules = Pick<
   'opts' | 'containers' | 'events' | 'helpers' | 'random' | 'rootfs' | 'userNamespace' | 'volumes'
 >;
 
-/** Runs a job on a path of a container; `subject` names both. */
+/** Runs a job on a path of a container. `subject` describes the path and the container for error messages. */
 type ViewJob<T> = (subject: string, args: { view: ContainerView; path: string }) => Promise<T | typeof ENDED>;
 
-/** Time for which a container's state may still show a process that has ended. */
+/** Maximum wait for a container's state to reflect that its process has exited. */
 const END_MS_MAX = 60_000;
 
 /** Copies files into and out of containers, and lists their changes. Helper processes do the work. */
@@ -133,7 +133,7 @@ export class ContainerFiles {
     return join(this.#modules.opts.execRoot, 'v', randomId(this.#modules.random).slice(0, 16));
   }
 
-  /** Runs a job on the container's file system as its processes see it. `name`: as the client called it. */
+  /** Runs a job on the container's file system as its processes see it. `name`: the name or id in the request. */
   async #inView<T>(container: Container, name: string, path: string, job: ViewJob<T>): Promise<T> {
     const { init } = container.run;
     const idMaps = userNamespaceOf(container.spec, this.#modules)?.maps;
@@ -171,7 +171,7 @@ export class ContainerFiles {
       return await work({ rootfs: target, binds });
     } finally {
       await volumes.release(spec.mounts, folder);
-      // The kernel writes the whole file system of the writable layer to its disk.
+      // Unmount asynchronously, because it syncs the whole file system that holds the writable layer.
       await unmountIfMountedAsync(target);
       removeMountFolder(folder);
     }

@@ -114,7 +114,7 @@ function fromOthers(names: readonly string[], modules: Modules): MountPoint[] {
   });
 }
 
-/** Replaces NOT_FOUND by INVALID_ARGUMENT, because clients take a NOT_FOUND for a missing image. */
+/** Converts NOT_FOUND to INVALID_ARGUMENT, because clients interpret NOT_FOUND as a missing image. */
 function mountsOf(name: string, modules: Modules): readonly MountPoint[] {
   try {
     return modules.mountsOf(name);

@@ -12,7 +12,7 @@ export interface MountSource {
   readonly point: MountPoint;
   readonly source: string;
   readonly isFile: boolean;
-  /** Options of a volume's own mount. The runtime must be given them, because it clears all others. */
+  /** Flags of the volume's own mount, such as `noexec`. The runtime clears every flag that it is not given. */
   readonly restrictions: readonly string[];
 }
 
@@ -27,8 +27,8 @@ interface StartModules extends Modules {
 }
 
 /**
- * Returns the sources of a container's mounts, except those of tmpfs. Images and parts of volumes are mounted in `folder`.
- * Throws INVALID_ARGUMENT for a missing source, and DEADLINE_EXCEEDED for a silent one, on which the runtime would hang.
+ * Returns the sources of a container's mounts, except tmpfs. Images and subpaths are mounted in `folder`. Throws
+ * INVALID_ARGUMENT for a missing source, and DEADLINE_EXCEEDED for an unresponsive one, which would hang the runtime.
  */
 export async function prepareSources(
   mounts: readonly MountPoint[],
@@ -56,12 +56,12 @@ export async function prepareSources(
   return sources;
 }
 
-/** Processes in a user namespace must be able to pass through a folder with mounts. */
+/** Mode of folders that hold mounts: processes in a user namespace must be able to traverse them. */
 const PASSABLE = 0o711;
 
 /**
- * Returns the path of each bind, whole volume and whole image. Images are mounted read-only in `folder`. For a container in a
- * user namespace, volumes and images have mapped owners; folders of the machine keep theirs.
+ * Returns the host path of each bind, volume and image mount, ignoring subpaths. Images are mounted read-only in `folder`.
+ * With a user namespace, volumes and images are id-mapped; bind mounts are not.
  */
 export function wholeSources(
   mounts: readonly MountPoint[],

@@ -28,7 +28,7 @@ export interface ImageSource {
   /** Protects an image and its layers from removal until `release`. A restart of the daemon forgets all holds. */
   hold(imageId: string, holder: string): void;
   release(imageId: string, holder: string): void;
-  /** Resolves when the folders of the layers have their files, which may follow the answer to a build. */
+  /** Resolves when the image's layers are unpacked. A build can report success before that. */
   unpacked(imageId: string): Promise<void>;
 }
 
@@ -83,7 +83,7 @@ export class RootFilesystems {
     for (const image of images) await this.#images.unpacked(image);
     for (const folder of [this.upper(containerId), this.work(containerId)])
       mkdirSync(folder, { recursive: true, mode: 0o755 });
-    // After a power loss, the container's record must not be there without its folder.
+    // Sync the folder, so that a power loss cannot leave the container's record without its folder.
     const folder = this.folder(containerId);
     await Promise.all([folder, dirname(folder)].map(syncToDisk));
   }
@@ -107,7 +107,7 @@ export class RootFilesystems {
     // After a power loss, layers may have to be unpacked again.
     await this.#images.unpacked(imageId);
     const writable = { upper: this.upper(containerId), work: this.work(containerId) };
-    // Only overlayfs uses this folder, so a lost one is no loss.
+    // Recreate a missing work folder; it holds only scratch data of overlayfs.
     if (!existsSync(writable.work)) mkdirSync(writable.work, { recursive: true, mode: 0o755 });
     const layers = { lowers: [...this.#images.layers(imageId), this.mountPoints], writable };
     await mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target);

@@ -39,7 +39,7 @@ const RESTRICTIONS = ['ro', 'nosuid', 'nodev', 'noexec'];
 const ANONYMOUS = 'com.docker.volume.anonymous';
 /** Prefix of a volume's folder during removal; no volume name can begin with a dot. */
 const REMOVED = '.removed-';
-/** A file beside a volume's data while an image's files are copied into it. */
+/** Marker file beside a volume's `_data`; it exists while an image's files are being copied into the volume. */
 const FILLING = '.filling';
 
 interface Modules {
@@ -55,7 +55,7 @@ interface Modules {
 
 /** The current use of a volume. */
 interface Use {
-  /** Running containers and file operations; the last one to leave unmounts the volume. */
+  /** The running containers and file operations that use the volume. It is unmounted when the last one releases it. */
   readonly holders: Set<string>;
   mounted?: Promise<void> | undefined;
 }
@@ -122,8 +122,8 @@ export class LocalVolumes {
   }
 
   /**
-   * Writes the record before the folder: a crash in between leaves no unknown folder, and `use` creates the missing
-   * one.
+   * Writes the record before it creates the folder. A crash in between then leaves no orphaned folder, only a record whose
+   * folder `use` creates later.
    */
   #make(record: VolumeRecord): void {
     this.#modules.table.put(record.name, record);
@@ -165,7 +165,7 @@ export class LocalVolumes {
     this.#modules.table.delete(name);
     this.#byName.delete(name);
     this.#emit('destroy', name);
-    // A new volume of this name may be removed before the files of this one are gone.
+    // Rename to a unique name: a new volume with the same name could be removed while these files are being deleted.
     const trash = join(this.#folder, `${REMOVED}.${randomId(this.#modules.random)}`);
     if (existsSync(aside)) renameSync(aside, trash);
     await rm(trash, { recursive: true, force: true });
@@ -179,7 +179,7 @@ export class LocalVolumes {
     throw new ShoalError('CONFLICT', `remove ${name}: volume is in use - ${by}`);
   }
 
-  /** Returns true if the volume has options and is mounted by them. */
+  /** Returns true if the volume has mount options (`type`, `device`, `o`) and is currently mounted. */
   #isMounted(name: string): boolean {
     return Boolean(this.#byName.get(name)?.options) && this.#mountIn(name) !== undefined;
   }
@@ -226,7 +226,7 @@ export class LocalVolumes {
     return isUnused && (options !== null || this.#mountIn(name) === undefined);
   }
 
-  /** Returns the size of a volume's files; -1, as in Docker, if they may be on a server. */
+  /** Returns the size of a volume's files; -1, as in Docker, if they may be on a network file system. */
   async bytes(name: string): Promise<number> {
     const path = this.path(name);
     return this.#byName.get(name)?.options || !isLocalPath(path) ? -1 : await folderBytes(path);
@@ -243,7 +243,7 @@ export class LocalVolumes {
     }
   }
 
-  /** Runs `work` when no other creation of a container fills this volume. */
+  /** Runs `work` exclusively for this volume, so that two container creations do not fill it at the same time. */
   async inTurn(name: string, work: () => Promise<void>): Promise<void> {
     const turn = (this.#turns.get(name) ?? Promise.resolve()).then(() => this.#undoFill(name)).then(work);
     const ended = turn.catch(() => undefined);
@@ -254,8 +254,8 @@ export class LocalVolumes {
   }
 
   /**
-   * Fills an empty volume with `copy` and writes it to the disk. After a failure or a crash the volume is empty again, because
-   * half a copy would never be completed; but not if a container or another machine may have written to it meanwhile.
+   * Fills an empty volume with `copy` and syncs it. After a failure or crash the volume is emptied, because a partial copy
+   * would never be completed. It is not emptied if a container or another machine could have written to it.
    */
   async fill(name: string, copy: () => Promise<void>): Promise<void> {
     const [path, mark] = [this.path(name), join(this.#folder, name, FILLING)];
@@ -286,7 +286,7 @@ export class LocalVolumes {
       }
   }
 
-  /** No container may use a volume that has the mark: its data would be deleted here later. */
+  /** Empties a volume that has the FILLING marker. Must run before a container uses it, or its data is deleted later. */
   #undoFill(name: string, mounts = readMounts()): void {
     const mark = join(this.#folder, name, FILLING);
     if (!isLocalPath(mark, mounts) || !existsSync(mark)) return;
@@ -297,13 +297,13 @@ export class LocalVolumes {
     syncToDiskNow(join(this.#folder, name));
   }
 
-  /** Returns what the options of a volume in use forbid, such as `noexec`. */
+  /** Returns the restricting mount flags of a mounted volume, such as `noexec`. */
   restrictions(name: string): string[] {
     if (!this.find(name).options) return [];
     return (mountOf(this.#mountPoint(name))?.options ?? []).filter((word) => RESTRICTIONS.includes(word));
   }
 
-  /** Never fails: a mount that remains is replaced at the next use of its volume. */
+  /** Ends `holder`'s use and unmounts unused volumes. Never fails: a leftover mount is replaced at the next use. */
   async release(mounts: readonly MountPoint[], holder: string): Promise<void> {
     for (const name of namesOf(mounts)) {
       const use = this.#uses.get(name);
@@ -320,7 +320,7 @@ export class LocalVolumes {
   adopt(mounts: readonly MountPoint[], containerId: string): void {
     for (const name of namesOf(mounts)) {
       const use = this.#hold(name, containerId);
-      // After a boot nothing is mounted, and another container may start before this one is found to have ended.
+      // Check the mount: after a reboot it is gone, and another container may start before this one's exit is noticed.
       if (this.#isMounted(name)) use.mounted = Promise.resolve();
     }
   }
@@ -347,12 +347,12 @@ export class LocalVolumes {
     }
   }
 
-  /** Has the same subject as the mount, so that the two run in order. */
+  /** Uses the same job subject as `#mountOnce`, so that mounts and unmounts of a volume run in order. */
   #unmount(name: string): Promise<void> {
     return this.#modules.helpers.run(`mount of volume ${name}`, 'unmountVolume', this.#mountPoint(name));
   }
 
-  /** Returns `path` as the kernel lists it. */
+  /** Returns the volume's data folder with symbolic links resolved, as it appears in the mount table. */
   #mountPoint(name: string): string {
     mkdirSync(join(this.#folder, name), { recursive: true });
     return join(realpathSync(join(this.#folder, name)), '_data');

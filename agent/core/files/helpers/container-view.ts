@@ -9,7 +9,7 @@ import type { ContainerRoot } from '../archive-entries.ts';
 import { openPart } from './path-jobs.ts';
 
 export interface JobContext {
-  /** Reports that the job advances, with the number of bytes that it has written to a container or volume since. */
+  /** Reports progress. `bytes`: the amount written to a container or volume since the previous call. */
   readonly progress: (bytes: number) => void;
   /** Ends the helper after this job. */
   readonly retire: () => void;
@@ -21,9 +21,9 @@ interface Bind {
   readonly destination: string;
 }
 
-/** Tells a helper where the files of a container are: at its first process, or in a mounted root file system. */
+/** Tells a helper how to reach a container's files: through its init process, or at a mounted root file system. */
 export interface ContainerView {
-  /** The name by which the client called the container. */
+  /** The container's name or id as given in the request. */
   readonly container: string;
   readonly idMaps?: IdMaps | undefined;
   readonly files:
@@ -31,7 +31,7 @@ export interface ContainerView {
     | { readonly rootfs: string; readonly binds: readonly Bind[] };
 }
 
-/** The result of a job whose container has ended before it began. */
+/** The result of a job if the container exited before the job began. */
 export const ENDED = 'ended';
 
 /** Gives `work` the container's file system as its processes see it. */
@@ -45,7 +45,7 @@ export async function inView<T>(
     using folder = Handle.open(files.rootfs);
     return await work({ ...view, folder });
   }
-  // This keeps the volumes mounted if the container ends during the job.
+  // Holding the mount namespace open keeps the volumes mounted if the container exits during the job.
   using namespace = ofProcess(namespaceFile(files.init.pid, 'mnt'));
   using folder = ofProcess(rootOf(files.init.pid));
   return namespace && folder && isAlive(files.init) ? await work({ ...view, folder }) : ENDED;
@@ -61,7 +61,7 @@ function ofProcess(path: string): Handle | undefined {
   }
 }
 
-/** Mounts folders in a root file system. Only this helper sees the mounts, and they end with it, even if it is killed. */
+/** Bind-mounts folders into `rootfs` in a new mount namespace, so that they vanish when this helper exits or dies. */
 function bindAll(rootfs: string, binds: readonly Bind[], context: JobContext): void {
   context.retire();
   enterNewMountNamespace();

@@ -58,7 +58,7 @@ export function exportRoot({ root, file }: { root: string; file: string }, conte
   writeAll(file, archiveOfRoot(root), context);
 }
 
-/** Archives up to this size are also written to a nearly full disk, so that an operator can get a file out. */
+/** Archives up to this size may use the disk reserve, so that an operator can copy a file from a nearly full disk. */
 const SMALL_ARCHIVE_BYTES = 16 * 1024 * 1024;
 
 function writeAll(file: string, archive: Iterable<Buffer>, { progress }: JobContext): void {
@@ -81,7 +81,7 @@ function writeAll(file: string, archive: Iterable<Buffer>, { progress }: JobCont
 interface WriteArgs extends PathArgs, Pick<TreeWriterOpts, 'keepKinds' | 'folderOwner'> {
   /** A tar archive, compressed or not. */
   readonly file: string;
-  /** User of the container who gets all files; absent keeps the owners in the archive. */
+  /** The container user that will own all files; if absent, the owners in the archive are kept. */
   readonly user?: string | undefined;
   readonly mounts: readonly MountPoint[];
   readonly readonlyRootfs: boolean;
@@ -129,7 +129,7 @@ export function fillVolume(
   const source = nameOf(from);
   const stats = lstatIfExists(source);
   if (!stats?.isDirectory()) return;
-  // Containers must also start on a nearly full disk, and on file systems that report no size.
+  // Skip the free space check: containers must also start on a nearly full disk, or one that reports no size.
   using writer = new TreeWriter({ root: volume, whiteouts: false, usesReserve: true, onProgress: progress });
   copyItem({ entry: entryOf('.', source, stats, 'directory'), path: source, stats }, writer);
   for (const item of itemsOf(source, { whiteouts: false })) copyItem(item, writer);
@@ -157,7 +157,7 @@ export interface FileChange {
   readonly Kind: 0 | 1 | 2;
 }
 
-/** The daemon's main thread parses the list and writes it again, which takes about a second for this much. */
+/** Size limit of the change list. The daemon's main thread needs about a second to parse and serialize this much. */
 const CHANGES_CHARS_MAX = 64 * 1024 * 1024;
 const CHANGE_CHARS = '{"Path":"/","Kind":0},'.length;
 

@@ -13,35 +13,35 @@ export interface FileHelpersOpts {
 }
 
 const PROGRAM = fileURLToPath(new URL('main.ts', import.meta.url));
-/** Longer than the start of a sleeping disk. */
+/** Default timeout without progress; longer than a sleeping disk takes to spin up. */
 const SILENCE_MS_MAX = 20_000;
-/** Closing a file waits until its server has all data, so a job gets more time for what it has written. */
+/** Assumed flush rate. close(2) on a network file system waits for the flush, so written bytes extend the timeout. */
 const FLUSHED_BYTES_PER_MS = 5_000;
 const FLUSH_MS_MAX = 600_000;
 const START_MS_MAX = 60_000;
 /** An idle helper ends after this time, which frees its memory. */
 const IDLE_MS = 10_000;
-/** Short jobs share this many helpers. A job that has run for SHORT_MS no longer counts, so that it delays no other. */
+/** Maximum number of concurrent jobs younger than SHORT_MS. Older jobs do not count, so they cannot block new ones. */
 const SHORT_JOBS_MAX = 2;
 const SHORT_MS = 1_000;
 const HELPERS_MAX = 32;
 const JOBS_MAX = 10_000;
 
 /**
- * Runs file operations in helper processes. A call on a file system whose server is silent never returns: it would stop the
- * event loop, or one of Node's four threads for file operations, and with it the daemon's exit. A process can be killed.
+ * Runs file operations in helper processes, which can be killed. A call on an unresponsive network file system never
+ * returns: in the daemon it would block the event loop, or one of Node's four I/O threads and so the daemon's exit.
  */
 export class FileHelpers implements Disposable {
   readonly #silenceMsMax: number;
   readonly #clock: Clock;
   readonly #helpers = new Set<HelperProcess>();
-  /** Each with the function that cancels its end. */
+  /** Idle helpers, each with the function that cancels its idle timeout. */
   readonly #idle = new Map<HelperProcess, () => void>();
   readonly #allJobs = new Limiter(HELPERS_MAX);
   readonly #shortJobs = new Limiter(SHORT_JOBS_MAX);
-  /** Settles with the newest job of each subject, and rejects if that was silent. */
+  /** For each subject, a promise that settles when its newest job ends. It rejects only if that job timed out. */
   readonly #newest = new Map<string, Promise<void>>();
-  /** Subjects whose killed helper has not ended: the kernel does not interrupt every call. */
+  /** Subjects whose helper was killed but has not exited, because it is in an uninterruptible system call. */
   readonly #stuck = new Set<string>();
   #jobs = 0;
   #stopped = false;
@@ -62,8 +62,8 @@ export class FileHelpers implements Disposable {
   }
 
   /**
-   * Runs a job. `subject` names its files in errors, such as `volume data`. Jobs of one subject run in order, so that a
-   * silent server occupies one helper; if one fails with DEADLINE_EXCEEDED for silence, so do those that wait for it.
+   * Runs a job. `subject` names its files in errors, such as `volume data`. Jobs of one subject run in order, so that an
+   * unresponsive server blocks only one helper. If a job times out (DEADLINE_EXCEEDED), those queued behind it fail too.
    */
   async run<K extends JobKind>(subject: string, kind: K, args: JobArgs<K>): Promise<JobResult<K>> {
     if (this.#jobs >= JOBS_MAX)
@@ -134,7 +134,7 @@ export class FileHelpers implements Disposable {
         resolve(message);
       }
     };
-    // The mounts of a helper that retires are gone only when it has ended.
+    // After its last job, answer only once the helper has exited: its mounts exist until then.
     helper.onEnd = (reason) =>
       last ? resolve(last) : reject(this.#stopped ? stopping() : lost(subject, reason));
     helper.send(request);

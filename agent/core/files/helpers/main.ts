@@ -12,7 +12,8 @@ const PROGRESS_EVERY_MS = 100;
 
 for await (const message of messagesOfDaemon()) {
   const request = message as JobRequest;
-  // A volume that is half filled would count as filled. Any other job could disturb the next daemon.
+  // A `fill` job outlives the daemon, because a half-filled volume would look complete. Other jobs die with the daemon,
+  // because they could interfere with the next one.
   endWithDaemon(request.kind !== 'fill');
   if (!sendToDaemon({ type: 'progress', writtenBytes: 0 } satisfies JobMessage)) break;
   const answer = await run(request);

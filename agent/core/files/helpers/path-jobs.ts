@@ -5,7 +5,7 @@ import { MS, mount } from '../../linux/sys.ts';
 
 export type PathKind = 'folder' | 'file' | 'missing';
 
-/** Returns what a path of the machine is. With `create`, a missing path becomes a folder. */
+/** Returns whether a host path is a folder, a file or missing. With `create`, a missing path is created as a folder. */
 export function probePath({ path, create = false }: { path: string; create?: boolean }): PathKind {
   const stats = unlessMissing(() => statSync(path));
   if (stats === undefined && !create) return 'missing';
@@ -14,16 +14,16 @@ export function probePath({ path, create = false }: { path: string; create?: boo
   return stats === undefined || stats.isDirectory() ? 'folder' : 'file';
 }
 
-/** Blocks while the server of a file system is silent. The kernel answers stat(2) from its cache, but not this call. */
+/** Blocks while the file system's server is unresponsive. Uses statfs(2), because stat(2) may be served from cache. */
 function askServer(path: string): void {
   try {
     statfsSync(path);
   } catch {
-    // An error is an answer too.
+    // An error also shows that the server responds.
   }
 }
 
-/** Opens a volume or image, or a part of it. Symbolic links, which containers can create, never lead outside. */
+/** Opens a volume or image, or a subpath of it. Symbolic links, which containers can create, cannot escape `source`. */
 export function openPart(source: string, subpath = '.'): Handle | undefined {
   return unlessMissing(() => {
     using root = Handle.open(source);
@@ -32,8 +32,8 @@ export function openPart(source: string, subpath = '.'): Handle | undefined {
 }
 
 /**
- * Mounts a part of a volume or image at a new path. The runtime gets this mount instead of a path in the volume, which a
- * container could replace by a symbolic link before the runtime follows it.
+ * Bind-mounts a subpath of a volume or image at `target`. The runtime gets `target` instead of the path in the volume,
+ * because a container could replace that path with a symbolic link before the runtime resolves it.
  */
 export function mountPart({
   path,
