@@ -18,21 +18,18 @@ import { checkBridge, checkIpamRanges } from './networks/network-record.ts';
 export interface EngineOpts {
   /** Folder for persistent data: state, volumes, container files. The path must not contain colons or commas. */
   readonly dataRoot: string;
-  /** Folder for data of one boot. The path should be short and in memory. Engines never share either folder. */
+  /** Folder for data that lasts until reboot; should be a short path on a tmpfs. Each engine needs its own two roots. */
   readonly execRoot: string;
   /** The engine's control groups are below /shoal/<instance>, within the configured parent group. */
   readonly instance: string;
   readonly defaults?: EngineDefaults;
-  /**
-   * Maps the users and groups of containers to host ids; absent for no mapping. A data root always keeps the same
-   * maps.
-   */
+  /** Maps the users and groups of containers to host ids; absent for no mapping. The maps of a data root never change. */
   readonly idMaps?: IdMaps;
-  /** True for an engine that only stops or removes containers: restart policies start none. */
+  /** True if the engine is opened only to stop or remove containers; restart policies are then not applied. */
   readonly isShuttingDown?: boolean;
   readonly crun?: string;
   readonly conmon?: string;
-  /** Number of shells that start containers. */
+  /** Number of shell processes in the pool that launches conmon and crun. */
   readonly spawnWorkers?: number;
   /** An operation on a file system that does not answer fails after this time. */
   readonly fileSilenceMsMax?: number;
@@ -109,7 +106,7 @@ function checkResolverDefaults({
     throw invalid(`invalid host-gateway-ip ${hostGateway}: an IPv4 or IPv6 address is expected`);
 }
 
-/** The least MTU of IPv4 (RFC 791), and the largest packet. */
+/** The minimum MTU of IPv4 (RFC 791), and the maximum size of an IPv4 packet. */
 const [MTU_MIN, MTU_MAX] = [68, 65_535];
 
 function checkNetworkDefaults({ bridge = {}, addressPools = [], mtu }: EngineDefaults): void {
@@ -135,7 +132,7 @@ function checkBridgeDefaults({
     throw invalid(`bridge: found "${name}", expected the name of a device, of at most 15 characters`);
   checkBridge({ options });
   if (cidr !== undefined) bridgeAddress(cidr);
-  // Without an address of the bridge, its subnet is known only when the state is open.
+  // Without `cidr`, the bridge's subnet is in the database, which is not open yet: check only the range's syntax.
   if (range !== undefined) checkIpamRanges({ subnet: cidr ?? range, ipRange: range });
 }
 

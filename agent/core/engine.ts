@@ -28,7 +28,7 @@ export interface ContainerSummary {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly state: ContainerState;
-  /** The first address of the container on the routing mesh; absent without one. */
+  /** The first of the container's routing mesh addresses; absent if it is not on the mesh. */
   readonly meshAddr?: string;
   /** Ports published on this node, with the host ports that were chosen. */
   readonly ports: readonly PortBinding[];
@@ -38,10 +38,10 @@ export interface ContainerSummary {
   readonly limitWarnings?: readonly string[];
 }
 
-/** What a running container has used since its start. */
+/** Resource usage of a running container since its start. */
 export interface ContainerCounters {
   readonly cpuNs: number;
-  /** Memory in use now, without file contents that the kernel can drop. */
+  /** Current memory usage, without inactive page cache. */
   readonly memoryBytes: number;
   /** Absent if the container shares the network of the machine. */
   readonly connections?: ConnectionCounts;
@@ -83,7 +83,7 @@ export interface ClusterAttachment {
   readonly aliases: readonly string[];
 }
 
-/** A container's request for a network that this machine does not have. */
+/** A container's request to join a network that is not local, and so may belong to the cluster. */
 export interface ClusterNetworkRequest {
   /** Name, id or start of the id. */
   readonly network: string;
@@ -95,7 +95,7 @@ export interface ClusterNetworkRequest {
   readonly address?: string;
 }
 
-/** The cluster's networks for containers outside services. The cluster part of this node implements it. */
+/** Attaches standalone containers to the cluster's networks. Implemented by this node's cluster code. */
 export interface AttachableNetworks {
   /**
    * Resolves when this node can connect the container to the network. Throws NOT_FOUND `network X not found`, FORBIDDEN if
@@ -103,13 +103,13 @@ export interface AttachableNetworks {
    */
   attach(request: ClusterNetworkRequest): Promise<ClusterAttachment>;
   /**
-   * Releases the container's address on a network, or on all. Resolves when the managers have released it; if they
-   * cannot be reached, resolves soon and repeats the release later. Never rejects.
+   * Releases the container's address on one network, or on all. Resolves when the managers have released it. If they are
+   * unreachable, resolves early and retries in the background. Never rejects.
    */
   release(containerId: string, networkId?: string): Promise<void>;
 }
 
-/** The cluster's networks of a machine without a cluster: there are none. */
+/** The implementation for a machine outside any cluster: every network is NOT_FOUND. */
 export const NO_ATTACHABLE_NETWORKS: AttachableNetworks = {
   attach: ({ network }) => Promise.reject(new ShoalError('NOT_FOUND', `network ${network} not found`)),
   release: () => Promise.resolve(),
@@ -120,7 +120,7 @@ export interface TaskExtras {
   readonly attachments: readonly ClusterAttachment[];
   /** True if the task's service publishes ports through the routing mesh. */
   readonly mesh: boolean;
-  /** Generic resources of the node that no other running task has. */
+  /** Generic resources of the node that are assigned exclusively to this task. */
   readonly resources?: readonly GenericResource[];
 }
 
@@ -170,19 +170,19 @@ export interface ResolvedImage {
     readonly os: string;
     readonly variant?: string;
   }[];
-  /** True if the answer is this node's record of a registry tag, which may name another image by now. */
+  /** True if the result is a node's local copy of a registry tag; the tag may have moved in the registry since. */
   readonly mayHaveMoved?: boolean;
-  /** When a node set the tag, by its clock; absent if the answer is not the tag of a node. */
+  /** When the tag was set, by the clock of the node that has it; absent if the result is not from a node's tag. */
   readonly taggedAtMs?: number;
-  /** For the user: a node's tag stands in for the registry. */
+  /** Warning for the user that a node's tag was used instead of the registry. */
   readonly warning?: string;
-  /** Why the registry gave no answer, if there is a warning. */
+  /** The error of the registry request; set only together with `warning`. */
   readonly registryError?: string;
 }
 
 /** An image in the store of a node. */
 export interface LocalTag extends ResolvedImage {
-  /** Describes the node whose tag was copied, like `holder`. */
+  /** The node from which this tag was copied, in the format of `PeerTag.holder`. */
   readonly copiedFrom?: string;
 }
 
@@ -201,7 +201,7 @@ export interface FetchLease {
   fail(): void;
 }
 
-/** The content from other nodes with their ids, or a lease to fetch it from the registry. */
+/** Either a blob's data with the ids of the nodes that send it, or a lease to fetch the blob from the registry. */
 export type PeerContent =
   | { readonly chunks: AsyncIterable<Uint8Array>; readonly from: readonly string[] }
   | { readonly lease: FetchLease };
@@ -216,9 +216,9 @@ export interface PeerReadOpts {
 
 /** Other nodes as a source of image content. The cluster part of this node implements it. */
 export interface ContentPeers {
-  /** Returns what the reference means on each reachable node of this role that knows it. */
+  /** Resolves the reference on every reachable node of this role; returns one tag for each node that has it. */
   findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTag[]>;
-  /** Whether the cluster's settings let the tag of a worker stand in for a registry. */
+  /** Whether the cluster's settings allow using a worker's local tag instead of the registry. */
   allowsWorkerImages(): boolean;
   /**
    * Returns a blob from `offset` on if a node has it; otherwise waits for the lease to fetch it from the registry. The
@@ -229,11 +229,11 @@ export interface ContentPeers {
 
 export interface Images {
   /**
-   * Returns the digest and platforms of an image: from a tag that this node or a manager has built, else from the
-   * registry, else with a warning from any node. Throws NOT_FOUND or UNAVAILABLE with Docker's messages.
+   * Returns the digest and platforms of an image. Tries a tag built on this node or a manager, then the registry, then
+   * (with a warning) a tag on any node. Throws NOT_FOUND or UNAVAILABLE with Docker's messages.
    */
   resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage>;
-  /** Pulls and unpacks the image unless it is ready to run on this node. `explain` learns why that takes long. */
+  /** Pulls and unpacks the image unless it is ready on this node. If the pull stalls, `explain` gets the reason. */
   ensure(
     reference: string,
     auth?: RegistryAuth,
@@ -241,7 +241,7 @@ export interface Images {
     progress?: undefined,
     explain?: (reason: string | undefined) => void,
   ): Promise<void>;
-  /** The content that this node serves to its peers (proto/content.proto). */
+  /** `has`, `open` and `resolveLocal` serve this node's images to its peers (proto/content.proto). */
   has(digest: string): boolean;
   open(digest: string, offset: number, signal?: AbortSignal): AsyncIterable<Uint8Array>;
   resolveLocal(reference: string): LocalTag | undefined;

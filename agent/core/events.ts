@@ -25,8 +25,8 @@ export interface EngineEvent {
 }
 
 /**
- * Events that may wait for one listener. A slower listener is disconnected, because its queue would grow without
- * bound.
+ * Maximum number of queued events per listener. A listener that falls further behind is disconnected, because its queue
+ * would grow without bound.
  */
 const WAITING_MAX = 4096;
 

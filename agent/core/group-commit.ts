@@ -11,7 +11,7 @@ export interface GroupCommitModules {
 
 export interface GroupCommitOpts {
   readonly file: string;
-  /** Called before each sync; its result is called when that has succeeded. */
+  /** Called before each sync. The function that it returns is called after the sync has succeeded. */
   readonly onSync?: () => () => void;
 }
 

@@ -85,7 +85,7 @@ const STARTS_WAITING_MAX = 10_000;
 
 /** Opens the engine with its folders and adopts the containers that an earlier engine left running. */
 export async function openEngine(given: EngineOpts, modules: EngineModules): Promise<Engine> {
-  // Other parts of the node keep their files beside this folder.
+  // The engine uses a subfolder, because other parts of the node also keep files in the exec root.
   const opts = { ...given, execRoot: join(given.execRoot, 'engine') };
   checkDefaults(opts.defaults ?? {});
   await using stack = new AsyncDisposableStack();
@@ -258,7 +258,7 @@ function machineSubnets(): string[] {
   const own = Object.values(networkInterfaces()).flatMap((list) =>
     (list ?? []).flatMap(({ cidr }) => cidr ?? []),
   );
-  // The interface of a bridge without containers is down and not listed; its route is.
+  // `networkInterfaces` omits a bridge without containers because it is down, but its route still shows the subnet.
   return [...own, ...routedSubnets()];
 }
 
@@ -299,7 +299,7 @@ function watchOom(container: Container, core: CoreModules): void {
     try {
       container.noteRun({ oomKilled: true });
     } catch (err) {
-      // If the disk is full, the kernel's count is recorded again when the container ends.
+      // If the disk is full, nothing is lost: the exit handler reads the cgroup's OOM kill count again.
       core.log.warn('cannot record an out-of-memory kill', { container: container.id, err });
     }
     emitContainer(core.events, container, 'oom');

@@ -66,8 +66,8 @@ export async function recover(core: CoreModules, modules: Modules): Promise<void
 }
 
 /**
- * Protects the images of existing containers from removal. An image may be missing because its files were damaged: then
- * only its containers cannot start.
+ * Protects the images of existing containers from removal. A missing image (its files may have been damaged) is only
+ * logged, because it affects only the containers that use it.
  */
 export function holdImages(
   containers: readonly Pick<Container, 'spec'>[],
@@ -109,7 +109,7 @@ async function adopt(container: Container, core: CoreModules, modules: Modules):
   modules.onStarted(container);
 }
 
-/** Gives the network namespace of a container its file again, which may have been deleted while no daemon ran. */
+/** Recreates the bind mount of a container's network namespace, which may have been deleted while no daemon ran. */
 function maybeBindNamespace({ id, run: { init, sandbox } }: Container, { log }: CoreModules): void {
   if (sandbox === undefined || isNamespace(sandbox.netnsPath) || init === undefined || !isAlive(init)) return;
   try {
@@ -121,8 +121,8 @@ function maybeBindNamespace({ id, run: { init, sandbox } }: Container, { log }: 
 }
 
 /**
- * Whether a container has lost its bundle or its network, as it does when a daemon with another data root has used this
- * exec root. It would count as running, although no request reaches it and its end is not reported.
+ * Returns true if a container has lost its bundle or network namespace file, for example to a daemon that used this exec
+ * root with another data root. Such a container looks running, but is unreachable and its exit is never reported.
  */
 function isStranded({ id, run: { sandbox } }: Container, core: CoreModules): boolean {
   if (hasBundle(core, id) && (sandbox === undefined || isNamespace(sandbox.netnsPath))) return false;

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 
-/* Opens the engine's database, and finds out whether it has lost state: the engine deletes containers that it does not know. */
+/* Opens the engine's database and detects lost state, which matters because the engine deletes unknown containers. */
 
 const DATABASE = 'engine.db';
 const SERIAL = 'engine.serial';
@@ -41,7 +41,7 @@ const SQLITE = { error: 1, ioError: 10, corrupt: 11, full: 13, cannotOpen: 14, n
 
 export interface StateFileOpts {
   readonly folder: string;
-  /** Folders whose entries have rows in the database. If they have any, the database is not new. */
+  /** Folders whose entries each have a row in the database. If one is not empty, a missing database means data loss. */
   readonly describes?: readonly string[];
 }
 
@@ -49,7 +49,10 @@ export function databasePath(folder: string): string {
   return join(folder, DATABASE);
 }
 
-/** Opens the database, or creates it. FAILED_PRECONDITION if it is damaged or has lost writes, unless the loss was accepted. */
+/**
+ * Opens or creates the database. Throws FAILED_PRECONDITION if it is damaged or has lost writes, unless the ACCEPT_LOSS
+ * file exists.
+ */
 export function openDatabase(opts: StateFileOpts): DatabaseSync {
   const { folder } = opts;
   const isAccepted = existsSync(join(folder, ACCEPT_LOSS));
@@ -79,7 +82,7 @@ function damageOf({ folder, describes = [] }: StateFileOpts): Damage | undefined
   const synced = syncedSerial(folder);
   const isNew =
     synced === 0 && !describes.some((other) => existsSync(other) && readdirSync(other).some(isOwn));
-  // SQLite would take these for a new database, and delete the write-ahead log.
+  // SQLite would treat a missing or empty file as a new database and delete the write-ahead log.
   if (!existsSync(path)) return isNew ? undefined : { what: 'is missing', isUnreadable: true };
   if (statSync(path).size === 0) return isNew ? undefined : { what: 'is empty', isUnreadable: true };
   try {
@@ -97,7 +100,7 @@ function damageOf({ folder, describes = [] }: StateFileOpts): Damage | undefined
   }
 }
 
-/** A folder may be the root of a file system. */
+/** Ignores `lost+found`, which exists if the folder is the root of a file system. */
 function isOwn(name: string): boolean {
   return name !== 'lost+found';
 }
@@ -137,7 +140,7 @@ function resultCode(error: unknown): number | undefined {
   return errcode === undefined ? undefined : errcode & 0xff;
 }
 
-/** Whether a write may have failed for lack of room. Not every such failure has the code for a full disk. */
+/** Returns true if a write may have failed because the disk is full. SQLite does not always report SQLITE_FULL then. */
 export function mayLackRoom(error: unknown): boolean {
   return [SQLITE.full, SQLITE.ioError, SQLITE.cannotOpen].includes(resultCode(error) ?? 0);
 }
@@ -148,7 +151,7 @@ function storedSerial(database: DatabaseSync): number {
 
 const SERIAL_DIGITS = 15;
 
-/** The number is written twice, so that a damaged file counts as missing instead of naming another one. */
+/** Writes the number twice, so that a damaged file is ignored instead of being read as a wrong number. */
 function serialText(serial: number): string {
   return `${String(serial).padStart(SERIAL_DIGITS, '0')}\n`.repeat(2);
 }
@@ -160,8 +163,8 @@ function syncedSerial(folder: string): number {
 }
 
 /**
- * Counts the syncs of the database, in it and in a file beside it. SQLite takes a write-ahead log that was cut or deleted for
- * one that a crash has interrupted; a lower number in the database than in the file shows the loss.
+ * Counts syncs, both in the database and in a separate file, to detect lost writes. SQLite silently accepts a truncated or
+ * deleted write-ahead log as the result of a crash; the database then has a lower count than the file.
  */
 export class SyncSerial implements Disposable {
   readonly #fd: number;
@@ -176,7 +179,7 @@ export class SyncSerial implements Disposable {
     this.#fd = openSync(join(folder, SERIAL), constants.O_WRONLY | constants.O_CREAT, 0o600);
   }
 
-  /** Call before a sync, and the result after it. A number that cannot be written only leaves the check less exact. */
+  /** Call this before a sync, and the returned function after it. Write errors are ignored: they only weaken the check. */
   next(): () => void {
     try {
       this.#store(this.#serial + 1);

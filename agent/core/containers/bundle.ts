@@ -39,7 +39,7 @@ const INIT_PROGRAMS = [
 const INIT_PLACE = '/sbin/docker-init';
 const REWRITE = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC;
 
-/** What the starter has prepared for a container. */
+/** The network sandbox and mounts that `Starter` has prepared for a container. */
 interface Prepared {
   readonly sandbox: Sandbox | undefined;
   readonly sources: readonly MountSource[];
@@ -124,7 +124,7 @@ export class BundleWriter {
     return ociConfig(plan);
   }
 
-  /** A container in another one's network namespace has the hostname of that container. */
+  /** Returns the hostname. A container that joins another container's network namespace inherits its hostname. */
   hostnameOf({ config, hostConfig }: ContainerSpec): string {
     const { machine, containers } = this.#modules;
     const other = containerToJoin(hostConfig.NetworkMode, containers);
@@ -208,7 +208,7 @@ function ociMount({ point, source, isFile, restrictions }: MountSource, machine:
   if (point.type === 'image') return bindMount(source, point.destination, ['rbind', 'ro', 'rprivate']);
   const bind = point.nonRecursive ? 'bind' : 'rbind';
   const propagation = point.propagation || 'rprivate';
-  // Nothing is mounted below a file, and crun refuses recursive options for it.
+  // A file has no submounts, and crun refuses a recursive read-only option (`rro`) for a file.
   return bindMount(source, point.destination, [
     bind,
     accessOption(isFile ? { rw: point.rw, nonRecursive: true } : point, machine),

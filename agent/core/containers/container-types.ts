@@ -68,7 +68,7 @@ export interface MountConfig {
   readonly TmpfsOptions?: {
     readonly SizeBytes?: number;
     readonly Mode?: number;
-    /** Each a name, or a name and a value. */
+    /** Each option is `[name]` or `[name, value]`. */
     readonly Options?: readonly (readonly string[])[] | null;
   };
   readonly ImageOptions?: { readonly Subpath?: string };

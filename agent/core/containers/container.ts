@@ -88,8 +88,8 @@ export class Container {
   }
 
   /**
-   * Like `updateRun`, for what has happened to the container whether or not the disk takes it. If the disk is full or
-   * read-only, the next write stores the change.
+   * Like `updateRun`, but never throws: for events that have already happened, such as a failed start. If the disk is full
+   * or read-only, the change is kept in memory and stored with the next write.
    */
   noteRun(change: Partial<ContainerRun>): void {
     try {
@@ -115,7 +115,7 @@ export class Container {
     return this.#storage.committed();
   }
 
-  /** Like `saveRunSync`, but only in memory: for changes that a crash may lose. */
+  /** Like `saveRunSync`, but only in memory: for changes that need not survive a crash. */
   setRun(run: ContainerRun): void {
     this.#run = run;
     for (const listener of [...this.#changed]) listener();
@@ -161,7 +161,7 @@ export class Container {
     });
   }
 
-  /** Resolves the waits for the end of the process. */
+  /** Resolves the `wait` calls with the condition `not-running` or `next-exit`. */
   notifyExit(): void {
     this.#notify(({ condition }) => condition !== 'removed');
   }

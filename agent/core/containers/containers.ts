@@ -126,9 +126,9 @@ export class ContainerEngine implements Containers {
   }
 
   async #stopForShutdown(container: Container): Promise<void> {
-    // The lock lets a start that has begun finish.
+    // Taking the lock waits for a start that is in progress.
     if (!(await container.lock.run(async () => container.hasProcess))) return;
-    // With an error, a task counts as failed whatever its exit code is: a job that was interrupted is not complete.
+    // The error makes the task fail regardless of its exit code, so that an interrupted job does not count as complete.
     container.setRun({ ...container.run, error: STOPPED_FOR_SHUTDOWN });
     const { signal, graceMs } = stopDefaults(container.spec.config);
     await this.#end(container, signalNumber(signal), graceMs);
@@ -141,7 +141,7 @@ export class ContainerEngine implements Containers {
     await this.#end(container, signal, graceMs);
   }
 
-  /** Sends the signal, then SIGKILL after the grace period. A negative grace period has no end. */
+  /** Sends the signal, then SIGKILL after the grace period. A negative grace period means wait forever. */
   async #end(container: Container, signal: number, graceMs: number): Promise<void> {
     this.#send(container, signal);
     if (signal !== SIGKILL && !(await this.#endsWithin(container, graceMs))) this.#send(container, SIGKILL);
@@ -162,7 +162,7 @@ export class ContainerEngine implements Containers {
     else container.saveRunSync(run);
   }
 
-  /** A container that waits for a restart has no process; cancelling the restart stops it. */
+  /** Stops a container in the state `restarting` by cancelling its restart. Returns false in any other state. */
   #cancelRestart(container: Container): Promise<boolean> {
     return container.lock.run(async () => {
       if (container.run.status !== 'restarting') return false;

@@ -217,7 +217,7 @@ export class Creator {
     });
   }
 
-  /** Creates the missing sources of bind mounts, or refuses them. */
+  /** Checks that the sources of bind mounts exist. A missing source is created or refused, according to `ifMissing`. */
   async #findBindSources(planned: readonly PlannedMount[]): Promise<void> {
     for (const { mount, ifMissing } of planned) {
       if (ifMissing === undefined) continue;
@@ -254,7 +254,7 @@ export class Creator {
       const from = pathInRoot(root, destination);
       if (!unlessMissing(() => lstatSync(from))?.isDirectory()) return;
       const copy = (): Promise<void> => helpers.run(subjectOf(mount), 'fill', { from, volume: source });
-      // An empty folder only gives its owner and mode.
+      // For an empty image folder only owner and mode are copied, which needs no protection against a partial copy.
       await (isEmptyFolder(from) ? copy() : volumes.fill(name, copy));
     });
   }

@@ -21,7 +21,7 @@ interface Modules {
 }
 
 const SIGKILL = 9;
-/** Exit code if the real one is unknown, as after a kill by SIGKILL. */
+/** Exit code reported if the real one is unknown: 128 + SIGKILL. */
 const UNKNOWN_EXIT = 137;
 const CHECK_EVERY_MS = 30_000;
 
@@ -126,21 +126,21 @@ export class ExitHandler implements Disposable {
   }
 
   /**
-   * Stores the state after an exit; it is on disk when the promise resolves. Not necessary for a container that is
-   * removed now.
+   * Stores the state after an exit; it is on disk when the promise resolves. Skips the disk write for a `--rm` container,
+   * which is about to be removed.
    */
   async #storeExit(container: Container, run: ContainerRun): Promise<void> {
     if (container.spec.hostConfig.AutoRemove) return container.setRun(run);
     try {
       await container.saveRun(run);
     } catch (err) {
-      // The container has ended, also if its disk is full or read-only.
+      // Keep the exit in memory: the container has ended even if the disk is full or read-only.
       container.setRun(run);
       this.#core.log.error('cannot store the exit of a container', { container: container.id, err });
     }
   }
 
-  /** Starts a container after a delay, and again until it succeeds. The caller holds the lock. */
+  /** Starts a container after a delay, and retries until the start succeeds. The caller holds the lock. */
   startLater(container: Container): void {
     container.noteRun({ status: 'restarting' });
     this.#scheduleRestart(container, 0);

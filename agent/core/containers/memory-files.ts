@@ -31,7 +31,7 @@ export function writeMemoryFiles(
   });
 }
 
-/** An owner that the user namespace does not have becomes its root, so that no other user can read the file. */
+/** Maps a container id to a host id. An unmapped owner becomes the container's root, so other users get no access. */
 function hostId(map: Parameters<typeof toHostId>[0], id: number): number {
   return toHostId(map, id) ?? toHostId(map, 0) ?? id;
 }

@@ -55,8 +55,8 @@ export function namespacesOf(
 }
 
 /**
- * Returns the user namespace of the container whose network, PID or IPC namespace is shared, because that namespace
- * belongs to it.
+ * If the container joins another container's network, PID or IPC namespace, returns the path of that container's user
+ * namespace, which owns the joined namespace.
  */
 function sharedUserNamespace({ hostConfig }: ContainerSpec, containers: ContainerSet): string | undefined {
   const { NetworkMode, PidMode, IpcMode } = hostConfig;

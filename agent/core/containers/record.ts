@@ -30,8 +30,8 @@ export interface MountPoint {
   readonly options?: readonly string[];
   readonly nonRecursive?: boolean;
   /**
-   * Mounts below a read-only one stay writable, or must be read-only too. Absent: they are read-only if the kernel can
-   * do that.
+   * Whether the submounts of a read-only mount stay writable or must be read-only too. If absent, they are read-only where
+   * the kernel supports it.
    */
   readonly submounts?: 'writable' | 'readonly';
   /** Id of a mounted image. */
@@ -64,7 +64,7 @@ export interface ContainerSpec {
   readonly imageId: string;
   readonly config: ContainerConfig;
   readonly hostConfig: HostConfig;
-  /** The program; together with `args` it combines entrypoint and command of image and user. */
+  /** The program to run. `path` and `args` are the entrypoint and command, merged from the image and the request. */
   readonly path: string;
   readonly args: readonly string[];
   readonly mounts: readonly MountPoint[];
@@ -73,7 +73,7 @@ export interface ContainerSpec {
   /** Links on the default bridge; see networks/links.ts. */
   readonly links?: readonly LinkRecord[];
   readonly extras?: TaskExtras;
-  /** Name the requested limits that are not in `hostConfig` because the kernel cannot set them. */
+  /** Warnings about requested limits that were dropped from `hostConfig` because the kernel does not support them. */
   readonly limitWarnings?: readonly string[];
   /** The engine's configured control group when the container was last started; empty or absent for the default one. */
   readonly cgroupParent?: string;

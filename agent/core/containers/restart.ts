@@ -5,7 +5,7 @@ const DELAY_MS_MAX = 60_000;
 /** After a run of at least this length the restart delay begins at its minimum again. */
 const GOOD_RUN_MS = 10_000;
 
-/** The error of a container that the engine has stopped for this reason. */
+/** The `error` in the state of a container that the engine stopped for a shutdown of the machine. */
 export const STOPPED_FOR_SHUTDOWN = 'stopped because the machine shuts down';
 
 export type RestartPolicy = NonNullable<HostConfig['RestartPolicy']>;

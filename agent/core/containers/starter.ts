@@ -38,7 +38,7 @@ import { needsSandbox, userNamespaceOf } from './namespaces.ts';
 import { type ContainerSpec, timestamp, ZERO_TIME } from './record.ts';
 
 const SIGKILL = 9;
-/** Exit code after a failed start for which the command is not the reason. */
+/** Exit code of a failed start that was not caused by the container's command. */
 const OTHER = 128;
 const END_WAIT_MS_MAX = 10_000;
 
@@ -72,14 +72,14 @@ export class Starter implements AsyncDisposable {
     this.#closer = new SandboxCloser(core);
   }
 
-  /** Waits for networks that are still being removed. */
+  /** Waits for network sandboxes that are still being removed. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#closer[Symbol.asyncDispose]();
   }
 
   /**
-   * Starts a container that has no process, with these files in memory. If that fails, undoes all steps, stores the
-   * error in the container's state and throws it.
+   * Starts a container that has no process, and mounts `files` into it from memory. If the start fails, undoes all steps,
+   * stores the error in the container's state and throws it.
    */
   async start(container: Container, files: readonly MemoryFile[] = []): Promise<void> {
     try {
@@ -137,8 +137,8 @@ export class Starter implements AsyncDisposable {
   }
 
   /**
-   * Determines the settings that depend on the current networks and daemon options, and stores them for a later
-   * engine. Returns the container's addresses on networks of the cluster.
+   * Resolves the container's endpoints and cgroup parent from the current networks and daemon options, and stores them for
+   * recovery after a daemon restart. Returns the container's addresses on cluster networks.
    */
   async #resolveSettings(container: Container): Promise<readonly ClusterAttachment[]> {
     const { networks, attachable, opts } = this.#core;
@@ -223,7 +223,7 @@ export class Starter implements AsyncDisposable {
     const init = this.#core.runtime.initOf(container.id);
     if (init) signalPid(init.pid, SIGKILL);
     container.io.finish();
-    // The kernel writes the whole file system of the writable layer to its disk. The next step reports a failure.
+    // Unmount asynchronously, because it syncs the upper layer's whole file system. `releaseResources` logs a failure.
     await unmountIfMountedAsync(join(this.#core.runtime.bundle(container.id), 'rootfs')).catch(
       () => undefined,
     );
@@ -285,7 +285,7 @@ function allowTraversal(bundle: string, gid: number): void {
   chmodSync(bundle, 0o710);
 }
 
-/** Returns the network request of a container for the data plane. `attached`: its addresses outside of services. */
+/** Returns a container's sandbox request. `attached`: the addresses of a standalone container on cluster networks. */
 function sandboxRequest(
   spec: ContainerSpec,
   attached: readonly ClusterAttachment[],

@@ -18,8 +18,8 @@ import { Starter } from './starter.ts';
 
 const SIGKILL = 9;
 /**
- * Attempts to read the exit code, one per millisecond: conmon writes it just before it exits, but its output may
- * end earlier.
+ * Maximum attempts to read the exit code, one per millisecond. conmon writes the code just before it exits, which can be
+ * after the container's output has ended.
  */
 const EXIT_CODE_TRIES_MAX = 2_000;
 const FORGETFUL: ContainerStorage = {
@@ -28,7 +28,7 @@ const FORGETFUL: ContainerStorage = {
   commitSync: () => undefined,
 };
 
-/** Runs build steps as unlisted containers that are not stored. Only those of failed steps are kept. */
+/** Runs build steps in containers that are neither listed nor stored. Only the container of a failed step is kept. */
 export class StepRuns implements StepRunner {
   readonly #core: CoreModules;
   readonly #creator: Pick<Creator, 'restore'>;

@@ -35,7 +35,7 @@ export interface ExecConfig {
   readonly attachStderr?: boolean;
   readonly detachKeys?: string;
   readonly consoleSize?: readonly [height: number, width: number];
-  /** The mark of a ProcessFamily. */
+  /** RLIMIT_LOCKS value that identifies the command and its descendants; see `ProcessFamily`. */
   readonly mark?: number;
 }
 
@@ -51,12 +51,12 @@ export interface Exec {
 }
 
 const SIGKILL = 9;
-/** As long as Docker waits for the start of a health check. */
+/** Timeout for starting a command; the same as Docker's for a health check. */
 const START_MS_MAX = 30_000;
 const KILLED = 137;
 /** How long to wait for the end of a killed command. A process that waits for a disk or is frozen does not end. */
 const KILL_WAIT_MS = 1_000;
-/** Number of ended commands that the engine still knows. Docker forgets them after some minutes instead. */
+/** Number of ended execs that are kept for inspection. Docker instead keeps them for a few minutes. */
 const ENDED_KEPT = 256;
 
 type Modules = Pick<
@@ -148,8 +148,8 @@ export class Execs {
   }
 
   /**
-   * Runs a command to its end and returns at most `outputBytesMax` bytes of its output. Kills it with its
-   * children when the signal aborts, and the children that are left when it ends.
+   * Runs a command to completion and returns at most `outputBytesMax` bytes of its output. If the signal aborts, kills the
+   * command and its children. After a normal exit, kills any children that remain.
    */
   async runToEnd(
     container: Container,
@@ -178,10 +178,10 @@ export class Execs {
     }
   }
 
-  /** Resolves when the output has ended. */
+  /** Kills the command and its descendants, and waits up to `KILL_WAIT_MS` for their output to end. */
   async #kill(process: ExecProcess, family: ProcessFamily, output: Promise<unknown>): Promise<void> {
     await family.killAll();
-    // The command may have changed its mark.
+    // `killAll` misses the command if it has changed its RLIMIT_LOCKS mark, so signal it directly too.
     if (process.process) signalProcess(process.process, SIGKILL);
     const cancel = this.#core.clock.timer(KILL_WAIT_MS, () => {
       for (const stream of [process.stdout, process.stderr]) stream?.destroy();
@@ -295,8 +295,8 @@ function checkAcceptsExec(container: Container): void {
 }
 
 /**
- * Reads all streams to their end and returns the first `bytesMax` bytes of their combined output. Leaves out what follows
- * the abort of the signal: shells report each child that is killed.
+ * Reads all streams to their end and returns the first `bytesMax` bytes of their combined output. Drops output after the
+ * signal aborts, because a shell prints a message for each killed child.
  */
 async function collect(
   streams: readonly (Readable | undefined)[],

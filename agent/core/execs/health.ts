@@ -27,8 +27,8 @@ interface Modules {
 }
 
 /**
- * Runs the health check of a container periodically. The returned function stops it; undefined without a health
- * check.
+ * Runs the health check of a container periodically. Returns a function that stops the checks, or undefined if the
+ * container has no health check.
  */
 export function watchHealth(container: Container, modules: Modules): (() => void) | undefined {
   const { config, startedAtMs } = {

@@ -1,6 +1,6 @@
 import { PacketSocket } from '../linux/processes/seqpacket.ts';
 
-/** Unread output of one client, in bytes, from which on the container's output is paused. */
+/** The container's output is paused while any client has this many unread bytes. */
 const BEHIND_BYTES_MAX = 1024 * 1024;
 
 interface OutputChunk {
@@ -13,8 +13,8 @@ export interface Attachment {
   /** Ends when the container's process ends, or after `close`. */
   readonly output: AsyncIterable<OutputChunk>;
   /**
-   * Resolves when the container has received the data, which is only possible once it runs. Data sent after its end
-   * is dropped.
+   * Resolves when the container has received the data; waits if the container has not started yet. Data written after the
+   * container has exited is dropped.
    */
   write(data: Uint8Array): Promise<void>;
   /** Ends this client's input. A container with `StdinOnce` then reads an end of file. */
@@ -66,8 +66,7 @@ export class ContainerIo {
   }
 
   /**
-   * Disconnects clients that are too far behind and never pauses the container's output again. Call this before
-   * killing it.
+   * Disconnects clients that are too far behind and resumes the container's output. Call this before killing the container.
    */
   dropSlowClients(): void {
     this.#session.stopWaiting();
@@ -116,7 +115,7 @@ class Session {
     connection.socket.once('close', () => this.#ended(connection));
   }
 
-  /** An open connection ends by itself when conmon has exited and all output was read. */
+  /** Ends the clients' output, unless conmon is connected: that connection ends by itself after the last output. */
   finish(): void {
     if (this.#connection === undefined) this.#endAll();
   }

@@ -3,15 +3,15 @@ import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 
-/** Time after the start within which a container's first output is awaited: `start` returns before the program runs. */
+/** How long after a start to wait for the container's first output; `start` returns before the program runs. */
 const FIRST_OUTPUT_MS = 400;
 /** File times come from a kernel clock that may be one tick behind. */
 const TICK_MS = 10;
 
 /**
- * Resolves when a newly started container has written to its log, has ended, or `FIRST_OUTPUT_MS` has passed.
- * Without this, `docker logs` directly after `docker start` would print nothing. Docker's own start takes longer
- * than the first line.
+ * Resolves when a newly started container has written to its log, has ended, or `FIRST_OUTPUT_MS` has passed. Without this,
+ * `docker logs` directly after `docker start` would print nothing. Docker needs no such wait, because its start is slow
+ * enough for the first line to be written.
  */
 export async function firstOutput(
   path: string,

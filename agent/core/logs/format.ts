@@ -7,7 +7,7 @@ import type { LogRecord } from '../engine.ts';
 
 const NEWLINE = 0x0a;
 const SPACE = 0x20;
-/** Not anchored at the start: after a crash or a full disk, a record follows the rest of another. */
+/** Not anchored at the start: after a crash or a full disk, a truncated record can precede the timestamp. */
 const TIME = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}\+00:00$/;
 
 /** A log record that may be a part of a line. */

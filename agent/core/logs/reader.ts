@@ -64,7 +64,7 @@ function isAfterUntil({ at }: LogRecord, { untilNs }: LogOpts): boolean {
 }
 
 type Stream = LogRecord['stream'];
-/** Numbers of lines by stream: the pieces of a line can lie between lines of the other stream. */
+/** Line counts per stream. They are separate because parts of one line can interleave with the other stream. */
 type LineCounts = Record<Stream, number>;
 
 /** Where to begin reading: the files, the offset in the newest one, and the lines to skip after it. */
@@ -81,7 +81,7 @@ async function startOf(files: readonly string[], opts: LogOpts): Promise<Start> 
   const size = (await stat(newest[0] as string).catch(() => undefined))?.size ?? 0;
   const offset = Math.max(0, size - TAIL_BYTES);
   const { skip, first } = await linesBefore(tail, newest, offset, opts);
-  // Reading from an offset begins inside a line, which must be one to skip.
+  // An offset usually falls inside a line, so it is usable only if that first, partial line is skipped anyway.
   if (first !== undefined && skip[first] > 0) return { files: newest, offset, skip };
   return { files, offset: 0, skip: (await linesBefore(tail, files, 0, opts)).skip };
 }
@@ -111,7 +111,7 @@ async function linesBefore(
       if (record.full) add(record.stream);
       else unfinished.add(record.stream);
     }
-  // For a reader that follows, a line that has not ended is new output.
+  // With `follow`, an unfinished line counts as new output, not as one of the `tail` lines.
   if (!opts.follow) for (const stream of unfinished) add(stream);
   return { skip, first };
 }
@@ -189,8 +189,8 @@ async function* followed(
       const last = ended.aborted;
       if (file) yield* file.records(signal);
       if (file === undefined || (await file.wasReplaced(path))) {
-        // conmon switched to the new file before it appeared here, so the old file is complete: read its last
-        // records.
+        // conmon writes to the new file by the time that file appears at `path`, so the old file is complete. Read its
+        // remaining records.
         if (file) yield* file.records(signal);
         await file?.close();
         file = await openIfThere(path, 0);

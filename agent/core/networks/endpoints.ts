@@ -33,8 +33,8 @@ export interface ResolvedEndpoints {
 }
 
 /**
- * Returns the networks that have the names of a container's endpoints now, because a network may have been created or
- * replaced since the last start. `attach` is called for networks that the machine does not have.
+ * Looks up a container's networks by name again, because a network may have been created or replaced since the last start.
+ * `attach` is called for each network that is not local.
  */
 export async function resolveEndpoints(
   spec: Pick<ContainerSpec, 'id' | 'name' | 'config' | 'endpoints'>,
@@ -58,8 +58,8 @@ export async function resolveEndpoints(
 }
 
 /**
- * Returns the request for a network that the machine does not have. One address is enough, because the other one belongs
- * to it.
+ * Returns the request to attach to a cluster network. It carries only one address, because on an overlay network the IPv4
+ * and IPv6 addresses determine each other.
  */
 export function clusterRequest(
   spec: Pick<ContainerSpec, 'id' | 'name' | 'config'>,

@@ -142,7 +142,7 @@ function environment({ Env }: Pick<ContainerConfig, 'Env'>): string[] {
   });
 }
 
-/** Returns the additional names of containers that others link to, as `web/alias`. */
+/** Returns the link names (`web/alias`) of each linked container, keyed by its id. */
 export function linkNamesById(containers: Pick<ContainerSet, 'all'>): Map<string, string[]> {
   const names = new Map<string, string[]>();
   for (const { spec } of containers.all())
@@ -156,7 +156,7 @@ interface LinkedHostsModules {
   readonly bundles: { writeEtcFiles(spec: Container['spec'], sandbox: Container['run']['sandbox']): void };
 }
 
-/** Rewrites /etc/hosts in the containers that link to a started one, because its address may have changed. */
+/** Rewrites /etc/hosts in the containers that link to `started`, because its address may have changed. */
 export function updateLinkedHosts(started: Container, { containers, bundles }: LinkedHostsModules): void {
   for (const { spec, run, hasProcess } of containers.all())
     if (hasProcess && spec.links?.some(({ containerId }) => containerId === started.id))

@@ -22,7 +22,7 @@ const OVERLAY = 'overlay';
 /** A network of this machine or of the cluster. */
 type Network = Pick<NetworkRecord, 'id' | 'name'> & { readonly driver: string };
 
-/** A running container outside services on a network of the cluster. */
+/** A running standalone container's attachment to a cluster network. */
 export interface AttachedContainer {
   readonly networkId: string;
   readonly request: ClusterNetworkRequest;
@@ -50,14 +50,14 @@ export class NetworkMembership {
     });
   }
 
-  /** Returns the running containers outside services on networks of the cluster. */
+  /** Returns the cluster network attachments of all running standalone containers. */
   attachedToCluster(): AttachedContainer[] {
     return this.#core.containers.all().flatMap(clusterAttachments);
   }
 
   /**
-   * Disconnects all containers outside services from networks of the cluster, which this node leaves. A container may end
-   * or be removed meanwhile. Throws the first failure after all containers were tried.
+   * Disconnects all standalone containers from cluster networks when this node leaves the cluster. Tolerates containers
+   * that exit or are removed meanwhile. Tries every container, then throws the first failure.
    */
   async leaveCluster(): Promise<void> {
     const attached = this.#core.containers.all().filter((one) => clusterAttachments(one).length > 0);
@@ -97,7 +97,7 @@ export class NetworkMembership {
         this.#addEndpoint(container, found, config);
       } finally {
         const { attachments = [] } = container.run.sandbox ?? {};
-        // A container that does not run gets its address when it starts.
+        // Release the address if it is not in use: a stopped container requests one when it starts.
         if (!attachments.some(({ networkId }) => networkId === found.id))
           await attachable.release(container.id, found.id);
       }
@@ -142,7 +142,7 @@ export class NetworkMembership {
     this.#store(container, sandbox);
   }
 
-  /** Stores the changed sandbox. The container's nameserver may differ, because the default bridge has no DNS. */
+  /** Stores the sandbox and rewrites the /etc files: the nameserver may change, as the default bridge has no DNS. */
   #store(container: Container, sandbox: Sandbox): void {
     container.updateRun({ sandbox });
     this.#bundles.writeEtcFiles(container.spec, sandbox);
@@ -156,7 +156,7 @@ export class NetworkMembership {
   }
 }
 
-/** Returns the cluster's networks on which a container outside services has an address; none if it does not run. */
+/** Returns a standalone container's attachments to cluster networks; empty if it is not running. */
 function clusterAttachments({ spec, run }: Pick<Container, 'spec' | 'run'>): AttachedContainer[] {
   return Object.entries(spec.endpoints).flatMap(([name, { networkId, config, ofCluster }]) => {
     const on = run.sandbox?.attachments.find((attachment) => attachment.networkId === networkId);

@@ -25,7 +25,7 @@ export interface NetworkRecord {
   readonly ipv6?: { readonly subnet: string; readonly gateway: string };
   readonly auxiliary?: Readonly<Record<string, string>>;
   readonly ipamOptions?: Readonly<Record<string, string>> | null;
-  /** The subnets as the client sent them, for clients that compare. Older releases did not store them. */
+  /** The subnets as sent, for clients that compare them with their request. Absent in records of older releases. */
   readonly ipamConfigs?: readonly IpamConfig[];
   readonly options: Readonly<Record<string, string>>;
   readonly labels: Readonly<Record<string, string>>;

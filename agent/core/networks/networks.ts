@@ -75,7 +75,7 @@ export class LocalNetworks {
     throw new ShoalError('NOT_FOUND', `network ${idOrName} not found`);
   }
 
-  /** Returns the network with this id; undefined for one of the cluster. */
+  /** Returns the local network with this id; undefined otherwise, as for a cluster network. */
   get(id: string): NetworkRecord | undefined {
     return this.#byId.get(id);
   }
@@ -84,7 +84,7 @@ export class LocalNetworks {
     return name in BUILT_IN;
   }
 
-  /** Keeps the networks of this name from being removed until the result is disposed of. */
+  /** Protects the network with this name from removal until the result is disposed of. */
   reserve(name: string): Disposable {
     this.#reserved.add(name);
     return { [Symbol.dispose]: () => void this.#reserved.delete(name) };

@@ -37,10 +37,7 @@ export function parseResolvConf(text: string): ResolvConf {
   return { nameservers: nameservers.slice(0, NAMESERVERS_MAX), search, options };
 }
 
-/**
- * Returns true if the options set `ndots`, the number of dots from which on a name is tried without a search
- * domain.
- */
+/** Returns true if the options set `ndots`: a name with at least that many dots is first tried without search domains. */
 export function setsNdots(options: readonly string[]): boolean {
   return options.some((option) => option.startsWith('ndots:'));
 }

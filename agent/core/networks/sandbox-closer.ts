@@ -32,7 +32,7 @@ export class SandboxCloser implements AsyncDisposable {
           err: error,
         });
       })
-      // Only now may another container get the address.
+      // Release the cluster addresses only after the sandbox is gone, so that no other container gets them earlier.
       .then(() => attachable.release(containerId))
       .finally(() => {
         if (this.#closing.get(containerId) === closing) this.#closing.delete(containerId);

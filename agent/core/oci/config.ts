@@ -123,7 +123,7 @@ function initProcess(plan: ContainerPlan): OciProcess {
   };
 }
 
-/** Lowering the value needs a privilege that no process in a user namespace has; the starter lowers it from outside. */
+/** Processes in a user namespace may not lower oom_score_adj, so `Starter` sets a negative value from outside. */
 function oomScoreOf({ hostConfig: { OomScoreAdj = 0 }, idMaps }: ContainerPlan): number {
   return idMaps ? Math.max(0, OomScoreAdj) : OomScoreAdj;
 }

@@ -8,7 +8,7 @@ import type { Machine } from '../linux/machine.ts';
 
 type Limits = Pick<Machine, 'missingLimits'>;
 
-/** The settings of each kind of limit, and Docker's words for it. Swap and weights are left out by `resourcesOf`. */
+/** Each kind of limit, its name in Docker's warnings, and its fields. `resourcesOf` handles swap and I/O weights. */
 const SETTINGS: readonly (readonly [LimitKind, string, readonly (keyof HostConfig)[]])[] = [
   [
     'memory',
@@ -36,7 +36,7 @@ export function withoutMissingLimits(config: HostConfig, machine: Limits): HostC
   return Object.fromEntries(Object.entries(config).filter(([key]) => !discarded.includes(key)));
 }
 
-/** Returns a warning for each kind of limit that the settings have and this machine cannot set. */
+/** Returns a warning for each kind of limit that `config` requests and this machine does not support. */
 export function missingLimitWarnings(config: HostConfig, machine: Limits): string[] {
   return missingSettings(machine)
     .filter(([, , keys]) => keys.some((key) => isLimit(config[key])))

@@ -37,15 +37,15 @@ export function sharedMemory(bytes: number): OciMount {
   };
 }
 
-/** `rro` gets `ro` beside it: a runtime ignores options that it does not know, and the mount would be writable. */
+/** Returns a bind mount. Adds `ro` to `rro`, because a runtime without `rro` ignores it and would mount writable. */
 export function bindMount(source: string, destination: string, given: readonly string[]): OciMount {
   const options = given.flatMap((option) => (option === 'rro' ? ['ro', 'rro'] : option));
   return { destination, type: 'bind', source, options };
 }
 
 /**
- * Returns the option of a mount that makes it writable, read-only (`ro`) or read-only together with all mounts below it
- * (`rro`). Throws FAILED_PRECONDITION if the mount requires the last one and the kernel lacks it.
+ * Returns a mount's access option: `rw`, `ro`, or `rro` (read-only including submounts). Throws FAILED_PRECONDITION if the
+ * mount requires `rro` and the kernel does not support it.
  */
 export function accessOption(
   { rw, nonRecursive, submounts }: Pick<MountPoint, 'rw' | 'nonRecursive' | 'submounts'>,
@@ -63,7 +63,7 @@ export function accessOption(
 
 /** Returns a tmpfs mount; `options` as in `docker run --tmpfs`. */
 export function tmpfsMount(destination: string, options: readonly string[]): OciMount {
-  // crun does not remove an option that a later one reverses, such as noexec before exec.
+  // Omit the defaults that the user overrides: crun keeps `noexec` even if `exec` follows it.
   const guarded = GUARDED.filter((option) => !options.includes(option.replace(/^no/, '')));
   return { destination, type: 'tmpfs', source: 'tmpfs', options: [...guarded, ...options] };
 }

@@ -9,8 +9,8 @@ const DEFAULT_PERIOD_US = 100_000;
 type CpuConfig = Pick<HostConfig, 'NanoCpus' | 'CpuPeriod' | 'CpuQuota'>;
 
 /**
- * Returns the CPU time per period in microseconds. Without a limit `quota` is absent, because crun has no value for
- * it.
+ * Returns the CFS quota and period in microseconds. Without a limit `quota` is absent, because crun has no value for
+ * "unlimited".
  */
 export function cpuBandwidth(config: CpuConfig): { quota?: number; period?: number } {
   if (config.NanoCpus) {
@@ -28,7 +28,7 @@ export function resourcesOf(
   devices: readonly OciDeviceRule[],
   machine: Pick<Machine, 'swapLimit' | 'blockWeight' | 'cgroupVersion' | 'missingLimits'>,
 ): OciResources {
-  // The container may have been created under another kernel.
+  // Filter the limits again: the container may have been created under a kernel that supported more of them.
   const config = withoutMissingLimits(stored, machine);
   const memory = memoryOf(config, machine);
   const cpu = cpuOf(config);

@@ -41,7 +41,7 @@ function namedProfile({ SecurityOpt }: HostConfig, module: 'seccomp' | 'apparmor
 export const NO_SECCOMP =
   'Your kernel does not support seccomp. The system calls of containers are not filtered.';
 
-/** Throws FAILED_PRECONDITION if a container names a seccomp profile; for kernels that cannot apply any. */
+/** Call this on a kernel without seccomp. Throws FAILED_PRECONDITION if the container requests a seccomp profile. */
 export function refuseNamedSeccomp(hostConfig: HostConfig): void {
   if ((namedProfile(hostConfig, 'seccomp') || 'unconfined') === 'unconfined') return;
   throw new ShoalError(
@@ -105,7 +105,10 @@ export function ociProfile(
   };
 }
 
-/** `minKernel` always holds: the highest version in use (4.8) is older than any kernel that Shoal supports. */
+/**
+ * Evaluates a rule's `includes` (`empty` is true) or `excludes`. `minKernel` counts as met: the highest value in use (4.8)
+ * is older than any kernel that Shoal supports.
+ */
 function matches(
   condition: RuleCondition | undefined,
   capabilities: readonly string[],
