@@ -15,7 +15,7 @@ const CHECK_EVERY_BYTES = 16 * 1024 * 1024;
  */
 const FILE_BYTES = 4096;
 
-/** Returns the same error for every writer, so that a full disk always has the same message. */
+/** Creates the error for a full disk, so that all writers report the same message. */
 function diskFull(cause?: unknown): ShoalError {
   return new ShoalError('RESOURCE_EXHAUSTED', 'no space left on device', { cause });
 }

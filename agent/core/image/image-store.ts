@@ -24,9 +24,9 @@ import { findImage, findName } from './lookup.ts';
 import type { Descriptor } from './oci.ts';
 import { familiarName, fullName, type Reference, withDefaultTag } from './reference.ts';
 
-/** The answer to a build does not compete with writing its layers to the disk. */
+/** Delay before new layers are synced to disk, so that the sync does not slow down the response to a build. */
 const SYNC_AFTER_MS = 1_000;
-/** The next build does not compete with unpacking the layers of the one before. */
+/** Delay before a build's layers are unpacked, so that unpacking does not slow down a build that follows at once. */
 const UNPACK_AFTER_MS = 2_000;
 
 export interface ImageStoreOpts {
@@ -72,7 +72,7 @@ export interface ImageAndTarget {
   readonly image: StoredImage;
   /** The manifest or index that the name refers to. Default: the image's own manifest. */
   readonly target?: Descriptor;
-  /** Describes the node whose tag is copied. */
+  /** Description of the node that the tag was copied from. */
   readonly copiedFrom?: string | undefined;
 }
 
@@ -215,7 +215,7 @@ export class ImageStore implements AsyncDisposable {
     return isUnpacked && blobs.every(({ digest }) => this.blobs.has(digest));
   }
 
-  /** Resolves when the files of all layers are in their folders. Call it before anything reads these. */
+  /** Resolves when all layers of the image are unpacked. Call it before reading the layers' folders. */
   async unpacked({ id, chain, config, content }: StoredImage): Promise<void> {
     if (chain.every((chainId) => this.layerStore.isUnpacked(chainId))) return;
     using _lease = this.lease(...chain, ...content.layers.map(({ digest }) => digest));
@@ -242,7 +242,7 @@ export class ImageStore implements AsyncDisposable {
         this.modules.log.warn('a damaged blob was removed, the next pull fetches it again', { digest });
   }
 
-  /** Unpacks the layers of an image a moment later, unless something needs them before. */
+  /** Unpacks the layers of an image in the background after a delay. A call of `unpacked` unpacks them earlier. */
   unpackSoon(image: StoredImage): void {
     if (image.chain.every((chainId) => this.layerStore.isUnpacked(chainId))) return;
     this.#packed.add(image);
@@ -269,7 +269,7 @@ export class ImageStore implements AsyncDisposable {
     }
   }
 
-  /** Continues with layers that have a blob but no folder, because the daemon ended before they were on the disk. */
+  /** Schedules unpacking for layers that have a blob but no folder, because the daemon ended before it synced them. */
   #addPackedLayers(image: StoredImage): void {
     const { diff_ids: diffIds } = image.config.rootfs;
     const missing = [...image.chain.keys()].filter((at) => !this.layerStore.get(image.chain[at] as Digest));
@@ -293,13 +293,13 @@ export class ImageStore implements AsyncDisposable {
     });
     this.layerStore.pathsTopFirst(read.config.rootfs.diff_ids);
     const known = this.table.get(read.id);
-    // The same image with differently compressed layers. Return this manifest, so that the next name refers to it.
+    // The image is known, possibly with differently compressed layers. Return the new manifest for the next name.
     if (known && !known.removed) {
       const shown = hidden ? known : await this.show(known);
       return { ...shown, manifest: read.manifest, content: read.content };
     }
     if (hidden) {
-      // The image is saved with the name of the build's result at the latest.
+      // Saving can wait: at the latest, this image is saved when the build names its result.
       this.table.changeSoon((edit) => edit.put(read));
       return read;
     }
@@ -342,7 +342,7 @@ export class ImageStore implements AsyncDisposable {
     };
     const [before, known] = [this.table.name(name), this.table.get(image.id)];
     if (!known?.hidden && isSameName(before, entry)) {
-      // Only the time changes, which need not be saved before the answer.
+      // Only the timestamp changes, so the response need not wait for this change to be saved.
       this.table.changeSoon((edit) => edit.putName(entry));
       await this.table.lastingSaved();
       return false;
@@ -362,7 +362,7 @@ export class ImageStore implements AsyncDisposable {
     const taggedAtMs = this.modules.clock.wallMs();
     const name = fullName(withDefaultTag(reference));
     if (before) {
-      // The user of this node has chosen the image, so the new name is no copy.
+      // A user of this node chose the image, so the new name does not count as copied from another node.
       const { copiedFrom: _, ...entry } = before;
       await this.table.change((edit) => edit.putName({ ...entry, name, taggedAtMs }));
     } else await this.setName(reference, { image });

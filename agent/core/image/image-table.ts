@@ -33,7 +33,7 @@ export interface StoredImage {
   readonly parent?: Digest;
   /** Hash of the build step and its inputs. A step with the same key can reuse this image. */
   readonly cacheKey?: string;
-  /** The image is only build cache: lists do not show it. Absent for the steps of classic builds, which `images -a` shows. */
+  /** The image is only build cache and never listed. Not set for the classic builder's steps, which `images -a` shows. */
   readonly hidden?: true;
   /** End of the last build that used this step, and the number of such builds. Absent for other images. */
   readonly usedAtMs?: number;
@@ -63,7 +63,7 @@ export interface ImageName {
   /** Blobs on this node that belong to the target's images for other platforms. */
   readonly others: readonly Digest[];
   readonly taggedAtMs: number;
-  /** Describes the node whose tag this one is a copy of. */
+  /** Description of the node that this tag was copied from. */
   readonly copiedFrom?: string;
 }
 
@@ -91,7 +91,7 @@ const ANNOTATION = {
   removed: 'shoal.removed',
 } as const;
 
-/** Time until a change is saved that a crash may take back. The answer to the client does not compete with it. */
+/** Delay before a `changeSoon` change is saved, so that the write does not slow down the response to the client. */
 const SAVE_AFTER_MS = 500;
 
 interface Row {
@@ -109,7 +109,7 @@ export class ImageTable {
   readonly #images = new Map<Digest, StoredImage>();
   readonly #names = new Map<string, ImageName>();
   #changes = 0;
-  /** Number of the last change that a crash must not take back. */
+  /** Sequence number of the last change that must survive a crash. */
   #lasting = 0;
   #written = 0;
   /** Cancels the timer of the next save in the background. */
@@ -219,8 +219,8 @@ export class ImageTable {
   }
 
   /**
-   * Changes the table in memory at once and saves it a moment later: for what a crash may take back. If saving fails, the
-   * next save contains the change.
+   * Changes the table in memory at once and saves it after a delay. Use it for changes that may be lost in a crash. If
+   * saving fails, the next save includes the change.
    */
   changeSoon(apply: (edit: TableEdit) => void): void {
     this.#apply(apply);
@@ -249,7 +249,7 @@ export class ImageTable {
     await this.#save(this.#changes);
   }
 
-  /** Resolves when all changes so far are saved, except for those that a crash may take back. */
+  /** Resolves when all changes so far are saved, except those made with `changeSoon`. */
   async lastingSaved(): Promise<void> {
     await this.#save(this.#lasting);
   }

@@ -57,7 +57,7 @@ interface Origin {
   readonly target: Descriptor;
   /** The image is also available at its registry under the requested name. */
   readonly isRegistered: boolean;
-  /** Describes the node whose tag the name is a copy of. */
+  /** Description of the node that the tag was copied from. */
   readonly copiedFrom?: string | undefined;
   readonly source: ContentSource;
 }
@@ -68,7 +68,7 @@ export class Images implements ImagesOfEngine {
   readonly #fetcher: Fetcher;
   readonly #resolver: Resolver;
   readonly #ensuring = new SingleFlight<true>();
-  /** The watches of all callers that wait for an image, with its reference. */
+  /** The stall watch of each caller that waits for an image, mapped to the image's reference. */
   readonly #watches = new Map<StallWatch, string>();
 
   constructor(modules: ImagesModules) {
@@ -104,12 +104,12 @@ export class Images implements ImagesOfEngine {
     return this.#resolver.resolve(reference, { purpose: 'pin', auth, signal, via });
   }
 
-  /** As `resolve`, but throws the registry's error instead of repeating an earlier answer of it. */
+  /** Like `resolve`, but if the registry fails, throws its error instead of using a tag that was pulled earlier. */
   inspect(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage> {
     return this.#resolver.resolve(reference, { purpose: 'inspect', auth, signal });
   }
 
-  /** Returns the warning of `resolve` if a worker decides that the tag has this digest. */
+  /** Returns the warning of `resolve` if the tag resolves to this digest only because a worker says so. */
   workerWarning(
     reference: string,
     digest: string,
@@ -119,7 +119,7 @@ export class Images implements ImagesOfEngine {
     return this.#resolver.workerWarning(reference, digest, { purpose: 'pin', auth, signal });
   }
 
-  /** Without `progress` no user can be warned, so the tag of a worker is not used. */
+  /** Fetches the image if it is missing. Without `progress` no user can be warned, so workers' tags are not used. */
   async ensure(
     reference: string,
     auth?: RegistryAuth,
@@ -207,8 +207,8 @@ export class Images implements ImagesOfEngine {
   }
 
   /**
-   * `docker pull`: asks the registry what the name refers to now. If the registry fails, the tag of another node may
-   * stand in, with a warning. In both cases layers come from other nodes where possible.
+   * `docker pull`: asks the registry what the name refers to now. If the registry fails, another node's tag may be used
+   * instead, with a warning. In both cases layers come from other nodes where possible.
    */
   async pull(reference: Reference, opts: PullOpts): Promise<void> {
     const wanted = withDefaultTag(reference);
@@ -229,7 +229,7 @@ export class Images implements ImagesOfEngine {
   }
 
   async #originOf(wanted: Reference, purpose: LookupOpts['purpose'], opts: PullOpts): Promise<Origin> {
-    // An earlier pull shows that the registry has the name, and no older image of another node may replace it.
+    // Include this node's pulled tag: it proves that the registry has the name, and outranks older images of other nodes.
     const own = wanted.digest === undefined ? this.resolveLocal(fullName(wanted)) : undefined;
     const pulled = own?.mayHaveMoved ? own : undefined;
     const found = await this.#resolver.lookUp(wanted, { ...opts, purpose }, pulled);

@@ -33,7 +33,7 @@ export interface Layer {
 export interface LayerModules {
   readonly pool: Pick<WorkPool, 'run'>;
   readonly log: Log;
-  /** Called when a layer waits for `sync`. */
+  /** Called when a new layer needs a `sync` call. */
   readonly onUnsynced: () => void;
 }
 
@@ -48,13 +48,13 @@ const DESCRIPTION = '.json';
 /** Marks a tree that was replaced while containers may still have it mounted. */
 const REPLACED = '.replaced-';
 
-/** Releases before 0.4.0 wrote the description, without `synced`, before the files were on the disk. */
+/** Content of a layer's JSON file. Releases before 0.4.0 wrote it without `synced`, before syncing the layer's files. */
 type Description = Layer & { readonly synced?: true };
 
 /**
- * Unpacked layers. Images with the same layer on the same layers below share one copy: `l/NAME` is the tree,
- * `l/NAME.json` its description. `sync` writes the description after the tree has reached the disk, so a tree without one may be
- * incomplete: it is removed, and unpacked again from its blob.
+ * Unpacked layers. Images share a layer if the layers below it are the same too. `l/NAME` is the layer's tree and
+ * `l/NAME.json` its description. `sync` writes the description after the tree has reached the disk. A tree without a
+ * description may therefore be incomplete: it is removed, and unpacked again from its blob.
  */
 export class LayerStore {
   readonly #root: string;
@@ -63,11 +63,11 @@ export class LayerStore {
   readonly #layers = new Map<Digest, Layer>();
   /** Chain ids of layers whose folders do not exist yet: their files are only in a blob. */
   readonly #packed = new Set<Digest>();
-  /** Chain ids of layers of an older release, whose files a power loss may have cut short. */
+  /** Chain ids of layers unpacked by an older release, whose files a power loss may have truncated. */
   readonly #unverified = new Set<Digest>();
   /** Layers that wait for `sync`. */
   readonly #unsynced = new Set<Layer>();
-  /** Folder names with REPLACED. */
+  /** Names of the folders of replaced trees; each contains `REPLACED`. */
   readonly #replaced = new Set<string>();
   readonly #singleFlight = new SingleFlight<Layer>();
   /** Folder names of layers that are being stored. */
@@ -98,7 +98,7 @@ export class LayerStore {
     }
   }
 
-  /** Frees a name in the folder. A layer's tree is only renamed, because a running container may have it mounted. */
+  /** Discards an entry of the root folder. A layer's tree is only renamed, as a running container may have it mounted. */
   #discard(file: string): void {
     if (!/^[a-z2-7]+$/.test(file) && !file.includes(REPLACED))
       return moveToTrash(join(this.#root, file), this.#trash);
@@ -107,7 +107,7 @@ export class LayerStore {
     this.#replaced.add(replaced);
   }
 
-  /** Removes the trees that were replaced, but for those of the layers that `mounted` returns. */
+  /** Removes the replaced trees, except those of the layers whose chain ids `mounted` returns. */
   removeReplaced(mounted: () => readonly Digest[]): void {
     if (this.#replaced.size === 0) return;
     const names = mounted().map(longestName);
@@ -125,7 +125,7 @@ export class LayerStore {
     if (layers.length === 0) return;
     await syncFileSystem(this.#root);
     for (const layer of layers) {
-      // A description that is lost only has its layer unpacked again, so it needs no sync itself.
+      // The description needs no sync of its own: if it is lost, the layer is only unpacked again.
       if (this.#unsynced.has(layer))
         writeFileSync(this.path(layer) + DESCRIPTION, JSON.stringify({ ...layer, synced: true }), {
           mode: 0o600,
@@ -148,8 +148,8 @@ export class LayerStore {
   }
 
   /**
-   * Adds the last of these layers, which has a blob but no folder yet. `unpack` creates the folder before anything reads
-   * it. `size` may be 0 if it is not known before.
+   * Registers the top layer of `diffIds`, which has a blob but no folder yet. `unpack` must create the folder before the
+   * layer is read. `size` may be 0 if it is not known yet.
    */
   addPacked(diffIds: readonly Digest[], size: number): void {
     const chainId = chainIds(diffIds).at(-1) as Digest;
@@ -174,16 +174,16 @@ export class LayerStore {
   }
 
   /**
-   * Unpacks the last of these layers, unless that is done already. The layers below must be unpacked. `blob` is the
-   * path of the layer's archive. FAILED_PRECONDITION if the archive does not match the last diff id.
+   * Unpacks the top layer of `diffIds`, unless that is done already. The layers below must be unpacked. `blob` is the path
+   * of the layer's archive. FAILED_PRECONDITION if the archive does not match the last diff id.
    */
   async unpack(diffIds: readonly Digest[], blob: string, opts: UnpackOpts = {}): Promise<Layer> {
     return await this.#once(diffIds, opts.signal, (chainId) => this.#unpack(chainId, diffIds, blob, opts));
   }
 
   /**
-   * Stores a tree, such as the upper folder of an overlay mount, as the last of these layers. The tree must be on the
-   * same file system.
+   * Stores a tree, such as the upper folder of an overlay mount, as the top layer of `diffIds`. The tree must be on the
+   * store's file system.
    */
   async adopt(diffIds: readonly Digest[], tree: string, contentBytes: number): Promise<Layer> {
     const layer = await this.#once(diffIds, undefined, (chainId) =>
@@ -209,7 +209,7 @@ export class LayerStore {
     });
   }
 
-  /** Accepts the tree of an older release if no bytes are missing; otherwise the layer counts as packed. */
+  /** Checks the size of a tree that an older release unpacked. If bytes are missing, marks the layer for unpacking. */
   async #verify(layer: Layer): Promise<void> {
     const { pool, log } = this.#modules;
     const bytes = await pool.run('measure', { path: this.path(layer), filesOnly: true });

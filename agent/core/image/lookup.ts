@@ -54,7 +54,7 @@ export function cameFromRegistry(table: ImageTable, { name, target }: ImageName)
   return digest === undefined && table.name(fullName({ domain, path, digest: target.digest })) !== undefined;
 }
 
-/** Returns what a name or id means in this store; undefined if it is unknown. INVALID_ARGUMENT as in `findImage`. */
+/** Resolves a name or id in this store; undefined if it is unknown. INVALID_ARGUMENT as in `findImage`. */
 export function localTag(table: ImageTable, nameOrId: string): LocalTag | undefined {
   const image = maybeFindImage(table, nameOrId);
   if (!image) return undefined;

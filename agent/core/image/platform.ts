@@ -19,7 +19,7 @@ export const HOST_PLATFORM: Platform = normalizePlatform({
 /** The platform of this machine as Swarm nodes report it: with the kernel's name of the architecture. */
 export const NODE_PLATFORM = { architecture: arch === 'arm64' ? 'aarch64' : 'x86_64', os: 'linux' } as const;
 
-/** Operating systems and architectures (GOOS, GOARCH) that may be named alone. */
+/** Operating systems and architectures (GOOS, GOARCH) that `--platform` accepts as a single word. */
 const SYSTEMS: ReadonlySet<string> = new Set(
   'aix android darwin dragonfly freebsd illumos ios js linux netbsd openbsd plan9 solaris windows'.split(' '),
 );
@@ -47,7 +47,7 @@ export function parsePlatform(text: string): Platform {
   });
 }
 
-/** Returns one spelling for each platform: `aarch64` becomes `arm64`, and default variants are removed. */
+/** Returns the canonical form of a platform: `aarch64` becomes `arm64`, and default variants are removed. */
 function normalizePlatform(platform: Platform): Platform {
   const { os } = platform;
   switch (platform.architecture) {

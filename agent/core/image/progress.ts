@@ -9,13 +9,13 @@ export interface Progress {
   /** Bytes transferred so far, for a progress bar. */
   readonly current?: number;
   readonly total?: number;
-  /** The error of an attempt that is repeated. */
+  /** The error of a failed attempt that will be retried. */
   readonly failure?: string;
   /** Data for programs, which Docker's client does not print. */
   readonly aux?: unknown;
 }
 
-/** Begins the status of a message that clients must show even if they show no others. */
+/** Status prefix of a warning. Clients must show warnings even if they hide other progress messages. */
 export const WARNING = 'WARNING: ';
 
 export type ProgressSink = (progress: Progress) => void;

@@ -84,7 +84,7 @@ export async function pruneClassicSteps(store: ImageStore): Promise<Pruned> {
   return { removals, bytes: Math.max(0, before - contentBytes(store)) };
 }
 
-/** Results of builds by BuildKit are images, even without a name. */
+/** True if BuildKit built the image. Even without a name, such an image is a build result, not a cached step. */
 function isByBuildkit({ config }: StoredImage): boolean {
   return config.history?.at(-1)?.comment === BUILDKIT_COMMENT;
 }

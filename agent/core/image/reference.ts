@@ -6,7 +6,7 @@ import { type Digest, isDigest } from './digest.ts';
  * docker.io/library/busybox.
  */
 
-/** The registry of names without a host. Its names without a slash belong to the folder `library`. */
+/** The registry for names without a host. There, a name without a slash gets the prefix `library/`. */
 export const DEFAULT_DOMAIN = 'docker.io';
 const LEGACY_DOMAIN = 'index.docker.io';
 const OFFICIAL_FOLDER = 'library/';

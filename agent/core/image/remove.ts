@@ -81,8 +81,8 @@ async function untag(
 
 interface DeleteOpts extends RemoveOpts {
   /**
-   * A conflict ends the removal without an error, unless the image is dangling and the conflict is not a use of the
-   * image.
+   * Skip the image without an error on a conflict. Exception: for a dangling image, a conflict without `used` is still
+   * thrown.
    */
   readonly quiet: boolean;
 }

@@ -6,12 +6,12 @@ import { readIfExists, throwWriteFailure } from './disk.ts';
 import type { ImageStore } from './image-store.ts';
 import { type Descriptor, MEDIA_TYPES, parseManifest } from './oci.ts';
 
-/** Larger blobs are not read in the search for manifests. One with 128 layers, the most that can be mounted, has 30 KiB. */
+/** Larger blobs are skipped in the search for manifests. A manifest with 128 layers, the mount limit, has 30 KiB. */
 const MANIFEST_BYTES_MAX = 256 * 1024;
 
 /**
- * Writes the `index.json` of an image store anew from its blobs if it is missing or unreadable. Without it, the store would
- * delete all layers, also those of running containers. Returns a note for the operator if names of images were lost.
+ * Rebuilds a missing or unreadable `index.json` from the store's blobs. Without an index, the store would delete all layers,
+ * even those of running containers. Returns a note for the operator if image names were lost.
  */
 export async function maybeRepairIndex(root: string): Promise<string | undefined> {
   const path = join(root, 'index.json');
@@ -53,7 +53,7 @@ function manifestsIn(folder: string): Descriptor[] {
   });
 }
 
-/** Returns a note for each image that the opened table has dropped, and saves the table without them. */
+/** Returns a note for each image that was dropped when the table was opened, and saves the table without these images. */
 export async function droppedImages({ root, table, blobs }: ImageStore): Promise<string[]> {
   const { manifests } = JSON.parse((await readIfExists(join(root, 'index.json'))) ?? '{"manifests":[]}') as {
     manifests: Descriptor[];

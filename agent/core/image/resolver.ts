@@ -31,12 +31,12 @@ export interface ResolverModules {
 }
 
 /**
- * What an answer is needed for.
- * - `pin`: a service. A tag that this node or a manager has built wins. Any known tag stands in for a failed registry.
- * - `inspect`: as `pin`, but the answer has no place for a warning, so an old answer of a registry is never repeated.
- * - `pull`: the registry comes first. An old answer of it stands in only if it cannot be reached.
- * - `build`: as `pull`, but a tag that a manager has built wins.
- * - `task`: as `build`, but no user could be warned, so tags of workers are not used.
+ * The purpose of a lookup decides whether the registry or a tag in the cluster is used.
+ * - `pin`: for a service. A tag built on this node or a manager wins. If the registry fails, any known tag is used.
+ * - `inspect`: like `pin`, but the response cannot carry a warning, so a tag that was pulled earlier is never used.
+ * - `pull`: the registry comes first. A tag that was pulled earlier is used only if the registry is unreachable.
+ * - `build`: like `pull`, but a tag built on a manager wins.
+ * - `task`: like `build`, but no user can be warned, so workers' tags are not used.
  */
 type Purpose = 'pin' | 'inspect' | 'pull' | 'build' | 'task';
 
@@ -44,7 +44,7 @@ export interface LookupOpts {
   readonly purpose: Purpose;
   readonly auth?: RegistryAuth | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Id of the manager that got the user's request, if that is another node. Its tag precedes this node's. */
+  /** Id of the manager that got the user's request, if that is another node. Its tag takes precedence over this node's. */
   readonly via?: string | undefined;
 }
 
@@ -57,15 +57,15 @@ export type Lookup = { readonly registry: ResolvedReference } | { readonly tag: 
  */
 const REFRESH_MS_MAX = 5_000;
 /**
- * How long a registry that did not answer is not asked again for known tags, so that a stack without access to it waits
- * once, not for each service.
+ * After a registry times out, known tags are resolved without it for this long. A stack deployment that cannot reach the
+ * registry then waits once, not once per service.
  */
 const SILENCE_MS = 30_000;
 
 /** Resolves image references to digests, through this node, the managers, the registry and the workers. */
 export class Resolver {
   readonly #modules: ResolverModules;
-  /** The registry that did not answer in time last. */
+  /** The registry that timed out most recently. */
   #silent: { readonly domain: string; readonly sinceMs: number } | undefined;
 
   constructor(modules: ResolverModules) {
@@ -82,7 +82,7 @@ export class Resolver {
     return { ...found.registry.root.descriptor, platforms: await platformsAt(found.registry, opts.signal) };
   }
 
-  /** Returns the warning that resolving a tag gives if a worker decides that it has this digest. */
+  /** Returns the warning of `resolve` if the tag resolves to this digest only because a worker says so. */
   async workerWarning(reference: string, digest: string, opts: LookupOpts): Promise<string | undefined> {
     const own = localTag(this.#modules.store.table, reference);
     if (own?.digest === digest && workerBehind(own) === undefined) return undefined;
@@ -96,8 +96,8 @@ export class Resolver {
   }
 
   /**
-   * Returns what a name refers to. `own` is this node's tag, if it may be the answer. Throws the registry's error with
-   * Docker's message, or FAILED_PRECONDITION if only a worker has the tag and may not decide.
+   * Looks a name up in the registry and the cluster. `own` is this node's tag, if it is a candidate. Throws the registry's
+   * error with Docker's message, or FAILED_PRECONDITION if the best tag is a worker's and may not be used.
    */
   async lookUp(wanted: Reference, opts: LookupOpts, own?: LocalTag): Promise<Lookup> {
     const trusted = once(async (): Promise<KnownTag[]> => {
@@ -125,10 +125,10 @@ export class Resolver {
     return tags.filter(({ digest }) => wanted.digest === undefined || digest === wanted.digest);
   }
 
-  /** Returns the tag with a warning if it may stand in for the registry, which failed with `error`; else throws. */
+  /** Falls back to `tag`, with a warning, after the registry failed with `error`. Throws if the tag may not be used. */
   #standIn(wanted: Reference, tag: KnownTag | undefined, error: unknown, opts: LookupOpts): Lookup {
     if (tag === undefined) throw error;
-    // Content that was asked for by its digest is verified, whichever node sends it.
+    // Any node may provide an image that is requested by digest, because the content is verified.
     if (wanted.digest !== undefined) return { tag };
     const failure = classifyRegistryError(error, wanted, opts.auth);
     if (!mayStandIn(tag, failure === 'unreachable', opts.purpose)) throw error;
@@ -156,7 +156,7 @@ export class Resolver {
     const { domain } = wanted;
     const isLimited = async (): Promise<boolean> => {
       const tag = await known();
-      // A pull would fail without the registry, so it goes on waiting.
+      // If the tag cannot serve as a fallback, a pull would fail without the registry, so it keeps waiting.
       return tag !== undefined && (purpose === 'inspect' || mayStandIn(tag, true, purpose));
     };
     if (this.#isSilent(domain) && (await isLimited())) throw noAnswer(domain);
@@ -166,7 +166,7 @@ export class Resolver {
     const late = store.modules.clock.sleep(REFRESH_MS_MAX, stop).then(async () => {
       return (await isLimited()) ? 'late' : await answer;
     });
-    // Not only the signal: nothing interrupts the lookup of a host name.
+    // Race against a timer: an abort signal alone cannot interrupt a DNS lookup.
     const first = await Promise.race([answer, late]).catch((error: unknown) => {
       ended.abort();
       throw error;
@@ -189,7 +189,7 @@ function noAnswer(domain: string): ShoalError {
   return new ShoalError('UNAVAILABLE', `registry ${domain} did not answer in ${REFRESH_MS_MAX / 1000} s`);
 }
 
-/** Whether a tag may be the answer instead of the registry's, as far as its age is concerned. */
+/** Whether a tag may replace the registry's answer. Only pulled tags are restricted, because they may be outdated. */
 function mayStandIn({ mayHaveMoved, holder }: KnownTag, isUnreachable: boolean, purpose: Purpose): boolean {
   if (!mayHaveMoved || purpose === 'pin') return true;
   return purpose !== 'inspect' && isUnreachable && holder !== undefined;

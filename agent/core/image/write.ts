@@ -49,7 +49,7 @@ interface CommittedContainer {
   readonly config: RunConfig;
 }
 
-/** A new layer. Its blob is in the store when `stored` has resolved, if that is set, else at once. */
+/** A new layer. If `stored` is set, the blob is in the store only after that promise has resolved. */
 export interface NewLayer {
   readonly diffId: Digest;
   readonly descriptor: Descriptor;
@@ -60,8 +60,8 @@ export interface LayerTree {
   /** The upper folder of an overlay mount on top of the base image's layers. */
   readonly tree: string;
   /**
-   * True: move the tree into the store as the unpacked layer. It must be on the store's file system and unused
-   * afterwards. False: writeImage() has the layer unpacked in the background.
+   * True: move the tree into the store as the unpacked layer; the tree must be on the store's file system and not be used
+   * afterwards. False: writeImage() schedules unpacking in the background.
    */
   readonly adopt: boolean;
   /** Create a layer even if the tree contains no changes. */
@@ -72,13 +72,13 @@ export interface LayerTree {
 
 export interface PackedFile extends PackedTree {
   readonly file: string;
-  /** The tree lacks the files, so that it cannot be adopted. */
+  /** Only the archive was written. The tree does not have the files, so it cannot be adopted. */
   readonly isAlone?: boolean;
 }
 
 /**
  * Creates a layer from a tree and adds it to the lease. Undefined if the tree contains no changes. Pass the layer to
- * writeImage(), which waits for the disk once for the layer and the image.
+ * writeImage(), which waits for the layer's and the image's disk writes together.
  */
 export async function writeLayer(
   store: ImageStore,
@@ -126,7 +126,7 @@ export async function writeArchiveLayer(
   }
 }
 
-/** Moves a complete file into the store, unless it has the blob. Jobs write files without waiting for the disk. */
+/** Syncs a complete file, which jobs leave unsynced, and moves it into the store. Does nothing if the blob exists. */
 export async function storeBlob(
   { blobs }: Pick<ImageStore, 'blobs'>,
   file: string,
@@ -163,7 +163,7 @@ export async function writeImage(store: ImageStore, image: NewImage): Promise<St
   const [, digest] = await settleBoth(stored, putLeased(store, manifestBytes, lease));
   const added = await store.add({
     manifest: digest,
-    // Build cache has no parents, so that an image can be removed whatever was built on it.
+    // A cache image records no parent, so that it never prevents the removal of its base image.
     ...(base !== undefined && !hidden && { parent: base.id }),
     ...(cacheKey !== undefined && { cacheKey }),
     ...(hidden && { hidden }),

@@ -118,7 +118,7 @@ async function loadLayout(
   return [...found.values()];
 }
 
-/** Replaces each index by the manifest of the requested platform, which keeps the name of the index. */
+/** Replaces each index by its manifest for the requested platform. The manifest takes over the index's image name. */
 async function resolveIndexes(archive: Archive, manifests: readonly Descriptor[]): Promise<Descriptor[]> {
   const plain: Descriptor[] = [];
   for (const descriptor of manifests) {

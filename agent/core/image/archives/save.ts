@@ -11,7 +11,7 @@ import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '../tar/writer.ts
 /** An image and the names that an archive gives it. */
 export interface SavedImage {
   readonly image: StoredImage;
-  /** An index and its images, if the archive has several platforms. */
+  /** For a multi-platform image: `target` is its index, and `all` has the images of that index. */
   readonly target?: Descriptor;
   readonly all?: readonly StoredImage[];
   /** Complete names with tags. */

@@ -34,7 +34,7 @@ export interface ContentPeersModules {
   readonly leases: FetchLeases;
   /** Returns the other nodes that are up. */
   readonly peers: () => readonly Peer[];
-  /** Returns the cluster's setting. Default: true. */
+  /** Returns whether the cluster accepts tags from workers (`--worker-images`). Default: true. */
   readonly allowsWorkerImages?: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
@@ -71,7 +71,7 @@ export class ContentPeers implements ContentPeersOfEngine {
   async findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTag[]> {
     const peers = this.#modules.peers().filter(({ isWorker = false }) => isWorker === (role === 'worker'));
     const ask = async ({ nodeId, address }: Peer): Promise<PeerTag[]> => {
-      // A worker can claim the address of a manager, but has no certificate with that role.
+      // Require the manager role in the certificate: a worker could claim a manager's address, but not that role.
       const client = this.#modules.dialer.client('Content', address, role === 'manager' ? role : 'node');
       const reply = await client.resolve({ reference }, this.#callOpts(signal)).catch(() => undefined);
       return reply?.found && isDigest(reply.digest) ? [tagOf(reply, role, nodeId)] : [];
@@ -213,7 +213,7 @@ function tagOf(reply: ResolveReply, role: 'manager' | 'worker', holderId: string
   };
 }
 
-/** Another node's text reaches the terminals of users. */
+/** Truncates and sanitizes text from another node, because it is shown in users' terminals. */
 function printable(text: string): string {
   return text.slice(0, NODE_TEXT_CHARS_MAX).replaceAll(/[^\w .()-]/g, '?');
 }

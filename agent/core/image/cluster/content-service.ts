@@ -25,7 +25,7 @@ const CHUNK_BYTES = 256 * 1024;
 
 export interface ContentServiceOpts {
   readonly readsMax?: number;
-  /** Name of this node, for the warnings of nodes that use its tags. */
+  /** This node's hostname. Nodes that use one of its tags name it in their warning. */
   readonly hostname?: string;
 }
 
@@ -88,8 +88,8 @@ export function contentService(
 }
 
 /**
- * Whether a worker may learn the digest of an image, with which it can read the image. A tag from a registry may have
- * needed credentials, and short ids would let a worker list all images.
+ * Whether a worker may resolve this reference; the digest lets it read the image. Hidden are tags from a registry, which may
+ * have required credentials, and id prefixes, with which a worker could enumerate all images.
  */
 function isShownToWorkers(reference: string, { mayHaveMoved, taggedAtMs }: LocalTag): boolean {
   return taggedAtMs === undefined ? /[0-9a-f]{64}$/.test(reference) : !mayHaveMoved;

@@ -46,9 +46,7 @@ export class FetchCoordinators {
     this.#modules = modules;
   }
 
-  /**
-   * Asks the first reachable coordinator for a fetch lease. If no coordinator answers, the node may fetch without one.
-   */
+  /** Asks the first reachable coordinator for a fetch lease. If none answers, this node may fetch without a lease. */
   async acquire(digest: Digest, signal?: AbortSignal): Promise<FetchDecision> {
     for (const coordinator of this.#coordinatorsOf(digest)) {
       try {

@@ -6,8 +6,7 @@ import type { Digest } from '../digest.ts';
 export const NOOP_LEASE: FetchLease = { renew: () => undefined, fail: () => undefined };
 
 /**
- * A fetch lease expires unless it is renewed within this time. Its node may have failed, or its registry may be sending
- * nothing.
+ * A fetch lease expires unless it is renewed within this time: the holder may have failed, or the registry may have stalled.
  */
 export const FETCH_LEASE_MS = 10_000;
 /** If the lease holders have not completed the blob after this time, one more node may fetch it. */

@@ -10,8 +10,7 @@ export interface ByteRange {
 }
 
 /**
- * Size of the pieces assigned to nodes. Small, so that the others wait only briefly for a piece that a slow node has
- * started.
+ * Size of the pieces assigned to nodes. Small, so that a piece assigned to a slow node delays the whole read only briefly.
  */
 const PIECE_BYTES = 2 * 1024 * 1024;
 /** Maximum number of pieces in memory: those being read and those waiting for an earlier piece. */

@@ -1,7 +1,8 @@
 import type { LocalTag, PeerTag } from '../../engine.ts';
 
 /*
- * Decides whose tag stands in for a registry. Managers are trusted; a worker can give any image any name.
+ * Decides which node's tag is used when the registry provides no image. Managers are trusted. Workers are not, because a
+ * worker can give any image any name.
  */
 
 /**
@@ -10,10 +11,10 @@ import type { LocalTag, PeerTag } from '../../engine.ts';
  */
 export type RegistryFailure = 'absent' | 'refused' | 'unreachable';
 
-/** A tag of this node, which has no holder, or of another node. */
+/** A tag on this node (`holder` is undefined) or on another node. */
 export type KnownTag = LocalTag & Partial<Pick<PeerTag, 'holder' | 'holderId'>>;
 
-/** Begins the description of a node that is a worker, such as `worker w1 (ID)`. */
+/** Prefix of a worker's description, such as `worker w1 (ID)`. */
 const WORKER = 'worker ';
 
 /** Returns the worker that chose the image of this tag; undefined if a manager, this node or a registry did. */
@@ -21,19 +22,19 @@ export function workerBehind({ holder, copiedFrom }: KnownTag): string | undefin
   return [holder, copiedFrom].find((node) => node?.startsWith(WORKER));
 }
 
-/** Whether this node or a manager gave the name by a build, a load or `docker tag`. No registry is asked for it. */
+/** Whether this node or a manager set the tag by a build, a load or `docker tag`. Such a tag needs no registry lookup. */
 export function isAuthoritative(tag: KnownTag): boolean {
   return rankOf(tag) === 0;
 }
 
-/** A tag that came from a registry shows that the registry has the name, so it precedes what a worker built. */
+/** Lower ranks are trusted more. A pulled tag proves that the registry has the name, so it outranks a worker's build. */
 function rankOf(tag: KnownTag): number {
   if (tag.copiedFrom !== undefined) return 4;
   if (workerBehind(tag) === undefined) return tag.mayHaveMoved ? 1 : 0;
   return tag.mayHaveMoved ? 2 : 3;
 }
 
-/** Returns the most trusted tag, and of equally trusted ones the one that was set last. */
+/** Returns the most trusted tag; among equally trusted tags, the newest. */
 export function bestTag<Tag extends KnownTag>(tags: readonly Tag[]): Tag | undefined {
   const timeOf = ({ taggedAtMs = 0 }: Tag): number => taggedAtMs;
   return tags.toSorted(
@@ -43,9 +44,9 @@ export function bestTag<Tag extends KnownTag>(tags: readonly Tag[]): Tag | undef
 
 export interface WorkerTagFacts {
   readonly failure: RegistryFailure;
-  /** The cluster's setting. */
+  /** The cluster accepts tags from workers (`--worker-images`). */
   readonly isAllowed: boolean;
-  /** A user gets the warning. */
+  /** The warning about the tag can be shown to a user. */
   readonly canWarn: boolean;
 }
 
@@ -61,8 +62,8 @@ export function workerTagRefusal({ failure, isAllowed, canWarn }: WorkerTagFacts
 }
 
 /**
- * Returns the warning for a user who gets this tag's image because the registry failed with `reason`. A node's own tag
- * only stands in for a service, which the leader writes.
+ * Returns the warning for a user who gets this tag's image because the registry failed with `reason`. A tag without a holder
+ * is the leader's: a node falls back to its own tag only when it writes a service, which only the leader does.
  */
 export function fallbackWarning(name: string, tag: KnownTag, reason: string): string {
   const { holder = 'the leading manager', copiedFrom, mayHaveMoved, digest } = tag;

@@ -7,7 +7,7 @@ import { isZstd, splitAtFrames } from './zstd-frames.ts';
 
 export type Compression = 'none' | 'gzip' | 'zstd' | DecompressProgram;
 
-/** The first bytes of a file of each compression format but zstd, which has several. */
+/** Magic bytes of each compression format except zstd, which has several magic numbers. */
 const MAGIC: readonly (readonly [Compression, Buffer])[] = [
   ['gzip', Buffer.from([0x1f, 0x8b])],
   ['bzip2', Buffer.from('BZh')],

@@ -53,7 +53,7 @@ export interface JobTypes {
   ignore: { args: IgnoreArgs; result: undefined };
   hash: { args: HashArgs; result: HashResult };
   copy: { args: CopyArgs; result: CopyResult };
-  /** Copies a folder that `copy` has prepared, or packs its archive. */
+  /** Runs one part of a folder copy that `copy` has prepared: either copies the files or packs the layer's archive. */
   copyPart: { args: CopyPartArgs; result: PackedTree | undefined };
 }
 

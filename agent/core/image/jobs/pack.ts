@@ -17,7 +17,7 @@ export interface CompressArgs {
   readonly compression?: LayerCompression;
   /** Default: the fastest. */
   readonly level?: number;
-  /** Latest time of modification that files keep, in seconds since the epoch. */
+  /** Later modification times are clamped to this one, in seconds since the epoch. */
   readonly mtimeMax?: number;
 }
 
@@ -67,8 +67,8 @@ async function* hashed(
 const PIECE_BYTES = 256 * 1024;
 
 /**
- * Copies chunks into pieces of equal size, because the archive reader reuses its buffer, but the compression stream keeps
- * a reference to it.
+ * Copies chunks into new buffers of equal size. The archive reader reuses its buffer, but the compression stream keeps a
+ * reference to each chunk that it is given.
  */
 async function* copied(chunks: Iterable<Buffer>): AsyncGenerator<Buffer> {
   let piece = Buffer.allocUnsafe(PIECE_BYTES);

@@ -23,7 +23,7 @@ function isSkippable(magic: number): boolean {
   return magic >>> 4 === SKIPPABLE_MAGIC >>> 4;
 }
 
-/** The next part of a frame: a little-endian number whose value is needed, or bytes to pass over. */
+/** The next part of a frame: either a little-endian number to read, or bytes to skip. */
 interface Field {
   readonly bytes: number;
   readonly isNumber: boolean;
@@ -55,7 +55,7 @@ function headerBytesAfter(descriptor: number): number {
   return Number(!isSingleSegment) + (dictionaryFlag === 3 ? 4 : dictionaryFlag) + sizeBytes;
 }
 
-/** Follows one frame through the chunks that contain it. */
+/** Tracks the position within one frame across chunks. */
 class Frame {
   readonly #fields = fieldsOfFrame();
   #field = this.#fields.next();

@@ -58,9 +58,7 @@ export class TarReader {
   #extended: Extended = { xattrs: new Map() };
   #inEntry = false;
   #sparse: SparseFile | undefined;
-  /**
-   * Content size of a sparse file whose block map continues after the header; undefined if no map block is expected.
-   */
+  /** Content size of a sparse file whose map continues in blocks after the header; undefined if no such block is due. */
   #behindMap: number | undefined;
   #zeroBlocks = 0;
   #extendedSeen = 0;
@@ -208,11 +206,7 @@ export function isTarHeader(block: Buffer): boolean {
   return block.length === BLOCK_BYTES && !isZero(block) && octalAt(block, 148, 8) === sumOf(block);
 }
 
-/**
- * Reads pax records, `length key=value
- *
- * `, where the length includes itself (POSIX pax, "Extended Header").
- */
+/** Reads pax records, `length key=value\n`. The length includes its own digits (POSIX pax, "Extended Header"). */
 function readPax(bytes: Buffer, into: Extended): void {
   for (let at = 0; at < bytes.length; ) {
     const space = bytes.indexOf(0x20, at);
@@ -245,8 +239,7 @@ function takeRecord(key: string, value: Buffer, into: Extended): void {
 }
 
 /**
- * `GNU.sparse.name` is the real file name. The header has a different one for programs without support for sparse
- * files.
+ * `GNU.sparse.name` is the real file name. The header has a placeholder name for programs that do not support sparse files.
  */
 function takeSparse(key: string, text: string, into: Extended): void {
   if (key === 'name') into.sparseName = nonZero(text, key);

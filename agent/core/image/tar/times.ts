@@ -2,10 +2,10 @@ import type { TarEntry, TarSink } from './entry.ts';
 import { TarReader } from './reader.ts';
 import { headerOf, paddingOf, TAR_END } from './writer.ts';
 
-/** Returns the new time of modification for an old one, both in seconds since the epoch. */
+/** Maps an old modification time to the new one, both in seconds since the epoch. */
 export type TimeChange = (mtime: number) => number;
 
-/** Writes the entries of an archive anew, with other times of modification. */
+/** Rewrites the entries of an archive with changed modification times. */
 class TimeChanger implements TarSink {
   readonly #change: TimeChange;
   #written: Buffer[] = [];
@@ -39,7 +39,7 @@ class TimeChanger implements TarSink {
   }
 }
 
-/** Returns the archive with other times of modification of its files. */
+/** Returns the archive with `change` applied to the modification time of each entry. */
 export async function* withTimes(
   change: TimeChange,
   archive: AsyncIterable<Buffer> | Iterable<Buffer>,

@@ -66,11 +66,7 @@ function extendedOf(entry: TarEntry, name: string): Buffer[] {
   return records;
 }
 
-/**
- * Returns a pax record, `length key=value
- *
- * `. The length includes its own digits.
- */
+/** Returns a pax record, `length key=value\n`. The length includes its own digits. */
 function record(key: string, value: string): Buffer {
   const rest = key.length + value.length + 3;
   let length = rest + String(rest).length;
@@ -102,8 +98,8 @@ function ustar(entry: TarEntry, flag = FLAGS[entry.type]): Buffer {
 const ZERO_DIGIT = 0x30;
 
 /**
- * Writes an octal number; 0 if it does not fit, as the extended header then has the value. Digit by digit, as layers
- * have many files and strings would take most of the time.
+ * Writes an octal number, or 0 if it does not fit; the extended header then has the value. Works digit by digit, because
+ * string conversions would take most of the time in a layer with many files.
  */
 function octal(block: Buffer, at: number, length: number, value: number): void {
   let left = value < 8 ** (length - 1) ? value : 0;

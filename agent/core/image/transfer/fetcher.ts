@@ -30,7 +30,7 @@ export interface FetchOpts {
   readonly platform?: Platform | undefined;
   readonly progress: ProgressSink;
   readonly signal?: AbortSignal | undefined;
-  /** Set for an image that only builds see, with the cache key of the step that it is the result of. */
+  /** Set for an image that only builds see. `cacheKey` identifies the build step that produced it. */
   readonly forBuild?: { readonly cacheKey?: string; readonly hidden: true };
 }
 
@@ -46,8 +46,8 @@ export class Fetcher {
   }
 
   /**
-   * Fetches an image by its manifest or index; of an index, the image for the requested platform. The store lists the
-   * image only after all its content has arrived.
+   * Fetches an image by its manifest or index. From an index, it picks the image for the requested platform. The store lists
+   * the image only after all its content has arrived.
    */
   async fetch(target: Descriptor, opts: FetchOpts): Promise<StoredImage> {
     try {

@@ -1,7 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { Progress } from '../progress.ts';
 
-/** Receives the reason why work does not advance, and undefined when it advances again. */
+/** Called with the reason when a pull stalls, and with undefined when it makes progress again. */
 export type Explain = (reason: string | undefined) => void;
 
 export interface StallWatchModules {
@@ -13,7 +13,7 @@ export interface StallWatchModules {
 
 const STALL_MS = 10_000;
 
-/** Tells why a pull does not advance: at each failed attempt, and after `STALL_MS` without progress. */
+/** Reports why a pull is stalled: at each failed attempt, and after `STALL_MS` without progress. */
 export class StallWatch implements Disposable {
   readonly #image: string;
   readonly #modules: StallWatchModules;

@@ -71,7 +71,7 @@ export function copyAttributes(from: string, to: string): void {
   setXattrs(to, xattrsOf(from));
 }
 
-/** Sets the permissions of a file. Unlike chmod(2), does not follow a symbolic link that has replaced it. */
+/** Sets the permissions of a file. Unlike chmod(2), does not follow a symbolic link that has taken the file's place. */
 export function setMode(path: string, mode: number): void {
   using file = Handle.openUnfollowed(pathOf(path));
   chmodSync(file.path, mode);

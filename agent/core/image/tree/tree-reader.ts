@@ -43,8 +43,8 @@ export function* archiveOf(root: string, opts: TreeReaderOpts): Generator<Buffer
 }
 
 /**
- * Yields the files of a tree without its root, each folder before its content. After the first name of a file, its
- * further names become hard links.
+ * Yields the files of a tree without its root, each folder before its content. If a file has several names, all but the
+ * first are yielded as hard links.
  */
 export function* itemsOf(root: string, { whiteouts, closed }: TreeReaderOpts): Generator<TreeItem, void> {
   const links = new Map<string, string>();
@@ -58,8 +58,8 @@ export function* itemsOf(root: string, { whiteouts, closed }: TreeReaderOpts): G
 }
 
 /**
- * Yields the files below a folder, sorted by name, each folder before its content. Works from descriptors: a process that
- * replaces a folder by a symbolic link meanwhile cannot lead it outside.
+ * Yields the files below a folder, sorted by name, each folder before its content. Uses file descriptors, so the walk stays
+ * inside the tree even if another process replaces a folder by a symbolic link meanwhile.
  */
 export function* filesOf(
   root: string,
@@ -119,7 +119,7 @@ export function* contentOf(
   }
 }
 
-/** Returns undefined for anything but a regular file: opening a pipe blocks, and opening a device has effects. */
+/** Opens a regular file; undefined for other types, as opening a pipe blocks and opening a device has side effects. */
 function openRegular(path: string): number | undefined {
   using file = unlessMissing(() => Handle.openUnfollowed(pathOf(path)));
   return file?.stat().isFile() ? openSync(file.path, 'r') : undefined;

@@ -35,9 +35,7 @@ import { entryFailure } from './write-failure.ts';
 export interface TreeWriterOpts {
   /** An existing folder. Nothing outside of it is written, whatever the archive contains or other processes do. */
   readonly root: string;
-  /**
-   * Folders of the unpacked layers below, top first. Folders missing in the archive get their attributes from there.
-   */
+  /** Folders of the unpacked layers below, top first. A folder that the archive omits gets its attributes from them. */
   readonly lowers?: readonly string[];
   /** True for layers: `.wh.` entries delete files of the layers below. False: they are ordinary files. */
   readonly whiteouts: boolean;
@@ -47,7 +45,7 @@ export interface TreeWriterOpts {
   readonly owner?: { readonly uid: number; readonly gid: number };
   /** Owner of folders that the archive does not contain. */
   readonly folderOwner?: { readonly uid: number; readonly gid: number };
-  /** Also uses the disk space that is kept free for the node (`DiskReserve`). */
+  /** Allows writes to use the disk space that is reserved for the node (`DiskReserve`). */
   readonly usesReserve?: boolean;
   /** Called for each step, with the number of bytes that it writes. */
   readonly onProgress?: (bytes: number) => void;
