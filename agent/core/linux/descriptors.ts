@@ -33,8 +33,8 @@ export function receiveDescriptors(fd: number, countMax: number): number[] | und
 }
 
 /**
- * Returns a `struct msghdr` and what it points to: a vector of one element, room for descriptors, and the data. One
- * buffer, which the call keeps in memory.
+ * Returns a `struct msghdr` followed by the parts it points to: one iovec, space for descriptors, and the data. They share
+ * one buffer, so that all of them stay allocated during the system call.
  */
 function socketMessage(data: Uint8Array, descriptorCount: number): Buffer {
   const controlBytes = 16 + 8 * Math.ceil(descriptorCount / 2);

@@ -22,7 +22,7 @@ export function hasEmulatorFor(architecture: string, folder = FOLDER): boolean {
   return pathsIn(folder).some((path) => emulates(maybeReadText(path, 'latin1') ?? '', architecture));
 }
 
-/** Reads an entry of binfmt_misc. Only the flag F makes an emulator available in containers. Pure. */
+/** True if a binfmt_misc entry emulates this architecture and has the flag F, which containers need. Pure. */
 export function emulates(entry: string, architecture: string): boolean {
   const magic = /^magic ([0-9a-f]+)$/m.exec(entry)?.[1] ?? '';
   const machine = magic.slice(MACHINE_AT * 2, MACHINE_AT * 2 + 4);

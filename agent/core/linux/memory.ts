@@ -19,8 +19,8 @@ export function giveBackMemory(): void {
 }
 
 /**
- * Returns the mappings in `smaps` that hold only unchanged pages of the program file. Only these are safe to drop:
- * other mappings may be replaced before the call.
+ * Returns the mappings in `smaps` that hold only unchanged pages of the program file. Only these are safe to drop: any other
+ * mapping may be replaced between reading `smaps` and dropping its pages.
  */
 export function parseDroppable(smaps: string, program: string): Mapping[] {
   return smaps.split(/\n(?=[0-9a-f]+-[0-9a-f]+ )/).flatMap((text) => {
@@ -31,15 +31,15 @@ export function parseDroppable(smaps: string, program: string): Mapping[] {
   });
 }
 
-/** Streamed bytes after which their buffers are freed. A collection takes less than a millisecond. */
+/** Used stream buffers are garbage-collected after this many bytes. A collection takes less than a millisecond. */
 const FREE_EVERY_BYTES = 4 * 1024 * 1024;
-/** Streamed bytes after which the allocator returns its free pages, some 30 MiB after 64 MiB. */
+/** The allocator is trimmed after this many streamed bytes. Otherwise it holds some 30 MiB of free pages after 64 MiB. */
 const TRIM_EVERY_BYTES = 32 * 1024 * 1024;
 let [freedAtBytes, trimmedAtBytes, streamedBytes] = [0, 0, 0];
 
 /**
- * Counts the bytes of a buffer that a stream on this thread has used once, and frees such buffers at intervals. Call it
- * for each chunk: V8 would let every thread keep more than 60 MiB of unused buffers.
+ * Counts the bytes that streams on this thread have processed, and frees their used buffers at intervals. Call it for each
+ * chunk: otherwise V8 lets every thread keep more than 60 MiB of unused buffers.
  */
 export function countStreamed(bytes: number): void {
   streamedBytes += bytes;

@@ -256,7 +256,7 @@ export const rawSocket = {
   send(fd: number, data: Uint8Array): number {
     return checked('send', Number(native.send(fd, data, data.length, MSG_NOSIGNAL)), `descriptor ${fd}`);
   },
-  /** Like `send`, on another thread, for messages that the kernel processes within the call. */
+  /** Like `send`, on another thread, for messages that the kernel processes before the call returns. */
   sendAside(fd: number, data: Uint8Array): Promise<number> {
     return callAsync('send', `descriptor ${fd}`, (done) =>
       native.send.async(fd, data, data.length, MSG_NOSIGNAL, done),
@@ -296,8 +296,8 @@ export const SOCKET_CONSTANTS = {
 } as const;
 
 /**
- * Returns the `struct sockaddr_un` of a path of at most 107 bytes. For a longer one, callers use /proc/self/fd and
- * the path's folder.
+ * Returns the `struct sockaddr_un` of a path of at most 107 bytes. For a longer path, callers open its folder and address
+ * the socket through /proc/self/fd.
  */
 export function unixAddress(path: string): Buffer {
   const address = Buffer.alloc(2 + Buffer.byteLength(path) + 1);
@@ -417,7 +417,7 @@ export function ioctlNumber(fd: number, request: number, value: number): void {
 const SYS_BPF: Readonly<Record<string, number>> = { x64: 321, arm64: 280 };
 const BPF_PROG_LOAD = 5;
 const BPF_PROG_TYPE_SCHED_CLS = 3;
-/** As often as libbpf. The kernel gives up with EAGAIN if the thread gets a signal while it checks a program. */
+/** Attempts, as in libbpf. The kernel fails with EAGAIN if the thread gets a signal while a program is verified. */
 const LOADS_MAX = 5;
 
 const bpfCall = lazily(() => libc.func('long syscall(long, int, const void*, unsigned int)'));
@@ -435,7 +435,7 @@ function bpf(command: number, attributes: Buffer, length: number): number {
 export function loadPacketProgram(instructions: Buffer): number {
   const attributes = Buffer.alloc(64);
   const license = Buffer.from('Apache-2.0\0');
-  // One buffer, which the call keeps in memory.
+  // A single buffer, so that all parts stay allocated during the system call.
   const all = Buffer.concat([attributes, instructions, license]);
   const start = koffi.address(all);
   all.writeUInt32LE(BPF_PROG_TYPE_SCHED_CLS, 0);
@@ -452,7 +452,7 @@ const memory = lazily(() => ({
   mallocTrim: libc.func('int malloc_trim(size_t)'),
 }));
 
-/** Discards the pages of a mapping. Data that is in no file is lost. */
+/** Discards the pages of a mapping. Data that is not backed by a file is lost. */
 export function dropPages(start: number, bytes: number): void {
   checked('madvise', memory().madvise(start, bytes, MADV_DONTNEED), start.toString(16));
 }

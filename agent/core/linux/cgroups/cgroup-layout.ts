@@ -53,8 +53,8 @@ export function currentRoots({ version, roots }: CgroupLayout): readonly string[
 }
 
 /**
- * Mounts the controllers that belong to version 2 as version 1 hierarchies, for the whole machine: crun refuses a
- * machine that uses both. Another program may undo this, so callers repeat it when crun refuses.
+ * Mounts the controllers that are attached to cgroup v2 as v1 hierarchies, for the whole machine, because crun refuses to
+ * run with controllers in both versions. Another program may undo this, so callers repeat it when crun refuses.
  */
 export function fixHybridCgroups(): void {
   const leftOver = join(ROOT, 'unified', 'cgroup.controllers');

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { maybeReadText } from '../files/maybe-read.ts';
 import type { CgroupLayout } from './cgroup-layout.ts';
 
-/** The limits that a kernel may lack: their controller in version 2, and the files that show them in both versions. */
+/** Limits that a kernel may not support: for each, its cgroup v2 controller and the files that indicate support. */
 const LIMITS = {
   memory: { controller: 'memory' },
   swap: { controller: 'memory', v1: ['memory.memsw.limit_in_bytes'], v2: ['memory.swap.max'] },
@@ -33,7 +33,7 @@ function hasInV1({ rootOf }: CgroupLayout, { controller, v1 }: Limit): boolean {
   return root !== undefined && hasAny(root, v1);
 }
 
-/** The root group has no files of limits, so another group with the controller is asked, if there is one. */
+/** The root group has no limit files, so this checks the child groups that have the controller, if there are any. */
 function hasInV2({ roots: [root = ''] }: CgroupLayout, { controller, v2 }: Limit): boolean {
   if (!controllersOf(root).includes(controller)) return false;
   const groups = readdirSync(root, { withFileTypes: true }).filter((entry) => entry.isDirectory());

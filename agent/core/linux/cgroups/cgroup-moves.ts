@@ -10,9 +10,9 @@ export interface CgroupMovesOpts {
 }
 
 /**
- * Speeds up the next move of a process into a control group. The first move after a pause waits about 10 ms for an
- * RCU grace period (cgroup_threadgroup_rwsem). To start that wait early, this class moves the daemon into its own
- * control group while the container's process is still being created.
+ * Speeds up the next move of a process into a control group. The first move after a pause waits about 10 ms for an RCU grace
+ * period (cgroup_threadgroup_rwsem). To start that wait early, this class moves the daemon into the group that it is already
+ * in, while the container's process is still being created.
  */
 export class CgroupMoves {
   readonly #opts: CgroupMovesOpts;

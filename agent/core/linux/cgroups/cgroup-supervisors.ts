@@ -14,12 +14,12 @@ export interface SupervisorGroupOpts {
 }
 
 /**
- * The control group of the processes that supervise containers (conmon, and the shells that start it). A service manager
- * ends every process in the control group of a service that it stops: there, conmon would end with the daemon.
+ * The control group of the processes that supervise containers (conmon, and the shells that start it). In the daemon's own
+ * group, conmon would end with the daemon: a service manager kills all processes in the group of a service that it stops.
  */
 export class SupervisorGroup implements AsyncDisposable {
   readonly #layout: CgroupLayout;
-  /** Beside the group of the containers, not in it: version 2 allows no processes in a group that limits others. */
+  /** A sibling of the containers' group: cgroup v2 allows no processes in a group that has controllers for subgroups. */
   readonly #path: string;
   readonly #containers: string;
   readonly #membership: string;
@@ -37,8 +37,8 @@ export class SupervisorGroup implements AsyncDisposable {
   }
 
   /**
-   * Makes the group and returns the shell line that moves a shell into it. Hierarchies in which this process is in the root
-   * group are left out: that is no service's group, and each move takes the kernel milliseconds.
+   * Creates the group and returns the shell command that moves a shell into it. Skips hierarchies in which this process is
+   * in the root group: no service manager kills that group, and each move takes the kernel milliseconds.
    */
   open(): string {
     const folders = hierarchiesBelowRoot(this.#layout, readFileSync(this.#membership, 'latin1')).map((root) =>
@@ -72,7 +72,7 @@ export class SupervisorGroup implements AsyncDisposable {
   }
 }
 
-/** The daemon's own end waits no longer than this for the end of the last conmon. */
+/** Maximum time that the daemon's shutdown waits for the last conmon to exit. */
 const CONMON_END_MS_MAX = 2_000;
 const RETRY_MS = 5;
 

@@ -43,8 +43,8 @@ function changeV1(group: Cgroup, changes: LimitChanges): void {
 }
 
 /**
- * The limit of memory and swap must never be below that of memory. To raise the limits, write the combined one
- * first; to lower them, last.
+ * The combined limit of memory and swap must never be below the memory limit. So it is written first when the limits are
+ * raised, and last when they are lowered.
  */
 function changeMemoryV1(group: Cgroup, { memory, memorySwap }: LimitChanges): void {
   const before = Number(group.read('memory', 'memory.memsw.limit_in_bytes') ?? Number.NaN);

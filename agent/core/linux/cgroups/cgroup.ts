@@ -156,7 +156,8 @@ function removed(folder: string): boolean {
     return true;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    // A control group answers EBUSY. Where a controller of version 1 is not mounted, crun makes plain folders and files.
+    // A real control group fails with EBUSY. ENOTEMPTY means a plain folder, which crun creates for an unmounted v1
+    // controller.
     if (code === 'ENOTEMPTY') rmSync(folder, { recursive: true, force: true });
     if (code === 'ENOENT' || code === 'ENOTEMPTY') return true;
   }

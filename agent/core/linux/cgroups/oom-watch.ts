@@ -2,9 +2,9 @@ import { type FSWatcher, watch } from 'node:fs';
 import type { Cgroup } from './cgroup.ts';
 
 /**
- * Calls `onOom` when the kernel has killed processes of the group because memory ran out; kills that are counted
- * together cause one call. `reportedKills` is the number of kills already reported. Needs version 2, which reports changes
- * of `memory.events`. (conmon watches the same file but stops after a change that is no kill.)
+ * Calls `onOom` when the kernel has OOM-killed processes of the group; kills that are seen together cause one call.
+ * `reportedKills` is the number of kills already reported. Needs cgroup v2, which reports changes of `memory.events`.
+ * (conmon watches the same file, but stops watching after a change that is not a kill.)
  */
 export function watchOomKills(group: Cgroup, reportedKills: number, onOom: () => void): Disposable {
   let known = reportedKills;

@@ -3,8 +3,8 @@ import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /*
- * Changes of files that survive a power loss once the call has resolved. A tree of many files is cheaper with one
- * `syncFileSystem` (../sys.ts) before it is recorded as complete.
+ * File operations that survive a power loss once the call has resolved. For a tree of many files, it is cheaper to call
+ * `syncFileSystem` (../sys.ts) once before recording the tree as complete.
  */
 
 /** Syncs a file, or a folder, so that files renamed or created in it survive a power loss. */
@@ -23,7 +23,7 @@ export function syncToDiskNow(path: string): void {
   }
 }
 
-/** Replaces a file, which only its owner may read. After a crash it has either the old or the new content. */
+/** Replaces a file atomically: after a crash it has either the old or the new content. Only its owner may read it. */
 export async function replaceFile(path: string, content: string | Uint8Array): Promise<void> {
   const next = `${path}.new`;
   await rm(next, { force: true });
@@ -38,13 +38,13 @@ export async function replaceFile(path: string, content: string | Uint8Array): P
   await renameFile(next, path);
 }
 
-/** Renames a file or folder whose content is on the disk. */
+/** Durably renames a file or folder. Its content must be synced already. */
 export async function renameFile(from: string, to: string): Promise<void> {
   await rename(from, to);
   await syncToDisk(dirname(to));
 }
 
-/** Deletes a file, and what an interrupted `replaceFile` has left of it. Succeeds if it does not exist. */
+/** Deletes a file and any temporary file of an interrupted `replaceFile`. Succeeds if the file does not exist. */
 export async function removeFile(path: string): Promise<void> {
   await rm(path, { force: true });
   await rm(`${path}.new`, { force: true });

@@ -5,9 +5,9 @@ import { mountOf, readMounts, unmountIfMounted } from './mounts.ts';
 const TMPFS_MAGIC = 0x01021994;
 
 /**
- * Prepares the exec root, the folder for data of one boot. It is a tmpfs, because deleting a bundle from a busy
- * disk can take longer than starting its container. Its name is `tmpfs`, because containers see it as the source of their
- * secrets.
+ * Prepares the exec root, the folder for data that lasts until reboot. It is a tmpfs, because deleting a bundle from a busy
+ * disk can take longer than starting its container. The mount source is named `tmpfs`, because containers see that name as
+ * the source of their secret mounts.
  */
 export function openExecRoot(folder: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o711 });

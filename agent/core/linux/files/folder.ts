@@ -24,8 +24,8 @@ export async function folderBytes(folder: string, seen = new Set<number>()): Pro
 }
 
 /**
- * Like `folderBytes`, for worker threads: with many small files, this takes a small part of the processor time.
- * `check` is called for each folder.
+ * Like `folderBytes`, but synchronous, for worker threads. It needs far less CPU time for many small files. `check` is
+ * called for each folder.
  */
 export function folderBytesSync(
   folder: string,

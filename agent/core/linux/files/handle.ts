@@ -8,7 +8,7 @@ const libc = koffi.load('libc.so.6');
 /** The C library has no function for openat2(2). Its number is the same on all processors. */
 const syscall = libc.func('long syscall(long, long, const void*, const void*, size_t)');
 const SYS_OPENAT2 = 437;
-/** On a worker thread, Node warns if it closes a descriptor that it has not opened. */
+/** libc's close: on a worker thread, Node's own close warns about descriptors that Node did not open. */
 const close = libc.func('int close(int)');
 
 const AT_FDCWD = -100;
@@ -27,7 +27,7 @@ const how = Buffer.alloc(24);
  * other processes rename or replace.
  */
 export class Handle implements Disposable {
-  /** A path of the file for any system call. Below a folder, only one more name is safe, and must not be followed. */
+  /** The file's path for system calls. For a folder, it is only safe to append one name, without following a link there. */
   readonly path: string;
   #fd: number;
 
@@ -36,7 +36,7 @@ export class Handle implements Disposable {
     this.path = `/proc/self/fd/${this.#fd}`;
   }
 
-  /** Opens a path that no container can change. */
+  /** Opens a trusted path: one that no container can change. */
   static open(path: SysPath): Handle {
     return new Handle(AT_FDCWD, path, 0, 0);
   }
@@ -46,13 +46,13 @@ export class Handle implements Disposable {
     return new Handle(AT_FDCWD, path, constants.O_NOFOLLOW, 0);
   }
 
-  /** Opens a path as a process would whose root is this folder. With `sameMount`, throws EXDEV at a mount point. */
+  /** Opens a path as if this folder were the root directory. With `sameMount`, throws EXDEV at a mount point. */
   inRoot(path: SysPath, { sameMount = false } = {}): Handle {
     const resolve = RESOLVE.IN_ROOT | RESOLVE.NO_MAGICLINKS | (sameMount ? RESOLVE.NO_XDEV : 0);
     return new Handle(this.#fd, path, 0, resolve);
   }
 
-  /** Opens a folder below this one; undefined if a name on the way is missing, a symbolic link or no folder. */
+  /** Opens a folder below this one; undefined if a path component is missing, a symbolic link or not a folder. */
   folderBelow(path: SysPath): Handle | undefined {
     const name = path.length === 0 ? '.' : path;
     return unlessMissing(
@@ -112,8 +112,8 @@ export function requireOpenat2(): void {
 const NULL_DEVICE = 0x103;
 
 /**
- * Returns the text of a file in a root file system; undefined if it is missing. Throws FAILED_PRECONDITION for a pipe, a
- * device, a larger file than `bytesMax` or one with a lease: none of them is waited for. `sameMount`: as for `inRoot`.
+ * Returns the text of a file in a root file system; undefined if it is missing. Never waits: throws FAILED_PRECONDITION for
+ * a pipe, a device, a file with an fcntl(2) lease, or a file larger than `bytesMax`. For `sameMount`, see `inRoot`.
  */
 export function readTextInRoot(
   root: Handle,
@@ -138,8 +138,8 @@ export function readTextInRoot(
 }
 
 /**
- * Opens a regular file; undefined if another process holds a lease on it (fcntl(2)), for which the call would wait 45
- * seconds. The attempt ends the lease after that time.
+ * Opens a regular file; undefined if another process holds a lease on it (fcntl(2)). A blocking open would wait 45 seconds
+ * for the lease. After this attempt, too, the kernel breaks the lease when that time has passed.
  */
 export function openWithoutWaiting(path: string, flags: number): number | undefined {
   try {

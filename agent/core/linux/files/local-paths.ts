@@ -1,15 +1,15 @@
 import { isWithin, type MountEntry, readMounts } from './mounts.ts';
 import { linkTarget, resolveLinks } from './root-path.ts';
 
-/** File systems that answer without a server or a program. Any other type counts as one that may never answer. */
+/** File system types that depend on no server or user-space program. Calls on any other type may hang forever. */
 const LOCAL_TYPES: ReadonlySet<string> = new Set([
   ...['ext2', 'ext3', 'ext4', 'xfs', 'btrfs', 'zfs', 'f2fs', 'bcachefs', 'vfat', 'squashfs', 'erofs'],
   ...['overlay', 'tmpfs', 'ramfs', 'devtmpfs', 'devpts', 'proc', 'sysfs', 'cgroup', 'cgroup2', 'nsfs'],
 ]);
 
 /**
- * Returns true if a path, the symbolic links on its way and all mounts below it are on local file systems, so that calls on
- * it end soon. Touches no other file system to find that out.
+ * Returns true if a path, the symbolic links in it and all mounts below it are on local file systems, so that system calls
+ * on the path cannot hang. The check itself accesses only local file systems.
  */
 export function isLocalPath(path: string, mounts: readonly MountEntry[] = readMounts()): boolean {
   const others = mounts.filter(({ type }) => !LOCAL_TYPES.has(type)).map(({ target }) => target);
@@ -22,7 +22,7 @@ export function isLocalPath(path: string, mounts: readonly MountEntry[] = readMo
     const real = `/${resolveLinks(path, targetOf)}`;
     return isLocal && !others.some((target) => isWithin(target, real));
   } catch {
-    // The links form a loop, which the kernel finds as quickly.
+    // The links form a loop. System calls on the path then fail at once, too.
     return isLocal;
   }
 }

@@ -8,7 +8,7 @@ const NODIRATIME = 2048;
 const RELATIME = 1 << 21;
 const STRICTATIME = 1 << 24;
 
-/** Each flag of mount(2), the word of mount(8) that sets it, and the one that clears it. */
+/** Each mount(2) flag with the mount(8) option that sets it and the option that clears it. */
 const FLAGS: readonly (readonly [flag: number, set: string, clear?: string])[] = [
   [0, 'defaults'],
   [MS.RDONLY, 'ro', 'rw'],
@@ -41,18 +41,18 @@ const PROPAGATIONS: ReadonlyMap<string, number> = new Map(
 
 /** Flags that restrict what processes may do with the files of a mount. */
 export const RESTRICTIONS = MS.RDONLY | MS.NOSUID | MS.NODEV | MS.NOEXEC;
-/** Flags of one mount, not of its file system. The call that makes a bind mount ignores them. */
+/** Flags that apply to a mount, not to its file system. mount(2) ignores them when it creates a bind mount. */
 export const OF_ONE_MOUNT = RESTRICTIONS | NOATIME | NODIRATIME | RELATIME | STRICTATIME;
 
 export interface MountOptions {
   readonly flags: number;
-  /** Flags for a second call, because mount(2) changes nothing else together with them; 0 for none. */
+  /** Propagation flags; 0 for none. They need a second call, because mount(2) cannot combine them with other changes. */
   readonly propagation: number;
-  /** The words for the file system. */
+  /** The options that are passed on to the file system. */
   readonly data: readonly string[];
 }
 
-/** Sorts the words of mount(8) into the arguments of mount(2), as Docker does. Of two opposite words the last one counts. */
+/** Converts mount(8) options to mount(2) arguments, as Docker does. If two options conflict, the last one wins. */
 export function parseMountOptions(words: readonly string[]): MountOptions {
   let [flags, propagation] = [0, 0];
   const data: string[] = [];
@@ -65,7 +65,7 @@ export function parseMountOptions(words: readonly string[]): MountOptions {
   return { flags, propagation, data };
 }
 
-/** The option with the server's address, and the pattern of its name in a device, for each network file system. */
+/** For each network file system: the option with the server's address, and the pattern of the host in the device. */
 const NFS = { option: /^addr=/, host: /^\[?([^/\]]+?)\]?:\// };
 const CIFS = { option: /^(addr|ip)=/, host: /^[/\\]{2}([^/\\]+)/ };
 const NETWORK_TYPES: ReadonlyMap<string, typeof NFS> = new Map(
@@ -73,8 +73,8 @@ const NETWORK_TYPES: ReadonlyMap<string, typeof NFS> = new Map(
 );
 
 /**
- * Returns the name or address of the server of a network file system, from `addr=` or else from the device, and the other
- * words. Undefined for other file systems, or if no server is named.
+ * Returns the server of a network file system, from `addr=` or else from the device, together with the remaining options.
+ * Undefined for other file systems, or if no server is named.
  */
 export function serverOf(
   type: string,

@@ -75,8 +75,8 @@ export function unmountUnder(folder: string): void {
 }
 
 /**
- * Makes a recursive bind a slave of its source. Otherwise, unmounting the bind would also unmount what is mounted below
- * the source, if that is a shared mount, as `/` is with systemd.
+ * Makes a recursive bind mount a slave of its source. Otherwise, if the source is a shared mount (as `/` is with systemd),
+ * unmounting the bind mount would also unmount the mounts below the source.
  */
 export function makeSlave(target: string): void {
   mount('', target, '', MS.REC | MS.SLAVE);

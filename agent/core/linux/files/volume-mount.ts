@@ -17,7 +17,7 @@ export interface VolumeMount {
 /** Mounts a volume, in place of any mount that a killed daemon has left. Blocks while its server does not answer. */
 export async function mountVolume({ name, options, target }: VolumeMount): Promise<void> {
   const { device = '', type = '', o = '' } = options;
-  // Empty words stay: two commas stand for one in a password of CIFS.
+  // Keep empty options: in a CIFS password, two commas stand for one.
   const { flags, propagation, data } = parseMountOptions(o.split(','));
   unmountVolume(target);
   mkdirSync(target, { recursive: true });
@@ -41,7 +41,7 @@ export function unmountVolume(target: string): void {
   for (const entry of readMounts()) if (entry.target === target) unmountIfMounted(target);
 }
 
-/** Returns the words with the server's IP address, because the kernel resolves no names. IPv4 comes first, as in Docker. */
+/** Returns the options with the server's IP address, as the kernel resolves no names. Prefers IPv4, as Docker does. */
 export async function withAddress(
   type: string,
   device: string,
@@ -55,7 +55,7 @@ export async function withAddress(
   return [`addr=${address}`, ...server.others];
 }
 
-/** Applies flags to a bind mount. It keeps the restrictions of its source, which a remount would clear. */
+/** Applies flags to a bind mount, and keeps the restrictions of its source, which a plain remount would clear. */
 function restrictBind(target: string, flags: number): void {
   const inherited = parseMountOptions(mountOf(target)?.options ?? []).flags & RESTRICTIONS;
   mount('', target, '', MS.BIND | MS.REMOUNT | inherited | (flags & OF_ONE_MOUNT));

@@ -13,10 +13,10 @@ import { runProgram } from './net-program.ts';
 import { AF_NETLINK, attribute, errnoIn, netlinkMessage, SOCK_RAW_CLOEXEC } from './netlink.ts';
 import { readSetting } from './netns.ts';
 
-/** The answers of a connection tracking entry. */
+/** The reply direction of a connection tracking entry. */
 export interface Flow {
   readonly protocol: number;
-  /** Address of the task that answers. */
+  /** Source address of the replies: the task's address. */
   readonly source: string;
   readonly destination: string;
   readonly sourcePort: number;
@@ -26,7 +26,7 @@ export interface Flow {
   readonly id: number | undefined;
 }
 
-/** Entries of all protocols (SCTP included) or of one; `closed tcp` are those of connections that have ended. */
+/** Selects entries: those of all protocols (SCTP included), of UDP, or of TCP connections that have ended. */
 export type FlowKind = 'all' | 'udp' | 'closed tcp';
 
 /** Arguments with which `conntrack` selects the entries. */
@@ -40,7 +40,7 @@ const ENTRIES_COUNTED_MAX = 50_000;
 /** Number of deletions before the event loop runs again. */
 const DELETIONS_AT_ONCE = 500;
 
-/** Deletes the entries of one kind in a network namespace that these addresses answer. Returns their number. */
+/** Deletes a network namespace's entries of one kind whose replies come from these addresses. Returns their number. */
 export async function forgetFlows(
   netns: string | undefined,
   kind: FlowKind,
@@ -64,8 +64,8 @@ export async function forgetFlows(
 }
 
 /**
- * Counts the established TCP connections that each of these addresses answers in a network namespace. Returns undefined
- * if the namespace has more than ENTRIES_COUNTED_MAX entries.
+ * Counts the established TCP connections to each of these task addresses in a network namespace. Returns undefined if the
+ * namespace has more than ENTRIES_COUNTED_MAX entries.
  */
 export async function countConnections(
   netns: string | undefined,
@@ -140,7 +140,7 @@ function deleteFlow(socket: number, flow: Flow): void {
 /** Netlink message type: subsystem ctnetlink (1), message IPCTNL_MSG_CT_DELETE (2). */
 const CT_DELETE = (1 << 8) | 2;
 const NESTED = 0x8000;
-/** Attribute type of the addresses and ports of answers. */
+/** Attribute type of the reply tuple: the addresses and ports of the reply direction. */
 const CTA_TUPLE_REPLY = 2;
 /** Attribute type of an entry's id. */
 const CTA_ID = 12;
@@ -149,9 +149,9 @@ const IPV4 = { family: 2, source: 1, destination: 2 } as const;
 const IPV6 = { family: 10, source: 3, destination: 4 } as const;
 
 /**
- * Builds the message that deletes an entry (linux/netfilter/nfnetlink_conntrack.h). It names the entry by its answers,
- * which contain the task's address, and by its id: meanwhile the client may have opened a connection from the same port to
- * another task, or to one that has got the same address, which must go on. The id alone is used again by the kernel.
+ * Builds the message that deletes an entry (linux/netfilter/nfnetlink_conntrack.h). It gives both the reply tuple, which has
+ * the task's address, and the id. Since the listing, the client may have reconnected from the same port to another task,
+ * even one with the same address, and that connection must survive. The id alone is not enough: the kernel reuses ids.
  */
 export function deleteMessage(flow: Flow): Buffer {
   const { family, ...kinds } = flow.source.includes(':') ? IPV6 : IPV4;

@@ -23,7 +23,7 @@ export function linuxFirewallPrograms(modules: { readonly clock: Pick<Clock, 'ti
   };
 }
 
-/** Reads the kernel's list of tables, because listing a legacy table with its own program would create it. */
+/** Reads the kernel's list of tables, because listing a table with iptables-legacy would create that table. */
 function hasLegacyFilter(family: 'ip' | 'ip6'): boolean {
   return maybeReadText(`/proc/self/net/${family}_tables_names`)?.split('\n').includes('filter') ?? false;
 }

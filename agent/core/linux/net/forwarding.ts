@@ -6,12 +6,12 @@ export type ForwardingFamily = 'ipv4' | 'ipv6';
 const ROUTER = { ipv4: 'net/ipv4/ip_forward', ipv6: 'net/ipv6/conf/all/forwarding' } as const;
 
 /**
- * Enables forwarding of packets to and from containers. Returns true if no other program has made this machine a
- * router: its other interfaces must then remain isolated from each other.
+ * Enables forwarding of packets to and from containers. Returns true if no other program has made this machine a router: the
+ * machine's other interfaces must then remain isolated from each other.
  *
- * IPv4: forwarding is enabled for each device and `ip_forward` stays 0, so that an administrator who wants a router
- * still finds it disabled. IPv6 has only one switch for all devices. Any other program that sets it also sets
- * `default/forwarding`; if that is 0, only Shoal has enabled forwarding.
+ * IPv4: forwarding is enabled for each device and `ip_forward` stays 0, so that an administrator who wants a router still
+ * finds it disabled. IPv6 has only one switch for all devices. Setting it also sets `default/forwarding`, which Shoal resets
+ * to 0. So if the switch is on and `default/forwarding` is 0, only Shoal has enabled forwarding.
  */
 export function openForwarding(family: ForwardingFamily): boolean {
   const isRouter = readSetting(undefined, ROUTER[family]) === 1;

@@ -13,7 +13,7 @@ const ENVIRONMENT = {
   LC_ALL: 'C',
 };
 
-/** In place of a namespace's file: an empty namespace, which ends with the program. */
+/** Pass this instead of a namespace file to run the program in a new, empty namespace that ends with it. */
 export const NEW_NAMESPACE = Symbol('new network namespace');
 type Place = string | undefined | typeof NEW_NAMESPACE;
 

@@ -14,7 +14,7 @@ export interface InterfaceStats {
   readonly tx_dropped: number;
 }
 
-/** Interfaces of the network namespace of a process, without the loopback. Empty when it is gone. */
+/** Returns the interface counters of a process's network namespace, without loopback. Empty if the process has ended. */
 export function readInterfaceStats(pid: number): Record<string, InterfaceStats> {
   const text = maybeReadText(`/proc/${pid}/net/dev`, 'latin1');
   if (text === undefined) return {};
@@ -43,8 +43,8 @@ function statsOf(values: readonly string[]): InterfaceStats {
 }
 
 /**
- * Returns the TCP connections to the network namespace of a process, IPv6 and loopback included; undefined when it is
- * gone.
+ * Returns the counts of inbound TCP connections in a process's network namespace, IPv6 and loopback included; undefined if
+ * the process has ended.
  */
 export function readConnections(pid: number): ConnectionCounts | undefined {
   try {
@@ -56,11 +56,11 @@ export function readConnections(pid: number): ConnectionCounts | undefined {
 }
 
 /**
- * Finds the connections in the texts of /proc/net/snmp (RFC 4022) and /proc/net/netstat. The kernel counts the resets that
- * it sends (OutRsts), and those for data that its program had not read when it closed the connection (TCPAbortOnClose), or
- * that arrived afterwards (TCPAbortOnData). Many TLS connections end like the last; if the kernel has forgotten the
- * connection by then, each further segment counts as refused. Connections that the namespace opens itself raise the same
- * counters, so as many resets count as theirs.
+ * Derives connection counts from /proc/net/snmp (RFC 4022) and /proc/net/netstat. `refused` is all resets sent (OutRsts),
+ * less those for a close with unread data (TCPAbortOnClose) and those for data that arrived after a close (TCPAbortOnData).
+ * Many TLS connections end in the second way; if the kernel has forgotten the connection by then, each further segment
+ * counts as refused. Outbound connections raise the same counters, so one reset is subtracted for each of them
+ * (ActiveOpens).
  */
 export function connectionsIn(text: string): ConnectionCounts | undefined {
   const counters = tcpCounters(text);

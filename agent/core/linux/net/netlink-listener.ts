@@ -14,7 +14,7 @@ const SOL_SOCKET = 1;
 const SO_RCVBUFFORCE = 33;
 const SOL_NETLINK = 270;
 const NETLINK_ADD_MEMBERSHIP = 1;
-/** Holds the notifications of one large change. The kernel reserves no memory for it. */
+/** Receive buffer size, enough for the notifications of one large change. The kernel does not allocate it in advance. */
 const WAITING_BYTES_MAX = 8 << 20;
 const SIOCGIFNAME = 0x8910;
 const NAME_BYTES = 16;
@@ -34,7 +34,7 @@ export class NetlinkListener implements Disposable {
     this.#socket = netns === undefined ? open() : inNetworkNamespace(netns, open);
     try {
       rawSocket.setOption(this.#socket, SOL_SOCKET, SO_RCVBUFFORCE, WAITING_BYTES_MAX);
-      // struct sockaddr_nl. The kernel chooses a port; without one it would skip this socket.
+      // struct sockaddr_nl. Binding assigns a port id; the kernel sends no notifications to a socket without one.
       const address = Buffer.alloc(12);
       address.writeUInt16LE(AF_NETLINK);
       rawSocket.bind(this.#socket, address);
@@ -47,8 +47,8 @@ export class NetlinkListener implements Disposable {
   }
 
   /**
-   * Passes on all messages that have arrived; they are valid during the call. Returns false if the kernel dropped some,
-   * because too many were waiting.
+   * Calls `hear` with each message that has arrived; the buffer is valid only during that call. Returns false if the kernel
+   * dropped messages because the receive buffer was full.
    */
   read(hear: (message: Buffer) => void): boolean {
     let complete = true;

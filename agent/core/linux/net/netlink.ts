@@ -61,7 +61,7 @@ export function familyOf(address: string): number {
   return address.includes(':') ? AF_INET6 : AF_INET;
 }
 
-/** The flags in the type of an attribute: nested, and network byte order. */
+/** Clears the flag bits (nested, network byte order) in the type of an attribute. */
 const TYPE_MASK = 0x3fff;
 
 /** Returns the values of the attributes from a position to the end of a message, by type. */

@@ -95,7 +95,7 @@ export function setSettings(path: string | undefined, settings: KernelSettings):
   else inNetworkNamespace(path, write);
 }
 
-/** Writes the settings of the daemon's own namespace that differ, and returns their names. Skips those of missing devices. */
+/** Rewrites the settings that differ in the daemon's own namespace, and returns their names. Skips missing devices. */
 export function restoreSettings(settings: KernelSettings): string[] {
   const changed = Object.entries(settings).filter(
     ([name, value]) => (readSetting(undefined, name) ?? value) !== value,

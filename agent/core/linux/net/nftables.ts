@@ -12,8 +12,8 @@ const SO_SNDBUFFORCE = 32;
 const TRANSACTION_BYTES_MAX = 16 << 20;
 
 /**
- * Returns a message of nftables. `type` is a number of `enum nf_tables_msg_types`, `family` that of the table; all numbers
- * in attributes are in network byte order.
+ * Builds an nftables message. `type` is a value of `enum nf_tables_msg_types` and `family` is the table's address family.
+ * All numbers in attributes are in network byte order.
  */
 export function nftablesMessage(
   type: number,
@@ -26,8 +26,8 @@ export function nftablesMessage(
 }
 
 /**
- * Changes tables of nftables in many network namespaces. Its sockets stay open: the kernel waits for an RCU grace period,
- * which takes some 15 ms, if one is closed soon after a transaction.
+ * Changes nftables tables in many network namespaces. Keeps its sockets open, because closing a socket soon after a
+ * transaction waits for an RCU grace period of some 15 ms.
  */
 export class TableChanger implements Disposable {
   readonly #sockets = new Map<string | undefined, number>();
@@ -40,12 +40,12 @@ export class TableChanger implements Disposable {
     const socket = this.#sockets.get(netns) ?? openRequests(netns, NETLINK_NETFILTER);
     this.#sockets.set(netns, socket);
     rawSocket.setOption(socket, SOL_SOCKET, SO_SNDBUFFORCE, TRANSACTION_BYTES_MAX);
-    // The kernel executes the transaction within the call, and may wait there for another one.
+    // The kernel executes the transaction within the call, and may block there until another transaction ends.
     await rawSocket.sendAside(socket, Buffer.concat([limit(BATCH.BEGIN), ...messages, limit(BATCH.END)]));
     return resultOn(socket);
   }
 
-  /** Closes the socket in a namespace: the namespace exists as long as it is open. */
+  /** Closes the socket in a namespace. An open socket keeps its namespace alive. */
   release(netns: string | undefined): void {
     const socket = this.#sockets.get(netns);
     this.#sockets.delete(netns);

@@ -147,8 +147,8 @@ export function parseSockets(text: string): SocketRow[] {
 }
 
 /**
- * The file has IPv4 addresses as one number in the machine's byte order. An IPv4-mapped IPv6 address has it as its last
- * group.
+ * The file has an IPv4 address as one number in the machine's byte order. In an IPv4-mapped IPv6 address, that number is the
+ * last 8 hex digits.
  */
 function readable(hex: string): string {
   if (hex.length > 8 && !hex.startsWith('0000000000000000FFFF0000')) return hex;

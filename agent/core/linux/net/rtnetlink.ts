@@ -12,7 +12,7 @@ export interface NamespaceNumbers {
   descriptorOf(netns: string): number;
 }
 
-/** Builds the message when it can be sent: an earlier request may create the device that it refers to. */
+/** Builds a request's message. Called as late as possible, because an earlier request may create a device that it names. */
 export type NetlinkRequest = (numbers: NamespaceNumbers) => Buffer;
 
 /** Why the kernel refused a request. */
@@ -77,7 +77,7 @@ class Connection implements Disposable {
     this.#socket = openRequests(netns, NETLINK_ROUTE);
   }
 
-  /** Adds a request. Returns the results of the earlier requests that had to be sent for it, in order. */
+  /** Queues a request. If the queue had to be sent first, returns the results of those earlier requests, in order. */
   async add(request: NetlinkRequest): Promise<(NetlinkError | undefined)[]> {
     const message = this.#build(request);
     if (Buffer.isBuffer(message)) {

@@ -16,9 +16,9 @@ export function openTcpSocket(address: string, port: number): number {
 }
 
 /**
- * Opens `count` UDP sockets at one IPv4 address and port. The kernel puts all datagrams of a sender into the queue of
- * the same socket, so a sender that floods the port fills only that queue. Use a prime number for `count`: addresses
- * often have a common factor. Returns the descriptors; throws EADDRINUSE if another program uses the port.
+ * Opens `count` UDP sockets at one IPv4 address and port. The source address modulo `count` selects the socket, so a sender
+ * that floods the port fills only one queue. Use a prime for `count`, because sender addresses often have a common factor.
+ * Returns the descriptors; throws EADDRINUSE if another program uses the port.
  */
 export function openUdpQueues(address: string, port: number, count: number): number[] {
   const sockets: number[] = [];

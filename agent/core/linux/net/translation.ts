@@ -50,7 +50,7 @@ const WRITTEN = { ipv4: READ - HEADER.ipv4, ipv6: READ - HEADER.ipv6 } as const;
 
 class Program {
   readonly #instructions: Buffer[] = [];
-  /** Indexes of the jumps to the end that drops the packet. */
+  /** Indexes of the instructions that jump to the final "drop packet" code. */
   readonly #drops: number[] = [];
 
   add(op: number, to: Register, value = 0, from: Register = 0, offset = 0): this {

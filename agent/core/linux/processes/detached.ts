@@ -13,7 +13,7 @@ export interface DetachedFiles {
   readonly config: string;
   /** Control socket, which the process creates. */
   readonly control: string;
-  /** Gets the error that ends the process. */
+  /** File that receives the process's fatal error. */
   readonly log: string;
 }
 
@@ -43,7 +43,7 @@ export function startDetached(
   }
 }
 
-/** Kills the process with these files. Its program is not compared, because another release may have started it. */
+/** Kills the process that was started with these files. Ignores the program path, which differs between releases. */
 export function killDetached(files: DetachedFiles): void {
   const command = ['', files.config, files.control, ''].join('\0');
   for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
@@ -66,7 +66,7 @@ export async function removeDetachedGroup(
   ]();
 }
 
-/** Modules that this process loaded first, such as those that replace the compiler of a checkout. */
+/** Returns this process's `--import` flags, such as those that replace the compiler when run from a source checkout. */
 export function preloads(): string[] {
   const { execArgv } = process;
   return execArgv.flatMap((word, i) => (word === '--import' ? [word, execArgv[i + 1] ?? ''] : []));

@@ -25,7 +25,7 @@ export interface ExecSpec {
   readonly containerId: string;
   /** The field `process` of the OCI runtime specification. */
   readonly process: { readonly args: readonly string[]; readonly terminal: boolean };
-  /** The start fails if the process does not run after this time. */
+  /** The start fails if the process is not running within this time. */
   readonly startMsMax: number;
   readonly stdin: boolean;
   readonly stdout: boolean;
@@ -103,7 +103,7 @@ async function pidOrFailure(
   return pid;
 }
 
-/** crun waits without limit if the working folder or the program is on a file system whose server is silent. */
+/** Limits the start time: crun hangs if the working folder or the program is on an unresponsive network file system. */
 async function inTime(
   started: Promise<number | undefined>,
   spec: ExecSpec,
@@ -123,7 +123,7 @@ async function inTime(
 /** Kills the process that crun has made in the container for the exec with this folder. crun then reaps it and exits. */
 function killStarting(folder: string, group: Modules['group']): void {
   const members = new Set(group.processes());
-  // Reading the command line of a process in the container could wait for the same server.
+  // Match by the parent's command line: reading that of a container process could hang on the same file system.
   for (const member of [...members].flatMap((pid) => processStat(pid) ?? []))
     if (!members.has(member.parent) && commandOf(member.parent).includes(`--log=${join(folder, 'log')}\0`))
       signalProcess(member, 'SIGKILL');
@@ -176,9 +176,8 @@ function commandLine(spec: ExecSpec, runtime: Runtime): string {
 }
 
 /**
- * Deletes the folders of an earlier daemon's execs, one for each below `parent`. Unblocks crun processes that wait
- * for the daemon: started commands continue until they write output, others fail because their process file is
- * missing.
+ * Deletes the exec folders that an earlier daemon left in `parent`, and unblocks crun processes that wait for that daemon.
+ * Commands that have started continue until they write output; the others fail because their process file is missing.
  */
 export function forgetExecs(parent: string): void {
   const folders = foldersIn(parent);
@@ -223,7 +222,7 @@ function closePipes(pipes: Pipes, clock: Clock): void {
   }
 }
 
-/** Closes the output of a process that has ended. The time in which a slow reader leaves that output unread does not count. */
+/** Closes an ended process's output after a grace period, which pauses while a slow reader still has that output to read. */
 function closeLater(stream: Socket, clock: Clock): void {
   if (stream.destroyed) return;
   const ownBytesMax = stream.bytesRead + PIPE_BYTES_MAX;

@@ -15,8 +15,8 @@ export function writeFifo(path: string, data: string): void {
 }
 
 /**
- * Opens a named pipe for reading. The stream ends after `release` was called and all writers have closed the pipe.
- * Until then it keeps a writer of its own, because a pipe that no writer has opened yet reads as ended.
+ * Opens a named pipe for reading. The stream ends after `release` was called and all writers have closed the pipe. Until
+ * `release`, this process holds the pipe open for writing too, because a pipe without a writer reads as end of file.
  */
 export function openFifoReader(path: string): { stream: Socket; release: () => void } {
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);

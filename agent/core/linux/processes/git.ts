@@ -9,7 +9,7 @@ export interface GitOpts {
   /** Socket of an SSH agent. */
   readonly sshAgent?: string | undefined;
   readonly signal: AbortSignal;
-  /** Called about every second while git runs. Ends git by throwing. */
+  /** Called about every second while git runs. If it throws, git is killed. */
   readonly watch: () => void;
 }
 
@@ -19,8 +19,8 @@ const WATCH_PERIOD_MS = 1_000;
 const OUTPUT_CHARS_MAX = 64 * 1024;
 
 /**
- * Nothing of the machine's configuration applies: no hooks, filters, credentials or keys. `ssh` only uses the given
- * agent, and never asks.
+ * Disables the machine's git configuration: no hooks, filters, credentials or keys. `ssh` uses only the given agent, and
+ * never prompts.
  */
 const SAFE_CONFIG = {
   'core.hooksPath': '/dev/null',

@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
 
-/** A session can have a priority in addition to that of its processes. */
+/** `autogroup` is the nice value of the whole session, which applies in addition to that of each process. */
 const SETTINGS = { oom_score_adj: '-999', autogroup: '-10' } as const;
 const PRIORITY = -10;
 
 /**
- * Makes this process, which serves many containers, end last when memory runs out, and prefers it to them as the kernel's
- * own network code is.
+ * Makes this process, which serves many containers, the last choice of the OOM killer. Also gives it CPU priority over the
+ * containers, as the kernel's own network code has.
  */
 export function preferThisProcess(): void {
   for (const [name, value] of Object.entries(SETTINGS)) {

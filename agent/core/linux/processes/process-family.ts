@@ -5,11 +5,11 @@ import type { Cgroup } from '../cgroups/cgroup.ts';
 import { type ProcessStat, processStat, signalProcess } from './process.ts';
 
 const MARK_MIN = 2 ** 30;
-/** Rounds in which only processes without children are killed, and all rounds. */
+/** The first LEAF_ROUNDS of at most ROUNDS_MAX rounds kill only processes without children. */
 const LEAF_ROUNDS = 20;
 const ROUNDS_MAX = 30;
 const ROUND_MS = 10;
-/** The runtime creates the session of a command in a process just before it, so that its id is at most this much lower. */
+/** A command's session id is the pid of a runtime process started just before it: at most this far below its own pid. */
 const SESSION_DISTANCE_MAX = 1_000;
 
 interface Modules {
@@ -19,9 +19,9 @@ interface Modules {
 }
 
 /**
- * A command in a container with all processes that it starts. Parent, process group and session do not identify them once
- * the command has ended, and a control group of their own would show in the container. They inherit a mark instead: a
- * value of RLIMIT_LOCKS, which Linux has not enforced since 2.4.25 (getrlimit(2)). Create it before the command starts.
+ * A command in a container and all its descendants. Once the command has ended, parent, process group and session no longer
+ * identify them, and a separate control group would be visible in the container. So they inherit a mark: a value of
+ * RLIMIT_LOCKS, which Linux has not enforced since 2.4.25 (getrlimit(2)). Create the family before the command starts.
  */
 export class ProcessFamily {
   readonly mark: number;
@@ -40,14 +40,14 @@ export class ProcessFamily {
   }
 
   /**
-   * Kills the processes that are left of the command with this pid. Those with a session of their own stay: they are daemons
-   * that others may use, such as the `epmd` that RabbitMQ's tools start.
+   * Kills the processes that the command with this pid left behind. Spares processes with their own session: they are
+   * daemons that other commands may use, such as the `epmd` that RabbitMQ's tools start.
    */
   killLeftovers(pid: number): Promise<void> {
     return this.#kill(({ session }) => session <= pid && pid - session <= SESSION_DISTANCE_MAX);
   }
 
-  /** Kills children first, so that their parents reap them: the first process of many containers reaps no orphans. */
+  /** Kills children first, so that their parents reap them: in many containers, PID 1 does not reap orphans. */
   async #kill(isMeant: (process: ProcessStat) => boolean): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const members = this.#members().filter(isMeant);
@@ -64,7 +64,7 @@ export class ProcessFamily {
   }
 }
 
-/** Returns the hard limit, which a process cannot raise without a privilege. */
+/** Returns a process's mark: its hard RLIMIT_LOCKS, which it cannot raise without privileges. */
 function markOf(pid: number): number | undefined {
   try {
     return Number(/^Max file locks +\S+ +(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, 'latin1'))?.[1]);

@@ -21,7 +21,7 @@ import { lastMessage, runtimeFailure } from './runtime-failure.ts';
 import { type Spawner, shellQuoted } from './spawner.ts';
 
 export interface RuntimeOpts {
-  /** Folder for data of one boot. The path must be short and without colons. */
+  /** Folder for data that lasts until reboot. The path must be short and without colons. */
   readonly execRoot: string;
   /** True if conmon creates a new session keyring for each container. */
   readonly keyrings: boolean;
@@ -72,7 +72,7 @@ export class Runtime {
     this.exitFolder = join(opts.execRoot, 'exits');
   }
 
-  /** Creates the folders and bind-mounts crun read-only. crun copies a writable executable into memory at each call. */
+  /** Creates the folders and bind-mounts crun read-only. If its executable is writable, crun copies it at each call. */
   open(): void {
     for (const folder of [this.stateRoot, this.exitFolder, join(this.#opts.execRoot, 'c')])
       mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -152,9 +152,9 @@ export class Runtime {
   }
 
   /**
-   * Returns conmon's arguments that name the runtime. In a user namespace crun gives its own standard streams to
-   * the container's user. conmon would pass the host's /dev/null, which that user would then own. A shell therefore
-   * replaces it by an empty here-document.
+   * Returns conmon's arguments that name the runtime. In a user namespace, crun chowns its standard streams to the
+   * container's user. conmon would pass the host's /dev/null, which that user would then own. So a wrapper shell replaces
+   * /dev/null by an empty here-document.
    */
   #runtimeWords({ mapped = false, terminal, stdin }: SupervisionSpec): string[] {
     if (!mapped || (stdin && !terminal)) return ['--runtime', this.crun];
@@ -250,7 +250,7 @@ export class Runtime {
     }
   }
 
-  /** Returns the folder in which images and parts of volumes are mounted until the container has them. */
+  /** Returns the folder in which images and volume subpaths are mounted until the container has its own mounts of them. */
   mountsFolder(id: string): string {
     return join(this.bundle(id), 'images');
   }

@@ -64,7 +64,7 @@ export class SeccompFilters {
       // Releases before 0.4.0 cached the filter without a digest, and a power loss may have emptied it.
       rmSync(join(this.#folder, `${key}.bpf`), { force: true });
     } catch {
-      // On a full disk the next daemon compiles the filter again.
+      // The disk may be full. Without the cached file, the next daemon compiles the filter again.
     }
     return program;
   }

@@ -12,8 +12,8 @@ import { bindMapped, MS, mount, SyscallError } from '../sys.ts';
 import { formatIdMap, type IdMaps, type IdRange, toHostId } from './id-map.ts';
 
 /**
- * Id by which containers' file systems see files of the host's root. overlayfs creates some files as that user,
- * such as markers of deleted files, and cannot create a file for an owner without an id on disk.
+ * The on-disk id that the id-mapped mount assigns to the host's root. overlayfs creates some files as that user, such as
+ * whiteouts, and cannot create a file whose owner has no on-disk id.
  */
 const ROOT_ON_DISK = 4_294_967_294;
 /** Lifetime of the process that keeps a new network namespace until it is bound to a file. */
@@ -21,7 +21,7 @@ const KEPT_SECONDS = 60;
 const SIGKILL = 9;
 
 export interface UserNamespaceOpts {
-  /** The engine's folder for data of one boot. */
+  /** The engine's folder for data that lasts until reboot. */
   readonly folder: string;
   /** Folder with all layers, containers and volumes. */
   readonly dataRoot: string;
@@ -40,8 +40,8 @@ export class UserNamespace implements Disposable {
   /** Path of the bound namespace, for the OCI runtime. */
   readonly path: string;
   /**
-   * Path of a network namespace that belongs to this user namespace. New ones are created from it and inherit its
-   * settings.
+   * Path of a network namespace that belongs to this user namespace. New network namespaces are created from within it and
+   * inherit its settings.
    */
   readonly #network: string;
   readonly #view: string;
@@ -117,7 +117,7 @@ export class UserNamespace implements Disposable {
     }
   }
 
-  /** Returns a path of the data root in the id-mapped mount. */
+  /** Translates a path below the data root to the same path in the id-mapped mount. */
   mapped(path: string): string {
     return join(this.#view, relative(this.#dataRoot, path));
   }
@@ -153,7 +153,7 @@ export class UserNamespace implements Disposable {
   }
 }
 
-/** New network namespaces inherit the settings for separate tables from the one in which they are created. */
+/** Enables per-namespace socket hash tables. New network namespaces inherit this from the one they are created in. */
 function preferOwnTables(network: string): void {
   try {
     setSettings(network, OWN_TABLES);
@@ -177,7 +177,7 @@ function removeEmptyFolder(path: string): void {
   }
 }
 
-/** Throws Docker's message for its data root, applied to this folder. */
+/** Throws unless all users can traverse the path. The message is adapted from Docker's for its data root. */
 function mustBeReachable(folder: string): void {
   for (let path = folder; path !== '/'; path = dirname(path)) {
     if ((statSync(path).mode & 0o001) !== 0) continue;
