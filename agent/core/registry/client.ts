@@ -64,8 +64,8 @@ export class RegistryClient {
   }
 
   /**
-   * Returns the manifest of a tag or digest, and downloads it only if `find` does not know its digest: the default registry counts
-   * each GET of a manifest as a pull, and no HEAD.
+   * Returns the manifest of a tag or digest. Gets the digest with HEAD, and downloads the manifest only if `find` does not
+   * have it: the default registry counts each GET of a manifest as a pull, but not a HEAD.
    */
   async currentManifest(
     tagOrDigest: string,
@@ -81,7 +81,7 @@ export class RegistryClient {
     return { descriptor: { mediaType, digest, size: bytes.length }, bytes };
   }
 
-  /** Returns undefined if the registry refuses: only the answer to a GET has the reason, and some know no HEAD. */
+  /** Sends HEAD; undefined if refused, so that a GET follows: a HEAD error has no reason, and some registries lack HEAD. */
   async #manifestHeaders(
     tagOrDigest: string,
     signal?: AbortSignal,

@@ -47,7 +47,7 @@ async function mirrorOf(text: string, opts: RegistryOpts, lookup: HostLookup): P
   return { url, insecure: await isInsecure(url.host, opts, lookup), mirror: true };
 }
 
-/** Returns the URL of a registry mirror. INVALID_ARGUMENT unless it is one of HTTP or HTTPS. */
+/** Parses the URL of a registry mirror. INVALID_ARGUMENT unless it is an HTTP or HTTPS URL. */
 export function mirrorUrl(text: string): URL {
   const url = URL.parse(text);
   if (url && ['http:', 'https:'].includes(url.protocol)) return url;

@@ -126,8 +126,8 @@ export function pullError(error: unknown, reference: Reference): unknown {
 }
 
 /**
- * Classifies the error of resolving a reference. Registries deny access to repositories that do not exist: many to
- * callers without credentials, the default registry to all.
+ * Classifies the error of resolving a reference. "Access denied" can mean that the repository does not exist: many
+ * registries answer so to anonymous callers, and the default registry to all callers.
  */
 export function classifyRegistryError(
   error: unknown,

@@ -43,7 +43,7 @@ export type HttpOpts = Omit<HttpAgentPoolOpts, 'idleMsMax'> & {
 };
 
 const REDIRECTS_MAX = 10;
-/** Above the pages that servers send with errors and redirects. */
+/** Limit for reading an ignored body. Larger than the usual error and redirect pages. */
 const DROPPED_BYTES_MAX = 64 * 1024;
 const IDLE_MS_MAX = 60_000;
 /**
@@ -156,7 +156,7 @@ function responseOf(message: IncomingMessage): HttpResponse {
   };
 }
 
-/** Reads the rest of a response, so that its connection can be used again. A long rest closes the connection instead. */
+/** Drains a response, so that its connection can be reused. If too much is left, closes the connection instead. */
 function dropRest(message: IncomingMessage): void {
   let bytes = 0;
   message.on('error', () => undefined);

@@ -8,7 +8,7 @@ export type StoredBlobs = Pick<BlobStore, 'size' | 'read'>;
 const RECENT_BYTES_MAX = 64 * 1024;
 const RECENT_MAX = 128;
 
-/** Manifests that need no download. A manager checks the tags of images that it never stores, so it keeps recent ones. */
+/** Finds manifests without a download. Caches recent ones, as a manager checks tags of images that it never stores. */
 export class KnownManifests {
   readonly #recent = new Map<Digest, Buffer>();
 

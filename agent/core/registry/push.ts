@@ -90,8 +90,8 @@ async function pushOne(
 }
 
 /**
- * Returns the images of a name's index if this node has all of them, as after a build for several platforms. After a pull
- * it has one, which is then pushed alone, as by Docker.
+ * Returns the images of a name's index if this node has all of them, as after a multi-platform build. After a pull the node
+ * has only one platform's image, which is then pushed without the index, as Docker does.
  */
 async function completeIndex(
   { target }: ImageName,
@@ -157,7 +157,7 @@ async function pushLayer(
   opts.progress({ id, status: 'Pushed' });
 }
 
-/** Uploads a layer, with retries. Each attempt needs a new upload; only the first can use the open one. */
+/** Uploads a layer, with retries. Each attempt needs its own upload session; only the first can use `opened`. */
 async function uploadLayer(
   layer: Descriptor,
   opened: URL | undefined,

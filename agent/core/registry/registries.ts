@@ -41,7 +41,7 @@ export interface ResolvedReference {
 export interface ResolveOpts {
   /** Accept any certificate and plain HTTP. */
   readonly isInsecure?: boolean;
-  /** If given, a manifest among these blobs or among recent answers is not downloaded again. */
+  /** If given, a manifest that is in these blobs or was fetched recently is not downloaded again. */
   readonly stored?: StoredBlobs;
 }
 
@@ -55,7 +55,7 @@ export class Registries implements Disposable {
   readonly #trust: TrustStore;
   readonly #clients = new Map<string, HttpClient>();
   readonly #manifests = new KnownManifests();
-  /** The answers that requests are pausing for, with the domains of their registries. */
+  /** The `Retry-After` responses that requests are currently waiting out, each with its registry's domain. */
   readonly #busy = new Map<RegistryError, string>();
   /** HTTP client for addresses that are not registries: remote build contexts, ADD and `docker import`. */
   readonly web: HttpClient;
@@ -72,7 +72,7 @@ export class Registries implements Disposable {
     return { trust: this.#trust, ...(proxies && { proxies }) };
   }
 
-  /** Returns the answer with which a registry has asked for a pause, while a request waits for its end. */
+  /** Returns the registry's `Retry-After` response while a request is waiting it out; otherwise undefined. */
   busyAnswer(domain: string): RegistryError | undefined {
     return [...this.#busy].find(([, of]) => of === domain)?.[0];
   }
@@ -178,7 +178,7 @@ export class Registries implements Disposable {
         );
       } catch (error) {
         signal?.throwIfAborted();
-        // The answer of a registry says more than the failed attempt with plain HTTP that follows it.
+        // Keep the registry's error response: it says more than the failure of the plain HTTP attempt that follows.
         if (!isAnswered) failure = error;
         isAnswered ||= error instanceof RegistryError && !endpoint.mirror;
         if (isThere && !endpoint.mirror) break;

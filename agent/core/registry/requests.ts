@@ -7,7 +7,7 @@ import { type HttpRequest, type HttpResponse, type HttpSend, mayShareCredentials
 export interface RequestModules {
   readonly send: HttpSend;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs' | 'sleep'>;
-  /** Called with an answer that asks for a pause; the result is disposed of when the pause ends. */
+  /** Called when a request starts to wait after a `Retry-After` response. The result is disposed when the wait ends. */
   readonly onBusy?: (answer: RegistryError) => Disposable;
 }
 

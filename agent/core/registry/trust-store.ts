@@ -29,8 +29,8 @@ export function caLocations(environment: NodeJS.ProcessEnv): CaLocations {
 }
 
 /**
- * Trusted certificates for TLS connections: the authorities built into Node, those of this machine and those configured
- * for a registry. Node's option `ca` replaces the default list, so all of them are always passed.
+ * Trusted certificates for TLS connections: the authorities built into Node, those of this machine and those configured for
+ * a registry. Node's option `ca` replaces the built-in list, so that list is always passed along with the others.
  */
 export class TrustStore {
   readonly #places: CaLocations;
