@@ -48,7 +48,7 @@ export function attachmentService(modules: ClusterApiModules): Implementation<'A
   };
 }
 
-/** Returns the routes for requests that other managers forward. They name the node that asked. */
+/** Returns the routes for attachment requests that other managers forward. Each request names the node that sent it. */
 export function attachmentCallRoutes({ writes }: Handlers): Route[] {
   const attach = writes(async ({ control }, request) =>
     json(await control.attachments.attach(await request.json<AttachmentRequest>())),

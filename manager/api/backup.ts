@@ -42,7 +42,7 @@ export interface BackupModules {
   readonly store: Pick<Store, 'view' | 'readBarrier'>;
   readonly consensus: Pick<Consensus, 'status' | 'leadership'>;
   readonly leadWatch: Pick<LeaderlessTimer, 'leaderless'>;
-  /** The state as it is when the first chunk is asked for. */
+  /** Takes a snapshot of the state at the moment when its first chunk is read. */
   readonly machine: Pick<StoreMachine, 'snapshot' | 'snapshotWithoutSecrets'>;
 }
 

@@ -33,7 +33,7 @@ export class ClusterEvents implements AsyncDisposable {
     this.#starting = this.#start(this.#stopping.signal);
   }
 
-  /** Resolves when all later changes will emit events. */
+  /** Resolves once the store is being watched: every later change emits an event. */
   get started(): Promise<void> {
     return this.#starting;
   }

@@ -9,7 +9,7 @@ import type { StoreView } from '../store/view.ts';
 import type { Handlers } from './handlers.ts';
 import type { ClusterApiModules } from './manager.ts';
 
-/** Returns the routes that explain what the managers decide. */
+/** Returns the routes that explain the managers' decisions. */
 export function explainRoutes({ reads }: Handlers, { clock }: Pick<ClusterApiModules, 'clock'>): Route[] {
   return [
     route(
@@ -30,7 +30,7 @@ export function explainRoutes({ reads }: Handlers, { clock }: Pick<ClusterApiMod
   ];
 }
 
-/** Counts what the tasks of a view use. Takes seconds for a million tasks, in slices of some milliseconds. */
+/** Counts the resource usage of all tasks in a view. A million tasks take seconds, so it yields every few milliseconds. */
 async function countedUsage(view: StoreView): Promise<UsageCounters> {
   const usage = new UsageCounters((id, version) => view.revision(id, version));
   while (usage.countSome(view)) await yieldToEventLoop();

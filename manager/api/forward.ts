@@ -19,7 +19,7 @@ import { noLeaderError } from './quorum.ts';
 const FORWARDED_HEADERS = ['content-type', 'x-registry-auth', 'x-registry-config'];
 /** How long a request waits for a leader. Longer than an election takes. */
 export const LEADER_WAIT_MS = 5_000;
-/** Pause after a manager has replied that it is not the leader. A change of leadership ends it. */
+/** Delay before a retry after a manager has replied that it is not the leader. A leadership change ends the delay early. */
 const RETRY_MS = 200;
 /** The leader may resolve an image and then write to the store. */
 const CALL_TIMEOUT_MS = LIMITS.requestTimeoutMs * 2;
@@ -72,7 +72,7 @@ async function callLeader(
   while (clock.monotonicMs() < untilMs) {
     const { leading, leader, isOutOfContact } = consensus.leadership();
     if (leading) return 'local';
-    // A request that a silent leader may have received could not be repeated on the next one.
+    // Do not call a leader that is out of contact: a request that it may have received cannot be retried on the next.
     const client =
       leader && !isOutOfContact ? dialer.client('Control', leader.controlAddr, 'manager') : undefined;
     try {
@@ -101,7 +101,7 @@ function replyOf({ status, headers, body }: HttpReply): Reply {
   return { kind: 'bytes', status, contentType, body, headers: others };
 }
 
-/** Returns the RPC service for forwarded requests. Only managers may call it, so it trusts the caller that they name. */
+/** Returns the RPC service for forwarded requests. Only managers may call it, so it trusts the `caller` of a request. */
 export function controlService(
   { consensus }: Pick<ManagerApiModules, 'consensus'>,
   api: Api,

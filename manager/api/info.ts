@@ -78,7 +78,7 @@ async function ofManager(manager: ManagerApiModules): Promise<Record<string, unk
   };
 }
 
-/** Docker's client shows no warnings when it updates a node or creates the services of a stack, so `docker info` has them. */
+/** Yields label warnings for `docker info`: Docker's client shows none when it updates a node or creates stack services. */
 function* ignoredLabels({ cluster, nodes, services }: StoreView): Generator<string, void> {
   yield* labelWarnings('swarm', cluster?.spec.labels);
   for (const { id, spec, description } of nodes.all())

@@ -9,16 +9,16 @@ import { type ScalingView, scalingView } from '../orchestrator/autoscale/view.ts
 import type { StoreView } from '../store/view.ts';
 import type { Handlers } from './handlers.ts';
 
-/** What the running tasks of a service use; the reply of GET /shoal/services/{id}/load. */
+/** The resource usage of a service's running tasks; the reply of GET /shoal/services/{id}/load. */
 export interface ServiceLoadView {
   readonly ID: string;
   readonly Name: string;
   readonly Tasks: readonly TaskLoadView[];
-  /** Present if the service follows its load. */
+  /** Present if the service is autoscaled. */
   readonly Scaling?: ScalingView;
 }
 
-/** Without measurements if the node has sent none for 30 seconds, or measured the task only once. */
+/** The load of one task. Values are absent if its node has sent none for 30 seconds, or has measured it only once. */
 export interface TaskLoadView {
   readonly ID: string;
   readonly Slot: number;
@@ -28,7 +28,7 @@ export interface TaskLoadView {
   readonly ConnectionsPerSecond?: number;
 }
 
-/** Returns the routes for measured load. Only the leader has it. */
+/** Returns the routes for measured load. They run on the leader, because only the leader has the measurements. */
 export function loadRoutes({ writes }: Handlers): Route[] {
   return [
     route(

@@ -30,7 +30,7 @@ function ofTask(view: StoreView, request: ApiRequest, manager: ManagerApiModules
 
 const RAW_STREAM = 'application/vnd.docker.raw-stream';
 const MULTIPLEXED_STREAM = 'application/vnd.docker.multiplexed-stream';
-/** Older API versions use the raw stream type for both formats. */
+/** Before this API version, multiplexed logs also have the content type of a raw stream. */
 const MULTIPLEXED_SINCE_MINOR = 42;
 
 function answer(

@@ -20,19 +20,16 @@ export interface ManagerApiModules {
   readonly consensus: Pick<Consensus, 'leadership' | 'onLeadership' | 'members' | 'status'>;
   readonly dialer: Pick<RpcDialer, 'client'>;
   readonly control: Control;
-  /** Returns a control that writes to a copy of the store. */
+  /** Returns a `Control` that writes to a copy of the store. */
   readonly controlOf: (copy: StoreCopy, random: Random) => Control;
   readonly logs: Pick<LogBroker, 'read'>;
-  /** What tasks use, as measured; only the leader knows it. */
+  /** The measured resource usage of tasks; available only on the leader. */
   readonly loads: Pick<MeasuredLoads, 'of'>;
   /** Returns how long there has been no leader, or undefined if there is one. */
   readonly leaderless?: () => TimeWithoutLeader | undefined;
-  /**
-   * Returns whether the disk of the Raft log is full. This manager then accepts no writes and does not receive those of
-   * others.
-   */
+  /** Returns whether the disk of the Raft log is full. This manager then accepts no writes and replicates no log entries. */
   readonly diskFull?: () => boolean;
-  /** Returns the message of this node's condition ClockOff, if it has that. */
+  /** Returns the message of this node's ClockOff condition; undefined if the condition is not set. */
   readonly clockOff?: () => string | undefined;
 }
 

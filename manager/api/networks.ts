@@ -59,8 +59,8 @@ function isShown({ spec, pendingDelete }: Network): boolean {
 }
 
 /**
- * Routes for network changes that other managers forward to the leader. The leader's public network routes also change
- * its local networks and cannot be used.
+ * Returns the routes for network changes that other managers forward to the leader. The public network routes cannot serve
+ * these requests, because they would also change the leader's local networks.
  */
 export function networkCallRoutes({ writes }: Handlers, { clock }: ClusterApiModules): Route[] {
   const create = writes(async ({ control }, request) => {

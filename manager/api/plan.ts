@@ -29,7 +29,7 @@ import type { ClusterApiModules, ManagerApiModules } from './manager.ts';
 import { managerViews } from './nodes.ts';
 import { hasQuorum, type Quorum, quorumOf } from './quorum.ts';
 
-/** A request of the Engine API to try out, such as POST /services/create. */
+/** An Engine API request to simulate, such as POST /services/create. */
 interface PlannedRequest {
   readonly method?: string;
   /** With its query, without an API version. */
@@ -40,9 +40,9 @@ interface PlannedRequest {
 
 interface PlanRequest {
   readonly requests?: readonly PlannedRequest[];
-  /** Nodes that go down. */
+  /** Nodes whose failure is simulated. */
   readonly nodesDown?: readonly string[];
-  /** Return the replies without a forecast. Ids are the same whenever the same requests are tried out. */
+  /** Return only the replies, without a forecast. The same requests always get the same ids. */
   readonly repliesOnly?: boolean;
 }
 
@@ -70,14 +70,14 @@ export interface PlanView {
   readonly Services: readonly ServicePlan[];
   /** False if the forecast ended before every service had converged. */
   readonly Complete: boolean;
-  /** What happens to the managers, such as the loss of their quorum. */
+  /** Warnings about the managers, such as the loss of their quorum. */
   readonly Warnings?: readonly string[];
 }
 
-/** Plans that may wait: one at a time is made, because it can take seconds of the processor. */
+/** Maximum number of queued plans. Plans are computed one at a time, because each can take seconds of CPU time. */
 const PLANS_WAITING_MAX = 20;
 
-/** Requests that only use the store. Others could reach nodes or the Raft group. */
+/** The requests that a plan may contain. They use only the store; other requests could affect nodes or the Raft group. */
 const PLANNED = [
   /^GET \/(services|secrets|configs|nodes)(\/[^/]+)?$/,
   /^POST \/((services|networks|secrets|configs)\/create|(services|secrets|configs|nodes)\/[^/]+\/update)$/,
@@ -151,7 +151,7 @@ function serviceDifferences(before: StoreView, after: StoreView, ids: Iterable<S
   return services.sort((a, b) => (a.Name < b.Name ? -1 : 1));
 }
 
-/** Returns a function that counts the managers of a view, with the lost ones as unreachable. Demoted ones leave the group. */
+/** Returns a function that computes the quorum in a view. `lost` managers count as unreachable, demoted ones not at all. */
 async function quorumWithout(
   lost: readonly NodeId[],
   manager: ManagerApiModules,
@@ -167,7 +167,7 @@ async function quorumWithout(
   };
 }
 
-/** No controller runs without a quorum, and no request is accepted: the tasks of the lost nodes have no successors. */
+/** Returns the plan for a lost quorum: no request is accepted and no controller runs, so lost tasks are not replaced. */
 function planWithoutQuorum(before: StoreView, after: StoreView, quorum: Quorum): PlanView {
   const { reachable, voters, needed, missing } = quorum;
   const ids = [...before.services.all()].map(({ id }) => id);
@@ -181,7 +181,7 @@ function planWithoutQuorum(before: StoreView, after: StoreView, quorum: Quorum):
   return { Replies: [], Objects: [], Services, Complete: true, Warnings: [warning] };
 }
 
-/** Warns if the plan takes away the last manager that the cluster could do without. */
+/** Warns if, as a result of the plan, one more manager failure would lose the quorum. */
 function toleranceWarnings(before: Quorum, { reachable, voters, needed }: Quorum): string[] {
   if (reachable > needed || before.reachable <= before.needed) return [];
   return [
@@ -189,7 +189,7 @@ function toleranceWarnings(before: Quorum, { reachable, voters, needed }: Quorum
   ];
 }
 
-/** The manager's modules with the copy instead of the store. The copy accepts writes on every manager. */
+/** Returns the manager's modules with the store replaced by `copy`, which accepts writes even on a follower. */
 function managerOn(manager: ManagerApiModules, copy: StoreCopy): ManagerApiModules {
   const { consensus } = manager;
   return {
@@ -205,7 +205,7 @@ function managerOn(manager: ManagerApiModules, copy: StoreCopy): ManagerApiModul
   };
 }
 
-/** Returns the reply to a request of the plan's caller. Throws the error with which it would fail. */
+/** Runs one request of a plan with the caller's rights and returns its reply. Throws the request's error if it fails. */
 async function tryOut(
   api: Api,
   { method = '', path = '', body = '' }: PlannedRequest,
@@ -234,7 +234,7 @@ function nodeDown(nodeId: NodeId, sinceMs: number): Change {
   return { kind: 'setNodeStatus', nodeId, status: { state: 'down', sinceMs } };
 }
 
-/** Returns the services that writes to the copy change, or whose tasks they change; grows with each write. */
+/** Returns a set that collects the id of each service whose row or tasks are changed by later writes to the copy. */
 function touchedServices(copy: StoreCopy): ReadonlySet<ServiceId> {
   const touched = new Set<ServiceId>();
   copy.subscribe(({ events }) => {

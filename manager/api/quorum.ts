@@ -58,7 +58,7 @@ export function quorumText(quorum: Quorum, sinceMs: number | undefined, clockOff
   );
 }
 
-/** Returns a message for users of a manager that knows no leader, while `follower` follows `leader`. */
+/** Returns the error message of a manager that cannot reach `leader`, although `follower` still follows that leader. */
 export function cutFromLeaderText(leader: Member, follower: Member, view: Pick<StoreView, 'nodes'>): string {
   const name = hostnameOf(leader.nodeId, view);
   const witness =
@@ -74,7 +74,7 @@ export interface QuorumModules extends Pick<ManagerApiModules, 'nodeId' | 'leade
   readonly consensus: Pick<ManagerApiModules['consensus'], 'status'>;
 }
 
-/** Returns the message if another manager has a leader or the quorum is lost, else undefined. */
+/** Explains why this manager has no leader: it is cut off from the leader, or the quorum is lost. Else undefined. */
 async function noLeaderCause(manager: QuorumModules): Promise<string | undefined> {
   const { members } = await manager.consensus.status();
   for (const { member, follows } of members) {

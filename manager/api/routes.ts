@@ -16,7 +16,7 @@ import { taskRoutes } from './tasks.ts';
 
 /**
  * Returns the cluster routes of the Engine API. Network routes are part of the node's API, which uses
- * `clusterNetworks`.
+ * `clusterNetworkProvider`.
  */
 export function clusterRoutes(modules: ClusterApiModules): Route[] {
   return routesOf(handlersOf(modules), modules);
@@ -35,7 +35,7 @@ export function leaderRoutes(modules: ClusterApiModules): Route[] {
   ];
 }
 
-/** The routes of requests that POST /shoal/plan can try out. */
+/** Returns the routes of the requests that POST /shoal/plan can simulate. */
 function plannedRoutes(modules: ClusterApiModules): Route[] {
   const handlers = handlersOf(modules);
   return [

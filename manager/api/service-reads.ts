@@ -65,8 +65,8 @@ function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): Retur
 }
 
 /**
- * Returns the running, desired and completed tasks of a service. Tasks on nodes that are down do not count, those on nodes
- * that have not reported not as running, and tasks of a job only in its current run.
+ * Counts the running, desired and completed tasks of a service. A task counts as running only if its node is ready, and as
+ * desired only if its node is not down. For a job, only the tasks of its current run count.
  */
 function taskCounts(view: StoreView, nodes: ReadonlyMap<NodeId, Node>, service: Service): TaskCounts {
   const isOfJob = isJob(service.spec.mode);

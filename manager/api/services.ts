@@ -71,8 +71,8 @@ function askedBy(request: ApiRequest): ServiceRequestOpts {
 const CLIENTS_RESOLVE_SINCE_MINOR = 30;
 
 /**
- * `resolveImage` is Shoal's own parameter. `docker service update` of version 29 resolves no tags, not even for
- * `--image`, and is the only client that sends `rollback=none`.
+ * Derives from a request how to pin its image. `resolveImage` is Shoal's own parameter. `rollback=none` identifies `docker
+ * service update` of version 29, which resolves no tags, not even for `--image`.
  */
 function pinRequestOf({ query, forwardedBy: via, version }: ApiRequest): PinRequest {
   const request = via === undefined ? {} : { via };

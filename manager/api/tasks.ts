@@ -134,8 +134,8 @@ function labelsOf(
 
 /**
  * Returns a function that tells whether a task runs its service's current spec, or belongs to the current run of its job.
- * The result is cached by service and revision. Docker's client waits until a global service runs on each node of these
- * tasks, so those that ended with their node are left out.
+ * Results are cached by service and revision. For a global service, Docker's client waits for a running task on the node of
+ * every up-to-date task, so tasks whose node can no longer run the service are excluded.
  */
 export function upToDate(view: StoreView): (task: Task) => boolean {
   const states = new Map<ServiceId, ServiceState>();
@@ -150,8 +150,8 @@ export function upToDate(view: StoreView): (task: Task) => boolean {
 }
 
 /**
- * Whether a client may wait for the run of a job's task. A run of a scheduled job continues after the next one was forced;
- * clients of replicated jobs pick the tasks of their run themselves.
+ * Whether a job's task belongs to a run that a client may be waiting for. Usually that is the current run. For a scheduled
+ * replicated job it is any run: a run continues after the next one was forced, and clients filter by run themselves.
  */
 function isAwaited(service: Service, { specVersion }: Task): boolean {
   const { spec } = service;

@@ -29,23 +29,23 @@ export function checkClusterNumbers(spec: ClusterSpec): void {
 
 /*
  * ElectionTick and HeartbeatTick of the Engine API. A tick is a second, as in Docker Swarm. Every cluster stores Docker's
- * defaults, 10 and 1, so these are no choice of its operator: they leave the times to the managers.
+ * defaults, 10 and 1, so these values count as not set: the managers then choose the timing themselves.
  */
 
 const TICK_MS = 1_000;
-/** A cluster accepts no change for this long after its leader has lost power. */
+/** Upper limit, because a cluster accepts no writes for the whole election timeout after its leader has lost power. */
 const ELECTION_TICKS_MAX = 300;
 
 type RaftTicks = Pick<ClusterSpec, 'electionTicks' | 'heartbeatTicks'>;
 
 export interface RequestedRaftTimes {
-  /** Least time that a silent leader stays; 0 if the managers choose. */
+  /** Minimum time without contact to the leader before an election; 0 if the managers choose. */
   readonly electionMs: number;
   /** Time between two heartbeats of the leader; 0 if the managers choose. */
   readonly heartbeatMs: number;
 }
 
-/** Returns the times that the settings ask for. Values that earlier releases stored without a check are brought into range. */
+/** Returns the Raft timing that the settings request. Clamps the values, which earlier releases stored unchecked. */
 export function requestedRaftTimes(spec: RaftTicks): RequestedRaftTimes {
   const { electionTicks, heartbeatTicks } = withDefaults(spec);
   const isHeartbeatChosen = heartbeatTicks !== CLUSTER_DEFAULTS.heartbeatTicks;
@@ -55,7 +55,7 @@ export function requestedRaftTimes(spec: RaftTicks): RequestedRaftTimes {
   return { electionMs, heartbeatMs };
 }
 
-/** Throws INVALID_ARGUMENT for ticks that cannot be applied. Stored values pass, because clients send them with every update. */
+/** Throws INVALID_ARGUMENT for invalid ticks. Unchanged values are accepted, because clients resend them in every update. */
 export function checkRaftTicks(spec: RaftTicks, stored: RaftTicks): void {
   if (spec.electionTicks === stored.electionTicks && spec.heartbeatTicks === stored.heartbeatTicks) return;
   const { electionTicks, heartbeatTicks } = withDefaults(spec);

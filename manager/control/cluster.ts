@@ -46,7 +46,7 @@ export class ClusterSettings {
     rotate: Rotations,
     root: SuppliedRoot = {},
   ): Promise<void> {
-    // If a step of a root rotation was written meanwhile, `version` stays valid.
+    // Retry if a root rotation wrote the cluster row meanwhile: such a write does not invalidate `version`.
     await retryOutOfSequence(() => this.#updateOnce(version, requested, rotate, root));
   }
 
@@ -86,7 +86,7 @@ export class ClusterSettings {
   }
 }
 
-/** A manager of an earlier release would store the label and go on using the tags of workers. */
+/** Throws if a manager is older than 0.4.0: it would store the `workerImages` setting but still use workers' image tags. */
 function requireEnforcingManagers({ nodes }: StoreView): void {
   const older = [...nodes.managers.all()]
     .filter(({ description }) => isOlderEngine(description?.engine.version ?? '', '0.4.0'))

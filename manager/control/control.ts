@@ -25,10 +25,10 @@ export interface ControlModules {
   readonly log: Log;
 }
 
-/** Changes that may wait for the mutex; each waits for the writes of those before it. */
+/** Maximum number of changes queued for the mutex. Each waits until all earlier ones are written. */
 const CHANGES_WAITING_MAX = 1_000;
 
-/** Everything a user may change in a cluster. Works on the manager that leads; elsewhere the store refuses. */
+/** All changes that a user can make to a cluster. Works only on the leader; on other managers the store refuses writes. */
 export interface Control {
   readonly services: Services;
   readonly rollouts: Rollouts;
@@ -41,8 +41,8 @@ export interface Control {
 }
 
 export function openControl(opts: ServicesOpts, modules: ControlModules): Control {
-  // Held while an object is checked against others and written: an expectation of a transaction guards the objects it
-  // names, not against a conflicting object that is created meanwhile. One per leader is enough: only the leader writes.
+  // Held while an object is checked against other objects and written. A transaction's expectations cover only the objects
+  // they name, so they miss a conflicting object created meanwhile. A local mutex suffices: only the leader writes.
   const mutex = new Mutex({ callsMax: CHANGES_WAITING_MAX });
   const shared = { ...modules, mutex, log: modules.log.child('control') };
   return {

@@ -11,11 +11,11 @@ import { withAuth } from './registry-auth.ts';
 interface ResolvedImage {
   readonly digest: string;
   readonly platforms: readonly { readonly architecture: string; readonly os: string }[];
-  /** For the user: a node's tag stands in for the registry. */
+  /** Warns the user that the digest comes from a node's local tag instead of the registry. */
   readonly warning?: string;
   /** Why the registry gave no answer. */
   readonly registryError?: string;
-  /** The answer is one that the registry gave earlier, at `taggedAtMs`. */
+  /** The digest is a cached answer of the registry from `taggedAtMs`; the tag may have moved since. */
   readonly mayHaveMoved?: boolean;
   readonly taggedAtMs?: number;
 }
@@ -23,7 +23,7 @@ interface ResolvedImage {
 /** Resolves an image name through this node, other nodes and the registry. */
 export interface ImageResolver {
   resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal, via?: string): Promise<ResolvedImage>;
-  /** Returns the warning of `resolve` if a worker decides that the tag has this digest. */
+  /** Returns the warning that `resolve` gives if only a worker's local tag maps `reference` to this digest. */
   workerWarning?(
     reference: string,
     digest: string,
@@ -42,8 +42,8 @@ export interface PinRequest {
   /** Id of the manager that got the request, if it was forwarded. */
   readonly via?: string;
   /**
-   * What the client of an update says about a tag without a digest. `named`: the user gave the image. `untold`: the
-   * client resolves no tags, and sends the same request whether the user gave the image or not.
+   * How to treat a tag without a digest in an update. `named`: the user specified the image. `untold`: unknown, because the
+   * client resolves no tags and sends the same request whether the user specified the image or not.
    */
   readonly image?: 'named' | 'untold';
   /** The client prints Docker's warning itself if it cannot resolve an image. */
@@ -52,7 +52,7 @@ export interface PinRequest {
 
 /** About half of the time that Docker clients wait for an answer. */
 const RESOLVE_MS_MAX = 15_000;
-/** For a lookup that only decides about a warning; above the time that a registry has for a known tag. */
+/** Timeout of a lookup that can only produce a warning. Longer than the registry timeout for a tag that is cached. */
 const CHECK_MS_MAX = 8_000;
 
 export interface PinnedTask {
@@ -84,8 +84,8 @@ export async function pinImage(
 }
 
 /**
- * Pins the image of an updated service. The name is resolved again if the user gave it, or if the tasks are replaced
- * anyway, because Docker also pulls it again for new containers. Otherwise the current digest stays.
+ * Pins the image of an updated service. The tag is resolved again if the user specified the image, or if the update replaces
+ * the tasks anyway (Docker also pulls the tag for new containers). Otherwise the current digest stays.
  */
 export async function repinImage(
   before: Pick<Service, 'spec' | 'updatedAtMs'>,
@@ -116,7 +116,7 @@ export async function repinImage(
 
 function isResolvedAgain(before: ServiceSpec, after: ServiceSpec, { image }: PinRequest): boolean {
   if (image === 'named' || !sameValue(runPart(before.task), runPart(after.task))) return true;
-  // An update that changes nothing can only have named the image.
+  // If an update changes nothing, the user must have passed `--image` with the same tag.
   const { pinned: _, ...task } = before.task;
   return (
     image === 'untold' && sameValue(withAuth({ ...before, task }, undefined), withAuth(after, undefined))
@@ -129,7 +129,7 @@ function runPart({ pinned: _, placement: __, ...task }: TaskSpec): TaskSpec {
   return { ...task, container };
 }
 
-/** Returns the image that the tasks run if it has this tag, whether the managers or the client resolved it. */
+/** Returns the image with digest that the tasks run, if it has this tag. The managers or the client may have resolved it. */
 function currentPin({ pinned, container }: TaskSpec, tag: ImageName): PinnedImage | undefined {
   const current = pinned ?? { image: container.image };
   const name = parseImageName(current.image);
@@ -145,8 +145,8 @@ function isOlderThan(writtenAtMs: number, outcome: Outcome): boolean {
 }
 
 /**
- * Writes the digest into the image name, as clients do that resolve tags. The next update with the tag alone is then a
- * change of the spec.
+ * Writes the digest into the image name, like clients that resolve tags themselves. A later update that names only the tag
+ * then counts as a change of the spec.
  */
 function withVisibleDigest({ pinned, ...task }: TaskSpec): TaskSpec {
   if (pinned === undefined) return task;
@@ -160,7 +160,7 @@ function withOutcome(task: TaskSpec, outcome: Outcome, { clientWarns }: PinReque
     const { warning } = outcome.found;
     return { task: { ...task, pinned: outcome.pinned }, warnings: warning === undefined ? [] : [warning] };
   }
-  // Docker's warning does not tell that a worker has the image, and why it is not used.
+  // If only a worker has the image, add why its tag is not used: Docker's warning does not say so.
   const reasons = codeOf(outcome.error) === 'FAILED_PRECONDITION' ? [messageOf(outcome.error)] : [];
   return { task, warnings: [...(clientWarns ? [] : [warningFor(task.container.image)]), ...reasons] };
 }
@@ -170,7 +170,7 @@ function keptWarning({ image }: PinnedImage, outcome: Outcome): string {
   return `the service keeps image ${image}, which may be outdated. Its tag could not be resolved: ${reason}`;
 }
 
-/** Warns if the tag may name another image than the current one, for a user who may have asked for that image. */
+/** Warns if an update keeps the current digest although the tag has or may have moved: the user may expect the new image. */
 async function movedWarnings(
   task: TaskSpec,
   name: ImageName,
@@ -185,7 +185,7 @@ async function movedWarnings(
   ];
 }
 
-/** A client gets the digest from GET /distribution, whose answer has no place for a warning. */
+/** Warns if the client's digest came from a worker's tag. GET /distribution, where the client got it, cannot warn. */
 async function workerWarnings(
   { container }: TaskSpec,
   { name, tag, digest }: ImageName,
@@ -195,7 +195,7 @@ async function workerWarnings(
   if (tag === undefined || digest === undefined) return [];
   const ask = async (stop: AbortSignal): Promise<string | undefined> =>
     await images.workerWarning?.(`${name}:${tag}`, digest, container.registryAuth, stop);
-  // If the lookup fails, the tag of a worker may not be used, so the digest is the user's own choice.
+  // A failed lookup means that a worker's tag is not allowed here, so the user chose the digest: no warning is needed.
   const warning = await inTime(ask, RESOLVE_MS_MAX, context).catch(() => context.signal?.throwIfAborted());
   return warning ? [warning] : [];
 }

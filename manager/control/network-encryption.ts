@@ -5,8 +5,8 @@ import type { NetworkSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
 
 /**
- * Returns the mode and keys of a new network; undefined unless it asks for encryption. The kernel encrypts if every node
- * that can take part has ESP; a mode never changes, because existing containers would lose their connections. Throws
+ * Returns the encryption mode and keys of a new network; undefined if it is not encrypted. The mode is `esp` if every node
+ * that can encrypt supports ESP. It never changes later, because existing containers would lose their connections. Throws
  * FAILED_PRECONDITION if no node can encrypt.
  */
 export function encryptionFor(
@@ -26,7 +26,7 @@ export function encryptionFor(
       `network ${name}: no node can encrypt it: nodes need Shoal 0.3.0 or later, and ESP in the kernel or the device /dev/net/tun`,
     );
   if (!modes.every((own) => own.includes('esp'))) return newEncryption('userspace', atMs, random);
-  // The kernel selects a key by the nodes of a packet, not by its network.
+  // All ESP networks share their keys: the kernel selects a key by source and destination node, not by network.
   for (const { encryption } of view.networks.all()) if (encryption?.mode === 'esp') return encryption;
   return newEncryption('esp', atMs, random);
 }

@@ -65,8 +65,8 @@ export class Networks {
   }
 
   /**
-   * Makes a rotation of the network's keys due, which the leader begins within a minute. The kernel encrypts all its networks
-   * with the same keys. Throws INVALID_ARGUMENT if the network is not encrypted.
+   * Marks the network's keys as due for rotation; the leader rotates them within a minute. All ESP networks share their keys
+   * and rotate together. Throws INVALID_ARGUMENT if the network is not encrypted.
    */
   rotateKeys(ref: string): Promise<NetworkId> {
     const { store, mutex } = this.#modules;
@@ -165,7 +165,7 @@ function refuseRemoval(view: StoreView, { id, spec }: Network): void {
     );
 }
 
-/** Returns one of the containers outside services on the network. */
+/** Returns the attachment of any standalone container on the network; undefined if there is none. */
 function attachmentOn(view: StoreView, network: NetworkId): ContainerAttachment | undefined {
   for (const attachment of view.attachments.all()) if (attachment.networkId === network) return attachment;
   return undefined;

@@ -77,8 +77,9 @@ export class Nodes {
   }
 
   /**
-   * Takes a demoted manager out of the Raft group, before its node is removed: the others would refuse to let it leave
-   * then, and could lose their quorum when it stops. FAILED_PRECONDITION where they would lose it by that alone.
+   * Removes a demoted manager from the Raft group. This must precede the removal of its node: afterwards the other managers
+   * would refuse its request to leave, and could lose their quorum when it stops. Throws FAILED_PRECONDITION if removing the
+   * member would itself lose the quorum.
    */
   async #finishDemotion({ nodeId, raftId }: Member): Promise<void> {
     const { consensus, membership } = this.#modules;
@@ -94,7 +95,7 @@ export class Nodes {
     });
   }
 
-  /** Counts managers whose demotion is accepted but not completed as workers. */
+  /** Refuses a demotion that leaves no manager or no quorum. Managers with a pending demotion count as workers. */
   async #checkDemotion(node: Node): Promise<void> {
     const { store, consensus } = this.#modules;
     const managers = wantedManagers(store.view());

@@ -1,9 +1,9 @@
 import { codeOf } from '#proto/base/errors.ts';
 
-/** Above the three steps of a root rotation, each of which can interrupt a change of the swarm's settings. */
+/** More than the three steps of a root rotation, each of which can conflict with an update of the swarm's settings. */
 const TRIES_MAX = 5;
 
-/** Repeats a change, which reads the store and then writes it, while a row that it has read changes in between. */
+/** Runs a read-then-write change, and retries it on OUT_OF_SEQUENCE: a row that it read was changed before the write. */
 export async function retryOutOfSequence<T>(change: () => Promise<T>): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {

@@ -6,7 +6,7 @@ import { keptSpecOf } from '../store/kept-spec.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*
- * The specs that services had, one by one and by deployment of their stack. Pure.
+ * The spec history of services, by service and by stack deployment. Pure.
  */
 
 export interface ServiceRevision {
@@ -63,7 +63,7 @@ export function specOfRevision(view: StoreView, service: Service, number: number
   return found.spec;
 }
 
-/** The changes of a stack's services that follow each other closely, such as those of `docker stack deploy`. */
+/** A group of changes to a stack's services made in quick succession, for example by one `docker stack deploy`. */
 export interface Deployment {
   readonly number: number;
   readonly endedAtMs: number;
@@ -71,7 +71,9 @@ export interface Deployment {
   readonly changed: readonly { readonly service: Service; readonly revision: ServiceRevision }[];
 }
 
-/** Returns the deployments of a stack that are known completely, the oldest first. Throws NOT_FOUND if there are none. */
+/**
+ * Returns the deployments of a stack whose specs are all still kept, oldest first. Throws NOT_FOUND for an unknown stack.
+ */
 export function deploymentsOf(view: StoreView, stack: string): readonly Deployment[] {
   const histories = historiesOf(view, stack);
   const since = Math.max(0, ...histories.map(({ revisions }) => firstKnown(revisions)));
@@ -104,14 +106,14 @@ function historiesOf(view: StoreView, stack: string): History[] {
   return services.map((service) => ({ service, revisions: revisionsOf(view, service) }));
 }
 
-/** The first deployment from which on every spec of a service is known: 0 if it is known from its creation on. */
+/** Returns the deployment of a service's oldest kept spec; 0 if all specs since its creation are kept. */
 function firstKnown([first]: readonly ServiceRevision[]): number {
   return first === undefined || first.number === 1 ? 0 : (first.deployment ?? 0);
 }
 
 /**
- * Returns the services whose spec differs from that after a deployment; without a number, after the one before the last.
- * Services that were created later are left out. Throws NOT_FOUND if the deployment is not known.
+ * Returns the specs that restore a stack to its state after deployment `number` (default: the second to last). Services that
+ * are unchanged since then or were created later are left out. Throws NOT_FOUND for an unknown deployment.
  */
 export function specsOfDeployment(view: StoreView, stack: string, number?: number): readonly RestoredSpec[] {
   const deployments = deploymentsOf(view, stack);

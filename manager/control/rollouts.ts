@@ -10,7 +10,7 @@ import type { RestoredSpec } from './revisions.ts';
 import { checkReplicas } from './service-checks.ts';
 import { changesTo, checkClusterState, type ServicesModules } from './services.ts';
 
-/** Steers the updates of services: goes back to earlier specs, promotes canaries, spreads tasks again. */
+/** Controls service updates: rolls back to earlier specs, promotes canaries and rebalances tasks. */
 export class Rollouts {
   readonly #modules: Pick<ServicesModules, 'store' | 'mutex' | 'clock'>;
 
@@ -55,7 +55,7 @@ export class Rollouts {
     await store.update({ changes: [{ kind: 'setRebalancing', serviceId: service.id, on: true }] });
   }
 
-  /** Lets an update continue beyond its canaries. Throws FAILED_PRECONDITION if it does not wait for them. */
+  /** Lets an update continue beyond its canaries. Throws FAILED_PRECONDITION if no update is in its canary phase. */
   async promote(ref: string): Promise<void> {
     const { store } = this.#modules;
     const service = findService(store.view(), ref);
@@ -72,8 +72,8 @@ export class Rollouts {
   }
 
   /**
-   * Goes back to earlier specs of services, all at once, as usual updates. Throws the errors of Services.update; on an error
-   * nothing is changed.
+   * Restores earlier specs of several services in one transaction; each then rolls out as a normal update. Throws the errors
+   * of Services.update; on an error nothing is changed.
    */
   async restore(targets: readonly RestoredSpec[]): Promise<void> {
     const { store, mutex } = this.#modules;

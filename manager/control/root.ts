@@ -97,7 +97,7 @@ function isKeyOf(certificate: X509Certificate, key: string): boolean {
   }
 }
 
-/** Refuses settings that leave a root without a signer: each root without a key here needs an external CA. */
+/** Throws INVALID_ARGUMENT if the current or next root has neither a stored key nor a reachable external CA. */
 async function requireExternalCas(cluster: ClusterRow, modules: RootModules, next?: RootCa): Promise<void> {
   const required: readonly (readonly [string, RootCa | undefined])[] = [
     ['current', cluster.rootCa],
@@ -120,14 +120,16 @@ async function rotated(cluster: ClusterRow, next: RootCa, modules: RootModules):
   return { ...rest, spec, ...(rootRotation !== undefined && { rootRotation }) };
 }
 
-/** Names the current root in the settings of its external CAs, so that they are not taken for those of the next one. */
+/**
+ * Sets `caCert` of external CAs that lack it to the current root, so that they are not mistaken for CAs of the next root.
+ */
 function withNamedRoots({ spec, rootCa }: ClusterRow): ClusterSpec {
   if (spec.externalCas === undefined) return spec;
   const externalCas = spec.externalCas.map((ca) => ({ caCert: rootCa.certificate, ...ca }));
   return { ...spec, externalCas };
 }
 
-/** Returns `next`, signed with the key of the current root, by an external CA if that has the key. */
+/** Returns `next` cross-signed by the current root. An external CA signs if the cluster does not have that root's key. */
 async function crossSigned(next: RootCa, cluster: ClusterRow, modules: RootModules): Promise<string> {
   const { certificate, key } = cluster.rootCa;
   if (key !== undefined) return await crossSign(next.certificate, { certificate, key }, modules.random);

@@ -74,7 +74,7 @@ function uses({ task }: ServiceSpec, id: SecretOrConfigId): boolean {
   return secretsAndConfigsOf(task.container).some((reference) => reference.id === id);
 }
 
-/** Returns the spec under which the version is kept. Throws if the name has no room for a number. */
+/** Returns the spec of a replaced version, renamed to `NAME.N`. Throws if that name would be too long. */
 function archived(view: StoreView, kind: SecretOrConfigKind, { spec }: SecretOrConfig): SecretOrConfigSpec {
   let number = 1;
   while (view[`${kind}s`].byName(`${spec.name}.${number}`) !== undefined) number++;

@@ -20,7 +20,7 @@ import {
   type SecretOrConfigKind,
 } from './secret-rotation.ts';
 
-/** Sizes from which on data is refused: those of Docker Swarm, which fit in a log entry. */
+/** Exclusive size limits of the data, as in Docker Swarm. Data below them fits in one log entry. */
 const BYTES_END: Readonly<Record<SecretOrConfigKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 };
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9._-]{0,62}[a-zA-Z0-9])?$/;
 /** The only template language, as in Docker. */
@@ -123,8 +123,8 @@ function checkSpec(kind: SecretOrConfigKind, { name, data, templating }: SecretO
 }
 
 /**
- * Returns the names of the services that use a secret or config. As in Docker, previous specs don't count: a rollback
- * to one then fails with the name of what is missing.
+ * Returns the names of the services that use a secret or config. As in Docker, previous specs do not count: a rollback to
+ * such a spec fails with an error that names the missing secret or config.
  */
 function usersOf({ services }: StoreView, id: SecretOrConfigId): string[] {
   const names: string[] = [];
@@ -134,7 +134,7 @@ function usersOf({ services }: StoreView, id: SecretOrConfigId): string[] {
   return names;
 }
 
-/** Checks the references of a spec by themselves, with Swarm's messages. */
+/** Checks a spec's secret and config references without consulting the store. Errors have Swarm's messages. */
 export function checkSecretAndConfigReferences({ secrets = [], configs = [] }: ContainerSpec): void {
   checkReferences('secret', secrets);
   checkReferences('config', configs);
@@ -158,8 +158,8 @@ function checkReferences(kind: SecretOrConfigKind, references: readonly SecretOr
 }
 
 /**
- * Throws INVALID_ARGUMENT if the spec names secrets or configs that do not exist. Returns what must hold when the
- * service is written.
+ * Throws INVALID_ARGUMENT if the spec names secrets or configs that do not exist. Returns the expectations for the
+ * transaction that writes the service.
  */
 export function secretAndConfigExpectations(view: StoreView, { task }: ServiceSpec): Expectation[] {
   const { secrets = [], configs = [] } = task.container;

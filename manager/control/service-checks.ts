@@ -142,9 +142,9 @@ function checkUpdate({ delayNs = 0, monitorNs = 0, maxFailureRatio = 0 }: Update
 }
 
 /**
- * Throws INVALID_ARGUMENT if one service, or all services together, would have too many replicas or completions.
- * `before` is the id of an existing service. A service stored by a release without these limits counts with at most the
- * limit of one service.
+ * Throws INVALID_ARGUMENT if one service, or all services together, would have too many replicas or completions. `before` is
+ * the id of the service being updated. A service that an older release stored above the per-service limit counts as if it
+ * were at that limit.
  */
 export function checkReplicas(
   services: Iterable<Service>,

@@ -7,8 +7,8 @@ import { targetsOf } from '../orchestrator/autoscale/settings.ts';
 import { parseSchedule } from '../orchestrator/schedules/settings.ts';
 
 /**
- * Unknown or misplaced labels of these features are refused, others only cause a warning. `docker stack deploy` shows no
- * warnings for new services, and managers of release 0.3.0 refuse every update of a service with such a label.
+ * Unknown or misplaced labels with these prefixes are refused; other labels only cause a warning. A warning is not enough
+ * here: `docker stack deploy` hides it for new services, and 0.3.0 managers refuse every update of such a service.
  */
 const STRICT_NAMES = /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on)/;
 
@@ -59,7 +59,7 @@ function checkBalancing(spec: ServiceSpec): void {
         SERVICE_SETTINGS[key],
         'needs the endpoint mode vip, because with dnsrr clients choose the task',
       );
-  // The header is sent in a TCP stream, by a process that accepts only connections of the routing mesh.
+  // The PROXY header needs a TCP stream, and the process that sends it handles only connections of the routing mesh.
   const port = ports.find(({ protocol, publishMode }) => protocol !== 'tcp' || publishMode === 'host');
   if (settings.proxyProtocol === undefined || port === undefined) return;
   const reason =

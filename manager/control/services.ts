@@ -164,13 +164,13 @@ export class Services {
   }
 }
 
-/** The status of a service whose tasks no update has changed. */
+/** The update status of a service whose tasks were never updated. */
 const NOT_UPDATED = { state: 'completed', startedAtMs: 0, message: '', targetVersion: 0 } as const;
 
 /**
- * Returns the changes that give a service a spec. As in Swarm, they end the pause of an update, also if the spec is the same: the
- * leader begins an update whenever tasks run another spec. Scaling alone does not begin it, because the service is likely to
- * need all tasks that run, and keeps the pause as the reason while tasks fail: clients would wait for them in vain.
+ * Returns the changes that set a service's spec. As in Swarm, they resume a paused update even if the spec is the same: the
+ * leader then updates all tasks that run another spec. Scaling alone keeps the pause while tasks are outdated or not
+ * running: the service probably needs every running task, and the paused state tells clients not to wait for failing ones.
  */
 export function changesTo(view: StoreView, service: Service, spec: ServiceSpec): Change[] {
   const { id, update, spec: before } = service;
@@ -187,7 +187,7 @@ function isScaledOnly(before: ServiceSpec, after: ServiceSpec): boolean {
   return !sameValue(before.mode, after.mode) && sameValue({ ...before, mode: after.mode }, after);
 }
 
-/** Returns what a spec shares with other objects. A write that leaves it unchanged need not wait for other writes. */
+/** Returns the parts of a spec that involve other objects. A write that leaves them unchanged does not need the mutex. */
 function resourcesOf(spec: ServiceSpec): unknown[] {
   const { task, endpoint } = spec;
   return [

@@ -58,7 +58,7 @@ export function observeCluster({ store, consensus, metrics }: ClusterMetricsModu
   };
 }
 
-/** Returns a function that sets the number of nodes for each kind of condition, also for kinds that have ended. */
+/** Returns a function that sets the node count of each condition kind, and resets kinds that are no longer reported to 0. */
 function conditionsGauge(metrics: Metrics): (kinds: readonly string[]) => void {
   const gauge = metrics.gauge('shoal_cluster_node_conditions', 'Nodes that report a condition', ['kind']);
   let shown = new Set<string>(Object.values(ConditionKind));

@@ -16,11 +16,11 @@ const VIEWERS_MAX = 100;
 /** The counters of a load generator are hidden this long after its last report. */
 const LOAD_SHOWN_MS = 10_000;
 
-/** What this node knows of the way that requests take. */
+/** This node's load-balancing state, for the display of request paths. */
 export interface LocalBalancing {
   /** Name of this node. */
   readonly hostname: string;
-  /** Returns what the load balancing of this node knows of a service. */
+  /** Returns this node's load-balancing state for each task of a service. */
   readonly connections: (serviceId: string) => Promise<readonly TaskConnections[]>;
 }
 

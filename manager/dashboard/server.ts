@@ -63,8 +63,8 @@ function requireFeed({ feed }: DashboardModules): Feed {
 }
 
 /**
- * Throws FORBIDDEN if a browser sends the request for a page of another site. Browsers let any page open a WebSocket
- * (RFC 6455, 10.2) or send a POST. A page cannot set `X-Forwarded-Host`, in which a reverse proxy names the site.
+ * Throws FORBIDDEN for a cross-origin request. Browsers let any page open a WebSocket (RFC 6455, 10.2) or send a POST.
+ * `X-Forwarded-Host`, set by a reverse proxy, is trusted as this site's name, because a page cannot set that header.
  */
 function refuseOtherSites({ headers }: ApiRequest): void {
   if (headers.origin === undefined) return;

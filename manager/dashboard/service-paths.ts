@@ -1,4 +1,4 @@
-/** What the load balancing of one node knows of a task. */
+/** One node's load-balancing state for a task. */
 export interface TaskConnections {
   readonly TaskID: string;
   /** Whether the node sends new connections to the task. */
@@ -7,7 +7,7 @@ export interface TaskConnections {
   readonly Connections?: number;
 }
 
-/** What the Engine API says about a service, its tasks, nodes and networks. */
+/** Engine API data about a service and its tasks, nodes and networks. */
 export interface PathFacts {
   readonly service: {
     readonly ID: string;
@@ -36,7 +36,7 @@ export interface PathFacts {
   readonly networks: readonly { readonly Id: string; readonly Name: string }[];
   /** Hostname of the node that answers. */
   readonly answeredBy: string;
-  /** Undefined if the node is of a release that does not count them. */
+  /** Undefined if the node's release does not count connections. */
   readonly connections: readonly TaskConnections[] | undefined;
 }
 
@@ -71,7 +71,7 @@ export interface EndpointPath {
 /** States of tasks that have ended, and so receive no requests. */
 const ENDED = new Set(['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned']);
 
-/** Joins the facts. Tasks that have ended are left out. */
+/** Combines the facts into the request paths of a service. Tasks that have ended are left out. */
 export function servicePaths(facts: PathFacts): ServicePaths {
   const { service, tasks, networks, answeredBy } = facts;
   const { Ports = [], VirtualIPs = [] } = service.Endpoint ?? {};

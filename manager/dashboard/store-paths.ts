@@ -8,7 +8,7 @@ import { type PathFacts, type ServicePaths, servicePaths, type TaskConnections }
 /** Tasks that the page shows for one service. */
 const TASKS_MAX = 200;
 
-/** Returns how requests reach a service; undefined if it does not exist. `answeredBy`: the node with these connections. */
+/** Returns how requests reach a service; undefined if it does not exist. `answeredBy` counted the connections. */
 export function pathsOf(
   view: StoreView,
   id: ServiceId,

@@ -69,7 +69,7 @@ const healthcheck = objectField<Healthcheck>({
   retries: ['Retries', integerField],
 });
 
-/** Converts a reference to a secret or config, whose ids and names have different keys. */
+/** Converts a reference to a secret or config. The JSON keys of its id and name depend on the kind. */
 function referenceField(kind: 'Secret' | 'Config'): Field<SecretOrConfigReference> {
   return objectField<SecretOrConfigReference>({
     target: [

@@ -77,7 +77,7 @@ export const durationField = plain('a whole number', isAnyWhole, isZero);
 export const integerField = plain(WHOLE, isWhole, isZero);
 export const countField = plain(COUNT, isCount, isZero);
 export const fractionField = plain('a number', isNumber, isZero);
-/** A counter of up to 64 bits of which only changes matter; what does not fit into 53 bits wraps around. */
+/** A 64-bit counter that is only compared for changes. Values above 53 bits wrap around. */
 export const wrappingCountField: Field<number> = {
   decode(json, path) {
     const isLarge = Number.isInteger(json) && (json as number) > Number.MAX_SAFE_INTEGER;

@@ -11,7 +11,7 @@ const CONTAINER = ['TaskTemplate', 'ContainerSpec'];
 
 /**
  * Each field with the minor API version that introduced it. `*` stands for every item of a list. Swap settings are not
- * listed: 1.52 introduced them, which no client of this server can use yet.
+ * listed: they came with API 1.52, which this server does not offer, so they would always be removed.
  */
 const SINCE: readonly (readonly [minor: number, path: Path])[] = [
   [46, [...CONTAINER, 'OomScoreAdj']],

@@ -72,9 +72,9 @@ export function nodeView(node: Node, tls: TlsInfo, manager?: ManagerView): Recor
 }
 
 /**
- * Returns the node with the kinds of its conditions appended to its engine version: `28.3.3+shoal.0.4.0-DiskFull`. No other
- * column of `docker node ls` can show them: programs compare the state, and send the availability back. After the `+` they are
- * build metadata, which comparisons of versions ignore (Semantic Versioning 2.0.0, item 10).
+ * Returns the node with its condition kinds appended to its engine version: `28.3.3+shoal.0.4.0-DiskFull`. No other column
+ * of `docker node ls` can show them: tools compare the state, and send the availability back in updates. Text after `+` is
+ * build metadata, which version comparisons ignore (Semantic Versioning 2.0.0, item 10).
  */
 export function withConditionsInVersion(node: Node): Node {
   const { description } = node;

@@ -19,12 +19,12 @@ export interface RaftView {
     readonly Reachable: number;
     /** Time since which there has been no leader. */
     readonly LostSince?: string;
-    /** True if other managers have a leader, which the answering one does not reach. */
+    /** True if other managers have a leader that the answering manager cannot reach. */
     readonly CutOff?: boolean;
     /** The problem and how to solve it; empty if there is none. */
     readonly Message: string;
   };
-  /** True without a leader: the member list is this manager's last known one. */
+  /** True if there is no leader: `Members` is then the last member list that this manager knew. */
   readonly Stale: boolean;
   readonly Members: readonly MemberView[];
   /** Workers that are promoted automatically if a manager is lost. */

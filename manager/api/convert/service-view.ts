@@ -24,7 +24,7 @@ export interface ServiceViewOpts {
   readonly counts?: TaskCounts;
   /** When the current run of a job was started. */
   readonly runStartedAtMs?: number;
-  /** Adds the IPv6 addresses, which follow from the networks' subnets. */
+  /** If given, the view includes IPv6 addresses, which are derived from the networks' subnets. */
   readonly networks?: Pick<StoreView['networks'], 'get'>;
 }
 
@@ -45,7 +45,7 @@ export function serviceView(service: Service, opts: ServiceViewOpts = {}): Recor
   };
 }
 
-/** Returns the allocated ports and addresses; an empty object without any, as in Docker. */
+/** Returns the allocated ports and addresses. If there are none, returns an empty endpoint, as Docker does. */
 function endpointView({ spec, endpoint }: Service, opts: ServiceViewOpts): Record<string, unknown> {
   if (endpoint === undefined || endpoint.ports.length + endpoint.vips.length === 0) return { Spec: {} };
   return {

@@ -36,11 +36,11 @@ export interface InitRequest extends Addresses {
   /** Pool of the mesh addresses; chosen by the node if absent. */
   readonly meshPool?: string;
   readonly spec: SwarmSpecRequest;
-  /** Only with `forceNewCluster`: what the request says about a cluster that exists, without any defaults. */
+  /** Only with `forceNewCluster`: the settings to change in the existing cluster. No defaults are filled in. */
   readonly named?: NamedSettings;
 }
 
-/** Settings that a user has named. All others keep their values. */
+/** Settings that the user gave explicitly. All other settings keep their values. */
 export interface NamedSettings
   extends Partial<
     Pick<InitRequest, 'availability' | 'addressPools' | 'subnetBits' | 'dataPathPort' | 'meshPool'>
@@ -122,7 +122,7 @@ function refuseSuppliedRoot({ ca }: WireSpec = {}): void {
   );
 }
 
-/** Docker's client sends the default subnet size and `AutoLockManagers: false` also if the user has named neither. */
+/** Ignores the default subnet size and `AutoLockManagers: false`: Docker's client sends them even without an option. */
 function namedSettings(
   wire: WireInit,
   { autoLockManagers, labels = {}, ...spec }: SwarmSpecRequest,

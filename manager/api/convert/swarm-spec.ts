@@ -25,7 +25,7 @@ import { driverField } from './task-spec.ts';
 import { metaView } from './time.ts';
 import { clusterTls } from './tls-info.ts';
 
-/** The cluster's settings in the groups of the API. */
+/** The cluster's settings, nested as in the Engine API (`Raft`, `Dispatcher`, …). */
 export interface WireSpec {
   readonly name?: string;
   readonly labels?: Readonly<Record<string, string>>;
@@ -126,7 +126,7 @@ export function swarmUpdateRequest(body: unknown): SwarmUpdateRequest {
   };
 }
 
-/** Returns the settings without the API's groups. */
+/** Flattens the nested settings of the Engine API. */
 export function ungroupedSpec(spec: WireSpec): SwarmSpecRequest {
   const { name, labels, orchestration, raft, dispatcher, ca = {}, defaults, encryption } = spec;
   const { rootCertificate: _certificate, rootKey: _key, ...caSettings } = ca;

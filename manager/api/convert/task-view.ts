@@ -32,7 +32,7 @@ export function taskView(view: StoreView, task: Task): Record<string, unknown> {
   };
 }
 
-/** As in Docker, slots of jobs begin at 0, which is omitted. Tasks of a job name its run. */
+/** As in Docker, a job's slots are shown from 0, slot 0 is omitted, and `JobIteration` identifies the task's run. */
 function slotView({ services }: StoreView, { serviceId, slot, specVersion }: Task): Record<string, unknown> {
   const service = services.get(serviceId);
   if (service === undefined || !isJob(service.spec.mode)) return slot === 0 ? {} : { Slot: slot };

@@ -22,8 +22,8 @@ export function clusterTls({ rootCa, rootRotation }: Pick<Cluster, 'rootCa' | 'r
 }
 
 /**
- * Returns the root that a node trusts and the one that has signed its certificate. "docker swarm ca --rotate" waits until
- * both are the cluster's on every node. A node that is down changes to them when it returns, so it is shown with them.
+ * Returns the root that a node trusts and the root that signed its certificate. `docker swarm ca --rotate` waits until both
+ * match the cluster's on every node. A down node is shown with the cluster's roots, which it adopts on its return.
  */
 export function nodeTls(
   { description, status }: Pick<Node, 'description' | 'status'>,
@@ -39,7 +39,7 @@ export function nodeTls(
   };
 }
 
-/** The roots that were read last: every node in a list has one of the same two. */
+/** Caches the most recently parsed roots. Two entries suffice: the old and the new root of a rotation. */
 const cached = new Map<string, IssuerInfo>();
 const CACHED_MAX = 2;
 

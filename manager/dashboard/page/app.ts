@@ -104,7 +104,7 @@ function Service({ choose, ...service }: ServiceSummary & { choose: () => void }
   `;
 }
 
-/** Draws the ways to the tasks: from outside through a published port, from containers through a virtual address. */
+/** Draws the request paths to the tasks: from outside through a published port, from containers through a virtual IP. */
 function Paths({ serviceId }: { serviceId: string }): ComponentChildren {
   const paths = usePaths(serviceId);
   if (paths === undefined) return html`<p class="quiet">no ways are known yet</p>`;
