@@ -10,18 +10,18 @@ export interface ChangedRows<Key, Value> {
 type Table = ReadonlyMap<unknown, unknown>;
 
 interface Comparison {
-  /** Weak, because the older version has a comparison, too: all versions would stay in memory. */
+  /** Weak: each version's comparison refers to its predecessor, so strong references would keep all versions in memory. */
   readonly before: WeakRef<Table>;
   readonly rows: ChangedRows<unknown, unknown>;
 }
 
-/** The last comparison by newer version: several parts of the data plane ask for the same one after a change. */
+/** Caches the last comparison, keyed by the newer table: several parts of the data plane request it after each change. */
 const known = new WeakMap<Table, Comparison>();
 
 /** Tables with fewer rows are copied, which takes less than 0.1 ms. */
 const COPIED_MAX = 500;
 
-/** Returns a new version of a table. Rows must not be undefined. A later call of changedRows() for both versions costs nothing. */
+/** Returns a new version of a table and caches the difference for changedRows(). Rows must not be undefined. */
 export function tableWith<Key, Value>(
   before: ReadonlyMap<Key, Value>,
   put: readonly (readonly [Key, Value])[],
@@ -34,7 +34,7 @@ export function tableWith<Key, Value>(
     const value = before.get(key);
     return value === undefined || after.has(key) ? [] : [[key, value]];
   });
-  // The last row with a key counts.
+  // If `put` has a key twice, the last row wins.
   const rows = [...new Map(put)];
   known.set(after, { before: new WeakRef(before), rows: { put: rows, removed } });
   return after;

@@ -20,7 +20,7 @@ export interface NodeCondition {
   readonly message: string;
 }
 
-/** Managers store the conditions of every node in their log, so a node's list is short. */
+/** Limits a node's list of conditions, because managers store every node's list in the Raft log. */
 const PER_KIND_MAX = 4;
 const MESSAGE_LENGTH_MAX = 600;
 
@@ -60,7 +60,7 @@ export class Conditions {
     this.#notify();
   }
 
-  /** Returns the conditions, sorted by kind; of each kind the oldest few. */
+  /** Returns the conditions sorted by kind, at most the oldest PER_KIND_MAX of each kind. */
   list(): readonly NodeCondition[] {
     const kinds = [...this.#messages].sort(([a], [b]) => a.localeCompare(b));
     return kinds.flatMap(([kind, messages]) =>
@@ -68,7 +68,7 @@ export class Conditions {
     );
   }
 
-  /** Calls `listener` after each change. The returned function ends this. */
+  /** Calls `listener` after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);

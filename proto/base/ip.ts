@@ -2,8 +2,8 @@ import { Address6 } from 'ip-address';
 import { invalid } from './errors.ts';
 
 /*
- * IP addresses and subnets. An IPv4 address is a `number`, an IPv6 address a `bigint`. The library reads and writes
- * IPv6 only: for IPv4 it is several times slower, and a manager handles the address of every task.
+ * IP addresses and subnets. An IPv4 address is a `number`, an IPv6 address a `bigint`. The IP library is used only for IPv6:
+ * it is several times slower than this file's IPv4 code, and a manager handles the address of every task.
  */
 
 /** Both ends are included. */
@@ -106,7 +106,7 @@ export function subnet6Of(cidr: string): Subnet<bigint> {
   return subnet;
 }
 
-/** Returns the IPv4 subnets in a list, without its other items. */
+/** Parses the IPv4 CIDRs in a list and skips all other items. */
 export function parseSubnets(cidrs: readonly string[]): Subnet[] {
   return cidrs.flatMap((cidr) => parseSubnet(cidr) ?? []);
 }
@@ -119,7 +119,7 @@ export function overlaps<S extends AnySubnet>(a: S, b: S): boolean {
   return a.first <= b.last && b.first <= a.last;
 }
 
-/** False if the families differ. */
+/** Whether the subnet contains the address; false if their IP families differ. */
 export function containsAddress({ first, last }: AnySubnet, address: number | bigint): boolean {
   return typeof first === typeof address && first <= address && address <= last;
 }

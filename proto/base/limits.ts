@@ -10,8 +10,8 @@ export const LIMITS = {
   /** Missed heartbeats after which a node is down. */
   heartbeatMissesMax: 3,
   /**
-   * Range that users can set: shorter periods would flood a manager of a large cluster, longer ones find dead nodes too
-   * late.
+   * Range of heartbeat periods that users can set: shorter ones would flood a manager of a large cluster, longer ones would
+   * detect dead nodes too late.
    */
   heartbeatPeriodMsMin: 100,
   heartbeatPeriodMsMax: 3_600_000,
@@ -82,9 +82,8 @@ export const LIMITS = {
   /** Status reports that an agent keeps while no manager is reachable. */
   statusReportsWaitingMax: 10_000,
   /**
-   * How long leaving tasks wait for a node that is Down: if only its daemon restarts, its kernel still balances
-   * requests. Together with the missed heartbeats this allows a restart of 45 s; one on a busy machine takes about 22
-   * s.
+   * How long leaving tasks wait for a node that is Down: if only its daemon is restarting, its kernel still sends requests
+   * to them. With the missed heartbeats this covers a restart of 45 s; a restart on a busy machine takes about 22 s.
    */
   restartMsMax: 30_000,
   /**
@@ -92,7 +91,7 @@ export const LIMITS = {
    * than the leader waits for a node that does not answer.
    */
   releaseWaitMsMax: 50_000,
-  /** How long a task outside load balancing waits for idle connections to end. */
+  /** How long a task that was removed from load balancing waits for its idle connections to close. */
   drainMsMax: 5_000,
   /** Like `drainMsMax`, while the task's program still processes requests: on a busy machine responses take many seconds. */
   drainBusyMsMax: 30_000,

@@ -27,7 +27,7 @@ export interface Metrics {
     labelNames?: readonly string[],
   ): Histogram;
   /**
-   * Calls `refresh` before each scrape, for gauges that are expensive to keep current. The returned function ends this.
+   * Calls `refresh` before each scrape, for gauges that are expensive to keep current. Returns a function that unsubscribes.
    */
   onScrape(refresh: () => void): () => void;
 }

@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts';
 
-/** A signal for one waiting loop. Calls of `up` while the loop is busy are remembered as one. */
+/** Wakes one waiting loop. Any number of `up` calls while the loop is busy cause one wake-up at its next `wait`. */
 export class WakeSignal {
   #called = false;
   #resolve: (() => void) | undefined;
@@ -11,8 +11,8 @@ export class WakeSignal {
   }
 
   /**
-   * Resolves at the next `up`, or at once if one was missed. Rejects with the signal's reason. Only one caller may
-   * wait.
+   * Resolves at the next `up`, or at once if `up` was called since the last wait. If `signal` aborts, rejects with its
+   * reason. Only one caller may wait.
    */
   async wait(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();

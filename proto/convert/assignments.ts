@@ -104,7 +104,7 @@ const endpoint = messageConverter<EndpointInfo, wire.EndpointInfo>('endpoint', {
   standby: optional(flag),
 });
 
-/** For immutable rows that are sent to many nodes. */
+/** Caches the encoding of each row, for immutable rows that are sent to many nodes. */
 function encodedOnce<Row extends object, Name extends MessageName>(
   name: Name,
   converter: Converter<Row, wire.Messages[Name]>,

@@ -83,7 +83,7 @@ const genericResource: Converter<GenericResource, wire.GenericResource> = {
     'named' in resource ? resource : { kind: resource.kind, count: uint64.toWire(resource.count) },
   fromWire(message) {
     const { kind, named, count } = message;
-    // A decoded message has default values for unset members on its prototype; only the set member is its own property.
+    // protobufjs puts defaults for unset oneof members on the prototype; only the member that is set is an own property.
     if (typeof named === 'string' && Object.hasOwn(message, 'named')) return Object.freeze({ kind, named });
     if (typeof count === 'number' && Object.hasOwn(message, 'count'))
       return Object.freeze({ kind, count: uint64.fromWire(count) });

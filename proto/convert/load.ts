@@ -4,7 +4,7 @@ import type { TaskId } from '../types/ids.ts';
 import type { ConnectionCounts, TaskLoad } from '../types/load.ts';
 import { fraction, id, list, messageConverter, optional, uint64 } from './shape.ts';
 
-/** Tasks in one measurement, about 100 KB. Nodes run some hundred tasks; the loads of more are not reported. */
+/** Maximum number of tasks in one load report (about 100 KB); the rest are left out. Nodes usually run a few hundred. */
 const TASKS_MAX = 2_500;
 
 const connectionCounts = messageConverter<ConnectionCounts, wire.ConnectionCounts>('connection counts', {

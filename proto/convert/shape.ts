@@ -23,7 +23,7 @@ export interface Converter<Domain, Wire> {
   needOf?(value: Domain): Need | undefined;
 }
 
-/** Returns the need with the newest release. */
+/** Returns the `Need` that requires the newest release. */
 export function newestNeed(needs: Iterable<Need | undefined>): Need | undefined {
   let newest: Need | undefined;
   for (const need of needs)
@@ -32,8 +32,8 @@ export function newestNeed(needs: Iterable<Need | undefined>): Need | undefined 
 }
 
 /**
- * Marks values that releases before `release` lose or refuse: all that the converter accepts, or those for which
- * `applies` returns true.
+ * Marks a converter's values as needing `need.release`, because older releases drop or refuse them. If `applies` is given,
+ * only values for which it returns true are marked.
  */
 export function since<Domain, Wire>(
   need: Need,
@@ -130,7 +130,7 @@ export const text: Converter<string, string> = same();
 export const flag: Converter<boolean, boolean> = same();
 export const fraction: Converter<number, number> = same();
 
-/** Bytes. Decoded ones are copied: they would keep the buffer of the whole message in memory. Arrays can't be frozen. */
+/** Bytes. Decoding copies them, because a view would keep the whole message in memory. Typed arrays cannot be frozen. */
 export const ownBytes: Converter<Uint8Array, Uint8Array> = {
   toWire: (value) => value,
   fromWire: (wire) => new Uint8Array(wire),

@@ -38,8 +38,8 @@ interface Variable {
 }
 
 /**
- * Expands a template; `data` is the value of `.`, and `functions` are defined beside the built-in ones. INVALID_ARGUMENT
- * that quotes the part that cannot be evaluated.
+ * Expands a template; `data` is the value of `.`, and `functions` are added to the built-in ones. Throws INVALID_ARGUMENT,
+ * quoting the part that cannot be evaluated.
  */
 export function executeTemplate(
   text: string,
@@ -181,7 +181,7 @@ function call({ functions }: Scope, name: string, args: readonly TemplateValue[]
   return functions[name]?.(...args) ?? '';
 }
 
-/** Compares numbers by value, also those in text such as a slot, and other text by its characters. */
+/** Compares integers by value, even if given as strings (such as a slot number), and other strings by their characters. */
 function compared(first: TemplateValue, second: TemplateValue): number {
   const [a, b] = [String(first), String(second)];
   if (/^-?\d+$/.test(a) && /^-?\d+$/.test(b)) return Number(a) - Number(b);

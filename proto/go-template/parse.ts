@@ -32,7 +32,7 @@ export type TemplateOperand =
   | { readonly call: string }
   | { readonly group: TemplatePipeline };
 
-/** Returns the nodes of a template. INVALID_ARGUMENT that quotes the part that is wrong. */
+/** Returns the nodes of a template. Throws INVALID_ARGUMENT, quoting the invalid part. */
 export function parseTemplate(text: string): readonly TemplateNode[] {
   return new Parser(sectionsOf(text)).all();
 }
@@ -77,7 +77,7 @@ class Parser {
     return nodes;
   }
 
-  /** Parses nodes until `else`, `else if …` or `end`, and returns that as `end`. */
+  /** Parses nodes up to the next `else`, `else if …` or `end` action, and returns that action in the field `end`. */
   #until(): { readonly nodes: TemplateNode[]; readonly end?: string } {
     const nodes: TemplateNode[] = [];
     while (this.#at < this.#sections.length) {

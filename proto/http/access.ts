@@ -1,4 +1,4 @@
-/** The sender of a request. The listener decides it: nothing in a request's path, headers or body does. */
+/** The sender of a request. It is determined by the listener, never by the request's path, headers or body. */
 export interface Caller {
   readonly name: string;
 }
@@ -22,5 +22,5 @@ export type Action = keyof typeof ACTIONS;
 /** Returns whether a caller may take an action. */
 export type AccessCheck = (caller: Caller, action: Action) => boolean;
 
-/** The check of every daemon. It refuses a caller that a manager of a later release forwards. */
+/** The access check that all daemons use. Other callers, which a manager of a later release may forward, are refused. */
 export const administratorOnly: AccessCheck = ({ name }) => name === ADMINISTRATOR.name;

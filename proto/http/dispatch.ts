@@ -5,7 +5,7 @@ import { findRoute, type Route } from './router.ts';
 import type { RawRequest, Reply } from './types.ts';
 import { answeredVersion, splitVersion } from './version.ts';
 
-/** The routes of one entry, and the check of its callers. */
+/** The routes of one entry point, such as a listener, and the access check for its callers. */
 export interface Api {
   readonly routes: readonly Route[];
   /** Returns the routes of code that is loaded on demand. Called for requests that `routes` do not match. */
@@ -14,8 +14,8 @@ export interface Api {
 }
 
 /**
- * Finds the route of a request, checks that its caller may take the route's action, and calls the handler. Every entry
- * passes here. Throws NOT_FOUND, FORBIDDEN or the handler's failure.
+ * Finds the route of a request, checks that its caller may take the route's action, and calls the handler. Requests from all
+ * entry points pass through here. Throws NOT_FOUND, FORBIDDEN or the handler's failure.
  */
 export async function dispatch({ routes, lazyRoutes, permits }: Api, raw: RawRequest): Promise<Reply> {
   const { method, target, headers, caller } = raw;

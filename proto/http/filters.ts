@@ -48,7 +48,7 @@ export function lacksLabels(filters: Filters, labels: Labels): boolean {
   return (filters.get('label!') ?? []).every((unwanted) => !hasLabel(labels ?? {}, unwanted));
 }
 
-/** Parses the filters of a request that prunes containers or networks. Returns whether they choose an object. */
+/** Parses the filters of a container or network prune request. Returns a predicate that selects the objects to prune. */
 export function pruneFilter(
   query: URLSearchParams,
   nowMs: number,

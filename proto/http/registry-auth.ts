@@ -15,7 +15,7 @@ export function registryAuth(headers: IncomingHttpHeaders): RegistryAuth | undef
   return Object.keys(auth).length === 0 ? undefined : auth;
 }
 
-/** Reads the header `X-Registry-Config`: credentials by registry, encoded in the same way. */
+/** Reads the header `X-Registry-Config`: credentials by registry, encoded like `X-Registry-Auth`. */
 export function registryAuths(headers: IncomingHttpHeaders): Record<string, RegistryAuth> {
   const parsed = decoded(headers['x-registry-config']) ?? {};
   return Object.fromEntries(

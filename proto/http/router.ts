@@ -18,7 +18,7 @@ export interface Route {
   readonly pattern: RegExp;
 }
 
-/** Declares a route. One below /shoal/ needs a summary. */
+/** Declares a route. Routes under /shoal/ need a summary. */
 export function route<Line extends RequestLine>(
   line: Line,
   action: Action,

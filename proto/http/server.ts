@@ -168,8 +168,8 @@ function letGroupUse(path: string, group = 'docker'): void {
 }
 
 /**
- * Replies to requests that Node's HTTP parser rejects. The connection stays open for a moment, because a client that
- * is still sending reads the reply only then. The parser reports all further bytes as errors.
+ * Replies to a request that Node's HTTP parser rejects. The connection stays open briefly, so that a client that is still
+ * sending can read the reply. The parser reports each further chunk as another error, which is ignored.
  */
 function refuse([status, message]: Refusal, socket: Duplex): void {
   if (socket.writableEnded) return;

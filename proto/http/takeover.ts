@@ -46,7 +46,9 @@ export class Upgrade {
     socket.on('error', () => socket.destroy());
   }
 
-  /** Yields the body, as long as the headers say. Later bytes belong to the raw connection. */
+  /**
+   * Yields the body, up to the end given by Content-Length or chunked encoding. Later bytes belong to the raw connection.
+   */
   body(): AsyncGenerator<Uint8Array> {
     const { 'transfer-encoding': encoding, 'content-length': length = 0 } = this.#request.headers;
     return encoding === undefined ? this.#bytes(Number(length)) : this.#chunked();

@@ -62,7 +62,7 @@ export type CompleteReply = ReplyHead &
     | { readonly kind: 'bytes'; readonly contentType: string; readonly body: Uint8Array }
   );
 
-/** Its headers are sent immediately. If the body fails later, the connection is closed. */
+/** A streamed reply. Its headers are sent immediately; if the body fails later, the connection is closed. */
 interface StreamReply extends ReplyHead {
   readonly kind: 'stream';
   readonly contentType: string;

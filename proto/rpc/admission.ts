@@ -1,9 +1,9 @@
-/** Calls of one service that begin in one turn of the event loop: some 10 ms of work for sessions of agents. */
+/** Calls of one service admitted per turn of the event loop: about 10 ms of work if they open agent sessions. */
 const CALLS_PER_TURN = 32;
 
 /**
- * Lets calls begin in order, a limited number in each turn of the event loop. Otherwise the thousands of agents of a lost
- * manager would be served in one turn, for longer than a leader may be blocked.
+ * Admits calls in order, a limited number per turn of the event loop. Otherwise the thousands of agents that reconnect after
+ * their manager fails would be served in one turn, blocking the loop for longer than a leader can afford.
  */
 export class Admission {
   #free = CALLS_PER_TURN;

@@ -1,11 +1,11 @@
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 
 /**
- * Certificates are valid from 30 years before they are issued, so that only their end depends on clocks: a certificate
- * is accepted even if the node's clock is behind or the issuer's is ahead.
+ * Certificates are valid from 30 years before they are issued, so that only their expiry depends on clocks: a certificate is
+ * accepted even if the node's clock is behind or the issuer's is ahead.
  */
 export const BACKDATED_MS = 30 * 365 * 86_400_000;
-/** Like `BACKDATED_MS`, for nodes before 0.4.0. These renew their certificate after half of its whole period. */
+/** Like `BACKDATED_MS`, but short for nodes before 0.4.0: they renew halfway through validity, backdating included. */
 export const BACKDATED_FOR_OLD_NODES_MS = 3_600_000;
 
 /** Returns when a node's certificate was issued, by the clock of its issuer. */

@@ -22,7 +22,7 @@ export interface RpcDialerModules {
 
 const CHANNELS_MAX = 1_024;
 
-/** Bytes of replies per round trip. With the default of 64 KiB, an image from another continent arrives at 200 kB/s. */
+/** HTTP/2 receive window. With the default of 64 KiB, an image from another continent arrives at 200 kB/s. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
 
 const CHANNEL_OPTIONS: grpc.ChannelOptions = {

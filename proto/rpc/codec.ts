@@ -20,8 +20,8 @@ const SHORT_TEXT_BYTES = 64;
 (protobuf.util as { Long: unknown }).Long = undefined;
 protobuf.configure();
 
-// For each decoded oneof, protobufjs deletes all other fields of it, present or not: a tenth of the time to apply a log entry,
-// whose changes have 28 kinds. This setter has the same effect.
+// For each decoded oneof, protobufjs deletes all its other fields, even absent ones. With 28 kinds of changes, that takes a
+// tenth of the time to apply a log entry. This setter deletes only the fields that are present.
 protobuf.util.oneOfSetter = (names: string[]) =>
   function (this: object, chosen: string | undefined): void {
     if (names.length === 1 && names[0] === chosen) return;
@@ -29,8 +29,8 @@ protobuf.util.oneOfSetter = (names: string[]) =>
       if (name !== chosen && names.includes(name)) Reflect.deleteProperty(this, name);
   };
 
-// protobufjs joins a short text from pieces of 8 characters. V8 keeps these pieces, and follows them each time that an id is
-// compared or looked up.
+// protobufjs builds a short string by concatenating pieces of 8 characters. V8 keeps the pieces and traverses them whenever
+// an id is compared or looked up, so short ASCII strings are decoded in one piece here.
 const utf8 = protobuf.util.utf8 as unknown as {
   readStrict(bytes: Uint8Array, start: number, end: number): string;
 };

@@ -62,9 +62,7 @@ export class FrameReader {
     return frames;
   }
 
-  /**
-   * Returns the end of the frame that starts at `at`. If its length is not complete yet, the end of the length field.
-   */
+  /** Returns the end offset of the frame that starts at `at`, or of its header if the header is still incomplete. */
   #endOf(all: Buffer, at: number): number {
     const { bytes, length: lengthOf } = this.#header;
     if (all.length - at < bytes) return at + bytes;

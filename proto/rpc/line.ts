@@ -117,8 +117,8 @@ export class SocketLine implements Line {
   }
 
   /**
-   * Counts intervals instead of measuring time: after a pause of this process, received data is read before the next
-   * count.
+   * Counts silent intervals instead of measuring time, so that a pause of this process does not close the line: data that
+   * arrived during the pause is read before the next count.
    */
   #beat(): void {
     this.#silentBeats += 1;

@@ -3,13 +3,12 @@ import type { Clock } from '../base/clock.ts';
 
 /** Long enough for the kernel to send its SYN three times, so that a lost packet does not matter. */
 const ANSWER_MS_MAX = 4_000;
-/** An error within this time comes from a firewall. A later one means that the machine was not found on its network. */
+/** An "unreachable" error within this time comes from a firewall. A later one means that the host is not on its network. */
 const REFUSED_MS_MAX = 1_000;
 
 /**
- * Returns whether the machine at `address` (host:port) answers a connection, if only by refusing it: then its kernel runs. An
- * error that has its cause on this machine counts as an answer, because it says nothing about the other one; so does an
- * invalid address.
+ * Returns whether the machine at `address` (host:port) accepts or refuses a TCP connection; either shows that its kernel
+ * runs. Also returns true for a local error or an invalid address, because these say nothing about the remote machine.
  */
 export function machineAnswers(
   address: string,

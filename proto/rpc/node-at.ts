@@ -7,8 +7,8 @@ import { peerOf, serverName } from './tls.ts';
 const HANDSHAKE_MS_MAX = 2_000;
 
 /**
- * Returns the id of the node whose RPC server listens at this address; undefined if there is none with a certificate of
- * these roots (PEM). Shows no certificate, because the address may belong to a stranger.
+ * Returns the id of the node whose RPC server listens at this address; undefined unless a server there has a certificate
+ * signed by `roots` (PEM). Presents no client certificate, because the address may be outside the cluster.
  */
 export async function nodeIdAt(
   { host, port }: { readonly host: string; readonly port: number },

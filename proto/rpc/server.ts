@@ -34,12 +34,12 @@ export interface RpcServerModules {
   readonly accepts?: (peer: PeerIdentity) => boolean | Promise<boolean>;
 }
 
-/** How long to wait for connections after their forced end. A peer without a network never acknowledges it. */
+/** How long to wait for connections to close after a forced shutdown. An unreachable peer never acknowledges the close. */
 const FORCED_MS_MAX = 1_000;
 const STOP_GRACE_MS = 1_000;
 /**
- * Idle time after which a connection is probed, and time limit for the response. It is long, because a busy process
- * would otherwise drop the connections of all agents. Lost nodes are detected by heartbeats.
+ * Idle time after which a connection is probed, and time limit for the response. Both are long, because a busy process would
+ * otherwise drop the connections of all agents. Lost nodes are detected by heartbeats.
  */
 const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 60_000;

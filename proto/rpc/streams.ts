@@ -14,7 +14,7 @@ export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal):
   return await wait.for(promise);
 }
 
-/** Like `untilAborted`, for one promise after the other. Adding a listener for each would cost more than a small message. */
+/** Like `untilAborted` for a series of promises, with one abort listener: adding one costs more than a small message. */
 class AbortableWaits implements Disposable {
   readonly #signal: AbortSignal;
   #reject: ((reason: ShoalError) => void) | undefined;
@@ -40,8 +40,8 @@ class AbortableWaits implements Disposable {
 }
 
 /**
- * Sends all messages with flow control, until they end or the signal aborts. Then `return` is called on their source; a
- * source that waits for something else must check the signal itself.
+ * Sends all messages with flow control, until they end or the signal aborts; then calls `return` on their iterator. That
+ * does not interrupt an iterator that is waiting, so it must watch the signal itself.
  */
 export async function sendAll<T>(
   messages: AsyncIterable<T>,

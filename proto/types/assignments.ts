@@ -5,15 +5,15 @@ import type { LabelMap } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
 
 /*
- * The assignments that a manager sends to a node (message Assignments in dispatcher.proto): its tasks, and the network
- * state that it needs. `Assigned` is the complete state, `AssignmentDiff` a change.
+ * The assignments that a manager sends to a node (message Assignments in dispatcher.proto): its tasks, and the network state
+ * that it needs. `NodeAssignments` is the complete state, `AssignmentDiff` a change.
  */
 
 export interface NodeSelf {
   readonly nodeId: NodeId;
   /** CIDR that contains the mesh addresses of all nodes. */
   readonly meshPool: string;
-  /** 0 until allocated; the node has no overlay networking before. */
+  /** 0 until allocated; until then the node has no overlay networking. */
   readonly meshIndex: number;
   readonly dataPathPort: number;
   readonly labels?: LabelMap;
@@ -65,8 +65,8 @@ export interface NetworkInfo {
   /** Present for encrypted networks. */
   readonly encryption?: NetworkEncryption;
   /**
-   * IPv6 subnet, CIDR; absent without IPv6. Containers, virtual IPs and the gateway have the address with the same number
-   * as in the IPv4 subnet (dual-stack.ts).
+   * IPv6 subnet, CIDR; absent without IPv6. Containers, virtual IPs and the gateway have the same offset in it as in the
+   * IPv4 subnet (dual-stack.ts).
    */
   readonly subnet6?: string;
 }
@@ -96,7 +96,7 @@ export interface EndpointInfo {
   /** Whether load balancing sends new connections to the task. A leaving task keeps its routes for existing ones. */
   readonly active: boolean;
   /**
-   * The task ran when its node was found down, which may have been a mistake. It gets new connections only if its service
+   * The task was running when its node was marked down, and may still be alive. It gets new connections only if its service
    * has no active task.
    */
   readonly standby?: boolean;
@@ -151,7 +151,7 @@ export interface AssignmentDiff {
   readonly removeTasks: readonly TaskId[];
   readonly putRevisions: readonly Revision[];
   readonly removeRevisions: readonly RevisionKey[];
-  /** Secrets and configs. These two fields have the names of the message. */
+  /** Secrets and configs. `putFiles` and `removeFiles` are named as in the protobuf message. */
   readonly putFiles: readonly AssignedSecretOrConfig[];
   readonly removeFiles: readonly SecretOrConfigId[];
   readonly putPeers: readonly NetworkPeer[];
@@ -190,7 +190,7 @@ export interface RevisionKey {
   readonly specVersion: number;
 }
 
-/** Returns the key of a revision in `Assigned.revisions`. */
+/** Returns the key of a revision in `NodeAssignments.revisions`. */
 export function revisionKey(serviceId: ServiceId, specVersion: number): string {
   return `${serviceId}/${specVersion}`;
 }

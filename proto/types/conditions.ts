@@ -10,8 +10,8 @@ export function conditionText({ kind, message }: NodeCondition): string {
 }
 
 /**
- * Conditions are sent as engine labels in the node's description, one for each kind. Managers of every release store
- * labels alike, so their states stay equal during an upgrade.
+ * Conditions are sent as engine labels in the node's description, one for each kind. Unlike a new field, labels are stored
+ * by managers of every release, so their stores stay identical during an upgrade.
  */
 const LABEL_PREFIX = 'shoal.condition.';
 
@@ -29,7 +29,7 @@ export function withConditions(
 
 const NONE: readonly NodeCondition[] = [];
 
-/** Returns the conditions in the engine labels of a node, sorted by kind. Those of a node that is down are outdated. */
+/** Returns the conditions in a node's engine labels, sorted by kind. Returns none for a down node: they are outdated. */
 export function conditionsIn(labels: LabelMap | undefined, state: string): readonly NodeCondition[] {
   if (labels === undefined || state === 'down') return NONE;
   return Object.entries(labels)

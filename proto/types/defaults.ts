@@ -13,7 +13,7 @@ export const UPDATE_DEFAULTS: Required<UpdateConfig> = {
 };
 
 /**
- * Values for absent fields of a restart policy. Window 0 covers the whole life of the spec version; 0 attempts means no
+ * Values for absent fields of a restart policy. A window of 0 counts all restarts of a spec version; 0 attempts means no
  * limit.
  */
 export const RESTART_DEFAULTS: Required<RestartPolicy> = {

@@ -1,9 +1,8 @@
 import type { Network } from './objects.ts';
 
 /**
- * Returns the IPv6 address that belongs to an IPv4 address of an overlay network: both have the same number in their
- * subnet. So managers allocate only IPv4 addresses, and every node derives the others. All values are addresses as
- * numbers.
+ * Returns the IPv6 address that corresponds to an IPv4 address of an overlay network: both have the same offset in their
+ * subnets. Managers therefore allocate only IPv4 addresses, and every node derives the IPv6 ones. All addresses are numeric.
  */
 export function ipv6NumberOf(
   address: number,
@@ -12,7 +11,7 @@ export function ipv6NumberOf(
   return subnets.first6 + BigInt(address - subnets.first4);
 }
 
-/** The smallest IPv6 subnet of an overlay network. It has a number for every IPv4 address. */
+/** Longest IPv6 prefix of an overlay network: its 32 host bits fit the offset of any IPv4 address. */
 export const PREFIX_BITS_MAX_IPV6 = 96;
 
 /** Returns the allocated IPv6 subnet of an overlay network; undefined for a network without IPv6. */

@@ -7,8 +7,8 @@ import type { Random } from '../base/random.ts';
  */
 
 /**
- * How packets are encrypted: by the kernel (`esp`: ESP with AES-GCM) or by a process on each node (`userspace`). Packets
- * differ, so all nodes use the mode of the network.
+ * How packets are encrypted: by the kernel (`esp`: ESP with AES-GCM) or by a process on each node (`userspace`). The two
+ * packet formats are incompatible, so all nodes of a network use the same mode.
  */
 export type EncryptionMode = 'esp' | 'userspace';
 
@@ -27,7 +27,7 @@ export interface NetworkKey {
 
 export interface NetworkEncryption {
   readonly mode: EncryptionMode;
-  /** The previous, the current and the next one. */
+  /** The previous, the current and the next key. */
   readonly keys: readonly NetworkKey[];
   readonly rotatedAtMs: number;
 }

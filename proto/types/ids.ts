@@ -27,7 +27,7 @@ export function attachmentId(containerId: string, networkId: string): Attachment
   return `${containerId}/${networkId}` as AttachmentId;
 }
 
-/** Distinguishes attachments from tasks where both occur. */
+/** Whether an id belongs to an attachment rather than to a task. */
 export function isAttachmentId(id: string): id is AttachmentId {
   return id.includes('/');
 }

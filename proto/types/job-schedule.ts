@@ -13,8 +13,8 @@ export function taskVersionOf({ schedule, specVersion }: Pick<Service, 'schedule
 }
 
 /**
- * Returns the number by which clients know a job's run. While a forced run has not started yet, it returns the spec's
- * version, so that a waiting client does not take the end of the previous run for the end of this one.
+ * Returns the `JobIteration` by which clients identify a job's run. Until a forced run has started, returns the spec
+ * version, so that a waiting client does not mistake the end of the previous run for the end of the forced one.
  */
 export function jobIterationOf(service: Service): number {
   const { schedule, spec, specVersion } = service;

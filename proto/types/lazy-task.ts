@@ -14,7 +14,7 @@ export interface LazyTask {
   readonly task: Task;
 }
 
-/** Returns a decoded task in this form. */
+/** Wraps an already decoded task as a `LazyTask`. */
 export function lazyTaskOf(task: Task): LazyTask {
   const { serviceId, specVersion, slot, nodeId, desired } = task;
   return { serviceId, specVersion, slot, nodeId, state: task.status.state, desired, task };

@@ -1,11 +1,11 @@
 import type { TaskId } from './ids.ts';
 
-/** What a task uses, on average since the previous measurement. */
+/** The resource usage of a task, averaged since the previous measurement. */
 export interface TaskLoad {
   readonly taskId: TaskId;
-  /** 10^9 are one processor. */
+  /** Billionths of a CPU. */
   readonly nanoCpus: number;
-  /** Without file contents that the kernel can drop. */
+  /** Excludes page cache that the kernel can reclaim. */
   readonly memoryBytes: number;
   /** TCP connections that the task accepts per second. Absent if it shares the network of its node. */
   readonly connectionsPerSecond?: number;
@@ -13,7 +13,7 @@ export interface TaskLoad {
   readonly connections?: ConnectionCounts;
 }
 
-/** TCP connections that others have opened to a task since its start. */
+/** Counts of incoming TCP connections since the task started. */
 export interface ConnectionCounts {
   readonly accepted: number;
   /** No program listened on the port. */

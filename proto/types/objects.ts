@@ -52,11 +52,11 @@ export interface Cluster extends Stored {
   /** Set while the root certificate is being replaced. */
   readonly rootRotation?: RootRotation;
   /**
-   * Version at which a user last changed the settings. Set when a root rotation changes the row, so that a user's
-   * update may name any version from this one on.
+   * Version at which a user last changed the settings. Set when a root rotation writes the row, so that the rotation does
+   * not make a user's update fail as out of sequence: any version from this one on is accepted.
    */
   readonly settingsVersion?: number;
-  /** Replaced specs of services are kept. Set when every node runs a release that can read them. */
+  /** Whether replaced service specs are kept as revisions. Set once every node runs a release that can read them. */
   readonly keepsRevisions?: boolean;
 }
 
@@ -77,11 +77,13 @@ export interface RootCa {
 /** The replacement of the root certificate by `next`. */
 export interface RootRotation {
   readonly next: RootCa;
-  /** They become valid with the new root. */
+  /** Join secrets that take effect with the new root. */
   readonly joinSecrets: Cluster['joinSecrets'];
-  /** Every node trusts the new root, so that it signs certificates from now on. */
+  /** Set once every node trusts the new root: from then on the new root signs certificates. */
   readonly issuing?: boolean;
-  /** Roots of earlier rotations that this one replaced while they signed certificates (PEM, concatenated). */
+  /**
+   * Roots of unfinished rotations that this one superseded. They may have signed certificates in use (PEM, concatenated).
+   */
   readonly replaced?: string;
 }
 
@@ -126,7 +128,7 @@ export interface NodeDescription {
   readonly addresses?: readonly string[];
   /** Absent for nodes of releases that cannot replace their root certificate. */
   readonly tls?: NodeTls;
-  /** How the node can encrypt overlay networks (EncryptionMode). Absent for nodes of releases that cannot. */
+  /** The encryption modes (EncryptionMode) that the node supports. Absent if its release cannot encrypt networks. */
   readonly encryptionModes?: readonly string[];
   /** Random id with which other nodes derive the keys of ESP packets from this node. Absent without ESP. */
   readonly espSession?: string;
@@ -173,7 +175,7 @@ export interface Service extends Stored {
   readonly tasksMade: number;
   /** The service was removed by the user. It is deleted once its tasks are gone. */
   readonly pendingDelete?: boolean;
-  /** The user asked to spread the running tasks again. Removed when they are spread. */
+  /** The user asked to rebalance the running tasks. Cleared when that is done. */
   readonly rebalancing?: boolean;
   /** The last change of `replicas` by autoscaling. */
   readonly scaling?: ServiceScaling;
@@ -194,7 +196,7 @@ export interface ServiceScaling {
 export interface JobSchedule {
   /** The schedule that `sinceMs` refers to: expression and time zone; empty while it is suspended. */
   readonly rule: string;
-  /** Scheduled times up to this one need no run any more. */
+  /** All scheduled times up to this one have been handled or skipped. */
   readonly sinceMs: number;
   /** The last `forceUpdate` of the spec that was handled. A different value starts a run. */
   readonly forceUpdate: number;
@@ -213,7 +215,7 @@ export interface JobRun {
   /** The scheduled time. */
   readonly dueMs: number;
   readonly startedAtMs: number;
-  /** Absent while the run is in progress, as `result` is. */
+  /** Absent, like `result`, while the run is in progress. */
   readonly endedAtMs?: number;
   readonly result?: JobResult;
   /** Why the run failed. */
@@ -243,8 +245,8 @@ export interface UpdateStatus {
   /** The update continues beyond its canaries (label `shoal.update.canary`). */
   readonly promoted?: boolean;
   /**
-   * Spec version of the last revision that ran well; 0 if none did. Absent in the usual cases: during an update it is
-   * then the replaced spec; after a completed update and during a rollback it is `targetVersion`.
+   * Spec version of the last stable revision, whose tasks ran successfully; 0 if there is none. Absent if it is implied:
+   * during an update it is the replaced spec, after a completed update and during a rollback it is `targetVersion`.
    */
   readonly stableVersion?: number;
 }
@@ -265,7 +267,7 @@ export interface Revision extends Stored {
   readonly settings?: ServiceSettings;
   /** The last message of the update to this spec, if it was replaced and its tasks were updated. */
   readonly outcome?: string;
-  /** Counts the deployments of the service's stack, from 1: changes of its services that follow each other closely. */
+  /** Number of the stack deployment that wrote this spec, from 1. Changes in quick succession form one deployment. */
   readonly deployment?: number;
 }
 

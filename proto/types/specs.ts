@@ -20,7 +20,7 @@ export interface ServiceSpec extends Annotations {
   readonly update?: UpdateConfig;
   readonly rollback?: UpdateConfig;
   readonly endpoint?: EndpointSpec;
-  /** `Spec.Networks` of the Engine API, if the task template has networks too. They have no effect. */
+  /** `Spec.Networks` of the Engine API, if the task template also has networks. This list then has no effect. */
   readonly networks?: readonly NetworkAttachmentConfig[];
   /** The client sent `task.networks` as `Spec.Networks` of the Engine API, not in the task template. */
   readonly networksForTasks?: boolean;
@@ -285,7 +285,7 @@ export interface Mount {
   readonly tmpfs?: {
     readonly sizeBytes?: number;
     readonly mode?: number;
-    /** Each a name, or a name and a value. */
+    /** Each option is a name, or a name and a value. */
     readonly options?: readonly (readonly string[])[];
   };
   readonly image?: { readonly subpath?: string };
@@ -363,7 +363,7 @@ export interface ExternalCa {
   readonly protocol: 'cfssl';
   readonly url: string;
   readonly options?: LabelMap;
-  /** The root whose key it has (PEM); if absent, the cluster's current one. */
+  /** The root certificate (PEM) for which this CA has the key; if absent, the cluster's current root. */
   readonly caCert?: string;
 }
 

@@ -9,8 +9,8 @@ export interface ByName<T> {
 export const STACK_LABEL = 'com.docker.stack.namespace';
 
 /**
- * Returns the full names that a service can mean with `name`, in order of preference. Within a stack file, services are
- * called `db`, while the swarm knows them as `shop_db`.
+ * Returns the full service names that `name` can refer to, in order of preference. A service called `db` in a stack file is
+ * `shop_db` in the swarm.
  */
 export function fullNamesOf(name: string, labels: LabelMap = {}): readonly string[] {
   const stack = labels[STACK_LABEL];

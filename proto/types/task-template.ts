@@ -32,8 +32,8 @@ function slotOf({ node, task }: Pick<TemplateFacts, 'node' | 'task'>): string {
 }
 
 /**
- * Expands a template with `.Service.{ID,Name,Labels}`, `.Node.{ID,Hostname,Platform}` and `.Task.{ID,Name,Slot}`.
- * INVALID_ARGUMENT with `what`, the field that contains the template.
+ * Expands a template with `.Service.{ID,Name,Labels}`, `.Node.{ID,Hostname,Platform}` and `.Task.{ID,Name,Slot}`. Throws
+ * INVALID_ARGUMENT with a message that names `what`, the field that contains the template.
  */
 export function expandTemplate(text: string, facts: TemplateFacts, what: string): string {
   try {

@@ -25,16 +25,16 @@ export function isOlder(a: string, b: string): boolean {
 /** A feature that a stored value uses, and the oldest release that can read it. */
 export interface Need {
   readonly release: string;
-  /** In the words of users, such as `secrets`. */
+  /** The feature's name as users know it, such as `secrets`. */
   readonly what: string;
 }
 
-/** `UpdateStatus.stableVersion`. */
+/** The release needed to read `UpdateStatus.stableVersion`. */
 export const STABLE_REVISIONS: Need = { release: '0.4.0', what: 'updates that follow unfinished ones' };
 
 /**
- * Returns true if an engine version names a release of Shoal that is older than `release`, which is at most this one.
- * Nearly all nodes run this one, so they are recognized without parsing: each write may check thousands.
+ * Returns true if an engine version names a Shoal release older than `release`, which must not be newer than this build. The
+ * version of this build is recognized without parsing: nearly all nodes have it, and a write may check thousands.
  */
 export function isOlderEngine(engineVersion: string, release: string): boolean {
   if (engineVersion === ENGINE_VERSION) return false;

@@ -32,18 +32,18 @@ export interface CallOpts {
 
 /** An open call: messages in both directions. */
 export interface Exchange<Request extends BuildMessage, Response extends BuildMessage> {
-  /** Resolves when the peer can take more. */
+  /** Resolves when flow control allows another message. */
   send(message: BuildInput<Request>): Promise<void>;
   end(): void;
-  /** Ends with the failure of the call, if it fails. */
+  /** The received messages. Throws the call's error if it fails. */
   readonly received: AsyncGenerator<BuildMessages[Response]>;
   /** The messages of `received`, in one array for each read from the connection. Read either this or `received`. */
   readonly batches: AsyncGenerator<BuildMessages[Response][]>;
 }
 
 /**
- * Calls the gRPC methods that a client serves on a connection which it opened itself. HTTP/2 begins with the first call:
- * clients also open connections for questions about the daemon, which need none.
+ * Calls the gRPC methods that a build client serves over a connection that it opened to the daemon. The HTTP/2 session
+ * starts only at the first call: clients also open such connections just to query the daemon, and those get no calls.
  */
 export class CallbackClient implements Disposable {
   readonly #socket: Duplex;
@@ -120,7 +120,9 @@ export class CallbackClient implements Disposable {
   }
 }
 
-/** `ended`: see endOf(). Callers may send for minutes before they read the first answer. */
+/**
+ * Yields the responses. `ended` (see endOf) is passed in, because callers may send for minutes before they start reading.
+ */
 async function* received<Response extends BuildMessage>(
   stream: ClientHttp2Stream,
   ended: Promise<IncomingHttpHeaders>,

@@ -38,7 +38,7 @@ export function method<Request extends BuildMessage, Response extends BuildMessa
 /** Size of the receive window of a stream. Node's default of 64 KiB makes large uploads slow. */
 export const WINDOW_BYTES = 1024 * 1024;
 
-/** Serves gRPC methods on a connection until the client closes it. `methods` has the path of each call as key. */
+/** Serves gRPC methods on a connection until the client closes it. `methods` is keyed by request path. */
 export function serveCalls(
   { socket }: TakenSocket,
   methods: ReadonlyMap<string, Method>,

@@ -18,7 +18,7 @@ export class TakenSocket {
    * left. `early` holds bytes that arrived with the request.
    */
   static async take(socket: Duplex, early: Buffer): Promise<TakenSocket | undefined> {
-    // An HTTP/2 session would notice the end of its client only when it writes.
+    // With a half-open socket, the HTTP/2 session would notice a disconnected client only at its next write.
     socket.allowHalfOpen = false;
     if (early.length > 0) socket.unshift(early);
     const isWritten = await new Promise<boolean>((resolve) => {

@@ -3,9 +3,9 @@ import { editDistance } from '../../base/text.ts';
 import type { LabelMap, ServiceSpec } from '../specs.ts';
 import { INTERNAL_PREFIXES, type LabelledKind, SETTINGS } from './table.ts';
 
-/** Warnings about labels in one reply. Finding the nearest name takes about a millisecond for each. */
+/** Maximum number of label warnings in one reply. Each takes about a millisecond, to find the most similar known name. */
 export const LABEL_WARNINGS_MAX = 20;
-/** The time for comparing two names grows with their length, and no known name is longer. */
+/** Names are cut to this length for comparison, because long ones take more time. No known name is longer. */
 const COMPARED_CHARS_MAX = 64;
 
 /** Throws INVALID_ARGUMENT for a setting with an invalid value, unless the object has that value already (`stored`). */

@@ -19,7 +19,7 @@ export const settingsOf = readerOf(SERVICE_SETTINGS);
 export const nodeSettingsOf = readerOf(NODE_SETTINGS);
 export const swarmSettingsOf = readerOf(SWARM_SETTINGS);
 
-/** Labels are immutable, so each map is parsed once. Callers cannot observe the memo, so pure code may call a reader. */
+/** Labels are immutable, so each map is parsed once. The cache has no visible effect, so pure code may call a reader. */
 function readerOf<Table extends Record<string, Setting>>(
   table: Table,
 ): (spec: { readonly labels?: LabelMap | undefined } | undefined) => Values<Table> {

@@ -14,7 +14,7 @@ export function oneOf<const T extends string>(...choices: T[]): ValueType<T> & {
   return { choices, expected: choices.join(' or '), parse: (text) => choices.find((each) => each === text) };
 }
 
-/** A text that the module which uses it checks. */
+/** Accepts any text; the module that uses the setting validates it. */
 export function plainText(expected: string): ValueType<string> {
   return { expected, parse: (text) => text };
 }
@@ -74,7 +74,7 @@ export const CONNECTION_SHARE: ValueType<number> = {
 };
 
 const SPARE_MS_DEFAULT = 300_000;
-/** A shorter absence may be a restart of the machine. */
+/** Minimum delay before a lost manager is replaced: a shorter outage may be just a reboot. */
 const SPARE_MS_MIN = 30_000;
 
 /**
@@ -127,7 +127,7 @@ function services<T>(
 /** A requirement that tasks run near those of another service, or apart from them. */
 export interface Relation extends ServiceReference {
   readonly isApart: boolean;
-  /** Nodes with the same value of this label count as one place, such as `node.labels.zone`. Undefined: each node is one. */
+  /** Nodes with the same value of this label, such as `node.labels.zone`, form one location. Undefined: each node does. */
   readonly label: string | undefined;
 }
 
