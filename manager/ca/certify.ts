@@ -63,7 +63,7 @@ async function certifyExternally(
   return checkedExternal(certificate, { root, subject, key: request.key });
 }
 
-/** Returns a certificate of an external CA. FAILED_PRECONDITION if it is not the requested one. */
+/** Checks and returns a certificate from an external CA. Throws FAILED_PRECONDITION if it does not match the request. */
 function checkedExternal(
   certificate: string,
   { root, subject, key }: { readonly root: RootCa; readonly subject: Subject; readonly key: KeyObject },

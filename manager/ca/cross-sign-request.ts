@@ -4,8 +4,8 @@ import { loadX509, signerOf } from './x509.ts';
 const BASIC_CONSTRAINTS = '2.5.29.19';
 
 /**
- * Returns the request with which an external CA signs another root (PEM certificate and key) as an intermediate one. CFSSL
- * takes over only names from the signing request, so the extension that makes it a CA is repeated beside it.
+ * Returns the request that makes an external CA sign another root (PEM certificate and key) as an intermediate CA. CFSSL
+ * copies only the names from a CSR, so the basic constraints extension is repeated in `extensions`.
  */
 export async function crossSignRequest(certificate: string, key: string): Promise<SignRequest> {
   const x509 = await loadX509();

@@ -51,8 +51,8 @@ function digestOf(certificate: string): string | undefined {
 }
 
 /**
- * Returns the certificate (PEM) from the first CA that signs the request. FAILED_PRECONDITION if one has refused it,
- * UNAVAILABLE if none has answered.
+ * Returns the certificate (PEM) from the first CA that signs the request. If none signs, throws FAILED_PRECONDITION if at
+ * least one CA refused the request, and UNAVAILABLE if no CA answered.
  */
 export async function signExternally(
   cas: readonly ExternalCa[],
@@ -77,7 +77,7 @@ export async function signExternally(
   );
 }
 
-/** Whether one of the CAs can be reached and has a certificate of this root. */
+/** Whether at least one of the CAs is reachable and presents a TLS certificate signed by `root`. */
 export async function isAnyReachable(
   cas: readonly ExternalCa[],
   root: Pick<RootCa, 'certificate'>,

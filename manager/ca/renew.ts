@@ -13,8 +13,8 @@ export interface RenewModules {
 }
 
 /**
- * Issues a certificate for the role that the node has when the certificate is stored. If the role changes before
- * that, issues another one. FORBIDDEN for a removed node.
+ * Issues a certificate for the node's role and records it in the store. If the role changes before the record is committed,
+ * issues a new certificate for the new role. Throws FORBIDDEN for a removed node.
  */
 export async function renew(
   nodeId: NodeId,

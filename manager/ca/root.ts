@@ -40,8 +40,8 @@ export async function createRootCa(modules: IssuerModules): Promise<RootCa> {
 }
 
 /**
- * Returns the root certificate `next` (PEM) with a signature of another root's key instead of its own. Nodes that trust
- * only the other root verify `next` with it.
+ * Returns the root certificate `next` (PEM), signed by the root `by` instead of self-signed. With this certificate, nodes
+ * that trust only `by` can verify `next`.
  */
 export async function crossSign(
   next: string,

@@ -14,7 +14,7 @@ export function trustedRoots({ rootCa, rootRotation }: RootState): string {
   return rootCa.certificate + replaced + others;
 }
 
-/** Returns the signatures with which nodes that trust only an older root verify the others (PEM, concatenated). */
+/** Returns the cross-signed roots (PEM, concatenated), with which a node that trusts only an old root verifies new ones. */
 export function crossSignedRoots({ rootCa, rootRotation }: RootState): string {
   return (rootRotation?.next ?? rootCa).crossSigned ?? '';
 }

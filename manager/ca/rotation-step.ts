@@ -3,18 +3,18 @@ import type { Cluster, Node, NodeTls, RootRotation, Stored } from '#proto/types/
 /**
  * The next step of replacing the root certificate:
  * - `issue`: every node trusts the new root, so it may sign certificates.
- * - `finish`: every node has a certificate of the new root, so the old one is dropped.
- * - `forget`: no node needs the old roots' signatures any more.
+ * - `finish`: every node has a certificate of the new root, so the old root is dropped.
+ * - `forget`: no node needs the cross-signed roots any more.
  *
- * Nodes that are down hold up only `forget`: when they return, they verify the new root with these signatures, and get a
- * certificate for the key of their last one.
+ * Nodes that are down delay only `forget`. When such a node returns, it verifies the new root with the cross-signed roots,
+ * and proves its identity with the key of its last certificate to get a new certificate.
  */
 export type RotationStep = 'issue' | 'finish' | 'forget';
 
 type RootState = Pick<Cluster, 'rootCa' | 'rootRotation'>;
 type NodeFacts = Pick<Node, 'description' | 'status'>;
 
-/** Returns the step that is possible with the nodes in this state; undefined if none is. */
+/** Returns the next step of the rotation if the nodes are ready for it; otherwise undefined. */
 export function rotationStep(
   { rootCa, rootRotation }: RootState,
   nodes: readonly NodeFacts[],

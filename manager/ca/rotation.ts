@@ -11,7 +11,7 @@ type RootState = Pick<Cluster, 'rootCa' | 'rootRotation' | 'joinSecrets'>;
  * root.
  */
 const CROSS_SIGNED_MAX = 8;
-/** Limit on replaced, unfinished rotations. Nodes must trust the roots of all of them. */
+/** Limit on unfinished rotations that a newer rotation has replaced. Nodes must keep trusting the root of each. */
 const REPLACED_MAX = 8;
 
 /**
@@ -37,7 +37,7 @@ export async function rotationTo(
   return { next: { ...next, crossSigned }, joinSecrets: newJoinSecrets(random), ...kept };
 }
 
-/** Returns the roots besides the current one and `next` that may have signed certificates which are in use. */
+/** Returns the roots of replaced rotations, except `next`, that may have signed certificates still in use. */
 function replacedRoots(rotation: RootRotation | undefined, next: RootCa): string {
   const { replaced = '', issuing, next: last } = rotation ?? {};
   const all = certificatesIn(replaced + (issuing && last ? last.certificate : '')).map(String);

@@ -27,9 +27,9 @@ export interface CaModules extends CertifyModules {
 
 const AVAILABILITIES: readonly string[] = ['active', 'pause', 'drain'] satisfies NodeAvailability[];
 
-/** Assumed for a joining node that does not send its release: later releases send it. */
+/** Release assumed for a joining node that does not report its release; all later releases report it. */
 const UNNAMED_RELEASE = '0.2.0';
-/** The first release whose nodes know `BACKDATED_MS`. */
+/** The first release whose nodes can handle certificates that are backdated by `BACKDATED_MS`. */
 const BACKDATED_SINCE = '0.4.0';
 
 /**
@@ -54,9 +54,9 @@ export class CaService implements Implementation<'Ca'> {
   }
 
   /**
-   * With a token: makes the caller a node of the token's role. Without: renews the certificate that the caller
-   * presents, with the role that its node should have. A manager may forward the renewal of another node. A node whose
-   * certificate is not valid any more proves its identity with the key of that certificate.
+   * With a join token, adds the caller as a node with the token's role. Without a token, renews the caller's certificate
+   * with the role that its node should have. A manager may forward the renewal of another node. A node whose certificate is
+   * no longer valid proves its identity by signing the request with the key of that certificate.
    */
   async issueCertificate(request: IssueCertificateRequest, call: CallInfo): Promise<IssueCertificateReply> {
     const nodeId = await this.#requesterOf(request, call);
@@ -66,12 +66,12 @@ export class CaService implements Implementation<'Ca'> {
     return await this.#renew(request, nodeId);
   }
 
-  /** Renews the certificate of this manager's node while it leads, without a connection. */
+  /** Renews this manager's own certificate locally, without an RPC. Only for the leader. */
   async renewOwn(csr: string): Promise<IssueCertificateReply> {
     return await this.#renew({ csr }, this.#modules.nodeId);
   }
 
-  /** Node id for the certificate; undefined for a new node, whose role the join token decides. */
+  /** Returns the id of the node that the certificate is for; undefined for a joining node, which has only a token. */
   async #requesterOf(
     { forNode, csr }: IssueCertificateRequest,
     { peer }: CallInfo,
@@ -153,7 +153,7 @@ export class CaService implements Implementation<'Ca'> {
     return reply(cluster, nodeId, issued.role, issued);
   }
 
-  /** A node that has not described itself may run any release. */
+  /** A node that has not reported its engine version yet is treated as running an old release. */
   #runsOldRelease(nodeId: NodeId): boolean {
     if (nodeId === this.#modules.nodeId) return false;
     const version = this.#modules.store.view().nodes.get(nodeId)?.description?.engine.version;
@@ -169,9 +169,9 @@ export class CaService implements Implementation<'Ca'> {
 }
 
 /**
- * Whether the key is that of the node's last issued certificate, or of the certificate that the node has reported.
- * These differ if the node did not receive its last certificate. A node of an older release has neither; its id is
- * derived from its first key.
+ * Whether `key` belongs to the certificate last issued to the node, or to the certificate that the node reports using. The
+ * two differ if the node never received its last certificate. For a node of an older release neither key is stored, so `key`
+ * is checked against the node id, which is derived from the node's first key.
  */
 function isKeyOf({ id, certificateKey, description }: Node, key: KeyObject): boolean {
   const known = [certificateKey, description?.tls?.key].filter((each) => each !== undefined);

@@ -11,7 +11,7 @@ export function newUnlockKey(random: Pick<Random, 'bytes'>): string {
   return Buffer.from(random.bytes(KEY_BYTES)).toString('base64');
 }
 
-/** Returns the key for these settings: undefined without autolock, a new one if `anew`. */
+/** Returns the unlock key to store: none without autolock, a new key if `anew` or if none exists, else the current key. */
 export function unlockKeyFor(
   { spec, unlockKey }: Pick<Cluster, 'spec' | 'unlockKey'>,
   anew: boolean,

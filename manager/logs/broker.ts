@@ -19,7 +19,7 @@ export interface LogBrokerModules {
 
 /** Tasks read at the same time for one request. */
 const SOURCES_MAX = 500;
-/** Reasons for missing output that are listed in a response. There may be one per task. */
+/** Limit on the reasons for missing output that a response lists; every task may have a reason of its own. */
 const REASONS_MAX = 20;
 
 /** A line of output, or the final list of reasons why some output is missing. */
@@ -113,8 +113,8 @@ class Reading {
   }
 
   /**
-   * Yields nothing if the task was deleted before its first record: Docker's client inspects the task of each record,
-   * and exits if it is missing.
+   * Passes `records` on, unless the task was deleted from the store before its first record: the Docker CLI inspects the
+   * task of each record, and exits if the task is missing.
    */
   async *#ofStoredTask(records: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
     let isFirst = true;
@@ -136,7 +136,7 @@ class Reading {
     yield* gaps;
   }
 
-  /** Reports missing output as a line on the task's stderr: a client that follows would treat an error as the end. */
+  /** Reports missing output as a line on the task's stderr, because a client with `follow` would stop at an error frame. */
   #gapRecord({ id, serviceId, nodeId }: Task, reason: string): LogRecord {
     const wallMs = Math.floor(this.#modules.clock.wallMs());
     return {

@@ -22,14 +22,14 @@ const INCOMPLETE =
   'Error grabbing logs: rpc error: code = Unknown desc = warning: incomplete log stream. some logs could not be retrieved for the following reasons: ';
 
 /**
- * Encodes the body of a logs response as Docker does, with one frame for each line. A missing newline is added if lines have
- * a prefix, or when another task's output follows: the plain output of one task stays as it is.
+ * Encodes the body of a logs response as Docker does, with one frame for each line. A missing newline is added only if lines
+ * have a prefix or another task's output follows, so that the unprefixed output of a single task is unchanged.
  */
 export async function* encodeLogs(
   pieces: AsyncIterable<LogPiece>,
   shape: LogResponseFormat,
 ): AsyncGenerator<Uint8Array> {
-  /** The task whose line has not ended, by stream. */
+  /** For each stream, the task whose last line has no newline yet. */
   const unfinished = new Map<string, TaskId>();
   for await (const piece of pieces) {
     if ('gaps' in piece) {

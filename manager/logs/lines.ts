@@ -1,7 +1,7 @@
 import type { TaskId } from '#proto/types/ids.ts';
 import { endsLine, type LogRecord } from './records.ts';
 
-/** Memory for the unfinished lines of one request. Above it, the longest one is cut. */
+/** Memory limit for the unfinished lines of one request. Above it, the longest line is sent incomplete. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 /** Memory per piece in addition to its data. */
 const PIECE_BYTES = 128;
@@ -13,8 +13,8 @@ interface OpenLine {
 }
 
 /**
- * Joins the pieces of lines, for each task and stream: Docker's client takes every frame for a line. A line has the time of
- * its last piece. It lacks the newline only if it is the last output of its task, or was cut.
+ * Joins partial records into whole lines, per task and stream, because the Docker CLI treats every frame as a line. A line
+ * gets the time of its last piece. It lacks a newline only if it ends its task's output or hit the memory limit.
  */
 export async function* wholeLines(
   records: AsyncIterable<LogRecord>,
@@ -27,7 +27,7 @@ export async function* wholeLines(
       yield record;
       continue;
     }
-    // The line was cut after its last piece.
+    // The memory limit has already flushed this line, so the end marker has nothing left to complete.
     if (record.isLast && !open.has(key)) continue;
     open.add(key, record);
     if (endsLine(record) || record.isLast) yield open.take(key);

@@ -53,7 +53,7 @@ class Source<T extends TimedRecord> {
     return record;
   }
 
-  /** Time until which records of other sources wait for this one; 0 if they need not wait. */
+  /** Time until which the other sources' records wait for this source's next record; 0 if they need not wait. */
   get waitedForUntilMs(): number {
     return this.hasEnded || this.held.length > 0 ? 0 : this.emptySinceMs + this.patienceMs;
   }
@@ -84,7 +84,7 @@ export class StreamMerger<T extends TimedRecord> {
     void this.#read(source);
   }
 
-  /** Declares that no source will be added: the result ends with the present ones. */
+  /** Declares that no more sources will be added: the merged stream ends when the current sources have ended. */
   close(): void {
     this.#isClosed = true;
     this.#wake.up();
@@ -112,7 +112,7 @@ export class StreamMerger<T extends TimedRecord> {
     }
   }
 
-  /** Returns the source with the oldest record, and the time from which that may be yielded. */
+  /** Returns the source with the oldest record, and the earliest time at which that record may be yielded. */
   #next(): { readonly source?: Source<T>; readonly untilMs: number } {
     let oldest: Source<T> | undefined;
     let waitUntilMs = 0;

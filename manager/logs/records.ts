@@ -15,7 +15,7 @@ export interface LogOpts {
 /** The tasks to read: all present and future tasks of a service, or one task. */
 export type LogSelector = { readonly serviceId: ServiceId } | { readonly taskId: TaskId };
 
-/** A line of a task's output, or a piece of it: nodes record what a program writes at once, up to 8 KiB. */
+/** A line of a task's output, or part of a line: a node records each write of a program as it comes, up to 8 KiB. */
 export interface LogRecord {
   readonly taskId: TaskId;
   readonly serviceId: ServiceId;

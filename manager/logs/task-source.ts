@@ -137,10 +137,10 @@ function* recordsOf({ records }: LogRecords, { id, serviceId }: Task, nodeId: No
     yield { taskId: id, serviceId, nodeId, stderr, at, atNs: parseTimestampNs(at), data };
 }
 
-/** How far the output of a task was read. Lines that a program writes at once have the same time, so they are counted. */
+/** How far a task's output was read: a timestamp and a count, because lines that are written at once share a timestamp. */
 class Position {
   #lastNs: bigint | undefined;
-  /** Number of records with the last time that were read, and number of those that the node will send again. */
+  /** `#read`: records read with timestamp `#lastNs`. `#repeated`: how many of these the node has yet to send again. */
   #read = 0;
   #repeated = 0;
 
