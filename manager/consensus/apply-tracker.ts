@@ -15,15 +15,15 @@ const UNASKED_BYTES_MAX = 1024 * 1024;
 const UNASKED_COUNT_MAX = 16;
 
 /**
- * Committed entries that were sent to the main thread and not yet confirmed as applied. The main thread confirms only
- * on request, not for each entry: every confirmation wakes the thread that waits for the next write.
+ * Committed entries that were sent to the main thread and not yet confirmed as applied. The main thread confirms only on
+ * request, not for each entry, because every confirmation wakes the Raft thread while it waits for the next write.
  */
 export class ApplyTracker {
   readonly #given: PendingApply[] = [];
   #bytes = 0;
   #asked = false;
 
-  /** Records sent entries. Returns whether to request a confirmation with them. */
+  /** Records entries that are about to be sent. Returns whether their message should request a confirmation. */
   add(given: PendingApply, isUrgent: boolean): boolean {
     this.#given.push(given);
     this.#bytes += given.bytes;

@@ -29,15 +29,15 @@ import { PROBE_EVERY_TICKS } from './timing/probes.ts';
 import { TimeoutTuner } from './timing/timeout-tuner.ts';
 
 /**
- * Limits on the entries of one message to a member, and on committed entries that the main thread has not applied yet.
+ * Size limits: of the entries in one message to a member, and of committed entries that the main thread has not applied yet.
  */
 const MESSAGE_ENTRIES_BYTES = 1024 * 1024;
 const APPLYING_BYTES = 16 * 1024 * 1024;
 /** How long a stopping leader tries to transfer leadership, in election timeouts. */
 const STOP_TRANSFER_ELECTIONS = 3;
-/** If a connection ends after this much silence, it has timed out (proto/rpc/line.ts); the peer did not close it. */
+/** A connection that ends after this much silence counts as timed out (proto/rpc/line.ts), not as closed by the peer. */
 const TIMED_OUT_LINE_MS = 4_000;
-/** Silence after which contact counts as lost: two answers to probes are missing. */
+/** Ticks of silence after which contact counts as lost: two probes in a row got no answer. */
 const CONTACT_TICKS = 2 * PROBE_EVERY_TICKS;
 
 /**
@@ -202,8 +202,8 @@ export class ConsensusServer implements AsyncDisposable {
   }
 
   /**
-   * Schedules one tick per period. After a delay the missed ticks are not made up for: the other members kept sending
-   * meanwhile, so the time must not count towards an election.
+   * Schedules the next tick. Ticks that were missed while this thread was blocked are skipped: the other members kept
+   * sending during that time, so it must not count towards the election timeout.
    */
   #tickAt(dueMs: number): void {
     const { clock } = this.#modules;
@@ -214,7 +214,7 @@ export class ConsensusServer implements AsyncDisposable {
       this.#stalls.tickArrived(nowMs, nowMs - dueMs, this.#timeouts.harmlessDelayMs);
       this.#timeouts.tick(nowMs, nowMs - dueMs);
       this.#tick();
-      // After a pause, the messages that have arrived meanwhile are not read yet.
+      // After a pause, messages that arrived meanwhile are still unread, so contact would wrongly appear lost.
       if (nowMs - dueMs < tickMs) this.#reportContact();
       if (this.#loop.leadership.leading) this.#transferWhenStalled(nowMs);
       this.#tickAt(dueMs + tickMs > nowMs ? dueMs + tickMs : nowMs + tickMs);
@@ -373,8 +373,8 @@ export class ConsensusServer implements AsyncDisposable {
   }
 
   /**
-   * Another member refused us as removed. Our own log may never contain the removal, because the other members no
-   * longer send to us; so the list of members is emptied here.
+   * Called when another member refuses this manager as removed. The local log may never receive the removal, because the
+   * other members no longer send to this manager, so the member list is emptied here.
    */
   #wasRemoved(): void {
     this.#modules.log.warn('this manager was removed from the cluster');

@@ -19,8 +19,8 @@ export interface Leadership {
   /** This member is the leader and has committed an entry of its term, so it accepts writes. */
   readonly leading: boolean;
   /**
-   * On a follower: no recent message from the leader. On a leader: none from a quorum. This can last as long as an
-   * election timeout. The `onLeadership` listeners are not called when it changes.
+   * On a follower: no recent message from the leader. On a leader: no recent messages from a quorum. This state can last up
+   * to an election timeout. A change of this field does not call the `onLeadership` listeners.
    */
   readonly isOutOfContact?: boolean;
 }
@@ -38,9 +38,7 @@ export interface CommittedEntry {
 /** The replicated state that committed entries are applied to. Entries arrive in index order, each exactly once. */
 export interface StateMachine {
   apply(entries: readonly CommittedEntry[]): void;
-  /**
-   * Returns the whole state as chunks. The state must be that of the last applied index when the first chunk is taken.
-   */
+  /** Returns the whole state as chunks. They must show the state as it was when the first chunk was requested. */
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
   /** Replaces the whole state by the one in `chunks`. */
   restore(chunks: AsyncIterable<Uint8Array>, index: number): Promise<void>;
@@ -49,8 +47,7 @@ export interface StateMachine {
 export interface MemberStatus {
   readonly member: Member;
   /**
-   * Leader: the member acknowledged a message recently. Follower: it received a message or has a connection from the
-   * member.
+   * On the leader: the member answered recently. On a follower: the member sent a message recently or has a connection open.
    */
   readonly reachable: boolean;
   /** Last log index known to be stored by the member. Set on the leader only. */
@@ -98,8 +95,8 @@ export interface Membership {
   /** Transfers leadership to another voter with an up-to-date log. Resolves once another manager leads. */
   transferLeadership(): Promise<void>;
   /**
-   * Sets how long this manager waits for a silent leader beyond the election timeout. It does not wait if the leader
-   * closes its connections. If all followers wait that long, a leader sends heartbeats only every `heartbeatMs`.
+   * Sets how long this manager waits for a silent leader beyond the election timeout. The wait is skipped if the leader
+   * closes its connections. If all followers use this grace period, the leader sends heartbeats only every `heartbeatMs`.
    */
   setLeaderGrace(graceMs: number, heartbeatMs?: number): void;
   /** Whether this manager was removed from the group. */

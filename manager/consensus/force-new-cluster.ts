@@ -2,9 +2,9 @@ import { type ConfChangeSingle, ConfChangeType, type Entry, EntryType, encodeCon
 import { decodeChange, encodePeer, isConfChange, type Membership, type Peer } from './log/membership.ts';
 
 /**
- * Returns the entries that turn `self` into the only member (--force-new-cluster): one that makes it a voter, one per
- * other member that removes it. All entries in its log count as committed, because an acknowledged entry may be known
- * as committed only to managers that are lost.
+ * Returns the entries that make `self` the only member (--force-new-cluster): one entry makes it a voter, and one entry per
+ * other member removes that member. The whole local log counts as committed, because the lost managers may have been the
+ * only ones to know that an acknowledged entry was committed.
  */
 export function forceNewClusterEntries(
   self: Peer,

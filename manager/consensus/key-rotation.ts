@@ -53,7 +53,7 @@ export class KeyRotation implements Disposable {
     this.#stopping.abort(new Error('this manager is stopping'));
   }
 
-  /** Lets the Raft loop run between two pieces. */
+  /** Yields to the event loop, so that Raft keeps running while a snapshot is re-encrypted. */
   async #pause(): Promise<void> {
     await new Promise<void>((resolve) => this.#modules.soon(resolve));
     this.#stopping.signal.throwIfAborted();

@@ -30,7 +30,7 @@ export interface ConsensusLimits {
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
   readonly snapshotEveryEntries: number;
-  /** Least time between two snapshots that are due to the number of entries. */
+  /** Minimum time between two snapshots that are triggered by `snapshotEveryEntries`. */
   readonly snapshotPauseMs: number;
   readonly logEntriesForSlowFollowers: number;
   readonly snapshotsKept: number;

@@ -13,7 +13,7 @@ export interface ProposalRange {
   readonly count: number;
 }
 
-/** Result of proposals. `unknown`: this member will not receive the entries that decide them. */
+/** Outcomes of proposals. `unknown`: this member will never receive the entries that show whether they were committed. */
 export interface ProposalOutcomes {
   /**
    * Ranges of indexes: proposals of one batch are mostly committed together, so fewer values are sent between
@@ -48,7 +48,7 @@ export class ProposalTracker {
     this.#count += 1;
   }
 
-  /** Returns the proposals that these applied entries decide. Must be called for every applied entry, in order. */
+  /** Returns the outcomes of the proposals that these entries commit or overwrite. Pass every applied entry, in order. */
   applied(entries: readonly { readonly index: number; readonly term: number }[]): ProposalOutcomes {
     const committed: Writable<ProposalRange>[] = [];
     const lost: number[] = [];
@@ -61,7 +61,7 @@ export class ProposalTracker {
     return { committed, lost, unknown: [] };
   }
 
-  /** A snapshot replaced all entries up to `index`. Proposals below it can't be decided any more. */
+  /** Called when a snapshot replaced all entries up to `index`. The outcome of proposals below `index` becomes unknown. */
   replaced(index: number, term: number): ProposalOutcomes {
     const unknown: number[] = [];
     for (const at of [...this.#waiting.keys()])
@@ -70,7 +70,7 @@ export class ProposalTracker {
     return { committed, lost, unknown };
   }
 
-  /** This member was removed and receives no more entries: all waiting proposals are undecided. */
+  /** Called when this member was removed and gets no more entries. The outcome of all waiting proposals becomes unknown. */
   abandoned(): ProposalOutcomes {
     const unknown = [...this.#waiting.keys()].flatMap((index) => this.#take(index).map(({ id }) => id));
     return { committed: [], lost: [], unknown };

@@ -95,10 +95,10 @@ export type OrderedToClient =
       readonly terms: readonly TermRun[];
       readonly data: PackedBuffers;
       readonly outcomes: ProposalOutcomes;
-      /** Answer with `applied` once these entries are applied. */
+      /** If true, the main thread must answer with `applied` once it has applied these entries. */
       readonly asks: boolean;
     }
-  /** Requests `applied` for all entries sent so far. */
+  /** Asks the main thread to answer with `applied`, covering all entries sent so far. */
   | { readonly kind: 'confirm-applied' }
   | { readonly kind: 'outcomes'; readonly outcomes: ProposalOutcomes }
   /** These proposals were never appended to the log, or these reads timed out. */

@@ -1,6 +1,6 @@
 import { type TraceEvent, type TraceKind, type TraceLevel, traceLevel } from 'raft-ts';
 
-/** Trace events of raft-ts that are logged at `info`; the others at that level are reduced to `debug`. */
+/** Trace events that keep their `info` level. All other `info` events of raft-ts are logged at `debug`. */
 const INFO_EVENTS: ReadonlySet<TraceKind> = new Set([
   'election-started',
   'role-changed',

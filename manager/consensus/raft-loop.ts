@@ -34,8 +34,7 @@ const CAMPAIGN_STEP_MS = 15;
 const CAMPAIGN_JITTER_MS = 4;
 
 /**
- * Least time between two batches of committed entries to a follower's main thread, because each batch wakes that
- * thread.
+ * Minimum time between two batches of committed entries to a follower's main thread, because each batch wakes that thread.
  */
 const FOLLOWER_BATCH_MS = 5;
 
@@ -82,12 +81,12 @@ export class RaftLoop implements Disposable {
   readonly #reads: PendingReads;
   readonly #outbox: Outbox;
   readonly #applying = new ApplyTracker();
-  /** Committed entries not yet sent to the main thread: the disk write goes first, or more entries are collected. */
+  /** Committed entries not yet sent to the main thread, because a disk write goes first or a batch is being collected. */
   readonly #committed: Message[] = [];
   /** Proposals that wait for the end of a transfer of leadership, oldest first. */
   readonly #held: { readonly firstId: number; readonly datas: readonly Uint8Array[] }[] = [];
   #sentAtMs = Number.NEGATIVE_INFINITY;
-  /** A local read waits until this index is applied. */
+  /** Highest index that a local read waits for. Committed entries up to it are sent to the main thread without delay. */
   #readIndex = 0;
   #cancelDelayedSend: (() => void) | undefined;
   #isProcessing = false;
@@ -188,7 +187,7 @@ export class RaftLoop implements Disposable {
     });
   }
 
-  /** A snapshot replaces all entries up to `index` on the main thread. */
+  /** Called when a received snapshot is about to replace the main thread's state up to `index`. */
   replaced(index: number, term: number): void {
     this.#sendAllCommitted();
     this.#sent = { index, term };
@@ -265,8 +264,8 @@ export class RaftLoop implements Disposable {
   }
 
   /**
-   * On a leader the entries are sent at once, because clients wait for them. On a follower the disk write goes first,
-   * because the leader waits for it.
+   * Sends committed entries to the main thread. A leader sends them at once, because clients wait for them. A follower
+   * finishes its pending disk write first, because the leader waits for that write.
    */
   #sendOrDelayCommitted(message: Message): void {
     const { disk, soon, clock } = this.#modules;
@@ -351,8 +350,8 @@ export class RaftLoop implements Disposable {
   }
 
   /**
-   * Releases the proposals that waited for a transfer of leadership. If it succeeded, they are refused and their
-   * callers ask the new leader; if it failed, they are proposed.
+   * Releases the proposals that were held during a leadership transfer. If the transfer succeeded, they are refused and
+   * their callers ask the new leader; if it failed, they are proposed here.
    */
   #maybeReleaseHeld(): void {
     if (this.#held.length === 0 || this.#isProcessing || this.#isTransferring()) return;

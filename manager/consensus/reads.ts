@@ -89,7 +89,7 @@ export class PendingReads {
     this.#ticksSinceRequest = 0;
   }
 
-  /** Returns the number of the request; 0 if another process has made it. */
+  /** Returns the request number in `context`; 0 if the request was made by another process, such as before a restart. */
   #roundOf(context: Uint8Array): number {
     const { length } = this.#processId;
     const isOwn =

@@ -1,20 +1,18 @@
 /*
- * A leader that still sends heartbeats but stalls is worse than none, because the other managers elect no replacement.
- * Two kinds of stalls are detected: late ticks of the Raft loop, and a main thread that does not answer.
+ * A stalled leader that still sends heartbeats is worse than no leader, because the other managers elect no replacement. Two
+ * kinds of stalls are detected: late ticks of the Raft loop, and a main thread that does not answer.
  */
 
 /** Period over which the delays of the loop are added up. */
 const WINDOW_MS = 10_000;
-/**
- * The disk or processor is too slow if the loop was late for this share of the period, in at least this many delays.
- */
+/** The disk or processor counts as too slow if at least DELAYS_MIN delays add up to this share of WINDOW_MS. */
 const DELAYED_SHARE = 0.5;
 const DELAYS_MIN = 10;
 /** If the main thread does not answer for this long, no client request is answered either. */
 const UNANSWERED_MS = 5_000;
-/** How often the main thread is asked for an answer. */
+/** Interval between liveness checks of the main thread. */
 const ASK_EVERY_MS = 1_000;
-/** Pause after a transfer of leadership before the next one; doubled each time the next follows soon. */
+/** Minimum time between two leadership transfers. Doubled whenever a transfer starts soon after the previous pause ended. */
 const TRANSFER_PAUSE_MS = 60_000;
 const TRANSFER_PAUSE_MS_MAX = 3_600_000;
 
@@ -27,7 +25,7 @@ interface Delay {
 export class StallDetector {
   #delays: Delay[] = [];
   #delayedMs = 0;
-  /** When the first unanswered question was sent to the main thread. */
+  /** When the oldest unanswered liveness check was sent to the main thread. */
   #askedMs: number | undefined;
   #lastAskMs = Number.NEGATIVE_INFINITY;
   #pauseMs = TRANSFER_PAUSE_MS;
@@ -48,7 +46,7 @@ export class StallDetector {
     if (this.#askedMs !== undefined) this.#askedMs = Math.min(nowMs, this.#askedMs + Math.max(0, lateMs));
   }
 
-  /** Returns whether to ask the main thread for an answer now. */
+  /** Returns whether to send a liveness check to the main thread now. */
   shouldAsk(nowMs: number): boolean {
     if (nowMs - this.#lastAskMs < ASK_EVERY_MS) return false;
     this.#lastAskMs = nowMs;

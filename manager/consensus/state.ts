@@ -163,7 +163,7 @@ function matchLogToSnapshot(content: LogContent, snapshot: SnapshotInfo | undefi
 /** Throws if confirmed entries are missing between the newest snapshot and the log. Runs before anything is written. */
 function refuseMissingEntries(content: LogContent, snapshotIndex: number): void {
   const { entries, restart, committedIndex } = content;
-  // A log without entries was emptied for a snapshot at its commit index.
+  // If the log has no entries, it was emptied for a snapshot, and its commit index is the index of that snapshot.
   const precedingIndex = Math.max(restart?.index ?? 0, entries.length === 0 ? committedIndex : 0);
   if (precedingIndex > snapshotIndex)
     throw damagedStateError(

@@ -39,7 +39,7 @@ export function throttleApply(
   };
 }
 
-/** Two immediates: a message may arrive in the poll phase, and the first immediate still runs in the same turn. */
+/** Needs two setImmediate calls: if a message arrives in the poll phase, the first callback still runs in the same turn. */
 function inNextTurn(then: () => void): void {
   setImmediate(() => setImmediate(then));
 }

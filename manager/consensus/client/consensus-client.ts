@@ -18,8 +18,8 @@ export interface ConsensusClientModules {
 }
 
 /**
- * The main thread's access to the Raft thread: one module for each kind of caller. Passes each message to its module,
- * and ends all modules together.
+ * The main thread's access to the Raft thread, split into one module for each kind of caller. Routes each incoming message
+ * to the module that handles it, and shuts all modules down together.
  */
 export class ConsensusClient implements RaftModules {
   readonly consensus: GroupClient;
@@ -30,7 +30,7 @@ export class ConsensusClient implements RaftModules {
   readonly #connection: RaftConnection;
   readonly #state: StateMachineClient;
   readonly #started = Promise.withResolvers<void>();
-  /** Messages that wait for a running restore; undefined if none runs. */
+  /** Messages that are held back until the running snapshot restore has finished; undefined if no restore runs. */
   #delayed: OrderedToClient[] | undefined;
   #isStarted = false;
   #stopped: Promise<void> | undefined;
@@ -76,7 +76,7 @@ export class ConsensusClient implements RaftModules {
     await this.#modules.close();
   }
 
-  /** Rejects everything that waits. */
+  /** Rejects all pending requests, proposals, reads and snapshot transfers. */
   #end(error: Error): void {
     if (this.#connection.ended !== undefined) return;
     this.#connection.end(error);

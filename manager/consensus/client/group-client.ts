@@ -55,7 +55,7 @@ export class GroupClient implements Consensus {
     this.#memberListeners.notify(members);
   }
 
-  /** Without the Raft thread, this manager does not lead and knows no leader. */
+  /** Called when the Raft thread has stopped: reports that this manager does not lead and knows no leader. */
   end(): void {
     this.setLeadership({ term: this.#leadership.term, leading: false });
   }

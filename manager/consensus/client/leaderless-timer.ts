@@ -2,7 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Consensus, Leadership } from '../consensus.ts';
 
 export interface TimeWithoutLeader {
-  /** Wall-clock milliseconds. If there was no leader since the daemon started, its start time. */
+  /** Wall-clock time at which the leader was lost; the daemon's start time if no leader has been known since then. */
   readonly sinceMs: number;
   readonly forMs: number;
 }

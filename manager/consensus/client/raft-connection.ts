@@ -7,7 +7,7 @@ import {
   type ToServer,
 } from '../protocol.ts';
 
-/** The connection to the Raft thread, which all modules of the client share. It sends nothing after its end. */
+/** The connection to the Raft thread, shared by all modules of the client. After end() it sends nothing. */
 export class RaftConnection {
   readonly #port: ClientPort;
   readonly #requests = new Map<number, PromiseWithResolvers<unknown>>();

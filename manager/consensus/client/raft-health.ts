@@ -22,7 +22,7 @@ export class RaftHealth {
   readonly #fsync = new LatencyWindow();
   readonly #tickLate = new LatencyWindow();
   #diskFull = false;
-  /** Passes all metrics of consensus on and records those that RaftHealth needs. */
+  /** Wrapper for consensus to report to: forwards every metric, and records the values that RaftHealth needs. */
   readonly metrics: Metrics;
 
   constructor(stateDir: string, { metrics, clock }: RaftHealthModules) {
@@ -48,7 +48,7 @@ export class RaftHealth {
     return this.#tickLate.summary(this.#clock.monotonicMs(), withinMs);
   }
 
-  /** The disk is full: this manager stores no log entries, its own or those of the leader. */
+  /** Whether the disk is full. This manager then stores neither its own log entries nor the leader's. */
   get diskFull(): boolean {
     return this.#diskFull;
   }
@@ -87,7 +87,7 @@ function observed(metrics: Metrics, onValue: (name: string, value: number) => vo
   };
 }
 
-/** Files may be deleted while they are counted. */
+/** Returns the total size of the files in a folder. A file that is deleted meanwhile counts as 0. */
 async function bytesIn(folder: string): Promise<number> {
   const names = await readdir(folder).catch(() => []);
   const sizes = await Promise.all(

@@ -104,7 +104,7 @@ export class RaftLogClient implements RaftLog {
     for (const { ids } of ready) for (const id of ids) this.#reads.get(id)?.resolve();
   }
 
-  /** Rejects everything that waits. */
+  /** Rejects all pending proposals and reads. */
   end(error: Error): void {
     const waiting = [...this.#proposals.values(), ...this.#reads.values()];
     this.#proposals.clear();

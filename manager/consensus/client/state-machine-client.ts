@@ -6,8 +6,8 @@ import { expandTerms } from '../term-runs.ts';
 import type { RaftConnection } from './raft-connection.ts';
 
 /**
- * Applies committed entries to the state machine. Sends its state to the Raft thread for a snapshot, and restores it
- * from one; both in pieces.
+ * Applies committed entries to the state machine. Also sends the state to the Raft thread for a snapshot, and restores the
+ * state from a snapshot. Both transfers are made in pieces.
  */
 export class StateMachineClient {
   readonly #connection: Pick<RaftConnection, 'post'>;

@@ -7,16 +7,16 @@ import { closeSync, constants, openSync, readSync, writeSync } from 'node:fs';
  * found by trying reads.
  */
 
-/** Larger writes go through the page cache, whose cost is small beside theirs. */
+/** Larger writes go through the page cache: its overhead is small compared with the time that such a write takes. */
 const BYTES_MAX = 256 * 1024;
-/** Alignment of file offsets and lengths; the largest one that the kernel may require for memory. */
+/** Alignment of file offsets and lengths. Also the largest memory alignment that the kernel may require. */
 const BLOCK_BYTES = 4096;
-/** Alignment of the allocator: offsets to try are multiples of this. */
+/** Buffers are allocated with this alignment, so the search for an aligned offset advances in steps of this size. */
 const STEP_BYTES = 16;
 
 /**
- * The aligned buffer of this thread: data is copied here before it is written. `alignedAt` is the offset that was
- * aligned for the last file.
+ * This thread's bounce buffer: data is copied into an aligned part of it before it is written. `alignedAt` is the aligned
+ * offset that was found for the previous file, and is tried first.
  */
 let bounce: Buffer | undefined;
 let alignedAt = 0;
@@ -27,8 +27,8 @@ export class DirectFile {
   readonly #aligned: Buffer;
 
   /**
-   * Opens an open file, which must hold at least one block, for direct writes. Returns undefined if the file system
-   * doesn't support them.
+   * Reopens the file of `handle` for direct writes. The file must hold at least one block. Returns undefined if the file
+   * system doesn't support direct writes.
    */
   static of(handle: number): DirectFile | undefined {
     const direct = openDirect(handle);
@@ -48,7 +48,7 @@ export class DirectFile {
     this.#aligned = aligned;
   }
 
-  /** Durable on return. Returns false if nothing was written and the caller must write through the page cache. */
+  /** Returns true once the bytes are durable. On false, the caller must write all of them through the page cache. */
   write(bytes: Uint8Array, at: number): boolean {
     const { length } = bytes;
     if (length > BYTES_MAX || length % BLOCK_BYTES !== 0 || at % BLOCK_BYTES !== 0) return false;

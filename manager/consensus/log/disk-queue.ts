@@ -33,7 +33,7 @@ export class DiskQueue implements Disposable {
   #scheduled = false;
   #full = false;
   #durable: HardState;
-  /** May have a newer commit index than the durable state; that alone does not cause a write. */
+  /** The latest hard state. Its commit index may be ahead of `#durable`: a new commit index alone causes no write. */
   #hardState: HardState;
   #cancelRetry: (() => void) | undefined;
   #installed: Snapshot | undefined;
@@ -108,7 +108,7 @@ export class DiskQueue implements Disposable {
     const hardState = appends.reduce(hardStateAfter, this.#hardState);
     if (snapshot !== undefined && snapshot !== this.#installed) {
       install(snapshot);
-      // If the disk is full, the log can't be written yet; the retry must not install the snapshot a second time.
+      // If the log write below fails on a full disk, the retry must not install the snapshot a second time.
       this.#installed = snapshot;
     }
     if (snapshot !== undefined || entries.length > 0 || !sameVote(hardState, this.#durable)) {

@@ -17,7 +17,7 @@ import { releaseBuffer } from './release-buffer.ts';
  *            | 32 tag 16 | 48 ciphertext, up to a multiple of 8
  */
 
-/** Writes start at a multiple of this, so that none changes a block that is already durable. */
+/** Every write starts at a multiple of this size, so that it never modifies a block that is already durable. */
 export const BLOCK_BYTES = 4096;
 /** Size of the header of a record. */
 export const RECORD_HEADER_BYTES = 48;

@@ -94,9 +94,7 @@ export function areKeysLocked(disk: Disk, directory: string): boolean {
   return parse<KeyFile>(path, readWholeFile(disk, path).toString()).locked !== undefined;
 }
 
-/**
- * Returns the lock that opens the keys of a state directory; the first lock if none fits or the keys are not locked.
- */
+/** Returns the secret among `locks` that decrypts the key file; the first secret if none does or the file is not locked. */
 export function findKeyLock(
   disk: Disk,
   directory: string,
@@ -146,7 +144,7 @@ export function unfinishedRotation(
   return keys.length > 1 ? loadKeys(disk, directory, lock).current : undefined;
 }
 
-/** Returns the lock for rewriting the key file, so that it stays locked or unlocked as it is. */
+/** Returns the locking options for rewriting the key file: a locked file stays locked, a plain file stays plain. */
 function lockingOf(
   disk: Disk,
   directory: string,
@@ -160,7 +158,7 @@ function storedKey({ id, secret }: DataKey): StoredKey {
   return { id, secret: Buffer.from(secret).toString('base64') };
 }
 
-/** Locks the keys with `to`, or stores them unlocked if it is undefined. `from` is the current lock. */
+/** Encrypts the key file with the secret `to`, or stores it plain if `to` is undefined. `from` is the current secret. */
 export function relockKeys(
   disk: Disk,
   directory: string,
@@ -181,7 +179,7 @@ function writeKeys(disk: Disk, directory: string, keys: readonly StoredKey[], lo
 
 /**
  * Reads the keys of a state directory. Throws FAILED_PRECONDITION if they are missing, invalid or locked with another
- * lock.
+ * secret.
  */
 export function loadKeys(disk: Disk, directory: string, lock?: Uint8Array): Keys {
   const stored = readKeys(disk, directory, lock);

@@ -1,7 +1,7 @@
 import type { LogItem } from './log-items.ts';
 
 /**
- * Least distance between two index marks in the log. It bounds the memory of the index and how much must be read to
+ * Minimum distance between two marks of the LogIndex. Bounds both the memory of the index and the bytes that must be read to
  * reach an entry.
  */
 const MARK_EVERY_BYTES = 64 * 1024;
@@ -17,8 +17,8 @@ export interface RecordPosition {
 }
 
 /**
- * Position of a record and the index of its first entry. `bytesBefore`: bytes of log written before it since the index
- * was created.
+ * A mark: the position of a record on disk, and the index of the first entry in that record. `bytesBefore` counts the bytes
+ * of all earlier records that this LogIndex has seen.
  */
 export interface IndexMark {
   readonly index: number;
@@ -29,8 +29,8 @@ export interface IndexMark {
 }
 
 /**
- * Finds entries in the log on disk. The current version of an entry is at or after its mark, in the same segment;
- * overwritten versions may come before it.
+ * A sparse index of the log on disk. To find an entry, read forward from the last mark at or before its index: the current
+ * version of the entry is in the same segment, possibly after overwritten versions.
  */
 export class LogIndex {
   #marks: IndexMark[] = [];
@@ -60,9 +60,7 @@ export class LogIndex {
     return this.#marks[this.#position(index)];
   }
 
-  /**
-   * Returns the first entry such that the log from it up to `index` takes at most `bytes`; `index` if there is none.
-   */
+  /** Returns the lowest entry index from which the log up to `index` takes at most `bytes`; `index` if there is none. */
   firstWithin(index: number, bytes: number): number {
     const border = this.find(index);
     if (border === undefined) return index;
@@ -70,7 +68,7 @@ export class LogIndex {
     return Math.min(index, first?.index ?? index);
   }
 
-  /** The segments before `segment` were deleted. */
+  /** Drops the marks of the segments before `segment`, which were deleted. */
   forgetBefore(segment: number): void {
     const first = this.#marks.findIndex((mark) => mark.segment >= segment);
     this.#marks = first === -1 ? [] : this.#marks.slice(first);

@@ -14,7 +14,7 @@ import { LogTerms } from './log-terms.ts';
 import { NO_MEMBERSHIP } from './membership.ts';
 import type { Wal } from './wal.ts';
 
-/** Approximate memory of an entry beside its data: two objects. */
+/** Approximate memory overhead of an entry, in addition to its data: two objects. */
 const ENTRY_OBJECT_BYTES = 200;
 const NO_SNAPSHOT: Snapshot = {
   meta: { index: 0, term: 0, confState: NO_MEMBERSHIP.confState },
@@ -86,7 +86,7 @@ export class LogStorage implements Storage {
     return this.#snapshot;
   }
 
-  /** Adds entries that are already on disk. Existing entries from the first of these indexes on are replaced. */
+  /** Adds entries that are already on disk. They replace all existing entries at or after the first new index. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
@@ -101,7 +101,7 @@ export class LogStorage implements Storage {
     this.#letGo();
   }
 
-  /** Empties the log, which continues after this snapshot. Throws SnapshotOutOfDateError if it has a newer one. */
+  /** Empties the log, which continues after this snapshot. Throws SnapshotOutOfDateError if the snapshot is outdated. */
   applySnapshot(snapshot: Snapshot): void {
     const { index, term } = snapshot.meta;
     this.#refuseOld(index);
@@ -127,7 +127,7 @@ export class LogStorage implements Storage {
     this.forgetOnDiskBefore(index);
   }
 
-  /** Deletes the entries before `index` from disk, except those that are also in memory. */
+  /** Deletes the segments that hold only entries before `index`. Entries that are also in memory stay readable. */
   forgetOnDiskBefore(index: number): void {
     this.#firstOnDisk = Math.max(this.#firstOnDisk, index);
     this.#wal.deleteSegmentsBefore(this.#firstOnDisk);

@@ -14,7 +14,7 @@ export class LogTerms {
     this.#runs = [{ from: index, term }];
   }
 
-  /** Returns the term of an entry in the log, or of the last entry before it. */
+  /** Returns the term of an entry in the log, or of the entry just before the log's first. */
   at(index: number): number {
     return (this.#runs[this.#position(index)] as Run).term;
   }

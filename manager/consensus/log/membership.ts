@@ -18,7 +18,7 @@ export type Peer = Omit<Member, 'learner'>;
 export interface Membership {
   readonly peers: readonly Peer[];
   readonly confState: ConfState;
-  /** Id of the next new member. Ids are never reused: a lower id without a member was removed. */
+  /** Id of the next new member. Ids are never reused, so a lower id that is not in `peers` belongs to a removed member. */
   readonly nextRaftId: number;
 }
 

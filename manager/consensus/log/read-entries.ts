@@ -15,11 +15,11 @@ import { type LogItem, readItems } from './log-items.ts';
 import { SEGMENT, segmentPath } from './segments.ts';
 
 /*
- * Reads entries from the log on disk that this process wrote or verified when it started, so invalid data means damage.
- * The Raft loop waits for the result; therefore each call reads a limited amount.
+ * Reads entries from the log on disk. This process has either written the data or verified it at startup, so invalid data
+ * means damage. The reads block the Raft loop; therefore each call reads a limited amount.
  */
 
-/** After this much log a call returns the entries it has found. */
+/** After reading this many bytes, a call returns the entries that it has found so far. */
 const READ_BYTES = 1024 * 1024;
 const WINDOW_BYTES = 64 * 1024;
 

@@ -39,11 +39,11 @@ interface ScannedSegment {
 export interface LogContent {
   readonly identity: Identity | undefined;
   readonly hardState: HardState;
-  /** The commit index as written; the entries up to it may be incomplete. */
+  /** The commit index as stored. Unlike `hardState.commit`, it may be higher than the last entry on disk. */
   readonly committedIndex: number;
   /** Consecutive; the first may have any index. */
   readonly entries: readonly Entry[];
-  /** The snapshot for which the log was last emptied. */
+  /** Position of the snapshot that last replaced the whole log. */
   readonly restart: { readonly index: number; readonly term: number } | undefined;
 }
 
@@ -81,8 +81,8 @@ export function readWal(directory: string, modules: { disk: Disk; keys: KeyRing 
 }
 
 /**
- * Returns the consecutive segment numbers that end with the newest. Segments are deleted oldest first, so an older one
- * before a gap is a deleted file that reappeared after a crash.
+ * Returns the last run of consecutive segment numbers. Segments are deleted oldest first, so a segment before a gap is a
+ * deleted file that reappeared after a crash.
  */
 export function liveSegments(numbers: readonly number[]): number[] {
   const last = numbers.at(-1) ?? 0;
@@ -113,8 +113,8 @@ export function loadSegment(
 }
 
 /**
- * Reads the groups of a segment up to sequence number `until`, with which the next segment starts. After a failed write
- * the log continues in the next segment, so later records in this one are invalid.
+ * Reads the groups of a segment up to sequence number `until`, the first of the next segment. After a failed write the log
+ * continues in a new segment, so any records from `until` on in this segment are invalid.
  */
 function scan(
   file: LoadedSegment,
@@ -221,8 +221,8 @@ class Replay {
   }
 
   /**
-   * The commit index may be durable before the last entries it covers. Those were never acknowledged, so it is lowered
-   * to the last entry.
+   * A crash can leave a commit index on disk without the last entries that it covers. This member never acknowledged those
+   * entries, so the commit index is lowered to the last entry on disk.
    */
   content(): LogContent {
     const lastIndex = this.#entries.at(-1)?.index ?? this.#restart?.index ?? 0;

@@ -48,8 +48,9 @@ export interface OpenSegment {
 }
 
 /**
- * Creates log segments from blocks that were written before: a sync of such blocks takes half as long, because the file
- * system need not commit its journal. Old segments are kept as spares; if there is none, one is written in advance.
+ * Creates log segments from files whose blocks are already written: syncing an overwrite takes half as long, because the
+ * file system need not commit its journal. Old segments are kept as spares; without a spare, a file is zero-filled in
+ * advance.
  */
 export class Segments {
   readonly #opts: SegmentsOpts;
@@ -116,10 +117,7 @@ export class Segments {
     this.#spares.push(spare);
   }
 
-  /**
-   * Writes some blocks of the next spare segment, if there is none. Short enough to be called on every tick. A full
-   * disk is ignored.
-   */
+  /** If there is no spare segment, writes the next few blocks of one. Fast enough for every tick. Ignores a full disk. */
   prepare(): void {
     if (this.#spares.length > 0) return;
     if (this.#skips > 0) {

@@ -108,7 +108,7 @@ export class Wal {
     return readEntries({ directory: this.#opts.directory, mark, tail: segment.tail }, wanted, this.#modules);
   }
 
-  /** Returns the first entry such that the log from it up to `index` takes at most `bytes`. */
+  /** Returns the lowest entry index from which the log up to `index` takes at most `bytes`. */
   firstWithin(index: number, bytes: number): number {
     return this.#index.firstWithin(index, bytes);
   }
@@ -172,7 +172,7 @@ export class Wal {
     return tail + bytes > size || header.keyId !== this.#modules.keys.current.id;
   }
 
-  /** First items of every segment, so that earlier segments can be deleted. */
+  /** Returns the first items of every segment: identity and hard state, repeated so that older segments can be deleted. */
   #checkpoint(): LogItem[] {
     return [
       { kind: 'identity', identity: this.#opts.identity },

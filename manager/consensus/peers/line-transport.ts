@@ -10,7 +10,7 @@ import { PeerLine } from './peer-line.ts';
 import { sendSnapshot } from './snapshot-transfer.ts';
 import { REMOVED_MESSAGE, type Transport, type TransportEvents } from './transport.ts';
 
-/** Limit on announced peers that are not in this member's log yet. */
+/** Limit on peers that have announced their address but are not in this member's log yet. */
 const STRANGERS_MAX = 32;
 
 export interface LineTransportModules {
@@ -21,15 +21,15 @@ export interface LineTransportModules {
   readonly log: Log;
 }
 
-/** Sends Raft messages over lines: one to and one from each other member. Each snapshot has a line of its own. */
+/** Sends Raft messages over lines (proto/rpc/line.ts): one line to and one from each other member, and one per snapshot. */
 export class LineTransport implements Transport {
   readonly #self: Peer;
   readonly #events: TransportEvents;
   readonly #modules: LineTransportModules;
   #members = new Map<number, Peer>();
   /**
-   * Addresses that peers announced themselves. They replace those in the log and include peers that the log does not
-   * contain yet.
+   * Addresses that peers announced when they connected. They override the log's addresses, and may be of peers not in the
+   * log yet.
    */
   readonly #introduced = new Map<number, Peer>();
   readonly #outgoing = new Map<number, PeerLine>();
@@ -78,8 +78,8 @@ export class LineTransport implements Transport {
     this.#introduced.set(peer.raftId, peer);
     const strangers = [...this.#introduced.keys()].filter((id) => !this.#members.has(id));
     for (const raftId of strangers.slice(0, -STRANGERS_MAX)) this.#forget(raftId);
-    // A new member without a log connects first. If it was removed meanwhile, no other member connects to it, and only
-    // a refused connection shows the removal.
+    // A new member that has no log yet opens the connection itself. If it was removed meanwhile, no other member connects to
+    // it, so it learns of its removal only by being refused.
     if (this.#members.size === 0) this.#lineTo(peer.raftId);
   }
 

@@ -100,9 +100,9 @@ export class MembershipAdmin {
       this.#refuseLossOfQuorum(raftId);
       const isOneOfTwo = this.#isOneOfTwo(raftId);
       if (isOneOfTwo && raftId === this.#opts.self.raftId) return this.#transferFirst();
-      // If there are two voters, the removed one first becomes a learner. The remaining manager may restart before it has stored
-      // that the removal is committed, and then needs the vote of the other one. The entry after that change also
-      // stores the commit index.
+      // If there are two voters, the voter to remove is first demoted to a learner. Otherwise the remaining manager could
+      // restart before it has stored that the removal is committed, and would need the vote of the removed manager. Writing
+      // the removal entry also stores the commit index of the demotion.
       if (isOneOfTwo) await this.#change({ type: ConfChangeType.AddLearnerNode, nodeId: raftId }, peer);
       await this.#change({ type: ConfChangeType.RemoveNode, nodeId: raftId }, peer);
     });
@@ -199,8 +199,8 @@ export class MembershipAdmin {
   }
 
   /**
-   * If a leader removed itself from a group of two, it could stop before the other voter knows that the entry is
-   * committed. That voter would then wait for its vote forever.
+   * If a leader removed itself from a group of two, it could stop before the other voter knows that the removal is
+   * committed. That voter would then wait forever for the old leader's vote.
    */
   async #transferFirst(): Promise<never> {
     await this.transfer();

@@ -2,7 +2,7 @@ import { type Message, MessageType } from 'raft-ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Transport } from './transport.ts';
 
-/** How long a new commit index waits for entries to be sent with. */
+/** How long a message with only a new commit index is delayed, in case an append that carries the index follows. */
 const COMMIT_DELAY_MS = 1;
 
 export interface OutboxModules {
@@ -47,7 +47,7 @@ export class Outbox implements Disposable {
     this.#cancel ??= clock.timer(COMMIT_DELAY_MS, () => this.#flush());
   }
 
-  /** The timer may belong to an older update that was sent with entries; newer updates wait their full time. */
+  /** Sends only the updates that are due: the timer may have been set for an older update that an append has replaced. */
   #flush(): void {
     const { clock, transport } = this.#modules;
     this.#cancel = undefined;

@@ -18,12 +18,10 @@ import { decodeFrame, encodeFrame, messageBytes, refusalErrorIn } from './wire.t
 const RECONNECT: BackoffOpts = { firstMs: 10, maxMs: 1_000 };
 /** A connection that lasted this long resets the backoff. */
 const STABLE_LINE_MS = 1_000;
-/** Limits of the queue: all messages that Raft may have in flight to one member, and its other messages. */
+/** Limits of the queue: enough for all appends that Raft may have in flight to one member, plus its other messages. */
 const WAITING_MESSAGES_MAX = 2 * LIMITS.raftInflightMessagesMax;
 const WAITING_BYTES_MAX = LIMITS.raftInflightBytesMax + 2 * LIMITS.raftMessageBytesMax;
-/**
- * No more data is passed to the line above this limit. The rest stays in the queue, where its messages can be counted.
- */
+/** While the line buffers this many bytes, further messages stay in the queue, where the queue's limits apply to them. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
 
 export interface PeerLineModules {

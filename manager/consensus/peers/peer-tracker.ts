@@ -106,8 +106,8 @@ export class PeerTracker {
   }
 
   /**
-   * Returns the status of all members. `hears` tells whether a member has a connection to this one: a follower receives
-   * messages from the leader only, so a connection counts as reachable.
+   * Returns the status of all members. `hears` tells whether a member has a connection open to this manager. On a follower
+   * such a connection counts as reachable, because a follower receives Raft messages only from the leader.
    */
   status(progress: readonly PeerProgress[], hears: (raftId: number) => boolean): MemberStatus[] {
     return this.members.map((member) => {

@@ -4,7 +4,7 @@ import type { IncomingSnapshot } from '../snapshots/received-snapshots.ts';
 import type { SnapshotInfo } from '../snapshots/snapshot-info.ts';
 import type { SnapshotReader } from '../snapshots/snapshot-store.ts';
 
-/** Refusal sent to a removed member. It recognizes the text and stops. */
+/** Text of the refusal sent to a removed member, which recognizes this exact text and stops. */
 export const REMOVED_MESSAGE = 'this manager was removed from the cluster';
 
 /** Callbacks of a transport. */
@@ -33,7 +33,7 @@ export interface Transport extends AsyncDisposable {
   setPeers(peers: readonly Peer[]): void;
   /** Adds the address of a peer that may not be a member in the local log yet. */
   introduce(peer: Peer): void;
-  /** Whether this member has an open connection to us. */
+  /** Whether the member `raftId` has a connection open to this manager. */
   hears(raftId: number): boolean;
 }
 

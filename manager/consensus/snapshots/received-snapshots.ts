@@ -46,7 +46,7 @@ export class ReceivedSnapshots {
             'CANCELLED',
             'this snapshot was received from another manager already, or replaced by another one',
           );
-        // Takes all disk space that the snapshot needs now, while it can still be rejected. After Raft has accepted it,
+        // Allocate all disk space for the snapshot now, while it can still be rejected: once Raft has accepted the snapshot,
         // installing it must not fail.
         writer.seal();
         this.#writer = undefined;

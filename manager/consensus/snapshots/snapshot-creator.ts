@@ -11,7 +11,7 @@ const SNAPSHOT_EVERY_BYTES = 32 * 1024 * 1024;
 const RETRY_AFTER_MS = 10_000;
 
 export interface SnapshotCreatorOpts {
-  /** Least time between two snapshots that are due to the number of entries only. */
+  /** Minimum time between two snapshots that are triggered by the entry count alone. */
   readonly pauseMs: number;
 }
 
@@ -102,7 +102,7 @@ export class SnapshotCreator {
     this.#writer?.abort();
   }
 
-  /** If the disk is full, only this snapshot is abandoned, and its remaining pieces are ignored. */
+  /** Runs `work`. If the disk is full, abandons this snapshot and ignores its remaining pieces, instead of throwing. */
   #guarded(work: () => void): void {
     try {
       work();

@@ -29,7 +29,7 @@ export function encodeSnapshotInfo(info: SnapshotInfo): Uint8Array {
   return encode('RaftSnapshotMeta', wireSnapshot(info));
 }
 
-/** Throws INVALID_ARGUMENT if `bytes` are no snapshot metadata. */
+/** Throws INVALID_ARGUMENT if `bytes` is not valid snapshot metadata. */
 export function decodeSnapshotInfo(bytes: Uint8Array): SnapshotInfo {
   return snapshotInfoFromWire(decode('RaftSnapshotMeta', bytes));
 }

@@ -7,8 +7,8 @@ export class SnapshotRestore {
   readonly #port: ServerPort;
   readonly #snapshots: SnapshotStore;
   /**
-   * Opened when the restore is announced, so that a newer snapshot can't delete the file first. The main thread
-   * restores them in order.
+   * One reader per pending restore, in order. Each is opened when its restore is announced, so that the file stays readable
+   * even if a newer snapshot deletes it.
    */
   readonly #readers: SnapshotReader[] = [];
 

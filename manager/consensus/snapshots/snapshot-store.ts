@@ -166,7 +166,7 @@ export class SnapshotWriter {
   readonly #file: DiskFile;
   readonly #sealer: RecordCipher;
   readonly #install: () => void;
-  /** Buffer for one encrypted record, reused so that a large state causes no garbage of its size. */
+  /** Buffer for one encrypted record. Reused, so that writing a large state does not create as much garbage. */
   #scratch = Buffer.alloc(0);
   #sequence = 0;
   #at = BLOCK_BYTES;
@@ -330,7 +330,7 @@ export class SnapshotReader {
   }
 }
 
-/** The key file can be valid while the snapshot belongs to another manager: the error names both possibilities. */
+/** Reads a snapshot's metadata. If decryption fails, either the snapshot or the key file belongs to another manager. */
 function ownInfo(path: string, modules: SnapshotStoreModules): SnapshotInfo {
   try {
     const reader = new SnapshotReader(path, modules);

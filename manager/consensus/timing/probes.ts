@@ -1,8 +1,8 @@
 import type { Message, MessageType } from 'raft-ts';
 
 /*
- * Probes measure the round trip between any two members, on the connections of Raft. They are messages of types that
- * raft-ts does not have, without a term, so managers of 0.3.0 ignore them.
+ * Probes measure the round-trip time between any two members over the Raft connections. They use message types unknown to
+ * raft-ts and carry no term, so managers of release 0.3.0 ignore them.
  */
 
 export const PROBE_EVERY_TICKS = 25;
@@ -37,7 +37,7 @@ export function encodeProbe(
   return { type: isAnswer ? ANSWER : PROBE, from, to, term: 0, context };
 }
 
-/** Returns undefined if the message is no valid probe or answer. Later releases may append fields. */
+/** Returns undefined if the message is not a valid probe or answer. Later releases may append fields. */
 export function decodeProbe({ type, context }: Message): Probe | undefined {
   if ((type !== PROBE && type !== ANSWER) || context === undefined || context.length < BYTES)
     return undefined;

@@ -19,7 +19,7 @@ export interface TimeoutTunerModules {
   readonly members: () => readonly { readonly raftId: number }[];
   readonly node: () => Pick<RawNode, 'setTimerTicks' | 'setGraceTicks'>;
   readonly send: (message: Message) => void;
-  /** Called when a member has answered a probe, so that messages pass in both directions. */
+  /** Called when a member has answered a probe, which proves that messages pass in both directions. */
   readonly answered: (raftId: number) => void;
 }
 
@@ -33,8 +33,9 @@ interface Link {
 }
 
 /**
- * Measures round trips and disk writes, and keeps Raft's timeouts in step with them. Pauses of a process are not measured:
- * round trips are counted in ticks, which stand still meanwhile, and probes that waited for a paused member get no answer.
+ * Measures round trips and disk writes, and adapts Raft's timeouts to them. Process pauses do not distort the measurements:
+ * round trips are counted in ticks, which stop during a local pause, and a member that was paused does not answer the probes
+ * that arrived meanwhile.
  */
 export class TimeoutTuner {
   readonly #opts: TimeoutTunerOpts;
@@ -62,7 +63,7 @@ export class TimeoutTuner {
     );
   }
 
-  /** The election timeout without the leader's grace. */
+  /** The election timeout, excluding the grace period for a silent leader. */
   get electionMs(): number {
     return this.#timeouts.electionTicks * this.#opts.tickMs;
   }
@@ -177,7 +178,7 @@ export class TimeoutTuner {
       syncMs: Math.max(syncMsOf(this.#syncsMs), ...links.map(({ last }) => last.syncMs)),
       leaderlessTerms: this.#leaderlessTerms,
     };
-    // A member that knows no leader, or has not applied the cluster's settings, expects frequent heartbeats.
+    // A member that knows no leader, or has not applied the cluster's settings, has no grace and needs frequent heartbeats.
     const gracesMs = this.#others().map((raftId) => this.#links.get(raftId)?.last.graceMs ?? 0);
     const heartbeatMs = Math.min(this.#wanted.heartbeatMs, ...gracesMs);
     this.#timeouts = {

@@ -2,7 +2,7 @@
  * Chooses Raft's timeouts from what a manager has measured. All times are in milliseconds.
  */
 
-/** Number of longest round trips that are ignored: one pause of the network must not delay the next failover. */
+/** Number of slowest samples that are ignored: a single network hiccup must not delay the next failover. */
 const ROUND_TRIP_OUTLIERS = 1;
 const SYNC_OUTLIERS = 1;
 /** Limit on the time that is added for unusually long round trips, which lost packets cause. */
@@ -22,8 +22,8 @@ export interface Measurements {
 }
 
 /**
- * Returns the election timeout: at least `leastMs`, about three round trips to the farthest member, and long enough for
- * the slowest disk. It doubles with each election that follows a failed one.
+ * Returns the election timeout: at least `leastMs`, about three round trips to the farthest member, and long enough for the
+ * slowest disk. It doubles after each failed election.
  */
 export function electionMsOf(
   { roundTripsMs, syncMs, leaderlessTerms }: Measurements,
@@ -41,10 +41,7 @@ export function syncMsOf(syncsMs: readonly number[]): number {
   return longest(syncsMs, SYNC_OUTLIERS);
 }
 
-/**
- * Returns the longest time, ignoring the `skipped` longest. With too few times it returns the shortest, and 0 without
- * any.
- */
+/** Returns the maximum after dropping the `skipped` highest times; the minimum if too few are given, and 0 if none is. */
 function longest(times: readonly number[], skipped: number): number {
   return times.toSorted((a, b) => b - a)[Math.min(skipped, times.length - 1)] ?? 0;
 }

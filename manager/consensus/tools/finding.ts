@@ -11,7 +11,7 @@ export interface FileFinding {
   readonly detail: string;
 }
 
-/** Returns the message of an error without the recovery advice for a manager that starts. */
+/** Returns the message of an error without the recovery advice that damagedStateError appends. */
 export function messageWithoutAdvice(error: unknown): string {
   return messageOf(error).split('. Nothing was changed.')[0] as string;
 }

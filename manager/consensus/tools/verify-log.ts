@@ -60,7 +60,7 @@ interface Group {
 /** Checks the segments of a log in order. */
 class LogScan {
   readonly #snapshotIndex: number;
-  /** Last entry found so far, counting those that the snapshot replaces. */
+  /** Index of the last entry found so far; initially the index of the snapshot. */
   #lastIndex: number;
   /** Commit index according to the log, and whether the log has entries. */
   #committedIndex = 0;
@@ -174,8 +174,8 @@ function laterGroup(
 }
 
 /**
- * Whether a record with this sequence number starts at `at`, complete or not. Other data there is left from an earlier
- * use of the file.
+ * Whether a record with this sequence number starts at `at`, complete or not. Any other data at that offset is left over
+ * from an earlier use of the file.
  */
 function startsRecord({ bytes, sealer }: LoadedSegment, at: number, sequence: number): boolean {
   return sealer.peek(bytes, at)?.sequence === sequence;
