@@ -14,10 +14,10 @@ export interface Config {
   readonly id: PeerId;
 
   /**
-   * A follower campaigns after this many ticks without a message from a leader, or up to twice as many: the number is
-   * random for each timeout. Also the interval of the quorum check (checkQuorum), the time for which followers ignore
-   * other candidates, and the limit of a leadership transfer. About ten times heartbeatTicks, and longer than any pause
-   * that should not cause an election.
+   * A follower campaigns after a random timeout of one to two times this many ticks without a message from a leader. Also
+   * the interval of the quorum check (checkQuorum), the time for which followers ignore other candidates, and the time limit
+   * of a leadership transfer. Choose about ten times heartbeatTicks, and longer than any pause that should not cause an
+   * election.
    */
   readonly electionTicks: number;
 
@@ -25,8 +25,7 @@ export interface Config {
   readonly heartbeatTicks: number;
 
   /**
-   * The durable part of the log. Everything it returns must be on disk, or a restart may break promises to other
-   * members.
+   * The durable part of the log. All that it returns must be on disk, or a restart may lose acknowledged entries or votes.
    */
   readonly storage: Storage;
 
@@ -51,8 +50,8 @@ export interface Config {
   readonly messageBytesMax: number;
 
   /**
-   * Limit on committed entries that were returned but not yet reported as applied, and so on the entries of one Ready.
-   * Bounds memory if the application applies slowly. Default: messageBytesMax.
+   * Limit on the bytes of committed entries that ready() returned and the caller has not yet reported as applied; this also
+   * limits one Ready. Bounds memory if the application applies slowly. Default: messageBytesMax.
    */
   readonly committedBytesMax?: number;
 
@@ -86,9 +85,9 @@ export interface Config {
   readonly preVote?: boolean;
 
   /**
-   * Of two members whose pre-votes cross, only the one with the newer log, or else the lower id, continues. Otherwise both
-   * may win theirs and split the votes, which is frequent if a round trip is not much shorter than electionTicks.
-   * Default: false.
+   * If two members run a pre-vote at the same time, only the member with the newer log continues; with equal logs, the lower
+   * id. Otherwise both may win their pre-votes and then split the real vote, which is frequent if a round trip is not much
+   * shorter than electionTicks. Default: false.
    */
   readonly preVoteTieBreak?: boolean;
 
@@ -99,7 +98,7 @@ export interface Config {
   readonly reads?: ReadMode;
 
   /**
-   * With `lease`: greatest difference between two members' ticks over electionTicks. The lease is shorter by this
+   * With `lease`: how many ticks two members' clocks may drift apart during electionTicks. The lease is shortened by this
    * amount. Default: 1.
    */
   readonly leaseMarginTicks?: number;

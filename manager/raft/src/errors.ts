@@ -30,7 +30,7 @@ export class SnapshotOutOfDateError extends RaftError {
   }
 }
 
-/** A snapshot is being created. The leader asks again at the next answer of the member that needs it. */
+/** A snapshot is still being created. The leader retries when the member that needs the snapshot next responds. */
 export class SnapshotTemporarilyUnavailableError extends RaftError {
   constructor() {
     super('SNAPSHOT_UNAVAILABLE', 'the snapshot is not ready yet');

@@ -40,8 +40,8 @@ export class Raft {
   messages: Message[] = [];
 
   /**
-   * Messages to send, or to step locally, only once everything in this Ready is durable, because they make promises
-   * about the log or the vote.
+   * Messages to send, or to step locally, only once everything in this Ready is durable, because they acknowledge entries or
+   * grant votes.
    */
   messagesAfterAppend: Message[] = [];
 
@@ -69,25 +69,25 @@ export class Raft {
   /** The random part of electionTimeout, as a share of electionTicks. */
   timeoutShare = 0;
 
-  /** The values of the configuration, or greater ones, see RawNode.setTimerTicks. */
+  /** The current timer values: as in Config, unless RawNode.setTimerTicks has raised them. */
   electionTicks: number;
   heartbeatTicks: number;
 
-  /** Ticks that a known leader gets beyond the election timeout, see RawNode.setGraceTicks. */
+  /** Extra ticks beyond the election timeout to wait for a known leader, see RawNode.setGraceTicks. */
   graceTicks = 0;
 
   /** Leader: target of a running leadership transfer, during which no proposals are accepted. */
   transferee: PeerId = NO_MEMBER;
 
   /**
-   * Leader: in this term a member was asked to campaign at once. That message may arrive at any time and overrides the
-   * followers' lease.
+   * Leader: a TimeoutNow was sent in this term. It may arrive at any later time and start an election in spite of the lease,
+   * so the lease no longer holds.
    */
   timeoutNowSent = false;
 
   /**
-   * Leader: a membership change up to this index may not be applied yet, so no other is accepted. A new leader starts
-   * with its last index, because it does not know.
+   * Leader: the log up to this index may hold an unapplied membership change, so no further change is accepted until it is
+   * applied. A new leader sets it to its last index, because any of its entries may be such a change.
    */
   pendingConfIndex = 0;
 
@@ -98,8 +98,8 @@ export class Raft {
   readonly reads: PendingReads;
 
   /**
-   * With lease reads: no vote is granted until this tick, because the member may have promised to keep a leader before
-   * it restarted. Not used in a new group.
+   * With lease reads: no vote is granted before this tick, because a leader's lease may rely on a heartbeat that this member
+   * answered before it restarted. Not used in a new group.
    */
   readonly silentUntil: number;
 
@@ -136,12 +136,12 @@ export class Raft {
     return { leader: this.leader, role: this.role };
   }
 
-  /** Whether this member may campaign. Not while a snapshot waits, because it may remove the member's vote. */
+  /** Whether this member may campaign. False while a snapshot waits to be stored, which may remove it from the voters. */
   get promotable(): boolean {
     return isVoter(this.tracker.conf, this.id) && this.log.unstable.snapshot === undefined;
   }
 
-  /** Like `electionElapsed`, but begins to count when the grace of a known leader is over. */
+  /** `electionElapsed` minus the grace period, if a leader is known. */
   get overdueTicks(): number {
     return this.electionElapsed - (this.leader === NO_MEMBER ? 0 : this.graceTicks);
   }

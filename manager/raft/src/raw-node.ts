@@ -56,7 +56,7 @@ export class RawNode {
    */
   #onAdvance: readonly Message[] | undefined;
 
-  /** Throws ConfigError. Only tests pass the state, in order to inspect it. */
+  /** Throws ConfigError. Only tests pass `raft`, in order to inspect it. */
   constructor(config: Config, raft: Raft = new Raft(config)) {
     this.#raft = raft;
     switchToConf(raft, restoreConf(config.storage.initialState().confState));
@@ -74,8 +74,8 @@ export class RawNode {
   }
 
   /**
-   * Gives a known leader `ticks` more than the election timeout: its followers campaign and vote that much later, and it waits
-   * that much longer for its quorum. Members need not agree on the value. Throws ConfigError.
+   * Sets a grace period that is added to the election timeout while a leader is known: followers campaign and vote that much
+   * later, and a leader waits that much longer for its quorum. Members need not agree on the value. Throws ConfigError.
    */
   setGraceTicks(ticks: number): void {
     if (!Number.isSafeInteger(ticks) || ticks < 0)
@@ -84,8 +84,8 @@ export class RawNode {
   }
 
   /**
-   * Replaces electionTicks and heartbeatTicks, also for the running timers. Neither may be less than in the configuration,
-   * on which leases rest. Members need not agree on the values. Throws ConfigError.
+   * Replaces electionTicks and heartbeatTicks, also for the running timers. Neither may be less than its value in Config,
+   * because leases are computed from Config. Members need not agree on the values. Throws ConfigError.
    */
   setTimerTicks(timeouts: Pick<Config, 'electionTicks' | 'heartbeatTicks'>): void {
     const raft = this.#raft;
@@ -165,7 +165,7 @@ export class RawNode {
 
   /**
    * Requests the index up to which entries must be applied for a linearizable read. The answer is a ReadState with this
-   * context. There is none if leadership changes or a message is lost. Throws ReadDroppedError.
+   * context. No answer comes if leadership changes or a message is lost. Throws ReadDroppedError.
    */
   readIndex(context: Uint8Array): void {
     const raft = this.#raft;
@@ -187,24 +187,23 @@ export class RawNode {
   }
 
   /**
-   * A follower forgets its leader until the leader's next message and may vote for others. Not possible with lease
-   * reads, because the follower promised to keep its leader.
+   * Makes a follower forget its leader until the leader's next message, so that it may vote for other members. Has no effect
+   * with lease reads, because the lease relies on followers not voting before their election timeout.
    */
   forgetLeader(): void {
     forgetLeader(this.#raft);
   }
 
   /**
-   * The connection to `leader` is closed. If it was this follower's leader, the follower campaigns at once, always with
-   * a pre-vote, so that nothing changes while others hear from the leader. The caller should wait a few random ticks
-   * first, so that not all followers campaign together. Has no effect with lease reads, because the follower promised
-   * to wait.
+   * Reports that the connection to `leader` closed. If that was this follower's leader, the follower campaigns at once,
+   * always with a pre-vote, so that nothing changes while other members hear from the leader. The caller should wait a few
+   * random ticks first, so that not all followers campaign together. Has no effect with lease reads, see forgetLeader.
    */
   leaderGone(leader: PeerId = this.#raft.leader): void {
     leaderGone(this.#raft, leader);
   }
 
-  /** A message to this peer was probably lost: probes before sending more. */
+  /** Reports that a message to this peer was probably lost. The leader then probes the peer before it sends more entries. */
   reportUnreachable(id: PeerId): void {
     const progress = this.#leadersProgress(id);
     if (progress === undefined) return;
@@ -219,11 +218,11 @@ export class RawNode {
   reportSnapshot(id: PeerId, ok: boolean): void {
     const progress = this.#leadersProgress(id);
     if (progress?.state !== 'snapshot') return;
-    // After a failure the peer is probed before the snapshot's index.
+    // After a failure, probing resumes at the peer's match index instead of after the snapshot.
     if (!ok) progress.pendingSnapshot = 0;
     progress.becomeProbe();
     this.#raft.trace?.({ kind: 'snapshot-reported', ok, progress: progress.status() });
-    // After a success the answer is on its way; after a failure the next heartbeat starts another attempt.
+    // Pause appends until the peer's AppResp arrives or, after a failure, until it answers the next heartbeat.
     progress.appendsPaused = true;
   }
 
@@ -266,7 +265,7 @@ export class RawNode {
       raft.log.acceptApplying(last.index, entriesBytes(committedEntries), !asyncStorageWrites);
   }
 
-  /** The answers of storage, and the messages to this member itself. */
+  /** Returns the messages that advance() steps: this member's messages to itself, and the storage responses. */
   #afterwards({ snapshot, committedEntries }: Ready): readonly Message[] {
     const raft = this.#raft;
     return [

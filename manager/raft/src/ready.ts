@@ -35,7 +35,7 @@ export function hasReady(raft: Raft, reported: ReportedStates): boolean {
   );
 }
 
-/** Returns the current work. Repeated calls return the same until the caller records it as returned. */
+/** Returns the current work as a Ready. Repeated calls return the same work until RawNode accepts the Ready. */
 export function makeReady(raft: Raft, reported: ReportedStates): Ready {
   const { hardState, softState } = raft;
   const { log, settings } = raft;
@@ -77,7 +77,7 @@ function syncMessages(raft: Raft): readonly Message[] {
   return [...raft.messages, ...raft.messagesAfterAppend.filter(({ to }) => to !== raft.id)];
 }
 
-/** Messages to send at once, and the work for storage with the messages to send after it. */
+/** Returns the messages to send at once, plus the storage requests, which carry the messages to deliver on completion. */
 function asyncMessages(raft: Raft, work: Work): readonly Message[] {
   const messages = [...raft.messages];
   const { entries, hardState, snapshot, committedEntries } = work;
@@ -118,9 +118,9 @@ export function applyResponse(raft: Raft, entries: readonly Entry[]): Message {
 }
 
 /**
- * The answer with which the caller reports the current log as durable. It names the last entry and the current term, so
- * that it can be ignored if the log has changed since. It also covers entries whose write is already running, because a
- * new term invalidates the report of that write.
+ * Returns the response with which the caller reports the current log as durable. The response names the last entry and the
+ * current term, so that it can be ignored if the log has changed since. It also covers entries of earlier writes that are
+ * still running, because the responses to those writes are ignored once the term has changed.
  */
 export function appendResponses(raft: Raft, snapshot: Snapshot | undefined): readonly Message[] {
   const { log, term, id } = raft;

@@ -4,8 +4,8 @@ import { NO_MEMBER, type Raft } from './raft.ts';
 import { EntryType, type PeerId, type Role } from './types.ts';
 
 /*
- * Changes of role. A new term resets the vote; every change of role resets the leader, the progress of the peers and
- * all waiting reads and transfers.
+ * Changes of role. A new term resets the vote. Becoming follower, candidate or leader also resets the known leader, the
+ * progress of the peers and all waiting reads and transfers.
  */
 
 /** Follows `leader`; 0 if it is not known yet. */

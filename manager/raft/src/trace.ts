@@ -32,7 +32,7 @@ export type RefusedConfChange =
   | { readonly why: 'pending'; readonly index: number; readonly applied: number }
   | { readonly why: 'joint' | 'not-joint' | 'malformed' };
 
-/** The level of each kind of trace event. */
+/** The fields of each kind of trace event. */
 interface TraceKinds {
   started: {
     readonly voters: readonly PeerId[];

@@ -54,7 +54,7 @@ export interface SnapshotMeta {
   readonly confState: ConfState;
 }
 
-/** A snapshot without its state: the caller transfers the state itself; `data` can identify it. */
+/** A snapshot's metadata. The caller transfers the state machine's data separately, and may use `data` to identify it. */
 export interface Snapshot {
   readonly meta: SnapshotMeta;
   readonly data: Uint8Array;
@@ -171,8 +171,8 @@ export interface Ready {
 export interface Storage {
   initialState(): { readonly hardState: HardState; readonly confState: ConfState };
   /**
-   * Returns the entries lo <= index < hi, at least one and at most `bytesMax`, as counted by entryBytes; fewer if
-   * reading more would take long. The caller owns the array. Throws CompactedError, UnavailableError.
+   * Returns the entries lo <= index < hi, up to `bytesMax` bytes (as counted by entryBytes) but at least one entry; fewer if
+   * reading more would be slow. The caller owns the array. Throws CompactedError, UnavailableError.
    */
   entries(lo: number, hi: number, bytesMax: number): readonly Entry[];
   /** Returns the term of an entry, or of the one before the first. Throws CompactedError, UnavailableError. */
@@ -180,8 +180,8 @@ export interface Storage {
   firstIndex(): number;
   lastIndex(): number;
   /**
-   * Index of the first entry that is fast to read. A peer that needs earlier entries gets only a few messages ahead of
-   * its answers. If absent, all entries are fast.
+   * Index of the first entry that is fast to read. For a peer that needs earlier entries, the leader keeps only a few
+   * messages in flight. If absent, all entries are fast.
    */
   firstAtHand?(): number;
   /** Throws SnapshotTemporarilyUnavailableError while a snapshot is being created. */

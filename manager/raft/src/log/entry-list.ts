@@ -1,11 +1,11 @@
 import { type Entry, EntryType } from '../types.ts';
 
-/** Size counted for an entry beside its data, so that empty entries are limited too. */
+/** Overhead counted for each entry in addition to its data, so that byte limits also bound the number of empty entries. */
 const ENTRY_OVERHEAD_BYTES = 16;
 
 /**
- * Dropped entries leave unused places at the start of the array. They are removed once there are this many and they
- * make up half of it, so that dropping stays cheap.
+ * Dropped entries leave unused slots at the start of the array. To keep dropping cheap, the slots are removed only when
+ * there are more than this many and they fill over half of the array.
  */
 const DROPPED_MAX = 1024;
 
@@ -36,7 +36,7 @@ export class EntryList {
   #entries: Entry[] = [];
   /** Position in #entries of the first entry in the list. */
   #head = 0;
-  /** Index of the first entry; of the next one if the list is empty. */
+  /** Index of the first entry; if the list is empty, the index that the next entry will get. */
   #offset: number;
 
   constructor(offset: number) {
@@ -90,7 +90,7 @@ export class EntryList {
     this.#offset = offset;
   }
 
-  /** Returns the entries lo <= index < hi, at least one and at most `bytesMax`. The caller may keep the array. */
+  /** Returns the entries lo <= index < hi, up to `bytesMax` bytes but at least one entry. The caller may keep the array. */
   slice(lo: number, hi: number, bytesMax: number): Entry[] {
     const shift = this.#head - this.#offset;
     let end = lo + shift;

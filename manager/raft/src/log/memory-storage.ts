@@ -62,7 +62,7 @@ export class MemoryStorage implements Storage {
     return this.#snapshot;
   }
 
-  /** Adds the entries of a Ready. Existing entries from the first of these indexes on are replaced. */
+  /** Adds the entries of a Ready. They replace all existing entries at or after the first new index. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;

@@ -23,7 +23,7 @@ export class RaftLog {
   /** Highest index known to be durable on a quorum. */
   #committed: number;
 
-  /** Highest index returned to the caller for applying. */
+  /** Highest index that ready() has returned for applying. */
   #applying: number;
 
   /** Highest index that the caller reported as applied. */
@@ -73,7 +73,7 @@ export class RaftLog {
     return { term, index };
   }
 
-  /** Returns the term at an index; undefined outside the log. The entry before the first one is included. */
+  /** Returns the term at an index; undefined outside the log. Also works for the index just before `firstIndex`. */
   term(index: number): number | undefined {
     const term = this.unstable.term(index);
     if (term !== undefined) return term;
@@ -84,13 +84,13 @@ export class RaftLog {
     return this.term(id.index) === id.term;
   }
 
-  /** Whether a log that ends there is at least as up to date as the local one (Raft paper, section 5.4.1). */
+  /** Whether a log that ends with `last` is at least as up to date as the local log (Raft paper, section 5.4.1). */
   isUpToDate(last: EntryId): boolean {
     const own = this.last;
     return last.term > own.term || (last.term === own.term && last.index >= own.index);
   }
 
-  /** Returns entries from `lo` on, at least one and at most `bytesMax`; undefined if they were compacted. */
+  /** Returns entries from `lo` on, up to `bytesMax` bytes but at least one entry; undefined if they were compacted. */
   entriesFrom(lo: number, bytesMax: number): readonly Entry[] | undefined {
     if (lo > this.lastIndex) return [];
     return lo < this.firstIndex ? undefined : this.slice(lo, this.lastIndex + 1, bytesMax);
@@ -101,7 +101,7 @@ export class RaftLog {
     return index < (this.#storage.firstAtHand?.() ?? 0);
   }
 
-  /** Returns the existing entries lo <= index < hi, at least one and at most `bytesMax`. */
+  /** Returns the existing entries lo <= index < hi, up to `bytesMax` bytes but at least one entry. */
   slice(lo: number, hi: number, bytesMax: number): readonly Entry[] {
     const border = this.unstable.offset;
     if (lo >= border) return this.unstable.slice(lo, hi, bytesMax);
@@ -109,7 +109,7 @@ export class RaftLog {
     if (hi <= border || stable.length < border - lo) return stable;
     const room = bytesMax - entriesBytes(stable);
     const rest = this.unstable.slice(border, hi, room);
-    // A slice always contains one entry, which was counted already.
+    // unstable.slice returns one entry even if it exceeds `room`; leave it out, because `stable` is not empty.
     if (rest.length === 1 && entryBytes(rest[0] as Entry) > room) return stable;
     return [...stable, ...rest];
   }
@@ -149,8 +149,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns where two logs may match: the last local entry at or before `index` with a term of at most `term`. Entries
-   * of the other log after it have higher terms. The term is 0 if it is not known locally.
+   * Returns the last position at which the local log may match a log that has `term` at `index`: the last local entry at or
+   * before `index` whose term is at most `term`. The returned term is 0 if the local term there is unknown.
    */
   findConflictByTerm(index: number, term: number): EntryId {
     for (let at = index; at > 0; at -= 1) {
@@ -177,8 +177,8 @@ export class RaftLog {
 
   /** Whether there are entries to apply. `allowUnstable` includes entries that the same Ready makes durable. */
   hasNextCommitted(allowUnstable: boolean): boolean {
-    // While a snapshot waits to be restored, no entries are applied: it replaces the earlier ones, and the later ones
-    // must follow it.
+    // While a snapshot waits to be restored, no entries are applied: the snapshot replaces the entries up to its index, and
+    // later entries must be applied after it.
     if (this.#applyingPaused || this.unstable.snapshot !== undefined) return false;
     return this.#applying < this.#appliableIndex(allowUnstable);
   }
@@ -194,12 +194,12 @@ export class RaftLog {
     return allowUnstable ? this.#committed : Math.min(this.#committed, this.unstable.offset - 1);
   }
 
-  /** Records that committed entries up to `index`, of `bytes`, were returned. */
+  /** Records that ready() returned the committed entries up to `index`; `bytes` is their size. */
   acceptApplying(index: number, bytes: number, allowUnstable: boolean): void {
     assert(index <= this.#committed, `entry ${index} is handed out before it is committed`);
     this.#applying = index;
     this.#applyingBytes += bytes;
-    // If the limit cut the batch short, the rest waits too, because many small batches are slower.
+    // If the limit cut this batch short, pause until entries are reported as applied: many small batches are slower.
     this.#applyingPaused =
       this.#applyingBytes >= this.#opts.committedBytesMax || index < this.#appliableIndex(allowUnstable);
   }

@@ -12,8 +12,8 @@ export function handleAppended(raft: Raft, { index, logTerm, snapshot }: Message
 }
 
 /**
- * Handles a StorageAppendResp of an earlier term. Its entries may have been overwritten and written again since, so
- * only the answer to the later write counts. A snapshot is valid in any term.
+ * Handles a StorageAppendResp of an earlier term. Its entries are not marked durable, because they may have been overwritten
+ * since; the response to a later write covers them. A snapshot is valid in any term.
  */
 export function handleAppendedEarlier(raft: Raft, { snapshot }: Message): void {
   if (snapshot !== undefined) appliedSnapshot(raft, snapshot);
@@ -38,8 +38,8 @@ function appliedTo(raft: Raft, index: number, bytes: number): void {
 }
 
 /**
- * The leader leaves a joint configuration as soon as it is applied, if the change asked for that. A leadership transfer
- * drops this proposal; then the next applied entry, here or on the new leader, causes another attempt.
+ * With `autoLeave`, the leader proposes leaving a joint configuration as soon as that is applied. During a leadership
+ * transfer the proposal is dropped; the next applied entry, here or on the new leader, triggers another attempt.
  */
 function maybeLeaveJoint(raft: Raft): void {
   const { conf } = raft.tracker;

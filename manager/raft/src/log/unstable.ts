@@ -4,8 +4,8 @@ import type { Entry, Snapshot } from '../types.ts';
 import { EntryList } from './entry-list.ts';
 
 /**
- * The end of the log that is not known to be durable: possibly a snapshot, then entries. What was returned for writing
- * is in progress; it stays here until the write is reported, because it may be overwritten before.
+ * The tail of the log that is not known to be durable: an optional snapshot, then entries. Entries that ready() has returned
+ * for writing are "in progress". They stay here until the write is reported, because they may be overwritten meanwhile.
  */
 export class Unstable {
   readonly #trace: Tracer | undefined;
@@ -44,7 +44,7 @@ export class Unstable {
     return this.#list.end;
   }
 
-  /** Returns the term at an index, if that entry is here. */
+  /** Returns the term at an index; undefined unless an unstable entry or the unstable snapshot has that index. */
   term(index: number): number | undefined {
     if (index >= this.#list.offset) return this.#list.at(index)?.term;
     return this.#snapshot?.meta.index === index ? this.#snapshot.meta.term : undefined;
@@ -68,13 +68,13 @@ export class Unstable {
     return this.#snapshotInProgress ? undefined : this.#snapshot;
   }
 
-  /** Records that everything here was returned for writing. */
+  /** Records that ready() has returned all unstable entries and the snapshot for writing. */
   acceptInProgress(): void {
     this.#offsetInProgress = this.#list.end;
     this.#snapshotInProgress = this.#snapshot !== undefined;
   }
 
-  /** Records that entries up to this one are durable, unless a leader of another term has overwritten it. */
+  /** Records that the entries up to `index` are durable. Ignored if the entry at `index` no longer has `term`. */
   stableTo(index: number, term: number): void {
     const own = this.#list.at(index)?.term;
     if (own === undefined) this.#trace?.({ kind: 'stable-missing', index });
@@ -99,7 +99,7 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** Adds entries; existing ones from the first of their indexes on are replaced. */
+  /** Adds entries. They replace all existing entries at or after the first new index. */
   append(entries: readonly Entry[]): void {
     const from = (entries[0] as Entry).index;
     assert(from <= this.#list.end, `entries from ${from} leave a gap after ${this.#list.end - 1}`);

@@ -9,9 +9,9 @@ import {
 import { leavesJoint } from './conf-change.ts';
 
 /*
- * Encodes a membership change as entry data: version, transition, number of changes, type and member of each change,
- * then the context. Numbers are LEB128. Empty data means "leave the joint configuration", so that this proposal takes
- * no space and is never rejected for lack of it.
+ * Encodes a membership change as entry data: version, transition, number of changes, type and member of each change, then
+ * the context. Numbers are LEB128. Empty data means "leave the joint configuration", so that this proposal has size 0 and
+ * uncommittedBytesMax never rejects it.
  */
 
 const VERSION = 1;

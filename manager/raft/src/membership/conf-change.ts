@@ -54,7 +54,7 @@ export function changeConf(conf: ConfState, change: ConfChange): ConfState {
   return enterJoint(conf, change.changes, change.transition !== 'joint-explicit');
 }
 
-/** Changes that touch at most one voter: any majority before meets any majority after (thesis, section 4.1). */
+/** Applies changes of at most one voter, so that every old majority overlaps every new majority (thesis, section 4.1). */
 export function simpleChange(conf: ConfState, changes: readonly ConfChangeSingle[]): ConfState {
   if (isJoint(conf)) throw new ConfChangeError("can't apply simple config change in joint config");
   const next = applyChanges(conf, changes);
@@ -65,7 +65,7 @@ export function simpleChange(conf: ConfState, changes: readonly ConfChangeSingle
   return checked(next);
 }
 
-/** Any changes: until the joint configuration is left, the voters before and after must both agree. */
+/** Applies any changes by entering a joint configuration, which needs majorities of both the old and the new voters. */
 export function enterJoint(
   conf: ConfState,
   changes: readonly ConfChangeSingle[],

@@ -6,7 +6,7 @@ import { assert } from '../errors.ts';
  */
 export class Inflights {
   readonly #countMax: number;
-  /** 0: no limit. A single message may exceed it; no further one is added then. */
+  /** Limit on the bytes in flight; 0: no limit. The last message added may exceed the limit. */
   readonly #bytesMax: number;
   #indices: number[] = [];
   #sizes: number[] = [];

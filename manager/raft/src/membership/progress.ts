@@ -40,8 +40,8 @@ export class Progress {
   next: number;
 
   /**
-   * Highest commit index that was sent and is not assumed lost. Less than `next`, because a higher one has no effect on
-   * the peer.
+   * Highest commit index that was sent and is not assumed lost. Less than `next`, because the peer cannot commit entries
+   * that it has not been sent.
    */
   #sentCommit = 0;
 
@@ -54,9 +54,9 @@ export class Progress {
   recentActive: boolean;
 
   /**
-   * No messages with entries are sent. In `probe`: one was sent and its answer or that of a heartbeat is awaited. In
-   * `replicate`: the inflight limit is reached. Any answer allows one more message, so that a lost message does not
-   * block the peer forever.
+   * If true, no appends are sent. In `probe`: an append was sent, and the leader waits for its answer or for a heartbeat
+   * answer. In `replicate`: the inflight limit is reached. Any answer allows one more message, so that a lost message does
+   * not block the peer forever.
    */
   appendsPaused = false;
 
@@ -137,12 +137,12 @@ export class Progress {
     this.#sentCommit = commit;
   }
 
-  /** Whether sending this commit index would let the peer commit more than the last one sent. */
+  /** Whether sending `commit` would raise the peer's commit index beyond the last commit index that was sent. */
   canBumpCommit(commit: number): boolean {
     return commit > this.#sentCommit && this.#sentCommit < this.next - 1;
   }
 
-  /** The peer has entries up to `index`. Returns false if that was known. */
+  /** Records that the peer has the entries up to `index`. Returns false if the leader knew that already. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -151,7 +151,10 @@ export class Progress {
     return true;
   }
 
-  /** The peer rejected entries after `rejected` and may match at `hint`. Returns false if the rejection is outdated. */
+  /**
+   * Lowers `next` after the peer rejected an append after index `rejected`; its log may match at `hint`. Returns false if
+   * the rejection is outdated.
+   */
   maybeDecrease(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
       if (rejected <= this.match) return false;

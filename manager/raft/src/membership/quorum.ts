@@ -10,8 +10,8 @@ export interface Voters {
 }
 
 /**
- * Returns the highest number that a majority has reached. Infinity without voters, so that an empty side of a joint
- * configuration has no influence.
+ * Returns the highest value of `reached` that a majority of the voters has. Returns Infinity without voters, so that an
+ * empty half of a joint configuration has no influence.
  */
 function majorityReached(voters: readonly PeerId[], reached: (id: PeerId) => number): number {
   const count = voters.length;
@@ -32,7 +32,7 @@ function insertSorted(sorted: number[], value: number): void {
   sorted[at] = value;
 }
 
-/** Returns the highest number that a majority of each side has reached (Raft thesis, section 4.3). */
+/** Returns the highest value of `reached` that a majority of both voter sets has (Raft thesis, section 4.3). */
 export function quorumReached(conf: Voters, reached: (id: PeerId) => number): number {
   const incoming = majorityReached(conf.voters, reached);
   return conf.votersOutgoing.length === 0
@@ -56,7 +56,7 @@ function majorityVote(voters: readonly PeerId[], vote: (id: PeerId) => boolean |
   return granted + silent >= needed ? 'pending' : 'lost';
 }
 
-/** A joint vote is won if both sides are won, and lost as soon as one is lost. */
+/** A joint vote is won if both voter sets grant it, and lost as soon as either set rejects it. */
 export function quorumVote(conf: Voters, vote: (id: PeerId) => boolean | undefined): VoteResult {
   const incoming = majorityVote(conf.voters, vote);
   const outgoing = majorityVote(conf.votersOutgoing, vote);

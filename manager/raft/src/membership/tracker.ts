@@ -60,7 +60,7 @@ export class Tracker {
     return quorumReached(this.#conf, (id) => this.#byId.get(id)?.match ?? 0);
   }
 
-  /** Highest heartbeat number that a quorum has answered. */
+  /** Returns the highest value of `of`, such as an acknowledged heartbeat number or tick, that a quorum has reached. */
   reached(of: (progress: Progress) => number): number {
     return quorumReached(this.#conf, (id) => of(this.#byId.get(id) as Progress));
   }

@@ -65,7 +65,7 @@ function requestVote(raft: Raft, to: number, term: number, kind: ElectionKind): 
   });
 }
 
-/** Answers a vote or pre-vote request. */
+/** Returns the message type that answers a vote or pre-vote request. */
 export function responseType(pre: boolean): MessageType {
   return pre ? MessageType.PreVoteResp : MessageType.VoteResp;
 }
@@ -82,7 +82,7 @@ export function countVote(raft: Raft, message: Message): void {
   const tally = raft.tracker.tally();
   raft.trace?.({ kind: 'votes-counted', pre, granted: tally.granted, rejected: tally.rejected });
   if (tally.result === 'lost') {
-    // Also after a lost pre-vote: the term is unchanged, and the next timeout starts another attempt.
+    // A lost pre-vote also ends here: the term is unchanged, and the next timeout starts another attempt.
     becomeFollower(raft, raft.term, NO_MEMBER);
   } else if (tally.result === 'won') {
     if (pre) campaign(raft, 'real');
@@ -94,8 +94,8 @@ export function countVote(raft: Raft, message: Message): void {
 }
 
 /**
- * The connection to the leader is closed: campaigns at once, with a pre-vote, so that a leader that others still hear
- * from stays.
+ * Called when the connection to the leader closed. Campaigns at once, but with a pre-vote, so that the leader is not
+ * replaced if other members still hear from it.
  */
 export function leaderGone(raft: Raft, leader: number): void {
   if (raft.role !== 'follower' || raft.leader === NO_MEMBER || raft.leader !== leader) return;
@@ -105,8 +105,8 @@ export function leaderGone(raft: Raft, leader: number): void {
 }
 
 /**
- * The follower forgets its leader until the leader's next message, and so may vote for others. Returns false with lease
- * reads, because the follower promised to keep its leader.
+ * Makes a follower forget its leader until the leader's next message, so that it may vote for other members. Returns false
+ * with lease reads, because the lease relies on followers not voting before their election timeout.
  */
 export function forgetLeader(raft: Raft): boolean {
   if (raft.role !== 'follower') return false;

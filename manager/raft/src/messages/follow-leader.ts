@@ -53,8 +53,8 @@ export function handleHeartbeat(raft: Raft, message: Message): void {
 }
 
 /**
- * Restores the leader's snapshot if it is ahead of the local log. Its membership may be older than the local one; the
- * entries after it bring it up to date.
+ * Restores the leader's snapshot if it is ahead of the local log. The snapshot's membership may be older than the local
+ * membership; the entries after the snapshot bring the membership up to date.
  */
 export function handleSnapshot(raft: Raft, message: Message): void {
   const { snapshot } = message;

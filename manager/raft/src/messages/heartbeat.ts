@@ -1,7 +1,7 @@
 /*
- * Context of a heartbeat, which the answer returns: the number of the broadcast and the leader's tick when it was sent.
- * An answer to broadcast n proves that the member followed the leader after everything that preceded n. This confirms
- * reads and extends the lease, even if messages are lost or late.
+ * Context of a heartbeat, echoed in the answer: the number of the broadcast and the leader's tick when it was sent. An
+ * answer to broadcast n proves that the member still followed this leader after n was sent. This confirms all reads that
+ * arrived before n and extends the lease, even if other messages are lost or late.
  */
 
 export interface HeartbeatId {
@@ -21,7 +21,7 @@ export function encodeHeartbeat({ round, tick }: HeartbeatId): Uint8Array {
   return bytes;
 }
 
-/** Returns undefined if the bytes are no heartbeat context. */
+/** Returns undefined if the bytes are not a heartbeat context. */
 export function decodeHeartbeat(bytes: Uint8Array | undefined): HeartbeatId | undefined {
   if (bytes?.length !== BYTES) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, BYTES);

@@ -3,9 +3,9 @@ import { MessageType } from '../types.ts';
 import type { ConfirmedRead, ReadRequest } from './pending-reads.ts';
 
 /*
- * Reads on the leader (Raft thesis, section 6.4). Safe: answered once a quorum has confirmed the leader after the read
- * arrived. Lease: answered at once, while a quorum has promised so recently to keep the leader that no other can be
- * elected.
+ * Reads on the leader (Raft thesis, section 6.4). `safe`: a read is answered once a quorum has confirmed the leader after
+ * the read arrived. `lease`: a read is answered at once if a quorum answered a heartbeat so recently that no other leader
+ * can have been elected.
  */
 
 /** Accepts a read. Returns false if too many are waiting. */
@@ -43,9 +43,9 @@ export function settleReads(raft: Raft): void {
 }
 
 /**
- * Whether no other member can lead yet. A follower keeps its leader for electionTicks after a heartbeat. Two ticks are
- * subtracted, because the follower's first tick may come right after the heartbeat and the leader's next tick may be
- * due, and then the margin.
+ * Whether the lease still guarantees that no other member leads. A follower refuses to vote for electionTicks after a
+ * heartbeat. The lease is shorter by leaseMarginTicks and by two more ticks: the follower's first tick may come right after
+ * the heartbeat, and the leader's next tick may already be due.
  */
 export function leaseHolds(raft: Raft): boolean {
   const { reads, electionTicks, leaseMarginTicks } = raft.settings;

@@ -41,7 +41,7 @@ export class PendingReads {
     return this.#early.length + this.#waiting.length >= this.#countMax;
   }
 
-  /** Whether a read waits that needs a new broadcast. */
+  /** Whether a waiting read needs a new heartbeat broadcast. */
   get roundDue(): boolean {
     const last = this.#waiting.at(-1);
     return last !== undefined && last.round > this.#round;

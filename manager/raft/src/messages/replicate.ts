@@ -14,7 +14,7 @@ export interface Proposal {
   readonly data: Uint8Array;
 }
 
-/** Limit on messages in flight whose entries must be read from disk: one is read while another is written. */
+/** Limit on in-flight messages to a peer whose entries come from disk: one message is read while another is written. */
 const LONG_READS_AHEAD = 2;
 
 /** Appends proposals to the leader's log. Returns false if the limit on proposals is reached. */
@@ -35,7 +35,10 @@ export function appendEntries(raft: Raft, proposals: readonly Proposal[]): boole
   return true;
 }
 
-/** Entries without data are always accepted: the first entry of a leader, and leaving a joint configuration. */
+/**
+ * Counts `bytes` against uncommittedBytesMax; returns false if they do not fit. Entries without data always fit: a leader's
+ * first entry, and the entry that leaves a joint configuration.
+ */
 function reserve(raft: Raft, bytes: number): boolean {
   const room = raft.settings.uncommittedBytesMax - raft.uncommittedBytes;
   if (bytes > 0 && bytes > room && raft.uncommittedBytes > 0) return false;
@@ -43,7 +46,7 @@ function reserve(raft: Raft, bytes: number): boolean {
   return true;
 }
 
-/** The leader's own log counts only once it is durable. Of several such messages only the last is kept. */
+/** Queues the leader's AppResp to itself: its log counts only once it is durable. Replaces a directly preceding AppResp. */
 function acknowledgeOwn(raft: Raft, index: number): void {
   const pending = raft.messagesAfterAppend;
   const last = pending.at(-1);
@@ -141,7 +144,7 @@ export function broadcastHeartbeat(raft: Raft): void {
   const context = encodeHeartbeat({ round: raft.reads.nextRound(), tick: raft.ticks });
   for (const progress of raft.tracker.progress) {
     if (progress.id === raft.id) continue;
-    // After its match index a peer's log may differ, so it must not commit entries there.
+    // Beyond its match index a peer's log may differ from the leader's, so the peer must not commit further.
     const commit = Math.min(progress.match, raft.log.committed);
     raft.send({
       type: MessageType.Heartbeat,

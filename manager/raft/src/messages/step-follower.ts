@@ -36,7 +36,7 @@ export function stepFollower(raft: Raft, message: Message): boolean {
   return true;
 }
 
-/** Only the leader of the term sends these messages, so its id is known now. */
+/** Resets the election timer and records the sender as leader: only the term's leader sends App, Heartbeat and Snap. */
 function hear(raft: Raft, message: Message): void {
   raft.electionElapsed = 0;
   raft.leader = message.from;

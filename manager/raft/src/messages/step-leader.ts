@@ -68,12 +68,12 @@ function whyNoProposals(raft: Raft, proposals: readonly Proposal[]): DroppedProp
   // A removed leader accepts no proposals: a proposer could not tell its entry from one that the next leader appends at
   // the same index.
   if (raft.self === undefined) return 'removed';
-  // During a transfer no proposals are accepted, because the next leader would no longer be up to date.
+  // During a transfer no proposals are accepted, because the target's log would fall behind again.
   if (raft.transferee !== NO_MEMBER) return 'transferring';
   return proposals.length === 0 ? 'empty' : undefined;
 }
 
-/** A membership change that is not allowed now is replaced by an empty entry, so that its proposer learns of it. */
+/** Replaces a membership change that is not allowed now by an empty entry, from which its proposer sees the refusal. */
 function admitConfChange(raft: Raft, proposal: Proposal, index: number): Proposal {
   const change = tryDecode(proposal.data);
   const reason = whyNotNow(raft, change);
@@ -111,13 +111,13 @@ function handleAppendResponse(raft: Raft, progress: Progress, message: Message):
   else handleAcknowledgement(raft, progress, message.index ?? 0);
 }
 
-/** Continues where the peer's log may match. */
+/** Handles a rejected append: retries from the last index at which the peer's log may match. */
 function handleRejection(raft: Raft, progress: Progress, message: Message): void {
   const { index: rejected = 0, rejectHint = 0, logTerm = 0 } = message;
   const hint = { index: rejectHint, term: logTerm };
   raft.trace?.({ kind: 'append-rejected', from: progress.id, index: rejected, hint });
-  // After the hint the peer's entries have higher terms than the hint; where the local ones have too, the logs can't
-  // match.
+  // Up to the hint, the peer's terms are at most `hint.term`. Local entries with a higher term can't match, so they are
+  // skipped.
   const probe = hint.term > 0 ? raft.log.findConflictByTerm(hint.index, hint.term).index : hint.index;
   if (!progress.maybeDecrease(rejected, probe)) return;
   raft.trace?.({ kind: 'progress-decreased', progress: progress.status() });
@@ -142,8 +142,7 @@ function resume(raft: Raft, progress: Progress, index: number): void {
   if (progress.state === 'probe') progress.becomeReplicate();
   else if (progress.state === 'replicate') progress.inflights.freeThrough(index);
   else if (progress.match + 1 >= raft.log.firstIndex) {
-    // From this index on the log holds all entries that the peer needs, even if the snapshot's arrival was not
-    // reported.
+    // The log holds all entries that the peer still needs: resume replication, even if the snapshot was not reported yet.
     raft.trace?.({ kind: 'snapshot-recovered', progress: progress.status() });
     progress.becomeProbe();
     progress.becomeReplicate();
@@ -153,7 +152,7 @@ function resume(raft: Raft, progress: Progress, index: number): void {
 function handleHeartbeatResponse(raft: Raft, progress: Progress, message: Message): void {
   progress.recentActive = true;
   progress.appendsPaused = false;
-  // A message may be lost, or the end of the peer's log is unknown: its answer to an append will show it.
+  // An append may have been lost, or the end of the peer's log is unknown. The answer to a new append resolves both.
   if (progress.match < raft.log.lastIndex || progress.state === 'probe') sendAppend(raft, progress);
   const heartbeat = decodeHeartbeat(message.context);
   if (heartbeat === undefined) return;

@@ -68,11 +68,11 @@ function answerEarlierTerm(raft: Raft, message: Message): void {
   const { checkQuorum, preVote } = raft.settings;
   const fromLeader = type === MessageType.App || type === MessageType.Heartbeat;
   if ((checkQuorum || preVote) && fromLeader) {
-    // This member has a higher term than the leader, and its vote requests are ignored because the others hear from
-    // that leader. The answer makes the leader step down; otherwise this member could never rejoin.
+    // This member has a higher term than the leader, but its vote requests are ignored because the other members hear from
+    // that leader. Answering with the higher term makes the leader step down; otherwise this member could never rejoin.
     raft.sendAfterAppend({ type: MessageType.AppResp, to: from, from: raft.id, term: raft.term });
   } else if (type === MessageType.PreVote) {
-    // Tells a candidate that is behind the current term, even if every member uses pre-votes.
+    // The rejection tells the candidate the current term, which it may not learn otherwise if all members use pre-votes.
     rejectVote(raft, message);
   } else {
     if (type === MessageType.StorageAppendResp) handleAppendedEarlier(raft, message);

@@ -21,9 +21,9 @@ function ballot(raft: Raft, message: Message) {
 }
 
 /**
- * Whether votes are withheld: the member heard from a leader recently, so the candidate must have been isolated
- * (thesis, section 4.2.3); or, with lease reads, it may have promised to keep a leader before a restart. Does not apply
- * if the leader requested the election.
+ * Whether to ignore a vote request. That is the case if this member heard from a leader recently, so that the candidate must
+ * have been isolated (thesis, section 4.2.3). With lease reads it is also the case just after a restart, because a leader's
+ * lease may still rely on this member. A request in an election that the leader asked for is never ignored.
  */
 export function withholdsVote(raft: Raft, message: Message): boolean {
   if (isByTransfer(message)) return false;
@@ -49,7 +49,7 @@ export function stepVote(raft: Raft, message: Message): void {
   }
   // Learners vote too, because they may have become voters without knowing it yet.
   raft.trace?.({ kind: 'vote-cast', ...ballot(raft, message) });
-  // The term of the request: a pre-vote asks about a term that this member has not entered.
+  // Answer with the request's term: a pre-vote asks about a term that this member has not entered.
   raft.sendAfterAppend({ type: responseType(pre), to: message.from, from: raft.id, term: message.term });
   if (!pre) {
     raft.electionElapsed = 0;
@@ -57,14 +57,14 @@ export function stepVote(raft: Raft, message: Message): void {
   } else if (yieldsTo(raft, message)) abandonPreVote(raft);
 }
 
-/** Whether this member leaves the election to the one whose pre-vote it grants, see Config.preVoteTieBreak. */
+/** Whether this member gives up its own pre-vote in favour of the sender's, see Config.preVoteTieBreak. */
 function yieldsTo(raft: Raft, message: Message): boolean {
   if (!raft.settings.preVoteTieBreak || raft.role !== 'pre-candidate') return false;
   const { term, index } = lastOf(message);
   return message.from < raft.id || term !== raft.log.last.term || index !== raft.log.last.index;
 }
 
-/** Includes the commit index, see learnCommit. */
+/** Rejects a vote request. The rejection includes this member's commit index, see learnCommit. */
 export function rejectVote(raft: Raft, message: Message): void {
   const pre = message.type === MessageType.PreVote;
   const { committed } = raft.log;
@@ -81,9 +81,9 @@ export function rejectVote(raft: Raft, message: Message): void {
 }
 
 /**
- * A rejection contains the voter's commit index, which may cover entries of the candidate. Without it a group could
- * block forever: a leader commits its own removal, appends more entries and stops. The others have the removal but do
- * not know that it is committed, so they still need the vote of the removed member, whose log is longer.
+ * Adopts the commit index in a vote rejection, if the local log has that entry. Without this a group could block forever: a
+ * leader commits its own removal, appends more entries and stops. The other members have the removal but do not know that it
+ * is committed, so they still need the removed member's vote, which it refuses because its log is longer.
  */
 export function learnCommit(raft: Raft, { commit = 0, logTerm = 0 }: Message): void {
   if (
