@@ -5,8 +5,8 @@ import type { BuildkitModules } from './api/modules.ts';
 import type { BuildkitService } from './api/service.ts';
 
 /**
- * Returns BuildKit's API, which is loaded at the first call: a node without builds saves its memory. Tests replace the
- * builder by `solve`.
+ * Returns a function that loads BuildKit's API on its first call, which saves memory on nodes that never build. Tests can
+ * pass `solve` to replace the builder.
  */
 export function buildkitWhenAsked(
   modules: Omit<BuildkitModules, 'solve'> & Partial<BuildkitModules>,

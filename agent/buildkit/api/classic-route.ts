@@ -9,8 +9,8 @@ import { type ControlModules, runBuild } from './control.ts';
 export type WriteMessage = (message: object) => Promise<void>;
 
 /**
- * Handles `POST /build?version=2`, with which docker 18.09 to 22 use BuildKit without a plugin: the same build, with its
- * status in a JSON stream.
+ * Handles `POST /build?version=2`, the route by which docker 18.09 to 22 use BuildKit without the buildx plugin. Runs an
+ * ordinary BuildKit build and sends its status as a JSON stream.
  */
 export async function buildByQuery(
   builds: Builds,
@@ -62,7 +62,7 @@ function solveRequest(query: URLSearchParams, ref: string): BuildMessages['Solve
   };
 }
 
-/** Options with the same meaning, by their name in the query. */
+/** Maps query parameters to the frontend options with the same meaning. */
 const OPTIONS = {
   dockerfile: 'filename',
   target: 'target',
@@ -79,7 +79,7 @@ const OPTIONS = {
   cpusetmems: 'cpusetmems',
 } as const;
 
-/** Returns the options of the Dockerfile frontend that a query means. */
+/** Converts the query parameters to options of the Dockerfile frontend. */
 function optionsOf(query: URLSearchParams): FrontendOptions {
   const plain = Object.entries(OPTIONS).map(([name, option]) => [option, query.get(name) ?? '']);
   const mapped = (name: string, prefix: string): [string, string][] =>

@@ -14,13 +14,13 @@ export const VERSION: BuildInput<'Version'> = {
 
 type WorkerFacts = Pick<BuildkitModules, 'nodeId' | 'hostGateway'>;
 
-/** Clients replace `host-gateway` in `--add-host` by its value. */
+/** Clients replace `host-gateway` in `--add-host` by the value of this worker label. */
 const HOST_GATEWAY_LABEL = 'org.mobyproject.buildkit.worker.moby.host-gateway-ip';
 
-/** Clients then offer `--cache-to`, `--output type=oci` and builds for several platforms. */
+/** If the worker has this label, clients allow `--cache-to`, `--output type=oci` and builds for several platforms. */
 const SNAPSHOTTER_LABEL = 'org.mobyproject.buildkit.worker.snapshotter';
 
-/** Returns this node as BuildKit describes a place where builds run. */
+/** Describes this node as a BuildKit worker. */
 export function workerOf({ nodeId: id, hostGateway }: WorkerFacts): BuildInput<'Worker'> {
   const gateway = hostGateway?.();
   const labels = {
@@ -31,7 +31,7 @@ export function workerOf({ nodeId: id, hostGateway }: WorkerFacts): BuildInput<'
   return { id, labels, platforms: [{ os, architecture, variant }], version: VERSION };
 }
 
-/** Features that clients ask for before they use them. */
+/** Capabilities that clients check before they use a feature. */
 const FRONTEND_CAPS = [
   'solve.base',
   'return',
@@ -41,9 +41,9 @@ const FRONTEND_CAPS = [
   'gateway.solve.metadata',
   'gateway.evaluate',
   'gateway.solve.evaluate',
-  // Targets of a bake file that build on each other need it.
+  // Needed when one target of a bake file builds on another.
   'reference.output',
-  // Bake files and Dockerfiles from an address.
+  // Needed to read bake files and Dockerfiles from a URL.
   'readfile',
   'statfile',
 ];
@@ -63,7 +63,7 @@ const LLB_CAPS = [
   'constraints',
   'meta.description',
   'exporter.multiple',
-  // Without these, clients silently leave out such caches, which this daemon refuses with a message.
+  // Announced although unsupported: otherwise clients would silently drop these caches, and users would see no error.
   'cache.gha',
   'cache.s3',
   // `docker buildx prune --max-used-space` and `--min-free-space`.

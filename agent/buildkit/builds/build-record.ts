@@ -41,7 +41,7 @@ export class BuildRecord {
     return new Vertex(this.ref, opts, { log: this.log, clock: this.#clock });
   }
 
-  /** Shows the work as a line of its own while it runs. */
+  /** Runs `work` and shows it as a vertex (one line) in the client's progress display. */
   async show<T>(name: string, work: (vertex: Vertex) => Promise<T>): Promise<T> {
     const vertex = this.vertex({ name }).begin();
     try {

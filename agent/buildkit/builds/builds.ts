@@ -4,7 +4,7 @@ import { BuildRecord } from './build-record.ts';
 
 /** How long a call waits for the Control.Solve of its build, which the client sends at the same time. */
 const REQUEST_WAIT_MS = 10_000;
-/** How long an ended build can be asked for its status: the client's call may arrive after a short build. */
+/** How long the status of an ended build stays available: a short build may end before the client asks for it. */
 const KEPT_MS = 10_000;
 
 /** The running builds by their ref. The first call that names a ref creates its record. */
@@ -37,8 +37,8 @@ export class Builds {
   }
 
   /**
-   * Ends the status of a build and forgets the build a moment later. Calls that still work for it are cancelled then, and
-   * `onForgotten` releases what the build held.
+   * Ends the status log of a build and forgets the build after KEPT_MS. At that point its remaining calls are cancelled,
+   * and `onForgotten` releases its resources.
    */
   end(record: BuildRecord, onForgotten: () => void = () => undefined): void {
     record.log.end();

@@ -2,9 +2,9 @@ import type { BuildInput, BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts'
 import type { BuildRecord } from './build-record.ts';
 import { timestampOf } from './vertex.ts';
 
-/** Ended builds that `docker buildx history` shows, as in BuildKit. */
+/** Number of ended builds kept for `docker buildx history`, as in BuildKit. */
 const BUILDS_MAX = 50;
-/** Output of all kept builds together. The oldest builds are forgotten beyond it. */
+/** Limit on the total output of the kept builds. Above it, the oldest builds are dropped. */
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
 const EVENT = { started: 0, complete: 1, deleted: 2 } as const;
@@ -55,7 +55,7 @@ export class BuildHistory {
     resolve({ event, next: this.#changed.promise });
   }
 
-  /** Yields the ended builds, then, unless the client wants only those, each further one. */
+  /** Yields the ended builds (unless `activeOnly`), then each later change of the history (unless `earlyExit`). */
   async *listen(
     { ref, activeOnly, earlyExit }: BuildMessages['HistoryRequest'],
     signal: AbortSignal,

@@ -7,7 +7,7 @@ export type StatusUpdate = BuildInput<'Status'>;
 const BATCH_MAX = 1000;
 /** Time for which updates are collected, so that a short build sends a few messages instead of dozens. */
 const COLLECT_MS = 20;
-/** Output of one step that is kept and sent, as in BuildKit. */
+/** Limit on the output that is kept and sent for one step, as in BuildKit. */
 const LOG_BYTES_MAX = 2 * 1024 * 1024;
 const CLIPPED = '[output clipped, log limit 2MiB reached]\n';
 

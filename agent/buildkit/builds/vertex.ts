@@ -11,7 +11,7 @@ export function timestampOf(ms: number): Timestamp {
   return { seconds: Math.floor(ms / 1000), nanos: Math.floor((ms % 1000) * 1e6) };
 }
 
-/** Status of a transfer that is over, as image pulls report it. */
+/** Matches the status texts with which image pulls and pushes report a finished transfer. */
 const FINAL_STATUS = /complete|exists|up to date|^pushed|^mounted|^(digest|status):/i;
 /** Time between two updates of one progress line. */
 const PROGRESS_PERIOD_MS = 100;
@@ -33,7 +33,7 @@ export class Vertex {
   #started: Timestamp | undefined;
   #isCached = false;
 
-  /** `ref` is the id of the build: lines of two builds with the same digest would be shown as one. */
+  /** `ref`, the build id, goes into the digest, because clients merge vertices of different builds with equal digests. */
   constructor(
     ref: string,
     { name, inputs = [], key = '' }: VertexOpts,

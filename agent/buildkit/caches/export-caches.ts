@@ -45,7 +45,7 @@ interface CacheImage {
   readonly manifest: Document;
 }
 
-/** Writes the steps of a build to the caches of `--cache-to`, except those inside the image. */
+/** Writes the steps of a build to the caches of `--cache-to`, except inline caches (see withInlineCache). */
 export async function exportCaches(
   place: Place,
   options: readonly CacheOption[],
@@ -121,8 +121,8 @@ function documentOf(content: object, mediaType: string): Document {
 }
 
 /**
- * Returns the image with the cache of its steps in its config: `--cache-to type=inline`. The lease protects it until it
- * has a name.
+ * Returns a copy of the image whose config contains the cache of its steps: `--cache-to type=inline`. The lease protects
+ * the copy from garbage collection until it has a name.
  */
 export async function withInlineCache(
   image: StoredImage,
@@ -131,7 +131,7 @@ export async function withInlineCache(
   lease: ContentLease,
 ): Promise<StoredImage> {
   const { records } = cacheDocumentOf(await portable(stepsFor(steps, 'min', [image]), store));
-  // Each step's layers begin the image, so the numbers of layers are those in its manifest.
+  // Each step's layers are a prefix of the image's layers, so the records' layer indexes also fit the image manifest.
   const cache = Buffer.from(JSON.stringify(records)).toString('base64');
   const before = JSON.parse((await store.blobs.read(image.id)).toString()) as object;
   const config = documentOf({ ...before, [INLINE_CACHE_KEY]: cache }, MEDIA_TYPES.ociConfig);

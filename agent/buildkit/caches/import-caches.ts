@@ -38,8 +38,8 @@ interface Place {
 export const INLINE_CACHE_KEY = 'moby.buildkit.cache.v0';
 
 /**
- * Reads the caches of `--cache-from`. The client shows why one cannot be used; that never fails the build. Undefined
- * without any.
+ * Reads the caches of `--cache-from`; undefined if none is usable. An unusable cache never fails the build: the client
+ * only shows the reason.
  */
 export async function importCaches(
   place: Place,
@@ -101,8 +101,8 @@ async function readCaches(
 }
 
 /**
- * Returns the caches below a manifest. A cache is an image of its own, an index in the format of BuildKit, or inline in
- * the image of each platform. `isHere` tells which images of an index can be read.
+ * Returns the caches in a manifest or index: a separate cache image, or the inline cache of each platform's image. An
+ * index in BuildKit's own cache format is ignored. `isHere` returns whether an image of the index can be read.
  */
 async function cachesIn(
   bytes: Uint8Array,

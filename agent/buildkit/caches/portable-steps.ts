@@ -30,7 +30,7 @@ export function ownLayers(steps: readonly (readonly [string, StoredImage])[]): D
   return [...layers.values()];
 }
 
-/** Returns steps in the form in which other machines can use them. `written` replaces layers by those of the cache. */
+/** Converts steps to the form that other machines can use. `written` maps layer digests to the exported layers. */
 export async function portable(
   steps: readonly (readonly [string, StoredImage])[],
   { blobs }: Pick<ImageStore, 'blobs'>,

@@ -9,7 +9,7 @@ import { READ_BLOB, WRITE_BLOB } from '../session/session-methods.ts';
 import type { ClientSession } from '../session/sessions.ts';
 
 const ACTION = { status: 0, write: 1, commit: 2 } as const;
-/** Clients accept messages of 4 MiB. */
+/** Stays below the 4 MiB that clients accept in one message. */
 const PART_BYTES = 1024 * 1024;
 
 /** A folder of the client in the form of an OCI layout, for build caches and results. The client writes its index. */

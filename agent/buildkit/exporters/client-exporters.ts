@@ -24,8 +24,8 @@ export interface ClientTarget {
 }
 
 /**
- * Sends the files of an image to the client: `docker build --output`. Without an image there are none. Those of several
- * images are in folders with the name of the platform.
+ * Sends the files of the images to the client: `docker build --output`. Without an image, the output is empty. With
+ * several images, each goes into a folder named after its platform.
  */
 export async function exportToClient(
   build: BuildRecord,

@@ -25,7 +25,7 @@ export interface BuiltImages {
   isOwn(layer: Digest): boolean;
 }
 
-/** Writes the images of a build as the options want, and an index if there are several. */
+/** Writes the images of a build with the export options applied, and an index if there are several images. */
 export async function exportedImageOf(
   { image, variants, isOwn }: BuiltImages,
   options: ImageOptions,

@@ -94,8 +94,8 @@ export function tagsIn(names = ''): Reference[] {
 }
 
 /**
- * Describes an exported image to the client. The digest is that of the manifest if the image can be pulled by it.
- * Otherwise it is the image id, which `docker run` accepts.
+ * Describes an exported image to the client. Reports the manifest digest if the image can be pulled by that digest,
+ * otherwise the image id, which `docker run` accepts.
  */
 export function exporterResponseOf(
   { image: { id }, target }: ExportedImage,

@@ -17,7 +17,7 @@ export interface Annotation {
 
 /** How the manifests and layers of an exported image are written. */
 export interface ImageOptions {
-  /** Default: as the layers are. */
+  /** Default: layers keep their current compression. */
   readonly compression?: LayerCompression;
   readonly level?: number;
   /** Compress the layers of base images as well. */
@@ -61,7 +61,7 @@ const STORED = {
   'name-canonical': FLAG,
   'dangling-name-prefix': ANY,
   'registry.insecure': FLAG,
-  // Images are always stored with unpacked layers, and their id is what clients get.
+  // Without effect: images are always stored and unpacked, and clients always get the image id.
   store: ON,
   load: FLAG,
   unpack: FLAG,
@@ -81,10 +81,10 @@ const SUPPORTED: Readonly<Record<string, SupportedOptions>> = {
 const ANNOTATION =
   /^annotation(?:-(manifest|index|manifest-descriptor|index-descriptor))?(?:\[(.+?)\])?\.(.+)$/s;
 
-/** What an option accepts, by its name. */
+/** The pattern of accepted values for each option name. */
 export type SupportedOptions = Readonly<Record<string, RegExp>>;
 
-/** Throws NOT_IMPLEMENTED for the first option whose name or value is not supported. `owner` is how users wrote it. */
+/** Throws NOT_IMPLEMENTED for the first unsupported option name or value. `owner` names the output or cache in the error. */
 export function checkOptions(owner: string, attrs: ExporterAttributes, supported: SupportedOptions): void {
   for (const [name, value] of Object.entries(attrs))
     if (!Object.hasOwn(supported, name) || !supported[name]?.test(value))

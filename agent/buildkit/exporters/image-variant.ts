@@ -17,7 +17,7 @@ import type { Annotation, AnnotationPlace, ImageOptions } from './image-options.
 
 export interface VariantModules {
   readonly store: ImageStore;
-  /** Protects what is written until it has a name. */
+  /** Protects the written blobs from garbage collection until the image has a name. */
   readonly lease: ContentLease;
   readonly signal: AbortSignal;
 }
@@ -34,8 +34,8 @@ const LAYER_TYPES: Readonly<Record<LayerCompression, string>> = {
 };
 
 /**
- * Returns an image in the form that the options want: the same image with another manifest or, if times change, another
- * image. `isOwn` tells the layers that the build made from those of base images.
+ * Applies the export options to an image. The result has a new manifest, and also a new image id if timestamps change.
+ * `isOwn` returns true for layers that the build made, false for layers of base images.
  */
 export async function imageWithOptions(
   image: StoredImage,
@@ -67,7 +67,7 @@ export async function imageWithOptions(
   return await store.add({ manifest, hidden: true });
 }
 
-/** Returns the annotations for one document; undefined without any. */
+/** Returns the annotations for one manifest, index or descriptor; undefined if it has none. */
 export function annotationsFor(
   place: AnnotationPlace,
   annotations: readonly Annotation[],
@@ -80,7 +80,7 @@ export function annotationsFor(
   return found.length === 0 ? undefined : Object.fromEntries(found.map(({ key, value }) => [key, value]));
 }
 
-/** Returns a layer of the build as the options want it to be compressed. */
+/** Returns a layer of the build with the compression that the options specify. */
 export async function compressedLayer(
   descriptor: Descriptor,
   options: ImageOptions,

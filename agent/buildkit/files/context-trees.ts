@@ -46,7 +46,7 @@ export class ContextTrees implements KeptFolders {
     const path = join(this.#root, name);
     const release = (): unknown => this.#inUse.delete(name);
     if (name.startsWith(TEMPORARY)) {
-      // A folder that cannot be removed stays in use, so that no build finds files of another one in it.
+      // If the removal fails, the folder stays marked as in use, so that no later build gets its leftover files.
       rm(path, { recursive: true, force: true }).then(release, () => undefined);
       return;
     }

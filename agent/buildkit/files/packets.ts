@@ -47,8 +47,8 @@ export function goMode(kind: Exclude<FileKind, 'other'>, permissions: number): n
 }
 
 /**
- * Throws INVALID_ARGUMENT unless a received path is relative and normal, and its parent was listed as a folder. So a link
- * that the client sent cannot lead out of the tree.
+ * Throws INVALID_ARGUMENT unless a received path is relative and normalized, and its parent was listed as a folder. This
+ * prevents writing outside the tree through a symbolic link that the client sent.
  */
 export function checkPath(path: string, isFolder: (path: string) => boolean): void {
   const refuse = (because: string): never => {

@@ -24,9 +24,9 @@ export interface ReceiveOpts {
   readonly fileBytesMax?: number;
 }
 
-/** Takes the files that a client lists and sends. Disposal gives up files that are incomplete. */
+/** Receives the files that a client lists and sends. Disposal abandons incomplete files. */
 export interface FileTarget extends AsyncDisposable {
-  /** Adds the next listed entry. Returns true if the content of the file is needed; `number` identifies it then. */
+  /** Adds the next listed entry. Returns true if its content is needed; `write` then gets it with the same `number`. */
   add(stat: BuildMessages['Stat'], number: number): boolean;
   /** Adds a part of a requested file; empty data ends the file. Resolves when more data may arrive. */
   write(number: number, data: Uint8Array): Promise<void>;
@@ -56,7 +56,7 @@ export async function receiveFiles(
         if (files.add(stat, listed)) await exchange.send({ type: PACKET.request, id: listed });
         listed += 1;
       } else isListComplete = true;
-      // Docker counts the list, too.
+      // As in Docker, the file list counts towards the transferred bytes.
       bytes += data.length + (stat ? stat.path.length : 0);
       countStreamed(data.length);
     }
@@ -78,7 +78,7 @@ function metadataOf({ dirName, exclude = [], follow = [] }: FileQuery): Outgoing
   };
 }
 
-/** Encodes values outside ASCII like a URL query, which the header `NAME-encoded` announces. */
+/** Returns the header for `values`. If any is not ASCII, all are URL-encoded and the header `NAME-encoded` is added. */
 function headerValues(name: string, values: readonly string[]): OutgoingHttpHeaders {
   if (values.length === 0) return {};
   if (values.every((value) => /^[ -~]*$/.test(value))) return { [name]: [...values] };

@@ -11,7 +11,7 @@ import { goMode, PACKET } from './packets.ts';
 
 type FileExchange = Exchange<'Packet', 'Packet'>;
 
-/** Files listed without a pause. */
+/** Number of files listed before yielding to the event loop. */
 const LISTED_AT_ONCE = 500;
 
 export interface SendOpts extends CallOpts {
@@ -48,7 +48,7 @@ export async function sendFiles(
   return bytes;
 }
 
-/** Sends the list of files and returns the paths of those with content, by their number in it. */
+/** Sends the list of files. Returns the paths of the files that have content, by their index in the list. */
 async function listFiles(
   exchange: FileExchange,
   folder: string,

@@ -4,7 +4,7 @@ import { resolveLinks } from '../../core/linux/files/root-path.ts';
 import { kindOf } from './packets.ts';
 import type { FileTarget } from './receive.ts';
 
-/** Content of all files together. A Dockerfile has some kilobytes. */
+/** Limit on the total size of the files. A Dockerfile has only a few kilobytes. */
 const BYTES_MAX = 16 * 1024 * 1024;
 const FILES_MAX = 1_000;
 

@@ -27,7 +27,7 @@ import type { FileTarget } from './receive.ts';
 
 type Stat = BuildMessages['Stat'];
 
-/** Files of one tree. The largest known build contexts have some 100,000. */
+/** Limit on the files in one tree. The largest known build contexts have some 100,000. */
 const FILES_MAX = 2_000_000;
 /** Files that may be incomplete at the same time. Clients send four at once. */
 const OPEN_FILES_MAX = 64;
@@ -131,7 +131,7 @@ export class TreeUpdate implements FileTarget {
     linkSync(join(this.#root, target), join(this.#root, path));
   }
 
-  /** Closes files that did not arrive completely. They have no valid time of modification and are sent again. */
+  /** Closes incomplete files. Their modification time differs from the client's, so the next build requests them again. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const file of this.#files.values()) await file.abandon();
   }
@@ -140,7 +140,7 @@ export class TreeUpdate implements FileTarget {
 class IncomingFile {
   readonly #path: string;
   readonly #stat: Stat;
-  /** All content so far, if none is written yet. */
+  /** The content of a small file, buffered until the file ends. Undefined once writing to disk has begun. */
   #whole: Uint8Array | undefined = new Uint8Array();
   #handle: FileHandle | undefined;
   #writing: Promise<unknown> = Promise.resolve();
@@ -192,9 +192,7 @@ class IncomingFile {
   }
 }
 
-/**
- * Writes a small file. Five promises for each of many files would occupy the event loop for longer than these calls.
- */
+/** Writes a small file synchronously: with many files, five asynchronous calls for each would cost the event loop more. */
 function writeWhole(path: string, content: Uint8Array, { mode, modTime }: Stat): void {
   const file = openSync(path, NEW_FILE, 0o600);
   try {

@@ -19,7 +19,7 @@ export const FETCH_FILES = remote('/moby.filesync.v1.FileSync/DiffCopy', 'Packet
 /** Receives a result as files. */
 export const SEND_FILES = remote('/moby.filesync.v1.FileSend/DiffCopy', 'Packet', 'Packet');
 
-/** Receives a result as one archive. The path is that of SEND_FILES: the client knows which of them it expects. */
+/** Receives a result as one archive. Same gRPC path as SEND_FILES: the client knows which message type to expect. */
 export const SEND_ARCHIVE = remote('/moby.filesync.v1.FileSend/DiffCopy', 'Bytes', 'Bytes');
 
 export const GET_CREDENTIALS = remote(

@@ -10,7 +10,7 @@ const HEADER = 'x-docker-expose-session-';
 /** How long a build waits for its session, which the client opens at the same time. */
 const OPEN_WAIT_MS = 5_000;
 const HEALTH_PERIOD_MS = 5_000;
-/** A client that does not answer for so long is gone: builds of a laptop that sleeps end then. */
+/** A client that does not answer for this long, such as a sleeping laptop, is disconnected, which ends its builds. */
 const HEALTH_TIMEOUT_MS = 15_000;
 
 /** A connection on which a build client serves its files, secrets and credentials. */
@@ -95,7 +95,7 @@ export class Sessions {
     if (this.#open.get(session.id) === session) this.#open.delete(session.id);
   }
 
-  /** Returns a session, which may open a moment later. NOT_FOUND if it does not. */
+  /** Returns the session with this id, waiting up to OPEN_WAIT_MS for the client to open it. NOT_FOUND after that. */
   async find(id: string, signal: AbortSignal): Promise<ClientSession> {
     const known = this.#open.get(id);
     if (known) return known;

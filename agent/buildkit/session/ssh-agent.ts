@@ -8,7 +8,7 @@ import type { ClientSession } from './sessions.ts';
 /** Connections to one agent at the same time. */
 const CONNECTIONS_MAX = 100;
 
-/** A socket on this machine behind which the SSH agent of a build client answers. */
+/** A local socket that forwards connections to the SSH agent of a build client. */
 export class ForwardedAgent implements Disposable {
   readonly path: string;
   readonly #folder: string;

@@ -68,7 +68,7 @@ async function exportAll(
   return { ...response, ...(await exportCaches({ build, session }, caches, cacheable, images)) };
 }
 
-/** Returns the images of a build, with a cache inside if the client wants one; undefined without any. */
+/** Returns the images of a build, with an inline cache if the client asked for one; undefined if it made no image. */
 async function builtImages(
   { image, variants, steps }: BuildResult,
   caches: Targets['caches'],
@@ -84,7 +84,7 @@ async function builtImages(
   return { image: all[variants.indexOf(image)] ?? image, variants: all, isOwn };
 }
 
-/** Returns the build argument with the time that images get, which makes builds reproducible. */
+/** Returns SOURCE_DATE_EPOCH, the build argument that fixes the timestamps of images for reproducible builds. */
 function epochOf(options: FrontendOptions): string | undefined {
   return options['build-arg:SOURCE_DATE_EPOCH'];
 }
@@ -103,8 +103,8 @@ async function returnedResult(
 const EXPORTERS = ['moby', 'image', 'oci', 'docker', 'local', 'tar'];
 
 /**
- * Returns the exporters of a request; old clients name a single one in fields of its own. NOT_IMPLEMENTED for an
- * unknown one or an unknown option, before anything is built.
+ * Returns the exporters of a request; old clients name a single exporter in separate fields. Throws NOT_IMPLEMENTED for an
+ * unknown exporter or option, before anything is built.
  */
 function exportersOf({
   exporters,

@@ -40,7 +40,7 @@ export async function fetchDefinition(
   const names = name === DEFAULT_NAME ? [name, name.toLowerCase()] : [name];
   const ignoreName = `${name}.dockerignore`;
   const title = `[internal] load build definition from ${name}`;
-  // Most builds need this file, so it is fetched at the same time. It is shown, and may fail, only if it counts.
+  // Most builds need the context's .dockerignore, so prefetch it. Its transfer and errors are shown only if it is used.
   const ignoreFile = remote === undefined ? fetchTexts(client, 'context', [IGNORE_FILE]) : undefined;
   ignoreFile?.catch(() => undefined);
   const [found, vertex] = await client.build.show(title, async (line) => [
@@ -93,7 +93,7 @@ export async function fetchIgnorePatterns(
 interface FetchedTexts {
   /** Content by file name. Missing files are left out. */
   readonly texts: Map<string, string>;
-  /** What the client shows about the transfer. */
+  /** Label of the progress line for the transfer. */
   readonly line: string;
   readonly bytes: number;
 }

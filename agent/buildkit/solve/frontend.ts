@@ -2,10 +2,10 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { checkQuestion } from './questions.ts';
 import { type SourceFile, sourceError } from './source-errors.ts';
 
-/** The options that a client gives to the program that reads the Dockerfile, by name. */
+/** The options that a client passes to the Dockerfile frontend, by name. */
 export type FrontendOptions = Readonly<Record<string, string>>;
 
-/** Names of the Dockerfile language of this daemon, with any tag and digest. */
+/** Matches the frontend images that the built-in frontend stands in for, with any tag and digest. */
 const OWN_SYNTAX = /^(docker\.io\/)?docker\/dockerfile(-upstream)?(:[\w.-]+)?(@sha256:[0-9a-f]+)?$/;
 const SYNTAX_ARG = 'build-arg:BUILDKIT_SYNTAX';
 
@@ -37,7 +37,7 @@ function syntaxLine(text: string): { image: string; line: number } | undefined {
   return undefined;
 }
 
-/** A directive may have arguments after the name of the image. */
+/** Returns the image name of a `# syntax=` value, which may be followed by arguments. */
 function syntaxName(value: string): string {
   return value.split(/\s/, 1)[0] ?? '';
 }

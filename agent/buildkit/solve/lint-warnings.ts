@@ -11,7 +11,7 @@ import type { SourceFile } from './source-errors.ts';
 /** The build argument that replaces the line `# check=…` of a Dockerfile. */
 const CHECK_ARG = 'build-arg:BUILDKIT_DOCKERFILE_CHECK';
 
-/** Applies the build checks. Variables of base images are known if this node has the image. */
+/** Applies the build checks. The checks know the ENV variables of a base image only if this node has the image. */
 export function checkDockerfile(
   { text }: SourceFile,
   options: FrontendOptions,

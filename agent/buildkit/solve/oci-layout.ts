@@ -27,7 +27,7 @@ interface LayoutOpts {
   readonly signal: AbortSignal;
 }
 
-/** Fetches the images for the platforms from the client. Only builds see them. */
+/** Fetches the image for each platform from the client. The images are hidden: only builds can use them. */
 export async function fetchLayout(
   { store, digest }: OciLayout,
   { session, platforms, vertex, signal }: LayoutOpts,

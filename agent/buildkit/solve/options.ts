@@ -4,7 +4,7 @@ import { buildHostConfig } from '../../core/build/container-settings.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
 import type { FrontendOptions } from './frontend.ts';
 
-/** Returns the options of a build from those of BuildKit's Dockerfile frontend. Unknown ones are ignored, as there. */
+/** Converts the options of BuildKit's Dockerfile frontend to build options. As in BuildKit, unknown ones are ignored. */
 export function buildOptionsOf(given: FrontendOptions, auths: BuildOptions['auths']): BuildOptions {
   refuseUnsupported(given);
   const { target, platform } = given;
@@ -44,13 +44,13 @@ function notImplemented(wish: string, value: string): ShoalError {
   return new ShoalError('NOT_IMPLEMENTED', `${wish} (${value}): not implemented by this daemon`);
 }
 
-/** Returns the options whose names start with a prefix, without it. */
+/** Returns the options whose names start with `prefix`, with the prefix removed from the names. */
 export function withPrefix(given: FrontendOptions, prefix: string): Record<string, string> {
   const found = Object.entries(given).filter(([name]) => name.startsWith(prefix));
   return Object.fromEntries(found.map(([name, value]) => [name.slice(prefix.length), value]));
 }
 
-/** BuildKit's names of options that have another one in the classic API. */
+/** Maps option names of the classic API to BuildKit's, where they differ. */
 const RENAMED: Readonly<Record<string, string>> = { shmsize: 'shm-size', cgroupparent: 'cgroup-parent' };
 
 function hostConfigOf(given: FrontendOptions): Partial<HostConfig> {
@@ -73,7 +73,7 @@ function numberOf(name: string, text = ''): number {
   throw invalid(`build option ${name}: expected a whole number, got ${JSON.stringify(text)}`);
 }
 
-/** Parses `nofile=1024:2048`; without a hard limit, both are the same. */
+/** Parses `nofile=1024:2048`. The hard limit defaults to the soft limit. */
 function ulimitOf(text: string): NonNullable<HostConfig['Ulimits']>[number] {
   const [name = '', limits = ''] = text.split('=');
   const [soft = '', hard = soft] = limits.split(':');

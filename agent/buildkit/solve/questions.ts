@@ -21,7 +21,7 @@ const QUESTIONS: Readonly<Record<string, string>> = {
   'frontend.subrequests.describe': 'List available subrequest types',
 };
 
-/** Throws an error that clients show as "not supported" if this daemon has no answer. */
+/** Throws if this daemon does not implement the subrequest `name`. Clients show the error as "not supported". */
 export function checkQuestion(name: string): void {
   if (!(name in QUESTIONS)) throw subrequestError(name);
 }
@@ -45,7 +45,7 @@ export function answerQuestion(
   }
 }
 
-/** `text` has a line for each entry, for clients that do not know the format of `value`. */
+/** Encodes `value` as JSON, and `text` (rows of columns) as plain text for clients that do not know the JSON format. */
 function answer(value: unknown, text: readonly (readonly string[])[]): Answer {
   const lines = text.map((columns) => `${columns.join('\t')}\n`).join('');
   return {

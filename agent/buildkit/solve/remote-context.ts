@@ -21,10 +21,10 @@ export interface RemoteContext extends Disposable {
 
 type Modules = BuildkitModules & { readonly results: BuildResultsById };
 
-/** Name of the definition that `docker buildx bake URL` gives as the build context. */
+/** Name of the frontend input in which `docker buildx bake URL` passes the build context. */
 const CONTEXT_INPUT = 'context';
 
-/** Address under which a client offers what it got on its standard input. */
+/** Matches the URL by which a client refers to the data on its standard input. */
 const UPLOAD = /^http:\/\/buildkit-session(\/.*)$/;
 
 /**

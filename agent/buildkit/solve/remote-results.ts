@@ -14,7 +14,7 @@ import type { Sessions } from '../session/sessions.ts';
 import { fetchRemote, type RemoteSource, remoteSourceIn, unsupportedDefinition } from './remote-source.ts';
 import { SessionSources, type SourceModules } from './session-sources.ts';
 
-/** Bytes of a file in one answer. Clients accept messages of 16 MiB. */
+/** Limit on the file bytes in one response. Clients accept messages of up to 16 MiB. */
 const READ_BYTES_MAX = 15 * 1024 * 1024;
 
 interface RemoteModules extends SourceModules {
@@ -35,7 +35,7 @@ interface Fetched extends Disposable {
 export class RemoteResults {
   readonly #fetched = new Map<string, Fetched>();
 
-  /** Fetches the source that a definition describes, and returns its id. NOT_IMPLEMENTED for other definitions. */
+  /** Fetches the remote source of an LLB definition and returns its id. NOT_IMPLEMENTED for other definitions. */
   async add(
     build: BuildRecord,
     definition: BuildMessages['Definition'],
@@ -56,7 +56,7 @@ export class RemoteResults {
         { ...modules, sources: client ?? NO_SOURCES },
       ),
     );
-    // The build may have been forgotten meanwhile, and nothing would delete the files.
+    // If the build was forgotten during the fetch, throw now: nothing would delete the files later.
     build.signal.throwIfAborted();
     const kept = held.move();
     const id = randomUUID();

@@ -44,8 +44,8 @@ export function parseRemoteSource(address: string): RemoteSource | undefined {
 }
 
 /**
- * Returns the source that a definition of a client describes: a repository or a file, and copies that unpack the file or
- * select a folder. Undefined for other definitions.
+ * Returns the remote source that a client's LLB definition describes: a repository or a download, optionally followed by
+ * copy actions that unpack the download or select a folder. Undefined for other definitions.
  */
 export function remoteSourceIn({ def }: BuildMessages['Definition']): RemoteSource | undefined {
   const [first, ...steps] = def.map((bytes) => buildkitCodec.decode('Op', bytes)).slice(0, -1);

@@ -28,8 +28,8 @@ interface KeptResult extends BuildResult {
 const PREFIX = 'docker-image://shoal.result/';
 
 /**
- * The results that clients know by an id, to export them or to build on them. Their images are protected from garbage
- * collection until the build is forgotten.
+ * The build results that clients refer to by id, to export them or to build on them. Their images are protected from
+ * garbage collection until the build is forgotten.
  */
 export class BuildResultsById {
   readonly #store: Pick<ImageStore, 'lease'>;
@@ -67,8 +67,8 @@ export class BuildResultsById {
 }
 
 /**
- * Returns the reference by which clients name a result. Clients pass its definition to other builds as an input, so the
- * definition must be valid: it has a single source, which only this daemon can resolve.
+ * Returns the reference by which clients name a result. Clients pass the reference's LLB definition to other builds as an
+ * input, so it must be valid LLB: a single source operation, whose identifier only this daemon can resolve.
  */
 export function resultReferenceOf({ id }: BuildResult): BuildInput<'Ref'> {
   const source = buildkitCodec.encode('Op', { source: { identifier: PREFIX + id }, constraints: {} });

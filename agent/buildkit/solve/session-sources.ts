@@ -23,7 +23,7 @@ export interface SourceModules extends Omit<FetchModules, 'sources'> {
 
 export interface SourceOpts {
   readonly options: FrontendOptions;
-  /** Definitions by the key that an option `context:NAME = input:KEY` has. */
+  /** LLB definitions by key. An option `context:NAME = input:KEY` refers to one of them. */
   readonly inputs: Readonly<Record<string, BuildMessages['Definition']>>;
   /** Patterns of the .dockerignore file. */
   readonly exclude: readonly string[];
@@ -44,7 +44,7 @@ export class SessionSources implements BuildSources, Disposable {
   readonly #modules: SourceModules;
   readonly #opts: SourceOpts;
   readonly #held = new DisposableStack();
-  /** Fetched folders of the client by their name in the session and, unless they are complete, the wanted paths. */
+  /** Fetched folders. The key is a URL or the folder's name in the session, plus the paths if only some were fetched. */
   readonly #folders = new Map<string, Promise<string>>();
   /** Images of the client by the name of their context. */
   readonly #layouts = new Map<string, Promise<NamedImage>>();
@@ -113,7 +113,7 @@ export class SessionSources implements BuildSources, Disposable {
     return image;
   }
 
-  /** Returns the folder with the files of an address. They are fetched once. */
+  /** Fetches a remote source, once per address, and returns the folder with its files. */
   #remote(name: string, address: string, source: RemoteSource): Promise<string> {
     const folder =
       this.#folders.get(address) ??

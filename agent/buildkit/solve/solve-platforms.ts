@@ -20,8 +20,8 @@ export class SolveFailure extends Error {
 }
 
 /**
- * Builds the image for each of the wanted platforms, one after the other: stages for the platform of this node are then
- * built once. Throws a SolveFailure.
+ * Builds the image for each requested platform. The builds run in sequence, so that stages for this node's platform, which
+ * they share, are built only once. Throws a SolveFailure.
  */
 export async function solvePlatforms(
   build: BuildRecord,

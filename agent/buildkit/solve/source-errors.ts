@@ -12,7 +12,7 @@ export interface ErrorPlace {
   readonly line?: number | undefined;
   /** Default: `line`. */
   readonly endLine?: number | undefined;
-  /** Digest of the vertex whose output the client repeats. */
+  /** Digest of the failed vertex. The client prints its output again with the error. */
   readonly vertex?: string | undefined;
   readonly exitCode?: number | undefined;
 }
@@ -47,7 +47,7 @@ export function sourceError(
   );
 }
 
-/** Refuses a question that a client asks instead of building. The client shows it as not supported. */
+/** Returns the error for an unknown subrequest (`docker build --call`). The client shows it as not supported. */
 export function subrequestError(name: string): GrpcError {
   return new GrpcError('UNIMPLEMENTED', `unsupported request ${name}`, [
     detail('errdefs.Subrequest', { name }),
