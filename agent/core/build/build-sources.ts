@@ -25,7 +25,7 @@ export interface BuildSources {
   sshAgent(id: string): Promise<string | undefined>;
 }
 
-/** The sources of a client that sends a build context at most. */
+/** The sources of a client that offers no named contexts, secrets or SSH agents. */
 export const NO_SOURCES: Omit<BuildSources, 'context'> = {
   namedContext: () => Promise.resolve(undefined),
   secret: () => Promise.resolve(undefined),

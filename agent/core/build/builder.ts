@@ -32,15 +32,15 @@ export interface BuildRequest {
   readonly sources: BuildSources;
   readonly report: BuildReport;
   readonly signal: AbortSignal;
-  /** Collects the results of the steps. Its disposal ends their protection. */
+  /** Collects the results of the steps, and protects them from garbage collection until it is disposed. */
   readonly results: StepResults;
   /** Caches that the client named. */
   readonly imported?: ImportedCaches;
 }
 
 /**
- * Builds an image as BuildKit does and returns it without a name, as build cache; undefined if it has neither files nor a
- * configuration. Throws ShoalErrors with BuildKit's messages; the cause of one about the Dockerfile is a DockerfileError.
+ * Builds an image as BuildKit does and returns it untagged, as build cache; undefined if it has neither files nor a
+ * configuration. Throws ShoalErrors with BuildKit's messages. Errors in the Dockerfile have a DockerfileError as cause.
  */
 export async function solve(
   request: BuildRequest,
@@ -55,9 +55,8 @@ export async function solve(
 }
 
 /**
- * Builds an image as Docker's classic builder does, from a build context, which is a tar archive, compressed or not, and
- * tags it. Throws ShoalErrors with Docker's messages. After a failure, only the images of the successful steps remain,
- * as build cache.
+ * Builds and tags an image as Docker's classic builder does. `context` is a tar archive, optionally compressed. Throws
+ * ShoalErrors with Docker's messages. After a failure, only the images of the successful steps remain, as build cache.
  */
 export async function build(
   context: AsyncIterable<Uint8Array>,

@@ -13,7 +13,7 @@ const NUMBERS = {
 
 const TEXTS = { cpusetcpus: 'CpusetCpus', cpusetmems: 'CpusetMems', cgroupparent: 'CgroupParent' } as const;
 
-/** Reads the option with this name of the classic API; 0 or the empty text if it was not given. */
+/** Reads build options by their names in the classic API. An option that was not given is 0 or the empty string. */
 export interface BuildOptionReader {
   number(name: keyof typeof NUMBERS): number;
   text(name: keyof typeof TEXTS): string;

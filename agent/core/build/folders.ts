@@ -45,7 +45,7 @@ export class BuildFolders implements Disposable {
     return this.#pathOf(`${kind}${this.#serial}`);
   }
 
-  /** Creates the build's folder with the first path in it: a build whose steps are all cached needs none. */
+  /** Returns a path in the build's folder. The folder is created only now, because a fully cached build needs none. */
   #pathOf(name: string): string {
     mkdirSync(this.#root, { recursive: true, mode: 0o700 });
     return join(this.#root, name);

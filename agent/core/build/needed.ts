@@ -8,7 +8,7 @@ import { isRemote } from './steps/remote.ts';
 /** The instructions that change files. The others only change the image's configuration. */
 export const FILE_STEPS: readonly Instruction['kind'][] = ['run', 'copy', 'add', 'workdir'];
 
-/** Returns the indexes of the stages on which the last stage depends, and its own, in order. Pure. */
+/** Returns the indexes of the last stage and of all stages that it depends on, in order. Pure. */
 export function neededStages({ stages, escape: escapeChar }: Dockerfile, metaArgs: Environment): number[] {
   const needed = new Set<number>();
   const add = (index: number): void => {
@@ -73,7 +73,7 @@ export function contextPaths(
   return isKnown ? [...paths].sort() : undefined;
 }
 
-/** Returns a path of the build context as `contextPaths` spells it: relative and normal. */
+/** Normalizes a path of the build context and makes it relative, as in the result of `contextPaths`. */
 export function plainPath(path: string): string {
   return posix.normalize(path).replace(/^\/+/, '');
 }

@@ -24,7 +24,7 @@ export function planSteps(
   const lastSteps = new Map<number, number>();
   for (const index of stages) {
     const stage = dockerfile.stages[index] as Stage;
-    // BuildKit's clients show only these as steps.
+    // BuildKit's clients show only FROM and the instructions that change files as steps.
     const shown = stage.instructions.filter(({ kind }) => style === 'classic' || FILE_STEPS.includes(kind));
     const all = [stage, ...shown];
     const expand = (text: string): string => expandWord(text, metaArgs, { escape: dockerfile.escape });

@@ -20,8 +20,8 @@ interface Opts {
 }
 
 /**
- * Returns the image of a name for any platform. The name keeps referring to the image for this node, and only builds see
- * the others. NOT_FOUND if there is no image for the platform.
+ * Returns the image with this name for the given platform. The name keeps pointing to the image for this node's platform;
+ * images for other platforms are visible only to builds. NOT_FOUND if there is no image for the platform.
  */
 export async function imageForPlatform(images: Images, name: string, opts: Opts): Promise<StoredImage> {
   const { platform, pull, auth, signal } = opts;
@@ -36,7 +36,7 @@ export async function imageForPlatform(images: Images, name: string, opts: Opts)
     return await images.fetchForBuild(named.target, { ...opts, source: sourceOfBlobs(store.blobs) });
   }
   const reference = withDefaultTag(parseReference(name));
-  // The same version as the image for this node, even if the tag has moved.
+  // Without `pull`, fetch by the local image's digest, so that all platforms get one version even if the tag has moved.
   const version = named && !pull ? { ...reference, digest: named.target.digest } : reference;
   const { root, source } = await registries.resolve(version, auth, signal, { stored: store.blobs });
   const image = await images.fetchForBuild(root.descriptor, { ...opts, source });

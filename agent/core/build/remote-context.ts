@@ -53,7 +53,7 @@ async function* archiveOfRepository(
   }
 }
 
-/** Returns a stream that is an archive unchanged, and any other as an archive with this content as its Dockerfile. */
+/** Yields a build context archive: the stream itself if it is an archive, else an archive with it as the Dockerfile. */
 export async function* contextArchive(
   chunks: AsyncGenerator<Uint8Array>,
   source: string,

@@ -44,7 +44,7 @@ export interface StepReport {
   failed(error: unknown): Promise<void>;
 }
 
-/** The report of steps that clients do not see. */
+/** A report that discards everything, for steps that clients do not see. */
 export const UNSEEN_STEP: StepReport = {
   cached: () => Promise.resolve(),
   output: () => Promise.resolve(),

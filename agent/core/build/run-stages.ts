@@ -16,7 +16,7 @@ export async function runStages(
   given: Omit<Build, 'stages' | 'contextPaths'>,
 ): Promise<StoredImage | undefined> {
   const { dockerfile, report, args, style } = given;
-  // BuildKit's clients get the same remarks from the build checks.
+  // BuildKit's clients already get these warnings from the build checks.
   if (style === 'classic') for (const warning of dockerfile.warnings) await report.warning(warning);
   const metaArgs = declareMetaArgs(given);
   const indexes = style === 'classic' ? [...dockerfile.stages.keys()] : neededStages(dockerfile, args.meta());

@@ -86,8 +86,8 @@ export async function filesFrom(stage: StageBuild, from: string): Promise<Copied
 }
 
 /**
- * Returns a folder that has these paths of the build context. If the Dockerfile does not name one of them, as with an
- * ONBUILD trigger of a base image, the whole context is fetched.
+ * Returns a folder that contains these paths of the build context. If a path is not among those that the Dockerfile names,
+ * as with an ONBUILD trigger of a base image, the whole context is fetched.
  */
 export async function contextFolder(
   { sources, contextPaths: known }: Build,
@@ -131,7 +131,7 @@ async function findOrPullImage(
   platform = build.platform,
 ): Promise<StoredImage> {
   const { images } = build.modules;
-  // An id names a result of another build, which no registry has.
+  // Never pull an image id: it names the result of another build, which no registry has.
   const pull = build.options.pull && !isDigest(name);
   if (!samePlatform(platform, HOST_PLATFORM)) {
     const { signal } = build;

@@ -35,11 +35,11 @@ export class StageBuild {
   report: StepReport = UNSEEN_STEP;
   /** Whether a later step of the build reads the files that the current one leaves. */
   areFilesNeeded = true;
-  /** History of steps since `image` that changed no files. They get no image of their own, except in classic builds. */
+  /** History entries of the steps since `image` that changed no files. Only classic builds write images for such steps. */
   #earlierHistory: readonly HistoryEntry[] = [];
   /** True after a step without a cached result. The later steps of the stage then run without the cache. */
   #cacheMissed = false;
-  /** Arguments that BuildKit prefers to the ENV variables of the same names, as their ARG instruction came later. */
+  /** Arguments declared after an ENV variable of the same name. In BuildKit builds they override that variable. */
   readonly #laterArgs = new Set<string>();
 
   constructor(it: Build, index: number, base: StoredImage | undefined) {
@@ -83,7 +83,7 @@ export class StageBuild {
     return new Map([...this.args.values()].filter(([name]) => !env.has(name) || this.#laterArgs.has(name)));
   }
 
-  /** Changes the container defaults as an instruction wants. Its variables hide earlier arguments. */
+  /** Sets the container defaults. `variables` are the ENV names just set, which now override earlier ARGs. */
   configure(config: StageConfig, variables: readonly string[]): void {
     this.config = config;
     for (const name of variables) this.#laterArgs.delete(name);
@@ -129,7 +129,7 @@ export class StageBuild {
     if (options.remove || options.forceRemove) await reportRemoved();
   }
 
-  /** Writes an image for the last configuration changes, if they have none yet. Returns the image of the stage. */
+  /** Writes an image for the configuration changes that are in no image yet. Returns the image of the stage. */
   async finish(): Promise<StoredImage | undefined> {
     if (this.build.style === 'classic' || this.#isWritten()) return this.image;
     const command = ['#(config)'];
@@ -145,7 +145,7 @@ export class StageBuild {
     return JSON.stringify(written) === JSON.stringify(withoutEmptyFields(this.run));
   }
 
-  /** Continues with the cached image of an equal step on the same image. Returns false if there is none. */
+  /** Looks up this step on the current image in the cache and continues from its result. Returns false on a cache miss. */
   async fromCache(command: readonly string[]): Promise<boolean> {
     if (this.#cacheMissed || this.#isWithoutCache()) return false;
     const key = this.#cacheKeyOf(command);
@@ -253,7 +253,7 @@ export class StageBuild {
    */
   #cacheKeyOf(command: readonly string[]): string {
     const { platform } = this.build;
-    // Without a base image, only the platform distinguishes builds for several of them.
+    // Without a base image, the key must include the platform, or builds for different platforms would share it.
     const scratch = samePlatform(platform, HOST_PLATFORM) ? '' : formatPlatform(platform);
     const parts = [
       this.image?.id ?? scratch,

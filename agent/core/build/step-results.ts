@@ -2,7 +2,7 @@ import type { ContentLease } from '../image/content-leases.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { BuildCache } from './cache/build-cache.ts';
 
-/** The results of a build's steps. Until disposal, the build cache keeps them, and all images that the build uses. */
+/** The results of a build's steps. Until disposal, they and all other images of the build are safe from cache pruning. */
 export class StepResults implements Disposable {
   /** By cache key. */
   readonly images = new Map<string, StoredImage>();

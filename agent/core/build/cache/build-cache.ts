@@ -33,8 +33,8 @@ export interface BuildCacheOpts {
   /** Applied in order after builds. */
   readonly rules: readonly CacheRule[];
   /**
-   * Time from the end of a build until the rules are applied, once for all builds that end meanwhile: the next build does
-   * not compete with it. Default: 10 s.
+   * Delay from the end of a build until the rules are applied, so that garbage collection does not slow a build that
+   * follows at once. Builds that end during the delay share one collection. Default: 10 s.
    */
   readonly collectAfterMs?: number;
 }
@@ -90,7 +90,7 @@ export class BuildCache implements AsyncDisposable {
     return records;
   }
 
-  /** Removes what a rule chooses, and returns it. */
+  /** Removes the records that the rule selects, and returns them. */
   async prune(rule: CacheRule): Promise<CacheRecord[]> {
     const { store, clock } = this.#modules;
     const records = await this.records();
@@ -144,7 +144,7 @@ export class BuildCache implements AsyncDisposable {
     }
   }
 
-  /** Removes records unless they came into use meanwhile. Checks and removes without waiting in between. */
+  /** Removes the chosen records, except those now in use. No `await` separates the check from the removal. */
   async #remove(chosen: readonly CacheRecord[]): Promise<CacheRecord[]> {
     if (chosen.length === 0) return [];
     const { store } = this.#modules;

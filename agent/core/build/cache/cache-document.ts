@@ -5,7 +5,7 @@ import type { Descriptor } from '../../image/oci.ts';
 
 /** Media type of the document that describes a build cache, as BuildKit names it. */
 export const CACHE_CONFIG_TYPE = 'application/vnd.buildkit.cacheconfig.v0';
-/** Size limit for the image configs of all steps, which repeat each other. */
+/** Limit on the total size of the steps' image configs, which largely repeat each other. */
 const CONFIGS_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The result of a build step in a cache that other machines can use. */
@@ -18,14 +18,14 @@ export interface PortableStep {
   readonly layers: readonly Descriptor[];
 }
 
-/** A layer on the layer `parent`; -1 for the first layer of an image. */
+/** A layer of a cached image. `parent` is the index of the layer below it; -1 for the bottom layer. */
 interface CacheLayer {
   readonly blob: Digest;
   readonly parent: number;
   readonly annotations: { readonly mediaType: string; readonly size: number };
 }
 
-/** A step in BuildKit's form. Of its own steps, BuildKit records no image configs. */
+/** A step in BuildKit's record format. Records that BuildKit itself wrote have no image configs. */
 interface CacheRecord {
   readonly digest: Digest;
   readonly layers?: readonly { readonly layer: number }[];
@@ -65,7 +65,7 @@ export function cacheDocumentOf(steps: readonly PortableStep[]): CacheDocument {
   return { layers, records };
 }
 
-/** Returns the layers of an image as those of a cache document, for a cache inside the image. */
+/** Converts the layers of an image to the layer list of a cache document, for an inline cache. */
 export function layersOfImage(layers: readonly Descriptor[]): CacheLayer[] {
   return layers.map(({ digest: blob, mediaType, size }, index) => ({
     blob,
@@ -104,7 +104,7 @@ function chainOf(layers: readonly CacheLayer[], top: number): Descriptor[] {
   for (let at = top; at !== -1; ) {
     const layer = layers[at];
     const { mediaType, size } = layer?.annotations ?? {};
-    // Parents come first, so a chain cannot contain itself.
+    // A parent must precede its child in the list, which rules out cycles.
     if (!layer || !isDigest(layer.blob) || !mediaType || !Number.isSafeInteger(size) || layer.parent >= at)
       throw damaged(`layer ${at} is invalid`);
     chain.unshift({ digest: layer.blob, mediaType, size: size as number });

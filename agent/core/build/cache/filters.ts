@@ -20,8 +20,8 @@ const FLAGS: Readonly<Record<string, RecordTest>> = {
 };
 
 /**
- * Parses filters of the build cache as BuildKit's clients write them: `type==regular,id~=ab`. A record matches if it
- * fulfils all conditions of one filter. INVALID_ARGUMENT for others.
+ * Parses filters of the build cache as BuildKit's clients write them: `type==regular,id~=ab`. A record matches if it meets
+ * all conditions of at least one filter. INVALID_ARGUMENT for an invalid condition.
  */
 export function recordTest(filters: readonly string[]): RecordTest {
   const given = filters.filter((filter) => filter !== '').map((filter) => filter.split(',').map(condition));

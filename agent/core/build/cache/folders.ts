@@ -45,7 +45,7 @@ interface UseRecord {
 const ID_LENGTH = 25;
 const CONTENT = 'files';
 const USE_RECORD = 'use.json';
-/** Exists while the content may not be on the disk: compilers trust their caches, also files that a power loss has emptied. */
+/** Marker file that exists while the content may not be synced. Compilers would trust files that a power loss emptied. */
 const UNSYNCED = 'unsynced';
 
 /**
@@ -57,7 +57,7 @@ export class CacheFolders implements KeptFolders {
   readonly #root: string;
   readonly #clock: Clock;
   readonly #users = new Map<string, number>();
-  /** The last use of each folder that this daemon has marked. */
+  /** The folders that this process has marked UNSYNCED, each with a token that identifies its latest use. */
   readonly #marked = new Map<string, symbol>();
   readonly #marking = new Mutex();
   readonly #locks = new Map<string, Mutex>();
@@ -89,7 +89,7 @@ export class CacheFolders implements KeptFolders {
     }
   }
 
-  /** Marks a folder as being written, and empties it if an earlier daemon left that mark. Returns whether the folder is new. */
+  /** Marks a folder UNSYNCED; first empties it if an earlier daemon left the marker. Returns whether its content is new. */
   async #prepare(path: string, opts: CacheOpts): Promise<boolean> {
     const [content, mark] = [join(path, CONTENT), join(path, UNSYNCED)];
     const isMarked = existsSync(mark);
@@ -135,7 +135,7 @@ export class CacheFolders implements KeptFolders {
       };
       writeFileSync(join(path, USE_RECORD), JSON.stringify(record));
     } catch {
-      // On a full disk the folder counts as unused since its earlier record.
+      // If the record cannot be written, as on a full disk, this use of the folder is not counted.
     }
   }
 
@@ -167,11 +167,11 @@ export class CacheFolders implements KeptFolders {
 function makeFolder(path: string, { owner, mode }: CacheOpts): void {
   mkdirSync(path, { recursive: true });
   chownSync(path, owner.uid, owner.gid);
-  // The umask of the process does not apply to this mode.
+  // Unlike mkdir, chmod ignores the umask.
   chmodSync(path, mode);
 }
 
-/** Returns the last use of a folder. A new folder, or one with a damaged record, was used when it was created. */
+/** Reads the use record of a folder. If it is missing or damaged, the folder's creation counts as its last use. */
 function recordIn(path: string): UseRecord {
   try {
     return JSON.parse(readFileSync(join(path, USE_RECORD), 'utf8')) as UseRecord;

@@ -14,7 +14,7 @@ export interface ImportedCache {
 interface Modules {
   readonly images: Images;
   readonly signal: AbortSignal;
-  /** Told why a step of a cache could not be used. */
+  /** Called with the reason why a cached step could not be used. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -25,7 +25,7 @@ export class ImportedCaches {
 
   constructor(caches: readonly ImportedCache[], modules: Modules) {
     this.#modules = modules;
-    // If several caches have a step, the first one counts.
+    // If several caches have the same step, the first cache wins.
     const entries = caches.flatMap(({ steps, source }) =>
       steps.map((step) => [step.key, { step, source }] as const),
     );

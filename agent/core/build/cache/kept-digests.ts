@@ -2,7 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 
 /** 64 bytes for each file: enough for half a million. */
 const BYTES_MAX = 32 * 1024 * 1024;
-/** After this time without a build, the memory is given back. */
+/** After this time without a build, the digests are dropped to free their memory. */
 const KEEP_MS = 10 * 60_000;
 
 /** Digests of the files in build contexts, in memory from one build to the next. See FileDigests. */

@@ -61,7 +61,7 @@ export function chooseRemovals(
   return removals;
 }
 
-/** Returns the size that the cache may keep; less than 0 if no limit applies, so that empty records go as well. */
+/** Returns the bytes that the cache may keep; -1 if the rule has no limit, so that records of size 0 are removed too. */
 function bytesToKeep(total: number, rule: CacheRule, freeBytes: number): number {
   const { reservedBytes = 0, usedBytesMax = 0, freeBytesMin = 0 } = rule;
   if (reservedBytes === 0 && usedBytesMax === 0 && freeBytesMin === 0) return -1;

@@ -50,12 +50,12 @@ function historyOf({ config }: StoredImage): NonNullable<StoredImage['config']['
   return config.history ?? [];
 }
 
-/** Identifies the first `length` steps of an image: the last of them has a time and a command of its own. */
+/** Returns a key for the first `length` steps of an image. The last step's time and command suffice to identify them. */
 function historyKey(image: StoredImage, length: number): string {
   return `${length} ${JSON.stringify(historyOf(image)[length - 1])}`;
 }
 
-/** Returns the step that the image continues: the one with the longest common history. */
+/** Returns the cached step that the image was built on: the step whose history is the longest prefix of the image's. */
 function parentOf(image: StoredImage, byHistory: ReadonlyMap<string, StoredImage>): StoredImage | undefined {
   for (let length = historyOf(image).length - 1; length > 0; length -= 1) {
     const found = byHistory.get(historyKey(image, length));

@@ -20,7 +20,7 @@ export interface CheckoutOpts {
 
 export interface CheckoutModules {
   readonly clock: Clock;
-  /** Its proxy settings apply to git as well. */
+  /** The HTTP client, whose proxy settings also apply to git. */
   readonly web: Pick<HttpClient, 'proxyOf'>;
   /** Where credentials come from: the secrets GIT_AUTH_TOKEN and GIT_AUTH_HEADER, and the SSH agent. */
   readonly sources: Pick<BuildSources, 'secret' | 'sshAgent'>;
@@ -77,7 +77,7 @@ async function fetchVersion(
     await git(...FETCH, '--depth=1', remote, ref || 'HEAD');
     return 'FETCH_HEAD';
   } catch (error) {
-    // Some servers send commits only with their branch, or know no shallow fetches.
+    // Some servers refuse to fetch a commit by its id, or do not support shallow fetches.
     const isCommit = /^[0-9a-f]{7,64}$/.test(ref);
     if (!isCommit && !messageOf(error).includes('shallow')) throw error;
     await git(...FETCH, remote, ...(isCommit ? ['+refs/*:refs/fetched/*'] : [ref || 'HEAD']));
@@ -85,7 +85,7 @@ async function fetchVersion(
   }
 }
 
-/** Returns credentials and proxy for a repository. They only apply to its own host. */
+/** Returns git's credentials and proxy settings for a repository. HTTP credentials go only to the repository's host. */
 async function accessTo(
   remote: string,
   { web, sources }: CheckoutModules,

@@ -17,7 +17,7 @@ const HOSTED = /^github\.com\/[^/]+\/./;
 
 /**
  * Parses an address such as `https://host/repo.git#ref:folder`. Undefined if it is not a Git repository: web addresses
- * must end in `.git`. `isContext` also accepts `github.com/…`, which in an ADD instruction is a local path. Throws an
+ * must end in `.git`. With `isContext`, also accepts `github.com/…`, which ADD would treat as a local path. Throws an
  * Error for an invalid reference or folder. Pure.
  */
 export function parseGitUrl(text: string, isContext = false): GitSource | undefined {

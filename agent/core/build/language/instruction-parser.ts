@@ -176,7 +176,7 @@ function pairsOf(node: DockerfileNode, name: string): KeyValue[] {
   return pairs;
 }
 
-/** `--link` asks for a layer that does not depend on those below. The result has the same files without it. */
+/** `--link` (a layer independent of those below) is accepted but ignored: the image has the same files either way. */
 const COPY_FLAGS: Readonly<Record<'add' | 'copy', Readonly<Record<string, FlagKind>>>> = {
   add: {
     ...{ chown: 'text', chmod: 'text', link: 'bool', exclude: 'list' },

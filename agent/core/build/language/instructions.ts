@@ -33,7 +33,7 @@ export interface CopyInstruction {
   readonly from?: string;
   readonly chown?: string;
   readonly chmod?: string;
-  /** Patterns as in `.dockerignore`, relative to each source folder, of files that are not copied. */
+  /** Files that are not copied: patterns as in `.dockerignore`, relative to each source folder. */
   readonly exclude: readonly string[];
   /** Keep the parent folders of sources: all of them, or those after `/./`. */
   readonly parents: boolean;
@@ -41,7 +41,7 @@ export interface CopyInstruction {
   readonly checksum?: string;
   /** For ADD of a Git repository: copy its folder `.git` as well. */
   readonly keepGitDir: boolean;
-  /** For ADD: whether archives are unpacked; by default only those that are not downloaded. */
+  /** For ADD: whether to unpack archives. By default, local archives are unpacked and downloaded ones are not. */
   readonly unpack?: boolean;
 }
 
@@ -55,7 +55,7 @@ export interface RunInstruction {
   readonly insecure: boolean;
 }
 
-/** The text of an instruction as written, in one line, and its lines in the Dockerfile, from 1. */
+/** An instruction's source text, joined into one line, and its first and last line number (from 1). */
 export interface Written {
   readonly text: string;
   /** Absent for instructions that do not come from the Dockerfile. */

@@ -1,7 +1,7 @@
 import { HEREDOC_KEYWORDS, type Heredoc, heredocsOf } from './heredoc.ts';
 import { parseJsonWords, splitAtBlanks, splitFirst, splitWords, takeFlags } from './split.ts';
 
-/** An instruction split into words. `parseInstruction` gives it a meaning. */
+/** An instruction split into words, which `parseInstruction` then interprets. */
 export interface DockerfileNode {
   /** Name of the instruction as written, such as `Run`. */
   readonly name: string;

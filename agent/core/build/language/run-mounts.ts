@@ -28,7 +28,7 @@ export type RunMount =
 
 interface ClientMount {
   readonly id: string;
-  /** Whether the step fails if the client does not have it. */
+  /** Whether the step fails if the client does not provide the secret or SSH agent. */
   readonly required: boolean;
   readonly uid: number;
   readonly gid: number;
@@ -80,10 +80,10 @@ const CACHE_MODE = 0o755;
 const SECRET_MODE = 0o400;
 const AGENT_MODE = 0o600;
 
-/** An invalid `--mount`. BuildKit's message about it does not begin with the line. */
+/** An invalid `--mount`. BuildKit reports it without the prefix "dockerfile parse error on line N". */
 export class MountError extends Error {}
 
-/** Parses the value of `--mount`. `index` counts the ssh mounts of the instruction. Throws MountError. */
+/** Parses the value of `--mount`. `index` numbers the default socket path of an ssh mount. Throws MountError. */
 export function parseRunMount(text: string, index: number): RunMount {
   try {
     return mountOf(text, index);

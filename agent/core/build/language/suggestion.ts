@@ -1,6 +1,6 @@
 import { editDistance } from '#proto/base/text.ts';
 
-/** Number of changed letters from which two words count as different. */
+/** A word is suggested only if its edit distance is below this. */
 const DISTANCE_MAX = 3;
 
 /** Returns ` (did you mean WORD?)` with the known word that is most similar to an unknown one; else an empty text. */

@@ -1,7 +1,7 @@
 import type { MetadataChange, MetadataInstruction } from './metadata.ts';
 import { portsOf } from './metadata.ts';
 
-/** A change whose instruction may be missing in the image history. */
+/** A metadata change. `comment` is absent if BuildKit writes no history entry for the instruction. */
 type RecordedChange = Omit<MetadataChange, 'comment'> & { readonly comment?: string };
 
 /** Returns the change with the fields and the history text that BuildKit writes for the instruction. */

@@ -19,14 +19,14 @@ import { destinationIn } from './workdir.ts';
 interface SourceFiles {
   readonly files: readonly CopySourceFile[];
   readonly hashes: readonly string[];
-  /** Number of all files, also of those in folders, and the size of their content. */
+  /** Number of files, including those inside source folders, and their total size. */
   readonly count: number;
   readonly bytes: number;
 }
 
 /** From this number of files on, two threads copy a folder: one packs the layer, the other writes its files. */
 const SHARED_FILES_MIN = 1_000;
-/** Files of this average size take as long to compress as to write. */
+/** At this average file size, compressing the files takes as long as writing them. */
 const SMALL_FILE_BYTES = 6 * 1024;
 
 /** Runs a COPY or ADD instruction. Its files come from the build context, another stage, an image or a heredoc. */
@@ -115,8 +115,8 @@ async function findSources(
 }
 
 /**
- * Returns the folder below the destination for a source of `COPY --parents`: its own path, or the part after `/./`. A
- * file goes into the folder, the content of a source folder as well.
+ * Returns the folder, relative to the destination, that `COPY --parents` copies a source into: a source folder's own path,
+ * or a source file's parent. If the source was written with `/./`, only the part after it is kept.
  */
 function folderOf(written: string, { path, hash }: HashedSource): string {
   const pivot = written.indexOf('/./');
@@ -181,7 +181,7 @@ async function hashSource(
 ): Promise<readonly HashedSource[]> {
   const { modules, signal } = stage.build;
   const { images, cache } = modules;
-  // Classic builds have a new folder each time, so their digests would never be used again.
+  // Keep digests only for BuildKit contexts: each classic build unpacks its context into a new folder.
   const place = source.isContext && source.ref !== undefined ? `${source.root}\n${source.path}` : undefined;
   const args = { sources: [source], ...(place !== undefined && { digests: cache.digests.get(place) }) };
   try {
@@ -253,7 +253,7 @@ async function copyInto(
   if ('packed' in copied) return { ...copied.packed, file };
   const folder = copied.prepared;
   const archive = pool.run('copyPart', { folder, part: 'archive' }, { signal });
-  // No step waits for the files: the layer is unpacked after the answer.
+  // No later step reads these small files, so only pack the layer. It is unpacked after the build has returned.
   if (!stage.areFilesNeeded && bytes < count * SMALL_FILE_BYTES) {
     const packed = await archive;
     return packed && { ...packed, file, isAlone: true };

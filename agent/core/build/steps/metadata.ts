@@ -7,7 +7,7 @@ import type { CommandLine, Instruction, KeyValue } from '../language/instruction
 /** The container defaults of the image that a stage builds. */
 export interface StageConfig {
   readonly run: RunConfig;
-  /** True after a CMD instruction in this stage. A later ENTRYPOINT then keeps the command; otherwise it resets it. */
+  /** True after a CMD instruction in this stage. If false, an ENTRYPOINT instruction clears the inherited CMD. */
   readonly cmdSet: boolean;
   readonly author: string;
 }

@@ -37,7 +37,7 @@ function isMissing(path: string): boolean {
 export function removeMountPoints(upper: string, paths: readonly string[]): void {
   using root = Handle.open(upper);
   for (const name of paths) {
-    // The step may have replaced a parent by a symbolic link to a folder of the machine.
+    // The step may have replaced a parent folder by a symbolic link, which must not be followed onto the host.
     using parent = root.folderBelow(dirname(name));
     if (parent === undefined) continue;
     const path = join(parent.path, basename(name));

@@ -17,8 +17,8 @@ export interface PreparedMounts extends Disposable {
 type SourceMount = Extract<RunMount, { type: 'bind' | 'cache' }>;
 
 /**
- * Returns what identifies the mounts in the build cache: their options, and for bind mounts a hash of the files. The
- * content of secrets does not count.
+ * Returns the cache keys of the mounts: their options, and for bind mounts a hash of the files. The content of secrets is
+ * not included.
  */
 export async function mountKeys(stage: StageBuild, mounts: readonly RunMount[]): Promise<string[]> {
   const keys: string[] = [];
@@ -64,7 +64,7 @@ export async function prepareMounts(stage: StageBuild, mounts: readonly RunMount
       case 'ssh': {
         const socket = await agentOf(stage, mount);
         if (socket !== undefined) points.push(pointOf(stage, socket, mount.target, true));
-        // As in BuildKit, the first agent counts, and the variable is set even if the client offers none.
+        // As in BuildKit, SSH_AUTH_SOCK names the first ssh mount, and is set even if the client offers no agent.
         if (!env.some((item) => item.startsWith('SSH_AUTH_SOCK='))) env.push(`SSH_AUTH_SOCK=${mount.target}`);
         break;
       }

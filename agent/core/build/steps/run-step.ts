@@ -11,7 +11,7 @@ import { missingMountPoints, removeMountPoints } from './mount-points.ts';
 import { mountKeys, prepareMounts } from './run-mounts.ts';
 import type { RunStep } from './step-runner.ts';
 
-/** Where BuildKit shows a step the heredocs that begin with `#!`. */
+/** The folder in a step's container where BuildKit puts heredocs that begin with `#!`. */
 const SCRIPTS_FOLDER = '/dev/pipes/';
 
 /**
@@ -53,7 +53,7 @@ function checkPrivileges({ network, insecure }: RunInstruction, { build }: Stage
     throw new ShoalError('FORBIDDEN', `${missing[0]} is not allowed: build with --allow ${missing[0]}`);
 }
 
-/** Refuses to run programs that this machine cannot run, which would fail with a less helpful message. */
+/** Throws if this machine cannot run programs of the image's architecture. Trying would give a less helpful error. */
 function checkArchitecture({ image, build }: StageBuild): void {
   const platform = image ? configPlatform(image.config) : HOST_PLATFORM;
   const { hasEmulatorFor: isEmulated = hasEmulatorFor } = build.modules;

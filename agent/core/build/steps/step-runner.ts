@@ -5,7 +5,7 @@ import type { RunConfig } from '../../image/run-config.ts';
 
 /** The command of a RUN instruction and its environment. */
 export interface RunStep {
-  /** Container id of 64 hex digits, whose start appears in the build output. */
+  /** Container id of 64 hex digits. The build output shows its first digits. */
   readonly id: string;
   /**
    * The image that the step starts from. Set if the container is to be kept after a failure, that is without

@@ -10,8 +10,8 @@ const RECORD_BYTES = FACTS_BYTES + DIGEST_BYTES;
 const RECORDS_MIN = 64;
 
 /**
- * SHA-256 digests of files that are replaced, never written again, such as those of a received build context. Files that
- * were hashed for an earlier build are not read again.
+ * Caches the SHA-256 digests of files, so that files hashed for an earlier build are not read again. Only for files that
+ * are replaced and never modified in place, such as those of a received build context.
  */
 export class FileDigests {
   readonly #known: Buffer;
@@ -27,12 +27,12 @@ export class FileDigests {
       this.#places.set(this.#known.readDoubleLE(at), at);
   }
 
-  /** Returns the digest of a file, in hex. `content` is called only if it is not known. */
+  /** Returns the digest of a file, in hex. Calls `content` only if the digest is not cached. */
   of(stats: Stats, content: () => Iterable<Buffer>): string {
     const at = this.#add(stats);
     const known = this.#places.get(stats.ino);
     const end = at + FACTS_BYTES;
-    // A file system without times of birth gives 0: an inode could belong to another file by now.
+    // If the file system has no birth times (0), the inode may have been reused for another file: ignore the cache.
     const isKnown =
       known !== undefined &&
       stats.birthtimeMs > 0 &&

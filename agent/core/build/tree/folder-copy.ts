@@ -38,7 +38,7 @@ export function copyFolder(copy: FolderCopy, context: JobContext): void {
   for (const _ of copied(copy, { prefix: '', below: new Map(), part: 'files' }, context));
 }
 
-/** A folder whose copy becomes a layer, and its prepared place in there. */
+/** A folder whose copy becomes a layer, with the destination that placeFolder() has prepared. */
 export interface LayerFolder extends Omit<FolderCopy, 'mode'> {
   /** Path of the layer's archive, which is written. */
   readonly archive: string;
@@ -61,7 +61,7 @@ export function placeFolder(
 ): LayerFolder {
   const path = relative(root, to);
   const below = folderXattrs(copy.from, to);
-  // This lets overlayfs create the folder and its parents in the upper folder, if a lower layer has them.
+  // Setting the time makes overlayfs copy up the destination and its parents, if they are in a lower layer.
   setTime(nameOf(to), timeOf(copy.from));
   const parents = [...archiveOf(upper, { whiteouts: true })].filter((chunk) => chunk !== TAR_END);
   const prefix = path === '' ? '' : `${nameOf(path)}/`;
@@ -133,7 +133,7 @@ function* copied(
   return contentBytes;
 }
 
-/** In the upper folder of an overlay mount, such a device would delete a file. Overlay mounts refuse it as well. */
+/** Throws for a character device 0:0: in an upper folder it would be a whiteout. Overlayfs refuses to create one, too. */
 function refuseWhiteout({ name, type, major, minor }: TarEntry): void {
   if (type === 'char' && major === 0 && minor === 0)
     throw invalid(`${decodeFileName(name)}: a device 0:0 cannot be copied`);
@@ -154,7 +154,7 @@ function withAttributes(entry: TarEntry, mode: ModeChange | undefined, below: Co
   };
 }
 
-/** Returns the extended attributes of those folders below `to` that `from` has as well, by name. */
+/** Returns the extended attributes of each subfolder of `to` that also exists in `from`, by relative path. */
 function folderXattrs(
   from: string,
   to: string,

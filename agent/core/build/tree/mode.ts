@@ -1,6 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
 
-/** Returns the new mode of a file. `X` in a mode depends on whether it is a folder or executable. */
+/** Returns the new mode of a file. `isFolder` is needed for the symbolic `X`, which applies to folders and executables. */
 export type ModeChange = (mode: number, isFolder: boolean) => number;
 
 const CLAUSE = /^([ugoa]*)((?:[-+=][rwxXst]*)+)$/;
@@ -12,7 +12,7 @@ const SPECIAL = { u: 0o4000, g: 0o2000, o: 0 } as const;
 
 type Who = keyof typeof SHIFTS;
 
-/** Parses `--chmod`: octal, or words as of chmod(1) such as `u=rwX,go=rX`. Throws INVALID_ARGUMENT. */
+/** Parses `--chmod`: octal, or symbolic as in chmod(1), such as `u=rwX,go=rX`. Throws INVALID_ARGUMENT. */
 export function parseMode(text: string): ModeChange {
   if (/^[0-7]{1,5}$/.test(text) && Number.parseInt(text, 8) <= 0o7777) {
     const fixed = Number.parseInt(text, 8);

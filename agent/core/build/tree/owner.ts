@@ -19,8 +19,8 @@ export function resolveOwner(chown: string, root: string): Owner {
 }
 
 /**
- * Resolves an owner as BuildKit does: without a group, the user's own group counts, and for a number the same number.
- * Names that do not exist count as root and as the user's own group.
+ * Resolves `--chown` as BuildKit does. The default group is the user's primary group, or for a numeric user the same
+ * number. An unknown user name resolves to root, and an unknown group name to the default group.
  */
 export function buildkitOwner(chown: string, root: string): Owner {
   const [user = '', group] = chown.split(':');

@@ -19,7 +19,7 @@ export type CopySourceFile =
   | {
       readonly root: string;
       readonly path: string;
-      /** Destination of this source, if it is not that of the whole copy; ends with a slash for a folder. */
+      /** Overrides the copy's destination for this source; ends with a slash for a folder. */
       readonly dest?: string;
       /** Unpack the source if it is an archive. */
       readonly unpack: boolean;
@@ -39,21 +39,21 @@ export interface CopyArgs {
   readonly chown?: string;
   /** Without `chown`, files keep the owners that they have in the source. */
   readonly keepOwners?: boolean;
-  /** BuildKit finds other owners than the classic builder, and never changes those of unpacked archives. */
+  /** BuildKit resolves `chown` differently from the classic builder, and never applies it to unpacked archives. */
   readonly style: BuildStyle;
-  /** File mode in octal, or in words such as `u=rwX,go=rX`. */
+  /** File mode, octal or symbolic such as `u=rwX,go=rX`. */
   readonly chmod?: string;
   /** Modification time of generated files, in seconds since the epoch. */
   readonly mtime: number;
   /** Set if `root` is a new overlay mount: the copied files can be packed at once. */
   readonly layer?: CopiedLayer;
-  /** Only prepares the copy of a folder as a layer, so that two threads can share the work. */
+  /** If true, a folder that becomes a layer is only prepared, not copied, so that two threads can share the copying. */
   readonly isShared?: boolean;
 }
 
 /**
- * If `layer` was given and the only source is a folder: the packed layer, or for many files the prepared folder, which
- * remains to be copied.
+ * Defined only if `layer` was given and the only source is a folder: the packed layer or, with `isShared`, the prepared
+ * folder that the caller must still copy.
  */
 export type CopyResult = { readonly packed: PackedTree } | { readonly prepared: LayerFolder } | undefined;
 
@@ -127,7 +127,7 @@ async function copyTo(
   const copy = { from, to: dest, exclude, owner: fileOwner, mode };
   if (args.layer && args.sources.length === 1) {
     const folder = placeFolder(copy, { root: args.root, chmod: args.chmod, ...args.layer });
-    // Extended attributes would not be buffers any more on another thread.
+    // Folders with extended attributes are copied here: their Buffers would reach another thread as plain Uint8Arrays.
     if (args.isShared && folder.below.size === 0) return { prepared: folder };
     const packed = await copyAsLayer(folder, 'both', context);
     return packed && { packed };

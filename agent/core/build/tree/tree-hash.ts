@@ -23,19 +23,19 @@ export interface HashSource {
   /** Path or pattern as written in the Dockerfile. */
   readonly path: string;
   readonly isContext: boolean;
-  /** Patterns of files in a source folder that do not count. */
+  /** Patterns of files in a source folder that are left out of the hash. */
   readonly exclude?: readonly string[];
   /** Whether the hash covers owners. */
   readonly owners?: boolean;
-  /** Name of the source in BuildKit's messages; undefined for those of the classic builder. */
+  /** Name of the source in BuildKit's error messages; undefined in classic builds. */
   readonly ref?: string;
 }
 
 export interface HashArgs {
   readonly sources: readonly HashSource[];
   /**
-   * Records of FileDigests from an earlier build, maybe none. The hash then covers the digests of the files instead of their
-   * content.
+   * FileDigests records from an earlier build, possibly empty. If set, the hash is computed from the digests of the files
+   * instead of their content.
    */
   readonly digests?: Uint8Array;
 }
@@ -54,7 +54,7 @@ export interface HashedSource {
 
 export interface HashResult {
   readonly found: readonly HashedSource[];
-  /** Set if the arguments have it. */
+  /** The updated FileDigests records; set only if `HashArgs.digests` was given. */
   readonly digests?: Uint8Array;
 }
 

@@ -16,7 +16,7 @@ export function descriptionOf(file: Pick<LintFile, 'lines'>, node: DockerfileNod
   return name === '' ? '' : (found?.slice(name.length + 1).trim() ?? '');
 }
 
-/** Checks comments above stages and arguments that describe nothing. */
+/** Warns if the comment above a named stage or an ARG does not have the form `# NAME DESCRIPTION`. */
 export function* checkDescriptions(file: LintFile): Iterable<LintWarning> {
   const args = [...file.globals, ...file.stages.flatMap(({ nodes }) => nodes)].filter(
     ({ name }) => name.toLowerCase() === 'arg',

@@ -11,7 +11,7 @@ function kindOf({ name }: DockerfileNode): string {
   return name.toUpperCase();
 }
 
-/** Checks instructions that need no others to be judged. */
+/** Runs the checks that look at one instruction at a time. */
 export function* checkInstructions({ globals, stages }: LintFile): Iterable<LintWarning> {
   for (const node of [...globals, ...stages.flatMap(({ nodes }) => nodes)]) {
     const kind = kindOf(node);
@@ -58,7 +58,7 @@ function* checkPorts(node: DockerfileNode): Iterable<LintWarning> {
   }
 }
 
-/** Checks instructions of which only the last one in a stage counts. The earlier ones are reported. */
+/** Warns of instructions that a later one of the same kind overrides in the same stage. */
 export function* checkRepeated({ stages }: LintFile): Iterable<LintWarning> {
   for (const { nodes } of stages) {
     for (const kind of ONCE) {
@@ -69,7 +69,7 @@ export function* checkRepeated({ stages }: LintFile): Iterable<LintWarning> {
   }
 }
 
-/** Checks CMD and ENTRYPOINT in the form for a shell, unless the stage chooses its shell. */
+/** Warns of CMD and ENTRYPOINT in shell form, unless the stage or one of its base stages has a SHELL instruction. */
 export function* checkCommands({ stages }: LintFile): Iterable<LintWarning> {
   const own = stages.map(({ nodes }) => nodes.some((node) => kindOf(node) === 'SHELL'));
   for (const [index, { nodes }] of stages.entries()) {
@@ -83,7 +83,7 @@ export function* checkCommands({ stages }: LintFile): Iterable<LintWarning> {
   }
 }
 
-/** Checks relative WORKDIRs that no absolute one precedes. */
+/** Warns if the first WORKDIR of a stage, including its base stages, is a relative path. */
 export function* checkWorkdirs({ stages }: LintFile): Iterable<LintWarning> {
   const hasWorkdir: boolean[] = [];
   for (const { nodes, parent } of stages) {
@@ -99,7 +99,7 @@ export function* checkWorkdirs({ stages }: LintFile): Iterable<LintWarning> {
   }
 }
 
-/** Returns the indexes of a stage and of those that it continues. */
+/** Returns the indexes of a stage and of all stages that it is based on through FROM. */
 function stageAndItsBases(stages: readonly LintStage[], index: number): number[] {
   const parent = stages[index]?.parent;
   return [index, ...(parent === undefined ? [] : stageAndItsBases(stages, parent))];

@@ -12,9 +12,9 @@ export interface LintStage {
   readonly nodes: readonly DockerfileNode[];
   /** Name as written; empty if it has none. */
   readonly name: string;
-  /** The base image with the default values of global arguments. */
+  /** The name of the base image, expanded with the default values of the global arguments. */
   readonly base: string;
-  /** Index of the earlier stage that this one continues. */
+  /** Index of the earlier stage that FROM names; undefined if FROM names an image. */
   readonly parent: number | undefined;
 }
 
@@ -33,7 +33,7 @@ const PLATFORM_ARGS = ['TARGET', 'BUILD'].flatMap((side) =>
   ['PLATFORM', 'OS', 'ARCH', 'VARIANT'].map((name) => side + name),
 );
 
-/** Throws errors as readDockerfile() does for an invalid file. */
+/** Parses a Dockerfile for the checks. Throws DockerfileError for a syntax error. */
 export function lintFileOf(text: string): LintFile {
   const { nodes, escape: escapeChar } = parseDockerfile(text);
   const first = nodes.findIndex(isFrom);
@@ -69,7 +69,7 @@ function isSame(a: string, b: string): boolean {
   return a.toLowerCase() === b.toLowerCase();
 }
 
-/** Returns the meaning of an instruction; undefined if it is invalid, which the build reports. */
+/** Parses an instruction; undefined if it is invalid. The build itself reports that error. */
 export function parsedNode(node: DockerfileNode, escapeChar: string): Instruction | undefined {
   return resultOrNothing(() => parseInstruction(node, escapeChar));
 }

@@ -15,7 +15,7 @@ import { checkVariables, type EnvOfImage } from './variables.ts';
 
 export interface LintOpts {
   readonly envOf: EnvOfImage;
-  /** Replaces the line `# check=…` of the Dockerfile, in its form: `skip=RULE,RULE;error=true`. */
+  /** Overrides the Dockerfile's `# check=…` directive, and has the same syntax: `skip=RULE,RULE;error=true`. */
   readonly check?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Docker's build checks that the Dockerfile alone decides, with their descriptions. */
+/** The descriptions of those Docker build checks that need only the Dockerfile. */
 export const RULES = {
   StageNameCasing: 'Stage names should be lowercase',
   FromAsCasing: "The 'as' keyword should match the case of the 'from' keyword",

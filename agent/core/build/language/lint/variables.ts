@@ -10,7 +10,7 @@ export type EnvOfImage = (name: string) => readonly string[] | undefined;
 /** Variables that every step has. */
 const ALWAYS = ['PATH', 'HTTP_PROXY', 'HTTPS_PROXY', 'FTP_PROXY', 'NO_PROXY', 'ALL_PROXY'];
 
-/** Checks variables that nothing defines. Stages on images that are not known are left out. */
+/** Warns of undefined variables. Skips stages whose base image is unknown. */
 export function* checkVariables(file: LintFile, envOf: EnvOfImage): Iterable<LintWarning> {
   const envOfStages: (readonly string[] | undefined)[] = [];
   for (const { base, parent, nodes } of file.stages) {
