@@ -34,7 +34,7 @@ export interface TaskExit {
  * old one. After a TemporaryError the call is repeated; any other error ends the task.
  */
 export interface TaskController {
-  /** Pulls the image and creates the container. `explain` gets the reason of a delay, and undefined at its end. */
+  /** Pulls the image and creates the container. Calls `explain` with the reason for a delay, and undefined when it ends. */
   prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void>;
   /**
    * Starts the container. Resolves when it is healthy and listens on its service's ports, or has exited with code 0;
@@ -45,8 +45,8 @@ export interface TaskController {
   /** Resolves when the process has exited. Stops a container that becomes unhealthy. */
   wait(signal: AbortSignal): Promise<TaskExit>;
   /**
-   * Waits for open connections after load balancing has stopped: as long as `drainMs` returns, which may change
-   * meanwhile, by default at most LIMITS.drainBusyMsMax.
+   * Waits for open connections to close after load balancing has stopped. `drainMs` returns the time limit, which may
+   * change during the wait; without one, the limit is LIMITS.drainBusyMsMax.
    */
   drain(signal: AbortSignal, drainMs?: () => number | undefined): Promise<void>;
   /** Stops the container: stop signal, grace period, SIGKILL. Resolves at once if it does not run. */
@@ -56,11 +56,11 @@ export interface TaskController {
   info(): RunInfo;
 }
 
-/** What a running task has used since its start. */
+/** Resource usage of a running task since its start. */
 export interface TaskUsage {
   readonly taskId: TaskKey;
   readonly cpuNs: number;
-  /** Memory in use now, without file contents that the kernel can drop. */
+  /** Memory in use now, excluding reclaimable page cache. */
   readonly memoryBytes: number;
   /** Absent if the task shares the network of its node. */
   readonly connections?: ConnectionCounts;

@@ -12,8 +12,8 @@ import type { Executor } from '../exec/executor.ts';
 
 const RETRY_MS = 1_000;
 /**
- * After failing for this long, a node reports versions that it could not apply: otherwise no task of the cluster that it
- * balances to could ever stop. Its requests to such tasks fail, and it reports the failure as a condition.
+ * After failing for this long, the node reports the version as applied anyway: otherwise no task that it balances to could
+ * ever stop. Its requests to stopped tasks then fail, and it reports the failure as a node condition.
  */
 const FAILING_MS_MAX = 10_000;
 
@@ -70,9 +70,9 @@ export class DataPlaneUpdater implements AsyncDisposable {
 }
 
 /**
- * Returns the applied version after the assignments changed from `known` to `next`. If no row of the data plane changed and
- * `known` was applied, `next` is applied as well. Never above the version of `next`: after a restored backup the cluster
- * counts versions again from a lower one.
+ * Returns the applied version after the assignments changed from `known` to `next`. If `known` was applied and no row of
+ * the data plane changed, `next` counts as applied too. The result never exceeds the version of `next`, because restoring
+ * a backup lowers the cluster's version.
  */
 export function appliedVersionAfter(
   known: NodeAssignments,

@@ -26,7 +26,7 @@ export const NOTHING_ASSIGNED: NodeAssignments = {
   endpoints: new Map(),
 };
 
-/** Returns the state after `diff`; undefined if the diff applies to another state, because one was missed. */
+/** Returns the state after `diff`; undefined if the diff is based on another version, because an earlier diff was missed. */
 export function applyDiff(known: NodeAssignments, diff: AssignmentDiff): NodeAssignments | undefined {
   if (!diff.complete && diff.appliesTo !== known.version) return undefined;
   const from = diff.complete ? NOTHING_ASSIGNED : known;
@@ -48,7 +48,7 @@ export function applyDiff(known: NodeAssignments, diff: AssignmentDiff): NodeAss
   };
 }
 
-/** The networks that managers describe to this node: those of its tasks that have not ended, and of other containers. */
+/** Returns the networks that managers send to this node: those of its unfinished tasks and of its standalone containers. */
 export function networksOf(known: NodeAssignments): NetworkId[] {
   const running = [...known.tasks.values()].filter(({ state }) => !isTerminal(state));
   const on = [...running, ...ownAttachments(known)].flatMap(({ networks }) => networks);

@@ -21,14 +21,14 @@ export interface ContainerAttachmentsModules {
   readonly log: Log;
 }
 
-/** A manager waits up to 5 s for a leader, and as long for the address. */
+/** A manager waits up to 5 s for a leader, and up to 5 s more for the address. */
 const CALL_MS_MAX = 12_000;
 /** Other managers are asked until this time has passed. */
 const ASK_AGAIN_MS_MAX = 3_000;
 const ASK_AGAIN_AFTER_MS = 100;
-/** The assignments with the network follow the manager's reply within milliseconds. */
+/** Timeout for the assignments that contain the network. They normally follow the manager's reply within milliseconds. */
 const ARRIVAL_MS_MAX = 10_000;
-/** How long an ended container waits for the managers, so that its network can be removed right after it. */
+/** How long `release` waits for the managers to free the address, so that the network can be removed right afterwards. */
 const RELEASE_MS_MAX = 2_000;
 const RETRY_MS = 5_000;
 const FIND_MS_MAX = 2_000;
@@ -37,8 +37,8 @@ const FIND_MS_MAX = 2_000;
 const TEMPORARY: readonly FailureCode[] = ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'NOT_MANAGER', 'CANCELLED'];
 
 /**
- * Attaches containers outside services to the cluster's networks through the managers. Compares the attachments that the
- * managers have with the running containers after every change, so that a crash on either side leaks no address.
+ * Attaches containers outside services to the cluster's networks through the managers. After every change, reconciles the
+ * managers' attachments with the running containers, so that a crash on either side leaks no address.
  */
 export class ContainerAttachments implements AttachableNetworks, Disposable {
   readonly #modules: ContainerAttachmentsModules;
@@ -127,8 +127,8 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
   }
 
   /**
-   * Returns the attachment of a container that starts again before the managers know that it had ended. This works
-   * without managers.
+   * Returns the existing attachment of a container that restarts before the managers have released its address. Needs no
+   * manager.
    */
   #known({ network, containerId, names, aliases, address }: ClusterNetworkRequest): AttachReply | undefined {
     const wanted = JSON.stringify(allNames({ names, aliases }));

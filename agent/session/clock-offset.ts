@@ -13,8 +13,8 @@ export const OFFSET_MS_MAX = 60_000;
 export const CLOCK_REMEDY = 'set the clock that is wrong, for example with "timedatectl set-ntp true"';
 
 /**
- * Returns by how much this node's clock is ahead of the manager's, from the time in an answer that has just arrived. Undefined
- * for managers before 0.4.0, which name no time.
+ * Returns how far this node's clock is ahead of the manager's, given a reply that has just arrived. Undefined for managers
+ * before 0.4.0, which do not send their time.
  */
 export function offsetFrom(
   reply: { readonly nowMs: number },
@@ -32,7 +32,7 @@ export function offsetText(aheadMs: number, other: string): string {
   return `the clock of this node is about ${count} ${unit}${count === 1 ? '' : 's'} ${direction} that of ${other}`;
 }
 
-/** Returns the message of the condition ClockOff; undefined if it is not among these. */
+/** Returns the message of the condition ClockOff; undefined if `conditions` does not contain it. */
 export function clockOffIn(conditions: readonly NodeCondition[]): string | undefined {
   return conditions.find(({ kind }) => kind === ConditionKind.ClockOff)?.message;
 }

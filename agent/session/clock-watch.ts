@@ -13,7 +13,7 @@ export interface ClockWatchModules {
   readonly askTime: (addr: string, signal: AbortSignal) => Promise<{ readonly nowMs: number }>;
   /** Whether the last attempt to begin a session failed because of a certificate. */
   readonly isCertificateRefused: () => boolean;
-  /** Returns from when the earliest of the trusted roots is valid. */
+  /** Returns the earliest time at which any trusted root certificate is valid. */
   readonly rootValidFromMs: () => number;
   /** Whether most other nodes have the condition ClockOff; only a manager knows. */
   readonly areOthersOff: () => boolean;
@@ -22,19 +22,19 @@ export interface ClockWatchModules {
   readonly clock: Clock;
 }
 
-/** A step of this node's clock, or a refused certificate, is noticed after this time. */
+/** Interval of the checks for a jump of this node's clock and for a refused certificate. */
 const TICK_MS = 3_000;
 const ASK_EVERY_MS = 60_000;
 /** The interval while the clock is off or no manager answers. */
 const ASK_AGAIN_MS = 8_000;
-/** A leader whose clock is wrong issues one wrongly dated certificate after the other. */
+/** Minimum time between renewals: if the leader's clock is wrong, each new certificate is misdated again. */
 const RENEW_EVERY_MS = 300_000;
-/** A certificate that is dated this little ahead does no harm. */
+/** A certificate whose issue time is at most this far in the future is not renewed. */
 const DATED_AHEAD_MS_MAX = 30 * 60_000;
 
 /**
- * Compares this node's clock with those of the managers, and sets the condition ClockOff if most of them differ. While the clock
- * is right, replaces a certificate that was issued by a wrong one.
+ * Compares this node's clock with the managers' clocks, and sets the condition ClockOff if it differs from most of them.
+ * While this node's clock is right, renews a certificate that was dated by a wrong clock.
  */
 export class ClockWatch implements AsyncDisposable {
   readonly #modules: ClockWatchModules;
@@ -83,7 +83,7 @@ export class ClockWatch implements AsyncDisposable {
     if (offsets.length > 0 || isAlone) this.#maybeRenew();
   }
 
-  /** Returns the offsets to the managers that answer. Asks only two if these agree. */
+  /** Returns the offsets to the managers that answer. Asks two first, and the rest unless both confirm this node's time. */
   async #offsets(addrs: readonly string[], signal: AbortSignal): Promise<number[]> {
     const { askTime, clock } = this.#modules;
     const ask = (addr: string): Promise<number | undefined> =>
@@ -107,7 +107,7 @@ export class ClockWatch implements AsyncDisposable {
   }
 }
 
-/** Returns a message if the root certificate is not valid yet. Releases before 0.4.0 dated it only an hour back. */
+/** Returns a message if the root certificate is not valid yet. Releases before 0.4.0 backdated it by only an hour. */
 function rootProblem(validFromMs: number, nowMs: number): string | undefined {
   if (validFromMs <= nowMs) return undefined;
   return (
@@ -116,7 +116,7 @@ function rootProblem(validFromMs: number, nowMs: number): string | undefined {
   );
 }
 
-/** Returns a message for a single manager, which has no other to ask, if most nodes report that their clock is off. */
+/** For the only manager, which has no other manager to ask: returns a message if most other nodes report ClockOff. */
 function aloneProblem(areOthersOff: boolean): string | undefined {
   return areOthersOff
     ? `the clock of this manager differs from those of most other nodes; ${CLOCK_REMEDY}`

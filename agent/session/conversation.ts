@@ -29,7 +29,7 @@ export interface OutgoingMessages {
   readonly reports: Reports;
   /** The newest measurement, until it is sent with a heartbeat. */
   loads?: readonly TaskLoad[] | undefined;
-  /** No heartbeat was due since the previous measurement. */
+  /** True if the previous measurement was still unsent when `loads` was set. A heartbeat is then sent at once. */
   areLoadsOverdue?: boolean;
   /** Version of the assignments that the data plane reflects. */
   appliedVersion: number;
@@ -56,10 +56,10 @@ interface ConversationModules {
   /** Called when the manager has accepted the node; assignment versions of this session belong to `epoch`. */
   readonly welcomed: (welcome: Welcome) => void;
   readonly onCluster: (update: ClusterUpdate) => void;
-  /** Called with the reason why the manager cannot serve this node; empty once it can again. Further messages wait for it. */
+  /** Called with why the manager cannot serve this node, or '' once it can. Later messages wait for the promise. */
   readonly onCannotServe: (reason: string) => Promise<void>;
   readonly assigned: () => NodeAssignments;
-  /** The epoch that the version belongs to. */
+  /** Returns the epoch of the assignments that `assigned` returns. */
   readonly epoch: () => number;
   /** Throws to end the session. */
   readonly onAssigned: (assigned: NodeAssignments, complete: boolean) => void;
@@ -79,7 +79,7 @@ export class ManagerStream {
   /** The assignments so far, while more messages of the same version follow. */
   #building: NodeAssignments | undefined;
   #complete = false;
-  /** The newest version whose acknowledgement the manager may wait for: changes of tasks alone need none. */
+  /** The newest version that changed the data plane. Later versions, which changed only tasks, need no acknowledgement. */
   #awaitedVersion: number;
 
   constructor(out: OutgoingMessages, modules: ConversationModules) {
@@ -88,7 +88,7 @@ export class ManagerStream {
     this.#awaitedVersion = modules.assigned().version;
   }
 
-  /** Returns when the manager ends the session after a goodbye; throws otherwise, also without a welcome in time. */
+  /** Resolves when the manager ends the session after a goodbye. Throws on any other end, or if the welcome times out. */
   async run(client: Client<'Dispatcher'>, signal: AbortSignal): Promise<void> {
     const abort = (): void => this.#ended.abort(signal.reason);
     signal.addEventListener('abort', abort, { once: true });
@@ -204,7 +204,7 @@ export class ManagerStream {
     this.#out.changed.up();
   }
 
-  /** Applies one message, and passes the result on after the last message of its version. */
+  /** Applies one assignment message. After the last message of a version, passes the result to `onAssigned`. */
   #assign(diff: AssignmentDiff, more: boolean): void {
     const known = this.#building ?? this.#modules.assigned();
     const next = applyDiff(known, diff);

@@ -5,16 +5,16 @@ import { openDialer } from '#proto/rpc/client.ts';
 
 type Call = { readonly timeoutMs: number; readonly signal?: AbortSignal };
 
-/** Returns the answer of a manager that is not verified. */
+/** Asks a manager for the root certificates without verifying the manager's own certificate. */
 export async function unverifiedRoots(addr: string, call: Call): Promise<GetRootCaReply> {
   await using dialer = openDialer({}, {});
   return await dialer.client('Ca', addr, 'anyone').getRootCa({}, call);
 }
 
 /**
- * Fetches the cluster's root certificates (PEM) from an unverified manager, and returns those that can be verified
- * with the roots that the caller trusts. `trustedBy` returns these, given the cluster's current root. UNAUTHENTICATED
- * if none can be verified.
+ * Fetches the cluster's root certificates (PEM) from an unverified manager, and returns those that the caller's trusted
+ * roots verify. `trustedBy` gets the cluster's current root and returns the trusted roots. UNAUTHENTICATED if no root can
+ * be verified.
  */
 export async function currentRoots(
   addr: string,

@@ -15,7 +15,7 @@ import { readMembershipFile, writeJson } from './files.ts';
 const NOBODY: TlsIdentity = { certificate: '', key: '', roots: '' };
 const BOX = 'node identity';
 
-/** Encrypts a manager's private files; opens with the cluster's unlock key. */
+/** The secrets that encrypt a manager's private files. The cluster's unlock key gives access to them. */
 export interface IdentityLock {
   /** Secret derived from the unlock key. */
   readonly secret: Uint8Array;
@@ -24,18 +24,18 @@ export interface IdentityLock {
    * `secret` changes.
    */
   readonly inner: Uint8Array;
-  /** The previous such secret; files still use it if the change was interrupted. */
+  /** The previous value of `inner`. Files may still use it if its rotation was interrupted. */
   readonly before?: Uint8Array;
 }
 
 interface BoxContent {
   readonly key: string;
-  /** Base64, as `before`. */
+  /** `inner` and `before` are in Base64. */
   readonly inner: string;
   readonly before?: string;
 }
 
-/** The file format: `key` is inside the encrypted box, if there is one. */
+/** The file format. If the identity is locked, the private key is encrypted inside `locked`. */
 interface StoredIdentity extends TlsIdentity {
   readonly locked?: string;
 }

@@ -12,7 +12,7 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/ETIMEDOUT|DEADLINE|deadline/i, 'it does not answer'],
 ];
 
-/** Replaces the name of the failed call by the manager's address and by what to do. */
+/** Rewrites a connection error of a join: instead of the failed RPC, it names the manager's address and a remedy. */
 export function joinFailure(addr: string, error: unknown): unknown {
   const code = codeOf(error);
   if (code !== 'UNAVAILABLE' && code !== 'DEADLINE_EXCEEDED') return error;

@@ -33,15 +33,15 @@ export interface JoinModules {
 }
 
 const TIMEOUT_MS = 10_000;
-/** Certificates of managers before 0.4.0 are not valid yet for a node that is further behind. */
+/** If this node's clock is further behind than this, certificates of managers before 0.4.0 are not valid for it yet. */
 const BEHIND_MS_MAX = 3_600_000;
-/** OpenSSL's words. */
+/** Matches OpenSSL's messages for a certificate outside its validity period. */
 const DATE_FAILURE = /certificate (has expired|is not yet valid)/;
 
 /**
- * Joins a cluster: fetches its root certificate, checks it against the token, and only then sends the token to a
- * manager with a certificate of that root, which answers with the node's certificate. Repeating the call after a crash
- * creates no second node.
+ * Joins a cluster. Fetches the root certificate and checks it against the token's digest. Only then sends the token, to a
+ * manager verified by that root, which returns the node's certificate. Repeating the call after a crash creates no second
+ * node.
  */
 export async function joinCluster(
   request: JoinRequest,
@@ -64,7 +64,7 @@ export async function joinCluster(
   return modules.identity.peer();
 }
 
-/** `aheadMs` is undefined if the manager does not name its time. */
+/** Returns the error for a join that fails because of a clock. `aheadMs` is undefined if the manager sent no time. */
 function clockError(addr: string, aheadMs: number | undefined, cause?: unknown): ShoalError {
   const manager = `the manager at ${addr}`;
   const reason =
@@ -84,7 +84,7 @@ async function pendingKey(path: string, digest: string): Promise<string> {
   return key;
 }
 
-/** Returns the first success. Stops at an error that another manager would repeat. */
+/** Tries the addresses in order and returns the first success. Stops at an error that every manager would return. */
 async function firstOf<T>(
   addrs: readonly string[],
   log: Log,

@@ -3,7 +3,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { Managers } from './managers.ts';
 
-/** Time for a new connection to another continent, and the call. */
+/** Long enough to connect to another continent and make the call. */
 const ANSWER_MS_MAX = 3_000;
 /** Average pause between two rounds. Short, because a new leader waits only a few heartbeat periods for this node. */
 const PAUSE_MS = 2_000;

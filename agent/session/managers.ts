@@ -5,7 +5,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { readJson, writeJson } from './files.ts';
 
 export interface KnownManager {
-  /** Absent for an address that was given for joining only. */
+  /** Absent if the manager is known only by the address given to `swarm join`. */
   readonly nodeId?: NodeId;
   /** host:port. */
   readonly addr: string;
@@ -17,7 +17,7 @@ export interface ManagersModules {
   readonly write: (managers: readonly KnownManager[]) => Promise<void>;
 }
 
-/** The list is stored twice: only a manager could send it again. */
+/** The list is stored twice: if it were lost, the node would know no manager to ask for it. */
 export const MANAGERS_FILES = ['managers.json', 'managers.copy.json'] as const;
 
 const FULL = 64;
@@ -39,7 +39,7 @@ export class Managers {
     this.#known = known;
   }
 
-  /** Reads the list of an earlier run from `dir`, and repairs one of its two files from the other. If both are lost, it is empty. */
+  /** Reads the stored list from `dir`, repairing a damaged copy from the other. If both are lost, the list is empty. */
   static async open(
     dir: string,
     { random, log }: { readonly random: Random; readonly log: Log },
@@ -95,7 +95,7 @@ export class Managers {
     this.#weights.delete(addr);
   }
 
-  /** Picks a manager at random by weight, but not `avoid`, the last one, if there is another. */
+  /** Picks a manager at random by weight. Skips `avoid`, the manager tried last, unless it is the only one. */
   pick(avoid?: string): string | undefined {
     const others = this.#known.filter(({ addr }) => addr !== avoid);
     const choice = others.length > 0 ? others : this.#known;

@@ -13,7 +13,7 @@ export class NewestRoots {
     this.#roots = roots;
   }
 
-  /** Returns the issued certificate, with the roots that were named since the request, if any were. */
+  /** Calls `issue` and returns its identity. If new roots arrived during the call, they replace the identity's roots. */
   async with(issue: () => Promise<TlsIdentity>): Promise<TlsIdentity> {
     const before = this.#roots;
     const issued = await issue();

@@ -28,7 +28,7 @@ export function openClockWatch(
   const askTime: ClockWatchModules['askTime'] = (addr, signal) => {
     const ask = (expect: 'manager' | 'anyone'): Promise<{ readonly nowMs: number }> =>
       dialer.client('Ca', addr, expect).getRootCa({}, { signal, timeoutMs: ANSWER_MS_MAX });
-    // With a wrong clock no certificate can be verified. The answer sets no clock, so an unverified one is enough.
+    // A wrong clock makes verification fail. An unverified answer is acceptable, because it never sets the clock.
     return ask('manager').catch(() => ask('anyone'));
   };
   const isCertificateRefused = (): boolean => /certificate/i.test(session.status().error ?? '');

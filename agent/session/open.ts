@@ -29,8 +29,8 @@ export interface MembershipModules
   /** Identity of a node that has joined. Its owner starts and stops the local manager when the role changes. */
   readonly identity: NodeIdentity;
   /**
-   * Returns the function of this node's manager that answers signing requests, while it leads. It needs no connection, so
-   * it also works with an expired certificate.
+   * While this node's manager is the leader, returns its function for signing certificates. That function needs no
+   * connection, so it also works with an expired certificate.
    */
   readonly ownCa: () => ((csr: string) => Promise<IssueCertificateReply>) | undefined;
   readonly clock: Clock;

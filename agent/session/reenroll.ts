@@ -9,8 +9,8 @@ import { signingRequest } from './keys.ts';
 const TIMEOUT_MS = 10_000;
 
 /**
- * Whether a session failed because of a certificate: the manager does not accept this node's, or this node cannot verify
- * the manager's. It has expired, or the root that signed it was replaced.
+ * Whether a session failed because either side rejected the other's certificate. That happens when a certificate has
+ * expired or the root that signed it was replaced.
  */
 export function isCertificateFailure(error: unknown): boolean {
   const code = codeOf(error);

@@ -14,7 +14,7 @@ export interface RenewalModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Asks any manager for a new certificate, showing the present one. */
+  /** Asks any manager for a new certificate, authenticating with the current one. */
   readonly issue: (signal: AbortSignal) => Promise<TlsIdentity>;
 }
 
@@ -23,7 +23,7 @@ export interface WantedCertificate {
   readonly role: NodeRole;
   /** Digest of the root that should have signed it; undefined for any. */
   readonly issuer?: string;
-  /** A certificate of another root is replaced within this time, at random, so that the nodes do not all ask at once. */
+  /** A certificate of another root is renewed at a random time within this period, so that nodes do not all ask at once. */
   readonly spreadMs?: number;
 }
 
@@ -38,7 +38,7 @@ const RETRY = { firstMs: 5_000, maxMs: 3_600_000 };
 const UNWANTED_RETRY = { firstMs: 100, maxMs: 4_000 };
 /** Longer waits are taken in pieces: timers have a limit, and the wall clock may be set in between. */
 const WAIT_MS_MAX = 3_600_000;
-/** Shortest time between two renewals for age: if the clock is far ahead, every new certificate looks old. */
+/** Minimum time between renewals due to age: if this node's clock is far ahead, every new certificate looks old. */
 const REST_MS = 600_000;
 
 /** Keeps this node's certificate valid, with the role and root that the managers want. */
@@ -50,7 +50,7 @@ export class Renewal implements AsyncDisposable {
   #requested = false;
   /** The role and root that a manager sent last. */
   #wanted: WantedCertificate | undefined;
-  /** Certificates in a row that were issued differently, and when the next is requested (monotonic). */
+  /** Count of consecutive certificates with the wrong role or root, and the monotonic time of the next request. */
   #unwanted = 0;
   #unwantedRetryAtMs = 0;
   /** Monotonic time before which the age of the certificate is no reason to renew it. */
@@ -68,8 +68,8 @@ export class Renewal implements AsyncDisposable {
   }
 
   /**
-   * Renews until the certificate has this role and root. They may change again while a certificate is being issued: each
-   * new certificate is compared with those that were named last.
+   * Renews until the certificate has this role and root. If `follow` is called again while a certificate is being issued,
+   * that certificate is checked against the newer role and root.
    */
   follow(wanted: WantedCertificate): void {
     const { role, issuer, spreadMs = 0 } = wanted;
@@ -155,7 +155,7 @@ export class Renewal implements AsyncDisposable {
   }
 }
 
-/** Throws if a valid certificate would be replaced by one that has ended. */
+/** Throws if the new certificate has already expired while the current one is still valid. */
 function refuseExpired({ certificate }: TlsIdentity, present: Validity, nowMs: number): void {
   const until = certificatesIn(certificate)[0]?.validToDate;
   if (until === undefined || until.getTime() > nowMs || present.untilMs <= nowMs) return;

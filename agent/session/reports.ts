@@ -69,7 +69,7 @@ export class Reports {
     while (this.#waiting.size > this.#waitingMax) this.#dropOne();
   }
 
-  /** Drops the oldest report of a running task, otherwise the oldest of all, because managers act on ended tasks. */
+  /** Drops the oldest report, preferably of a task that has not ended: managers must learn of ended tasks to act on them. */
   #dropOne(): void {
     const entries = [...this.#waiting];
     const [taskId] =

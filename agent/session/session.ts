@@ -26,7 +26,7 @@ export interface SessionModules {
   readonly log: Log;
   /** Receives the node's complete assignments after each change. */
   readonly consumer: { onAssigned(assigned: NodeAssignments): void };
-  /** Returns the status of every task on this node, which is sent unless the managers have all reports. */
+  /** Returns the status of every task on this node. All are sent again if the managers may have missed a report. */
   readonly statuses: () => Iterable<readonly [TaskId, TaskStatus]>;
   /** Called with new cluster information; the session itself stores the list of managers. */
   readonly onCluster: (update: ClusterUpdate) => void;
@@ -115,8 +115,8 @@ export class Session implements AsyncDisposable {
   }
 
   /**
-   * Sends what the tasks of this node use with the next heartbeat. If the previous measurement still waits for one, sends the
-   * new one at once instead.
+   * Sends the task loads with the next heartbeat. If the previous measurement is still unsent, sends a heartbeat with the
+   * new one at once.
    */
   reportLoads(loads: readonly TaskLoad[]): void {
     if (loads.length === 0) return;
@@ -153,7 +153,7 @@ export class Session implements AsyncDisposable {
     this.#stopping.abort(new Error('stopping'));
     this.#endSearch();
     await this.#running;
-    // A node that leaves the swarm deletes the folder next.
+    // Wait for writes of the manager list: a node that leaves the swarm deletes their folder next.
     await this.#modules.managers.settled();
   }
 
@@ -223,7 +223,7 @@ export class Session implements AsyncDisposable {
     return this.#modules.managers.pick(this.#left);
   }
 
-  /** Looks for another manager while there is a reason, and ends the session once one is found. */
+  /** Starts a search for another manager, and ends the session when one is found. An empty `reason` stops the search. */
   async #cannotServe(addr: string, reason: string, stream: ManagerStream): Promise<void> {
     if (reason === '') return this.#endSearch();
     if (this.#search !== undefined) return;

@@ -1,8 +1,8 @@
 import type { GenericResource } from '#proto/types/specs.ts';
 
 /**
- * Returns the generic resources that a task gets: named ones of the node that no other task has, or the reserved amount
- * of a counted one. Returns undefined if the node has too few free ones.
+ * Returns the generic resources that a task gets: for a named kind, resources of the node that no other task holds; for a
+ * discrete kind, the reserved amount. Returns undefined if too few are free.
  */
 export function chooseResources(
   reserved: readonly GenericResource[],

@@ -16,7 +16,7 @@ export type TaskAction = 'prepare' | 'start' | 'wait' | 'leave' | 'shutdown';
 export interface StepInput {
   readonly observed: TaskState;
   readonly task: Pick<AssignedTask, 'desired' | 'released'>;
-  /** Time at which the task was asked to stop, on this node's clock. Absent while it is not. */
+  /** Time at which the task was asked to stop, on this node's clock. Absent if it has not been asked. */
   readonly leavingSinceMs?: number;
   /** How long a leaving task waits to be released, that is until no node balances to it. */
   readonly releaseWaitMs: number;

@@ -3,14 +3,14 @@ import type { TaskKey, TaskUsage } from '../exec/executor.ts';
 
 const MS_PER_SECOND = 1_000;
 
-/** Computes what tasks use per second from what they have used since their start. */
+/** Converts the cumulative usage counters of tasks to rates per second. */
 export class LoadMeter {
   #before: ReadonlyMap<TaskKey, TaskUsage> = new Map();
   #beforeMs = 0;
 
   /**
-   * Returns the load of each task since the previous call. Tasks that were not measured then, or whose container has
-   * started again, follow with the next call.
+   * Returns the load of each task since the previous call. A task that the previous call did not measure, or whose
+   * container has restarted since, is left out until the next call.
    */
   loads(usages: readonly TaskUsage[], nowMs: number): TaskLoad[] {
     const seconds = (nowMs - this.#beforeMs) / MS_PER_SECOND;

@@ -11,7 +11,7 @@ import { nextStep, type Step, type TaskAction } from '../task/step.ts';
 
 const TEMPORARY_RETRY_MS = 1_000;
 /**
- * After this many temporary failures in a row the task fails, so that its service is informed and an update does not
+ * After this many temporary failures in a row the task fails, so that the managers can react and a service update does not
  * wait forever.
  */
 const TEMPORARY_TRIES_MAX = 10;
@@ -25,15 +25,15 @@ export interface TaskManagerModules {
 }
 
 /**
- * Executes one task: performs the next step, reports the new state, and repeats. `nextStep` decides all steps. A
- * changed assignment interrupts a running step only if that is no longer the next one.
+ * Executes one task: performs the step that `nextStep` returns, reports the new state, and repeats. A changed assignment
+ * interrupts the running step only if `nextStep` now returns a different step.
  */
 export class TaskManager implements AsyncDisposable {
   readonly #modules: TaskManagerModules;
   readonly #closing = new AbortController();
   #task: AssignedTask;
   #status: TaskStatus;
-  /** See `monotonicOriginMs`; at the last status. */
+  /** The value of `monotonicOriginMs` at the last status change, to detect jumps of the wall clock. */
   #originMs: number;
   #leavingSinceMs: number | undefined;
   /** Temporary failures in a row. */
@@ -159,7 +159,7 @@ export class TaskManager implements AsyncDisposable {
     this.#modules.saved(this.#status);
   };
 
-  /** `reason` tells why the task may not receive requests although it runs. */
+  /** Returns the status of a started task. `reason`, if any, says why it may not be able to serve requests yet. */
   #started(to: TaskState, reason: string | undefined): TaskStatus {
     const { controller, clock } = this.#modules;
     const status = statusInState(this.#status, to, clock.wallMs(), controller.info());
@@ -188,8 +188,8 @@ export class TaskManager implements AsyncDisposable {
   }
 
   /**
-   * Stores a new status. Steps that only change the state are applied before, because each stored status costs a disk
-   * write.
+   * Stores a new status. First applies any following `mark` steps, which only change the state, because each stored status
+   * costs a disk write.
    */
   #move(status: TaskStatus): void {
     this.#failedTries = 0;
@@ -199,7 +199,7 @@ export class TaskManager implements AsyncDisposable {
     this.#modules.saved(this.#status);
   }
 
-  /** Moves the start by a step of the clock since the last status: the monitor of an update judges how long a task ran. */
+  /** If the wall clock has jumped, shifts the task's start time by as much: the update monitor uses the task's run time. */
   #redated(status: TaskStatus): TaskStatus {
     const originMs = monotonicOriginMs(this.#modules.clock);
     const stepMs = Math.round(originMs - this.#originMs);

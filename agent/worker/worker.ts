@@ -30,7 +30,7 @@ export interface WorkerModules {
   readonly records: TaskRecords;
   /** Reports a status to the managers (agent/session). */
   readonly report: (taskId: TaskId, status: TaskStatus) => void;
-  /** Returns why this node can start no task now. Managers learn of that only a moment later. */
+  /** Returns why this node cannot start tasks now, if so. Managers may assign some before they learn of it. */
   readonly refusal?: () => string | undefined;
   readonly hostname: string;
 }
@@ -145,7 +145,7 @@ export class Worker implements AsyncDisposable {
     manager.start();
   }
 
-  /** If the disk refuses the record, the task continues from memory: it must still stop, and report its states. */
+  /** Stores a task's record. If the write fails, the task continues from memory: it must still stop and report states. */
   #save(entry: Entry, record: TaskRecord): void {
     const { records, log, clock } = this.#modules;
     entry.record = record;

@@ -21,7 +21,7 @@ import { isDevicePath, type ResourceClaims } from './resource-claims.ts';
 import { containerOf, TASK_LABEL } from './spec.ts';
 import type { TaskFiles } from './task-files.ts';
 
-/** Time for responses to UDP requests that arrived before new ones were redirected. */
+/** Time for the task to answer UDP requests that arrived before its traffic was redirected. */
 const UDP_ANSWERS_MS = 150;
 
 export interface ContainerControllerModules {
@@ -97,7 +97,7 @@ export class ContainerController implements TaskController {
     const ended = new AbortController();
     const watching = AbortSignal.any([signal, ended.signal]);
     const unhealthy = this.#modules.containers.waitUntilUnhealthy(id, watching);
-    // The stop begins after the race: otherwise the exit that it causes would win, and hide the reason.
+    // Stop an unhealthy container only after the race. Otherwise its exit would win the race and hide the reason.
     const exit = await Promise.race([unhealthy, this.#exit(id, watching)]).finally(() => ended.abort());
     return exit ?? (await this.#stopUnhealthy(id));
   }
@@ -108,14 +108,14 @@ export class ContainerController implements TaskController {
     return { code: exit.exitCode, ...(error ? { error } : {}) };
   }
 
-  /** The engine shows every container with a health check as unhealthy once it has ended, as Docker does. */
+  /** Also requires `Running`: like Docker, the engine reports every ended container with a health check as unhealthy. */
   #isUnhealthy(id: string): boolean {
     const { Running, Health } = this.#modules.containers.summary(id).state;
     return Running && Health?.Status === 'unhealthy';
   }
 
   async #stopUnhealthy(id: string): Promise<TaskExit> {
-    // Checks that fail during the stop say nothing about its reason.
+    // Read the reason first: health checks that fail during the stop are not its cause.
     const error = unhealthyReason(this.#modules.containers.summary(id).state.Health);
     await ignoring('NOT_MODIFIED', this.#modules.containers.stop(id, { graceMs: this.#graceMs() }));
     return { code: this.#modules.containers.summary(id).state.ExitCode, error };
@@ -150,7 +150,7 @@ export class ContainerController implements TaskController {
   async shutdown(signal: AbortSignal): Promise<void> {
     const container = this.#container();
     if (container === undefined) return;
-    // Another task can have the resources of a container that will never start.
+    // Remove a container that will never start, so that another task can claim its generic resources.
     if (container.resources && container.state.Status === 'created') return await this.remove(signal);
     const stopped = this.#modules.containers.stop(container.id, { graceMs: this.#graceMs() });
     await ignoring('NOT_MODIFIED', ignoring('NOT_FOUND', stopped));
@@ -180,7 +180,7 @@ export class ContainerController implements TaskController {
       },
       ...(meshAddr === undefined ? {} : { meshAddr }),
       ...this.#hostPorts(container),
-      // Docker's client shows only the state and the error of a task.
+      // Warnings go into `error`, because Docker's client shows only the state and the error of a task.
       ...(state.Running && limitWarnings && { error: `WARNING: ${limitWarnings.join(' ')}` }),
     };
   }
@@ -225,7 +225,7 @@ function mountedImages({ hostConfig: { Mounts = [] } }: CreateRequest): string[]
   return Mounts.flatMap(({ Type, Source }) => (Type === 'image' && Source ? [Source] : []));
 }
 
-/** Returns the service's credentials if the other image is in the same registry. No other registry may get them. */
+/** Returns the service's credentials if the image `other` is in the same registry as the service's image, else none. */
 function authFor(
   other: string,
   { image, registryAuth }: Pick<ContainerSpec, 'image' | 'registryAuth'>,
@@ -246,8 +246,8 @@ async function ignoring(code: ReturnType<typeof codeOf>, work: Promise<void>): P
 }
 
 /**
- * Converts failures of an image pull: an unreachable registry or peer is a temporary one, a missing image has Docker's
- * message.
+ * Awaits an image pull and converts its failure: an unreachable registry or peer becomes a TemporaryError, and a missing
+ * image gets Docker's message.
  */
 async function imageThere(image: string, work: Promise<void>): Promise<void> {
   await work.catch((error: unknown) => {

@@ -5,9 +5,9 @@ const POLL_MS_MIN = 20;
 const POLL_MS_MAX = 1_000;
 
 /**
- * Decides how long a task without new connections waits for its open ones. Idle connections are cut after drainMsMax.
- * While connections end or received data is unread, the program is still working and has up to drainBusyMsMax. A limit
- * that the service's user has set replaces both.
+ * Decides how long a draining task waits for its open connections to close. Idle connections are cut after drainMsMax.
+ * While connections keep closing or received data is unread, the program counts as busy and gets up to drainBusyMsMax. A
+ * drain time set on the service replaces both limits.
  */
 export class DrainWait {
   readonly #startMs: number;

@@ -3,17 +3,17 @@ import { stripVTControlCharacters } from 'node:util';
 import type { HealthState } from '../../core/containers/container-types.ts';
 import type { ContainerExit } from '../../core/engine.ts';
 
-/** If a signal ends a process, conmon and shells report this number plus that of the signal as exit code. */
+/** If a signal ends a process, conmon and shells report 128 plus the signal number as the exit code. */
 const BY_SIGNAL = 128;
 const KILLED = BY_SIGNAL + constants.signals.SIGKILL;
 const CODES: Readonly<Record<number, string>> = {
   126: 'the code of shells for a command that cannot be executed',
   127: 'the code of shells for a command that was not found',
-  // The engine records this code, too, if it finds no other.
+  // The engine also records this code if the real exit code is unknown.
   [KILLED]: 'ended by SIGKILL, or by a restart of its node',
 };
 
-/** Characters of a check's output in the error of a task, which all managers store. Programs print the cause first or last. */
+/** Health check output is shortened, as all managers store the task's error. The cause is usually at its start or end. */
 const OUTPUT_HEAD_CHARS = 100;
 const OUTPUT_TAIL_CHARS = 200;
 
@@ -26,13 +26,13 @@ export function exitReason({ exitCode, oomKilled, error }: ContainerExit): strin
   return error ?? CODES[exitCode] ?? (signal && `ended by ${signal[0]}`);
 }
 
-/** Returns Docker's reason for the stop of an unhealthy container, with the last result of its check that is a failure. */
+/** Returns Docker's message for a container stopped as unhealthy, followed by the result of its last failed check. */
 export function unhealthyReason(health: HealthState | undefined): string {
   const reason = 'dockerexec: unhealthy container';
   const last = health?.Log.findLast(({ ExitCode }) => ExitCode !== 0);
   if (last === undefined) return reason;
   const output = shortened(oneLine(last.Output));
-  // A check that timed out or could not be started has no exit code, and that as its output.
+  // A check that timed out or could not be started has no exit code; its output says what happened.
   if (last.ExitCode < 0) return `${reason}: ${output}`;
   return `${reason}: health check exited with ${last.ExitCode}${output === '' ? ' and no output' : `: ${output}`}`;
 }

@@ -15,8 +15,8 @@ const OTHER_PORTS_MS = 3_000;
 /** Limit on the remembered revisions whose containers never listened on their ports. */
 const SILENT_MAX = 1_000;
 /**
- * A program that used more processor time than this since the last check is still starting. On a machine with too much work,
- * it gets less than a hundredth of a processor.
+ * A program that used more CPU time than this since the last check counts as still starting. The threshold is low because
+ * on an overloaded machine a program may get less than 1 % of a CPU.
  */
 const BUSY_NS = 1e6;
 
@@ -40,7 +40,7 @@ export interface PortWait {
  */
 export class PortWaits {
   readonly #modules: PortWaitsModules;
-  /** Task whose container did not listen in time, by revision. */
+  /** For each revision, the last task whose container did not listen in time. */
   readonly #silent = new Map<string, string>();
 
   constructor(modules: PortWaitsModules) {

@@ -11,7 +11,7 @@ export interface ResourceClaimsModules {
   readonly describe: () => Promise<NodeDescription>;
 }
 
-/** The generic resources of this node's tasks. Containers store them, so that a restart of the daemon changes nothing. */
+/** Assigns generic resources to this node's tasks. Claims are stored with the containers and survive a daemon restart. */
 export class ResourceClaims {
   readonly #modules: ResourceClaimsModules;
   /** Resources of tasks whose container is being created. */
@@ -22,8 +22,8 @@ export class ResourceClaims {
   }
 
   /**
-   * Calls `create` with the resources that the task gets. Throws a TemporaryError while too few are free: a task that
-   * is ending may still have them.
+   * Calls `create` with the resources that the task gets. Throws a TemporaryError if too few are free, because a stopping
+   * task may still hold some.
    */
   async claim(
     { task, revision }: TaskContext,

@@ -83,7 +83,7 @@ function configOf(spec: ContainerSpec, context: TaskContext, name: string): Cont
     OpenStdin: spec.openStdin ?? false,
     Labels: { ...spec.labels, ...swarmLabels(context, name) },
     ...(spec.stopSignal === undefined ? {} : { StopSignal: spec.stopSignal }),
-    // For a shutdown of the machine, when the engine stops the container by itself.
+    // Used when the engine stops the container itself, at a shutdown of the machine.
     ...(spec.stopGracePeriodNs === undefined ? {} : { StopTimeout: Math.ceil(spec.stopGracePeriodNs / 1e9) }),
     ...(spec.healthcheck === undefined ? {} : { Healthcheck: healthOf(spec.healthcheck) }),
     ExposedPorts: Object.fromEntries((context.revision.ports ?? []).map((port) => [portKey(port), {}])),
@@ -164,7 +164,7 @@ function securityOf({ privileged, privileges = {}, securityOpt = [] }: Container
   const { noNewPrivileges, seccomp, apparmor, selinuxContext } = privileges;
   const options = [
     ...(noNewPrivileges ? ['no-new-privileges'] : []),
-    // Without a name, a privileged container would get no profile.
+    // A privileged container gets no seccomp profile unless one is named explicitly.
     ...(privileged && privileged && seccomp?.mode === 'default' ? ['seccomp=builtin'] : []),
     ...(seccomp?.mode === 'unconfined' ? ['seccomp=unconfined'] : []),
     ...(seccomp?.mode === 'custom' ? [`seccomp=${decodedProfile(seccomp.profile)}`] : []),
@@ -196,7 +196,7 @@ function resourcesOf({ resources }: TaskSpec): Partial<HostConfig> {
   };
 }
 
-/** Returns the limit for memory and swap together, as containers have it; -1 for no limit. */
+/** Returns the container's combined limit for memory and swap; -1 for no limit. */
 function withSwap(memoryBytes: number, swapBytes: number): number {
   return swapBytes < 0 ? -1 : memoryBytes + swapBytes;
 }

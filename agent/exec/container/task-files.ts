@@ -20,8 +20,8 @@ export class TaskFiles {
   }
 
   /**
-   * Returns the files of a task's container. Throws a TemporaryError while a secret or config has not arrived: after a restart the
-   * node has none until a manager sends them.
+   * Returns the files of a task's container. Throws a TemporaryError while a secret or config has not arrived: after a
+   * restart the node has none until a manager sends them.
    */
   of(context: TaskContext): MemoryFile[] {
     const { secrets = [], configs = [] } = context.revision.task.container;
@@ -63,7 +63,7 @@ export class TaskFiles {
     const object = this.#secretsAndConfigs.get(id);
     if (object === undefined)
       throw new TemporaryError(`${name} has not arrived at this node yet: a manager must be reachable`);
-    // Managers refuse empty secrets. Only a backup without secrets contains them.
+    // Managers refuse empty secrets, so an empty one comes from restoring a backup that left secrets out.
     if (object.data.length === 0)
       throw new ShoalError(
         'FAILED_PRECONDITION',
@@ -72,7 +72,7 @@ export class TaskFiles {
     return object;
   }
 
-  /** The functions of Docker Swarm in secrets and configs. The names are those of the files in the container. */
+  /** Returns Docker Swarm's template functions for secrets and configs. `secret` and `config` take a target file name. */
   #functions({ env = [], secrets = [], configs = [] }: ContainerSpec): TemplateFunctions {
     const contentOf =
       (kind: string, references: readonly SecretOrConfigReference[]) => (wanted?: unknown) => {

@@ -54,7 +54,7 @@ export class MockExecutor implements Executor {
     return [...this.#tasks].flatMap(([taskId, task]) => (task.isRunning ? [taskId] : []));
   }
 
-  /** Ends every process, as a restart of the machine does. A start that is under way has no effect any more. */
+  /** Ends every process, as a restart of the machine does. Starts that are in progress no longer take effect. */
   endAll(exit: TaskExit): void {
     for (const [taskId, task] of this.#tasks) {
       if (task.isRunning) task.end(exit);
@@ -122,7 +122,7 @@ class MockTask implements TaskController {
   async drain(_signal: AbortSignal): Promise<void> {}
 
   async shutdown(signal: AbortSignal): Promise<void> {
-    // A start that a killed daemon has left under way must have no effect afterwards.
+    // End a task that has not started yet, so that a start left in progress by a killed daemon has no effect.
     if (!this.#started) this.end({ code: EXIT_ON_SIGTERM });
     if (!this.isRunning) return;
     await this.#take('stop-ms', signal);
