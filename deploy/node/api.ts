@@ -34,7 +34,7 @@ export interface NodeApiModules {
   readonly buildkit: Parameters<typeof buildkitRoutes>[1];
 }
 
-/** Returns what every build on this node uses. */
+/** Returns the modules that all builds on this node share. */
 export function builderModules(
   { engine, images }: Machine,
   builder: BuilderSetting,

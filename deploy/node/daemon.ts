@@ -57,7 +57,7 @@ export async function runDaemon(
   notifyServiceManager(`STOPPING=1\nSTATUS=Containers that keep running: ${containers}`, log);
 }
 
-/** An invalid configuration changes nothing. */
+/** Reloads the configuration. If the new one is invalid, the current one stays in effect. */
 function reload(node: RunningNode, readAgain: () => Pick<ReadOpts, 'opts'>, log: Log): void {
   try {
     node.reload(readAgain().opts);
@@ -84,7 +84,7 @@ async function startNode(
   await using stack = new AsyncDisposableStack();
   await requirePrograms();
   stack.use(lockDataRoot(given.dataRoot));
-  // The exec root and the pid file may be on the same full disk.
+  // Free space first: the exec root and the pid file may be on the same full disk as the data root.
   new Reserve(given.dataRoot).makeRoom('start');
   stack.use(lockExecRoot(given.execRoot));
   stack.use(writePidFile(given.pidFile));
@@ -96,7 +96,7 @@ async function startNode(
   const attachable = new AttachableSwitch(() => (swarm?.info().header ?? 'inactive') !== 'inactive');
   const dataPathAddr = (): string | undefined => swarm?.node?.dataPathAddr;
   const machine = stack.use(await openContainerCore(opts, { ...shared, peers, attachable, dataPathAddr }));
-  // Before the engine is disposed of, which waits for containers that are starting.
+  // If the start fails, unblock containers that wait for a cluster network: disposing of the engine waits for them.
   stack.defer(() => attachable.resumed());
   const modules = { ...shared, machine, metrics, onFailure, peers, attachable };
   swarm = stack.use(new LazySwarm(opts, modules));
@@ -138,7 +138,7 @@ function hostGatewayOf({ engine: { modules } }: Machine): string | undefined {
   return modules.opts.defaults?.hostGateway ?? modules.networks.find('bridge').gateway;
 }
 
-/** Metrics are loaded and counted from the first request for them, to save memory. */
+/** Returns a function that loads the metrics on its first call, to save memory. Nothing is counted before that. */
 function metricsWhenAsked(): () => Promise<MetricsRegistry> {
   let opened: Promise<MetricsRegistry> | undefined;
   return () => {

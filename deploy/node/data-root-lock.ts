@@ -4,7 +4,7 @@ import { tryLock } from '#agent/core/linux/sys.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 
 const FILE = 'daemon.lock';
-/** Differs from the other lock's name because both folders may be the same. */
+/** Differs from the name of the data root's lock file, because exec root and data root may be the same folder. */
 const EXEC_FILE = 'exec.lock';
 
 /**
@@ -15,7 +15,7 @@ export function lockDataRoot(dataRoot: string): Disposable {
   return lock(dataRoot, FILE, 'data-root');
 }
 
-/** Does the same for the exec root: a second daemon would unmount what containers of the first need. */
+/** Locks the exec root like lockDataRoot(): a second daemon would remove mounts that this daemon's containers need. */
 export function lockExecRoot(execRoot: string): Disposable {
   return lock(execRoot, EXEC_FILE, 'exec-root');
 }
@@ -32,7 +32,7 @@ function lock(folder: string, file: string, flag: 'data-root' | 'exec-root'): Di
     ftruncateSync(handle);
     writeSync(handle, `${process.pid}\n`);
   } catch {
-    // The disk is full. The process id is only for the message of a second daemon.
+    // The disk is full. The lock works without the process id, which only a second daemon's error message shows.
   }
   return { [Symbol.dispose]: () => closeSync(handle) };
 }

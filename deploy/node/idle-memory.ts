@@ -11,7 +11,7 @@ export interface IdleMemoryModules {
 }
 
 const LOOK_MS = 4_000;
-/** Less processor time than this in one interval counts as idle; a manager of an idle cluster uses half of it. */
+/** An interval with less processor time than this counts as idle. A manager of an idle cluster uses about half as much. */
 const IDLE_CPU_MS_MAX = 200;
 /** Processor time after which another collection is worthwhile. */
 const WORK_CPU_MS_MIN = 1_000;
@@ -44,9 +44,7 @@ export function returnMemoryWhenIdle({ clock, cpuMs, giveBack, trim }: IdleMemor
   return { [Symbol.dispose]: () => cancel() };
 }
 
-/**
- * V8 collects larger heaps by itself: a full collection of a large cluster's heap would block the daemon for long.
- */
+/** Larger heaps are left to V8: a forced full collection of a large cluster's heap would block the daemon for too long. */
 const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Collects all garbage now, if Node was started with --expose-gc. */

@@ -9,7 +9,7 @@ const INFO = 6;
 export function journalLine(line: string): string {
   const { level, time: _time, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
   const shown = Object.entries(fields).map(([name, value]) => ` ${name}=${formatFieldValue(value)}`);
-  // Line ends would make several entries of one.
+  // Escape newlines: the journal would start a new entry at each.
   const text = `${String(msg ?? '')}${shown.join('')}`.replaceAll('\n', '\\n');
   return `<${PRIORITIES[Number(level)] ?? INFO}>${text}\n`;
 }

@@ -12,8 +12,8 @@ export interface DaemonLog extends Log {
 const STDERR = 2;
 
 /**
- * Opens the daemon's log: one JSON object per line on standard error, or text if that is systemd's journal. It is written
- * synchronously so that a crash loses none.
+ * Opens the daemon's log on standard error: one JSON object per line, or text if standard error is systemd's journal. Writes
+ * are synchronous, so that a crash loses no line.
  */
 export function openLog(level: LogLevel): DaemonLog {
   const stderr = pino.destination({ dest: STDERR, sync: true });

@@ -1,6 +1,6 @@
 /** First file descriptor that systemd passes (sd_listen_fds(3)). */
 const PASSED_FROM = 3;
-/** Begins the names of descriptors that an earlier daemon stored; the others are of socket units. */
+/** Name prefix of the descriptors that an earlier daemon stored in systemd. All other descriptors come from socket units. */
 export const STORED_PREFIX = 'stored-';
 
 export interface PassedDescriptor {

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 
-/** CONFLICT if another daemon that wrote this file still runs. */
+/** Writes the pid file. Throws CONFLICT if the file names another daemon that still runs. */
 export function writePidFile(path: string): Disposable {
   const other = daemonIn(path);
   if (other !== undefined) {
@@ -28,7 +28,7 @@ function pidIn(path: string): number | undefined {
   return text === undefined ? undefined : Number.parseInt(text, 10);
 }
 
-/** The process id may have been reused by another program. */
+/** Whether the process is another shoald. The id in a pid file may have been reused by another program. */
 function isDaemon(pid: number): boolean {
   if (pid === process.pid) return false;
   return maybeReadText(`/proc/${pid}/cmdline`)?.includes('shoald') ?? false;

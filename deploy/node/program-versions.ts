@@ -4,7 +4,7 @@ import { systemClock } from '#proto/base/clock.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { findProgram, isExecutable } from './find-program.ts';
 
-/** The programs whose old versions fail or leave out a protection, with the oldest version that does not. */
+/** The oldest supported version of each program. Older versions fail or omit a protection. */
 export const VERSIONS_MIN = {
   // Older ones ignore the seccomp filter of a container (before 0.18) and read-only mounts of folders (before 1.4).
   crun: '1.8',
@@ -15,7 +15,7 @@ export const VERSIONS_MIN = {
 } as const;
 type ProgramName = keyof typeof VERSIONS_MIN;
 
-/** Where the archive has its own programs. */
+/** Folder of the programs that are bundled with Shoal's tar archive. */
 const BUNDLED = join(import.meta.dirname, '../../linux/bin');
 
 /** Why a program of this machine cannot be used. */
@@ -24,7 +24,7 @@ export interface ProgramFault {
   readonly advice: string;
 }
 
-/** Returns the path of crun or conmon. Those of the archive come first: the machine's may be too old. */
+/** Returns the path of crun or conmon. A bundled program is preferred, because the machine's own may be too old. */
 export function runtimeProgram(name: 'crun' | 'conmon'): string | undefined {
   return [join(BUNDLED, name)].find(isExecutable) ?? findProgram(name);
 }

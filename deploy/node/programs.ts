@@ -7,7 +7,7 @@ export interface LinuxProgram {
   readonly lost?: string;
 }
 
-/** The programs that a machine should have. Those for single options of containers and archives are not listed. */
+/** The programs that a machine should have. Not listed: programs that only one container option or archive format needs. */
 export const LINUX_PROGRAMS: readonly LinuxProgram[] = [
   { name: 'crun', package: 'crun' },
   { name: 'conmon', package: 'conmon' },

@@ -47,7 +47,7 @@ function belongings(opts: DaemonOpts): string[] {
 async function removeContainers(opts: DaemonOpts): Promise<void> {
   const modules = { clock: systemClock, random: systemRandom, log: openLog('warn') };
   new Reserve(opts.dataRoot).makeRoom('start');
-  // With a damaged database, the engine ends and removes the containers that it does not know.
+  // Lets the engine open even a damaged database. It then stops and removes containers that the database no longer lists.
   mkdirSync(join(opts.dataRoot, 'engine'), { recursive: true, mode: 0o700 });
   writeFileSync(join(opts.dataRoot, 'engine', ACCEPT_LOSS), '');
   {

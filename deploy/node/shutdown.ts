@@ -12,7 +12,7 @@ import { daemonIn } from './pid-file.ts';
 
 /** Makes the daemon stop all containers and then end. */
 export const STOP_CONTAINERS_SIGNAL = 'SIGUSR2';
-/** Time for the reports of the last tasks to reach a manager, so that successors start before the node is found down. */
+/** Time for the last task statuses to reach a manager, so that replacement tasks start before the node is marked down. */
 const REPORT_MS = 500;
 const POLL_MS = 50;
 
@@ -24,8 +24,8 @@ export async function stopForShutdown({ engine, conditions }: Machine): Promise<
 }
 
 /**
- * `shoald --stop-containers`. A running daemon does the work, because containers need its resolver until they have
- * ended. Containers also outlive a daemon that was stopped or has crashed: those are stopped from here.
+ * `shoald --stop-containers`. If a daemon runs, it stops the containers, because they need its DNS resolver until they have
+ * ended. Containers that have outlived a stopped or crashed daemon are stopped by this process.
  */
 export async function stopContainers(given: DaemonOpts): Promise<void> {
   const pid = isInUse(given.dataRoot) ? daemonIn(given.pidFile) : undefined;

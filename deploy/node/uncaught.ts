@@ -31,10 +31,9 @@ export function isStrayConnectionError(error: unknown, origin: NodeJS.UncaughtEx
 }
 
 /**
- * Logs every error that no other code received. Only after a stray connection error does the process continue. After
- * any other error, memory may differ from the Raft log and the disk, and a manager could commit wrong decisions: the
- * process ends at once. Containers keep running, other managers take over, and the next start reads the state from
- * disk.
+ * Logs uncaught errors. The process continues only after a stray connection error. Any other error ends it at once, because
+ * memory may then differ from the Raft log and the disk, and a manager could commit wrong decisions. Containers keep
+ * running, other managers take over, and the next start reads the state from disk.
  */
 export function watchUncaught(log: Log, end: (exitCode: number) => void = process.exit): Disposable {
   const onError = (err: unknown, origin: NodeJS.UncaughtExceptionOrigin): void => {

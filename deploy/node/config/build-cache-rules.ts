@@ -6,7 +6,7 @@ import { bytesOf } from './sizes.ts';
 
 type Size = string | number;
 
-/** Limits under both names that dockerd's documentation has had for `reservedSpace`. */
+/** Size limits of the build cache. `keepStorage` is dockerd's older name for `reservedSpace`. */
 interface Limits {
   readonly keepStorage?: Size;
   readonly reservedSpace?: Size;
@@ -34,19 +34,19 @@ export interface BuilderSetting {
   };
 }
 
-/** Shares of the disk that apply without a setting, as in dockerd. */
+/** The default limits as fractions of the disk size, as in dockerd. */
 const RESERVED_SHARE = 0.1;
 const USED_SHARE_MAX = 0.8;
 const FREE_SHARE_MIN = 0.2;
 const HOUR_MS = 3_600_000;
 
-/** Folders, which are quick to fill again, are kept for two days beyond this size. */
+/** Cache folders are quick to fill again: above this size, those that were unused for two days are removed. */
 const FOLDERS: CacheRule = {
   matches: ({ kind }) => kind !== 'regular',
   keepMs: 48 * HOUR_MS,
   usedBytesMax: 512_000_000,
 };
-/** Age from which records are removed first when a limit is exceeded. */
+/** If a limit is exceeded, records that were unused for this long are removed first. */
 const OLD_MS = 60 * 24 * HOUR_MS;
 
 /** Returns the names by which clients ask for the granted privileges: `docker build --allow`. */

@@ -12,7 +12,7 @@ const PORT_MAX = 65_535;
 /** Throws if the setting has a value that the daemon cannot use. */
 type Check = (opts: DaemonOpts) => void;
 
-/** By the keys of daemon.json. */
+/** The check for each setting, by its key in daemon.json. */
 const CHECKS: Readonly<Record<string, Check>> = {
   'registry-mirrors': ({ registryMirrors }) => registryMirrors.forEach(mirrorUrl),
   'insecure-registries': ({ insecureRegistries }) => insecureRegistries.forEach(checkInsecureRegistry),

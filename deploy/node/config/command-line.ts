@@ -51,12 +51,12 @@ export function readCommandLine(argv: readonly string[]): CommandLine {
   };
 }
 
-/** Returns the command `shoald`, and the keys of daemon.json by commander's names of the flags. */
+/** Returns the command `shoald`, and a map from commander's option names to the keys of daemon.json. */
 export function daemonCommand(): { readonly command: Command; readonly keyOf: ReadonlyMap<string, string> } {
   const command = new Command('shoald')
     .description('The daemon of a Shoal node. Flags have the same names as in dockerd.')
     .version(SHOAL_VERSION, '-v, --version')
-    // Commander would add how it treats flags without a value.
+    // Show only the description: commander would append notes such as the preset of a flag without a value.
     .configureHelp({ optionDescription: ({ description }) => description })
     .option('--config-file <file>', `JSON file with the same settings (default: ${CONFIG_FILE})`, CONFIG_FILE)
     .option('--validate', 'check the configuration, then exit', false)
@@ -74,7 +74,7 @@ export function daemonCommand(): { readonly command: Command; readonly keyOf: Re
   return { command, keyOf: addSettings(command) };
 }
 
-/** Adds a flag for each setting that has one; returns the keys by commander's names of the flags. */
+/** Adds the flags of the settings. Returns a map from commander's option names to the keys of daemon.json. */
 function addSettings(command: Command): Map<string, string> {
   const ignored = IGNORED_SETTINGS.map(({ key, flag = key, kind }) => ({
     ...{ key, kind, help: '' },
@@ -97,14 +97,14 @@ function addSettings(command: Command): Map<string, string> {
   return new Map(options);
 }
 
-/** Returns the values of a setting that has only some. */
+/** Returns the allowed values of an enum setting; undefined for other types. */
 function wordsOf({ schema }: SettingType): readonly string[] | undefined {
   return (schema as { enum?: readonly string[] }).enum;
 }
 
 type Parser = (text: string, before: unknown) => unknown;
 
-/** Returns a parser that turns a flag's text into the type that the file has for this setting. */
+/** Returns a parser that converts a flag's text to the type that the setting has in daemon.json. */
 function parserOf(kind: SettingType): Parser {
   const words = wordsOf(kind);
   if (words !== undefined) return (text) => checked(words.includes(text), text, kind);

@@ -12,8 +12,8 @@ const KINDS: ReadonlyMap<string, SettingType> = new Map(
 );
 
 /**
- * Returns the settings of a daemon.json by their keys. A missing file has no settings, unless `isExplicit` is set.
- * INVALID_ARGUMENT, naming file, key, value and what is expected, for what dockerd refuses too.
+ * Returns the settings of a daemon.json by their keys. A missing file counts as empty, unless `isExplicit` is set. Throws
+ * INVALID_ARGUMENT for content that dockerd refuses, too; the message names file, key, value and expected type.
  */
 export function readConfigFile(path: string, isExplicit: boolean): Record<string, unknown> {
   let bytes: Buffer;
@@ -61,9 +61,7 @@ function problemsOf(settings: Readonly<Record<string, unknown>>): string[] {
   });
 }
 
-/**
- * An empty string or null means that the setting is not given: Docker's own example uses the empty string for most.
- */
+/** Drops settings that are '' or null. They count as unset, because Docker's example file has '' for most settings. */
 function withoutEmpty(settings: Readonly<Record<string, unknown>>): Record<string, unknown> {
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== '' && value !== null));
 }

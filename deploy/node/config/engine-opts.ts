@@ -6,7 +6,7 @@ import { invalid, messageOf } from '#proto/base/errors.ts';
 import { decodeText } from '#proto/base/text.ts';
 import { bytesOf } from './sizes.ts';
 
-/** Values by the keys of daemon.json, of the kinds in `SETTINGS`. */
+/** Settings by their keys in daemon.json, with the types that `SETTINGS` declares. */
 interface Values {
   readonly bridge?: string;
   readonly bip?: string;

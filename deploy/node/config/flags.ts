@@ -53,11 +53,11 @@ export interface DaemonOpts extends HostOpts {
   readonly swarmDefaultAdvertiseAddr?: string;
   /** `default` or `user[:group]`: containers run with the subordinate ids of that user. */
   readonly usernsRemap?: string;
-  /** The release that this node reports and whose state it reads, if not its own. Only tests set it. */
+  /** Makes the node act as another release of Shoal, in what it reports and which state it can read. Only tests set it. */
   readonly release?: string;
 }
 
-/** Tasks that `shoald` performs instead of running a node. */
+/** One-off commands that `shoald` runs instead of a node. */
 interface Commands {
   /** Check the configuration and exit. */
   readonly validate: boolean;
@@ -117,7 +117,7 @@ function shown(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 
-/** Values by the keys of daemon.json, of the kinds in `SETTINGS`. */
+/** Settings by their keys in daemon.json, with the types that `SETTINGS` declares. */
 interface Values {
   readonly 'data-root'?: string;
   readonly 'exec-root'?: string;
@@ -195,7 +195,7 @@ function withoutScheme(registry: string): string {
 }
 
 function builderOf({ builder = {} }: Values): BuilderSetting {
-  // The rules depend on the size of the disk, which is read later. Invalid values are refused now.
+  // Called only to validate the setting. The real rules are built later, when the size of the disk is known.
   buildCacheRules(builder, 0);
   return builder;
 }

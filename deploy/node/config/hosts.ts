@@ -20,7 +20,7 @@ export interface HostOpts {
 
 const USUAL_SOCKET = '/run/shoal/docker.sock';
 
-/** Returns an address given by `-H` in the form of `addressOf`. INVALID_ARGUMENT if the text is no address. */
+/** Normalises a value of `-H` with `addressOf`. Throws INVALID_ARGUMENT if it is not an address. */
 export function parseHost(text: string, tls = false): string {
   const address = addressOf(text, tls);
   if (address !== undefined) return address;

@@ -13,8 +13,8 @@ const IN_EXEC_ROOT = ['exec.lock', 'docker.sock', 'engine', 'net', 'netns'];
 const REMAPPED = /^\d+\.\d+$/;
 
 /**
- * Returns the paths directly below the daemon's folders that belong to this daemon. Other daemons may keep theirs in
- * the same place: `shoal up` has its clusters in /var/lib/shoal/local.
+ * Returns the entries of the data root and exec root that belong to this daemon. Other daemons may have files there, too:
+ * `shoal up` keeps its clusters in /var/lib/shoal/local.
  */
 export function ownFiles({
   dataRoot,

@@ -3,8 +3,8 @@ import { UPLOADS_MAX } from '#agent/core/registry/push.ts';
 import type { DaemonOpts } from './flags.ts';
 
 /**
- * The settings that a running daemon applies when it reads its configuration again: those of dockerd's list that have
- * an effect here.
+ * The settings that a running daemon applies when it reloads its configuration: those that dockerd reloads, as far as they
+ * have an effect in Shoal.
  */
 export type ReloadableOpts = Pick<
   DaemonOpts,

@@ -15,7 +15,7 @@ export interface Setting {
   readonly kind: SettingType;
   /** What the setting does, as `--help` says it. */
   readonly help: string;
-  /** The value without this setting, in words; absent if that is nothing. */
+  /** The default value, in words; absent if there is none. */
   readonly fallback?: string;
 }
 

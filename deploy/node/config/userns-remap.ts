@@ -9,9 +9,8 @@ import type { DaemonOpts } from './flags.ts';
 export type RemappedOpts = DaemonOpts & { readonly idMaps?: IdMaps };
 
 /**
- * Returns the options with data root and exec root moved to a subfolder named after the ids of the containers' root,
- * if `--userns-remap` is set: files on disk belong to one root only. Containers of the daemon without remapping are
- * left alone.
+ * With `--userns-remap`, moves data root and exec root to a subfolder `UID.GID`, named after the host ids of root in the
+ * containers, because the owners of files on disk fit only one mapping. Containers created without remapping are left alone.
  */
 export function withRemappedRoots(opts: DaemonOpts, log: Pick<Log, 'warn' | 'info'>): RemappedOpts {
   if (opts.usernsRemap === undefined) return opts;
@@ -33,10 +32,7 @@ export function optsOfEveryRemap(opts: DaemonOpts): DaemonOpts[] {
   return [...folders.map((folder) => within(opts, folder)), opts];
 }
 
-/**
- * The first process of a container opens its bundle with the container's ids, so the folder must be searchable for
- * them.
- */
+/** Makes a folder searchable for all users: a container's first process opens its bundle with the remapped ids. */
 function letThrough(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o711 });
   chmodSync(path, statSync(path).mode | 0o111);

@@ -6,8 +6,8 @@ import type { Log } from '#proto/base/log.ts';
 const NOTES_MAX = 100;
 
 /**
- * Notes on state that was lost with a damaged file. They are kept in a file, so that the node warns of them, also after
- * restarts, until an operator has deleted it.
+ * Notes on state that was lost because a file was damaged. The notes are stored in a file, so the node keeps warning across
+ * restarts until an operator deletes that file.
  */
 export class DamageNotes {
   readonly #path: string;

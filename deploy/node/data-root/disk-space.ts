@@ -9,7 +9,7 @@ export interface SpaceCondition extends NodeCondition {
 
 const MB = 1_000_000;
 
-/** A disk is full, or nearly, with less free than both the share and the amount: a tenth of a large disk is plenty. */
+/** Each limit is the smaller of `share` of the disk and `bytes` (or `inodes`): a share alone is too much on a large disk. */
 const FULL = { kind: 'DiskFull', share: 0.02, bytes: 32 * MB, inodes: 256, endsAt: 2 } as const;
 const NEARLY_FULL = {
   kind: 'DiskNearlyFull',
@@ -24,7 +24,7 @@ export function fullBelowBytes({ blocks, bsize }: DiskStats): number {
   return Math.min(FULL.bytes, FULL.share * blocks * bsize);
 }
 
-/** Returns the bytes and inodes that can be used while a full disk still counts as having room again. */
+/** Returns the free bytes and inodes above the level at which the condition DiskFull ends; negative below that level. */
 export function spareRoom(stats: DiskStats): { readonly bytes: number; readonly inodes: number } {
   const inodesMin = FULL.endsAt * Math.min(FULL.inodes, FULL.share * stats.files);
   return {
@@ -35,8 +35,9 @@ export function spareRoom(stats: DiskStats): { readonly bytes: number; readonly 
 }
 
 /**
- * Returns the condition of the disk with `folder`; undefined if it has room. The `current` one ends at `endsAt` times its
- * limit, so that a disk at the limit does not cause a write on the managers with every check.
+ * Returns the condition of the disk that holds `folder`; undefined if it has enough space. Hysteresis: the `current`
+ * condition ends only at `endsAt` times its limit, so that a disk near the limit does not cause a Raft write with every
+ * check.
  */
 export function spaceCondition(
   folder: string,

@@ -7,10 +7,10 @@ import { unwritableText } from './watch.ts';
 
 /* Lets the daemon start, and its users remove things, on a full disk. */
 
-/** Routes that free space, or lead there, and have to write first. */
+/** Routes that free space, or prepare for that, but must write to the disk first. */
 const FREES_SPACE = /^DELETE |^POST .*\/(prune|stop|kill|leave|update)$/;
 
-/** Returns the routes, of which those that remove something get room from the reserve. */
+/** Wraps the routes so that, on a full disk, a request in FREES_SPACE first frees space from the reserve. */
 export function withRoomForRemovals(routes: readonly Route[], reserve: Pick<Reserve, 'makeRoom'>): Route[] {
   return routes.map((route) => ({
     ...route,

@@ -18,7 +18,7 @@ const REBUILT = [
   ...['image/blobs/sha256/*', 'swarm/managers.json', 'swarm/managers.copy.json'],
 ];
 
-/** These hold state that exists nowhere else. */
+/** Entries with state that cannot be rebuilt. */
 const KEPT = [
   ...['containers/', 'volumes/', 'engine/', 'engine/engine.db', 'engine/engine.db-wal'],
   ...[
@@ -32,8 +32,8 @@ const KEPT = [
 ];
 
 /**
- * Checks that files are files and folders are folders, before anything opens them: a FIFO would block the daemon. Removes
- * what can be rebuilt; throws FAILED_PRECONDITION for the rest.
+ * Checks that each known path has the expected type, file or folder, before anything opens it: a FIFO would block the
+ * daemon. An entry of the wrong type is removed if it can be rebuilt; otherwise throws FAILED_PRECONDITION.
  */
 export function checkLayout(dataRoot: string): void {
   for (const pattern of KEPT)

@@ -3,7 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import type { CoreModules } from '#agent/core/core-modules.ts';
 import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 
-/** The engine's fact that the node has had a session in a swarm, and has not left it since. */
+/** Key in the engine's database: set once the node has had a session in a swarm, deleted when it leaves. */
 export const IN_SWARM = 'in-swarm';
 
 /** Returns a note if the image store is gone. Call it before the store is opened, which creates it. */
@@ -13,7 +13,7 @@ export function missingImages(dataRoot: string): string[] {
   return [`${folder} was missing, with all images of this node: pull or build them again`];
 }
 
-/** Returns a note for each folder that the engine's state needs and that does not exist. A lost swarm is noted once. */
+/** Returns a note for each missing folder that the engine's state refers to. The swarm folder is reported only once. */
 export function missingFolders(
   dataRoot: string,
   { state, volumes, containers, rootfs }: CoreModules,
@@ -44,7 +44,7 @@ export function missingFolders(
   ];
 }
 
-/** Asks the parent folder only: the path may be the mount of a server that does not answer. */
+/** Lists the parent folder instead of calling stat: the path may be a network mount whose server does not answer. */
 function isMissing(path: string): boolean {
   return !entryNames(dirname(path)).includes(basename(path));
 }

@@ -4,7 +4,7 @@ import { allocate } from '#agent/core/linux/files/allocate.ts';
 import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 import { type DiskStats, fullBelowBytes, spareRoom } from './disk-space.ts';
 
-/** Many files, because a disk may lack inodes, and because other writers soon take what is given up. */
+/** Many small files: a full disk may lack inodes, and space is freed in steps because other writers soon use it up. */
 const FILES = 64;
 
 /** For each purpose: how many reserve files are freed at a time, and how many stay for more important purposes. */
@@ -31,14 +31,15 @@ export class Reserve {
     this.#add(Math.floor(Math.min(missing, bytes / fileBytes(stats), inodes)), stats);
   }
 
-  /** Deletes some files if the disk has no room for as many. Never throws: the write that follows names the failure. */
+  /** On a full disk, frees the space of a few reserve files. Never throws: the caller's next write reports any failure. */
   makeRoom(purpose: keyof typeof PURPOSES): void {
     const { files, left } = PURPOSES[purpose];
     try {
       const stats = statfsSync(this.#dataRoot);
       const { bytes, inodes } = spareRoom(stats);
       if (bytes > 0 && inodes > 0) return;
-      // Only trying tells how much room there is: root may use blocks that statfs does not count as available.
+      // Try to add as many files as are deleted next: root may use blocks that statfs does not count as available.
+      // If that succeeds, the reserve keeps its size.
       this.#add(files, stats);
       for (const name of entryNames(this.#folder).slice(left).slice(-files))
         rmSync(join(this.#folder, name), { recursive: true, force: true });
@@ -74,7 +75,7 @@ export class Reserve {
   }
 }
 
-/** All files together are no more than a full disk may have free: deleting them does not end the condition. */
+/** Returns the size of one file. All files add up to the DiskFull limit, so deleting them does not end DiskFull. */
 function fileBytes(stats: DiskStats): number {
   return Math.max(1, Math.floor(fullBelowBytes(stats) / FILES));
 }

@@ -56,7 +56,10 @@ export class DataRootWatch implements Disposable {
     }
   }
 
-  /** Opening for writing fails like a write, and wakes no disk. The mount table misses file systems that were shut down. */
+  /**
+   * Throws if the file system cannot be written. Opening a file for writing shows that without waking the disk. The mount
+   * table would not show a file system that the kernel has shut down.
+   */
   #tryWriting(): void {
     closeSync(openSync(join(this.#dataRoot, 'engine/lock'), constants.O_WRONLY | constants.O_CREAT, 0o600));
   }
@@ -67,7 +70,7 @@ export class DataRootWatch implements Disposable {
     const [before, found] = [this.#space, spaceCondition(this.#dataRoot, stats, this.#space)];
     this.#space = found?.kind;
     if (found?.kind !== 'DiskFull') reserve.refill(stats);
-    // A manager needs room to store the condition, and the tasks that go elsewhere.
+    // The disk has just become full. A manager needs space to store this condition and the rescheduling of the node's tasks.
     else if (before !== 'DiskFull') reserve.makeRoom('state');
     if (found !== undefined) conditions.set(found.kind, found.message);
     if (before !== undefined && before !== found?.kind) conditions.clear(before);

@@ -7,7 +7,7 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 
 /** Port of a manager's control service, as in Swarm. Raft uses the next port. */
 const CONTROL_PORT = 2377;
-/** Port on which every node serves image content and logs. Swarms have it open between nodes already. */
+/** Port on which every node serves image content and logs. Swarm uses it for gossip, so firewalls already allow it. */
 export const PEER_PORT = 7946;
 
 const PORT_MAX = 65_535;
@@ -67,9 +67,9 @@ export function ownAddressOf(name: string, flag: string): string {
 }
 
 /**
- * Returns the address that other nodes are told: the requested one, else the listen address, else the machine's only
- * address that is not in `ignored` (addresses of Shoal's own devices). INVALID_ARGUMENT in Docker's words if there
- * are several.
+ * Returns the address to advertise: the requested one, else the listen address, else that of the default route's interface,
+ * else the machine's only address. Addresses in `ignored` (of Shoal's own devices) do not count. Throws INVALID_ARGUMENT
+ * with Docker's message if several remain.
  */
 export function advertiseAddress(
   requested: string,
@@ -85,8 +85,8 @@ export function advertiseAddress(
 }
 
 /**
- * Returns the address from which this machine reaches the first of the `managers` that it has a route to: the cluster
- * is on that network. Undefined if `listen` names an address, or if other nodes could not reach the one found.
+ * Returns this machine's source address towards the first of the `managers` that it has a route to, because the cluster is
+ * on that network. Loopback and `ignored` addresses are skipped. Undefined if `listen` names a specific address.
  */
 export async function addressTowards(
   managers: readonly string[],
@@ -98,7 +98,10 @@ export async function addressTowards(
   return sources.find((source) => source !== undefined && !source.startsWith('127.') && !ignored.has(source));
 }
 
-/** Connecting a UDP socket sends nothing. Undefined without a route or an IPv4 address; the join then says why. */
+/**
+ * Returns the source address of packets to a host, by connecting a UDP socket, which sends nothing. Undefined if the host
+ * has no route or no IPv4 address; the join reports that later.
+ */
 async function sourceAddress({ host, port }: HostPort): Promise<string | undefined> {
   await using socket = createSocket('udp4');
   socket.connect(port, host);

@@ -21,7 +21,7 @@ export class AttachableSwitch implements AttachableNetworks {
     this.#networks = networks;
   }
 
-  /** Call this when the node has resumed its swarm membership. Containers of an earlier daemon start before that. */
+  /** Call this once the node has resumed its swarm membership. Containers that restart earlier wait in attach(). */
   resumed(): void {
     this.#resumed.resolve();
   }

@@ -24,8 +24,8 @@ export interface NewSwarm {
 }
 
 /**
- * Creates a swarm's root certificate, its first manager's certificate and the initial store. Writes nothing to disk;
- * refuses what `manager/control` refuses. `routes` are the subnets to which this machine has a route.
+ * Creates a swarm's root certificate, its first manager's certificate and the initial store. Writes nothing to disk. Throws
+ * for settings that `manager/control` refuses. `routes` are the subnets to which this machine has a route.
  */
 export async function newSwarm(
   request: InitRequest,

@@ -3,9 +3,9 @@ import type { LocalNetworks } from '#agent/core/networks/networks.ts';
 const NAME = 'docker_gwbridge';
 
 /**
- * Adds a record of `docker_gwbridge` on a node that is in a swarm, because clients look for it, and keeps it until the
- * result is disposed of. Docker's service containers reach the outside through that network; here they use their node's
- * router, so no container is ever on it.
+ * Lists a network `docker_gwbridge`, because clients expect it on a swarm node, and protects it from removal until the
+ * result is disposed of. No container ever joins it: in Docker, tasks reach the outside through that network, but in Shoal
+ * they use their node's router.
  */
 export function keepGatewayNetwork(
   networks: Pick<LocalNetworks, 'list' | 'createRecord' | 'reserve'>,

@@ -70,11 +70,12 @@ export function leadWhenElected(
   };
 }
 
-/** What agents report to the leader: the data planes that they have applied, and the load of their tasks. */
+/** Returns the agents' reports as input for the leader: the applied data-plane versions, and the load of tasks. */
 function agentReports(dispatcher: RunningDispatcher): LeaderInput {
   return {
     observations: () => ({ appliedVersions: dispatcher.appliedVersions, loads: dispatcher.loads }),
-    // Managers report at least every 2 seconds, so stopping tasks also learn that a node has left their network.
+    // Rechecks the tasks that wait to be released. Managers report at least every 2 seconds, so this also covers
+    // a node that has left the network of such a task.
     subscribe: (changed) => dispatcher.onAppliedVersions(() => changed('stopping')),
   };
 }

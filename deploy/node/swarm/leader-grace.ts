@@ -9,7 +9,7 @@ export interface LeaderGraceModules {
   readonly membership: Pick<Membership, 'setLeaderGrace'>;
 }
 
-/** Makes this manager wait longer for a silent leader while the cluster is large or its settings ask for it, until disposed of. */
+/** Until disposed of, adapts how long this manager waits for a silent leader to the cluster's size and Raft settings. */
 export function followLeaderGrace({ store, membership }: LeaderGraceModules): Disposable {
   let set = { graceMs: 0, heartbeatMs: 0 };
   const follow = (): void => {

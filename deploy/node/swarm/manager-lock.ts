@@ -25,9 +25,9 @@ export interface ManagerLockModules {
 }
 
 /**
- * Keeps a manager's state on disk locked as the cluster's settings require. The data keys are encrypted with a
- * secret; the secret, stored with the node's key, is encrypted with the cluster's unlock key. Each change encrypts
- * everything anew, so an old key opens only old copies of the disk.
+ * Applies the cluster's autolock setting to a manager's state on disk. The data keys are encrypted with a secret; the
+ * secret, stored with the node's key, is encrypted with the cluster's unlock key. Each change encrypts everything anew, so
+ * an old key opens only old copies of the disk.
  */
 export class ManagerLock implements AsyncDisposable {
   readonly #stateDir: string;
@@ -82,8 +82,8 @@ export class ManagerLock implements AsyncDisposable {
   }
 
   /**
-   * The identity is written first: it stores both the old and the new lock, so either version of the keys can be
-   * opened.
+   * Locks the data keys. The identity is written first, with both the old and the new secret, so that the keys can be
+   * decrypted after a crash between the two writes.
    */
   async #lock(secret: Uint8Array, before: IdentityLock | undefined): Promise<void> {
     const { identity, random, log } = this.#modules;
@@ -99,7 +99,7 @@ export class ManagerLock implements AsyncDisposable {
     this.#rotateSoon();
   }
 
-  /** The keys are written first: once they are open, no lock of the identity can make them unreadable. */
+  /** Turns autolock off. The data keys are written first: unencrypted, they need no secret from the identity. */
   async #open(): Promise<void> {
     const { identity, random, log } = this.#modules;
     const from = openingLock(identity, this.#stateDir);
@@ -129,7 +129,7 @@ export class ManagerLock implements AsyncDisposable {
   }
 }
 
-/** Returns the secret that opens the data keys of an unlocked manager; undefined if they are not locked. */
+/** Returns the secret that decrypts the data keys, from an unlocked identity; undefined if the keys are not encrypted. */
 export function openingLock({ lock }: Pick<NodeIdentity, 'lock'>, stateDir: string): Uint8Array | undefined {
   if (lock === undefined) return undefined;
   const locks = lock.before === undefined ? [lock.inner] : [lock.inner, lock.before];

@@ -24,12 +24,12 @@ export interface ManagerSwitchModules {
   readonly managers: () => readonly string[];
   /** Called when the managers refuse this node's certificate: the node should request a new one. */
   readonly onRefused: () => void;
-  /** Called when a manager has started: adds services beyond its own. */
+  /** Called when a manager has started, so that the caller can register further RPC services. */
   readonly onStarted?: (manager: LocalManager, dialer: RpcDialer) => void;
 }
 
 const RETRY = { firstMs: 500, maxMs: 4_000 };
-/** How long a manager with unusable state asks to join the group before it tries its state again. */
+/** How long a manager with unusable state asks to rejoin the Raft group before it retries starting from that state. */
 const ASK_MS_MAX = 5_000;
 
 /** Addresses and ports of this node's manager. */
@@ -93,9 +93,9 @@ export class ManagerSwitch implements AsyncDisposable {
   }
 
   /**
-   * Starts the manager from its state on disk. If that fails, `failure` holds the reason, the node works without its
-   * manager, and the start is repeated once `followRole` was called. A manager without state on disk joins the group
-   * then, through managers that the node knows by that time.
+   * Starts the manager from its state on disk. If that fails, `failure` holds the reason and the node runs without its
+   * manager until `followRole` retries. A manager without state on disk is also left to `followRole`, because joining the
+   * Raft group needs the addresses of other managers.
    */
   async resume(): Promise<void> {
     const { identity, folder } = this.#modules;
@@ -159,7 +159,7 @@ export class ManagerSwitch implements AsyncDisposable {
     }
   }
 
-  /** Logs a failure, once as long as it stays the same. */
+  /** Records and logs a failure, unless it is the same as the previous one. */
   #recordFailure(error: unknown): void {
     const failure = messageOf(error);
     if (failure === this.#failure || this.#stopping.signal.aborted) return;
@@ -168,8 +168,8 @@ export class ManagerSwitch implements AsyncDisposable {
   }
 
   /**
-   * A manager with unusable state asks to join like a new one. The others refuse as long as they count on its state,
-   * and accept it once it was removed from the group.
+   * Asks to join the Raft group as a new member, because this manager's state is unusable. The other managers refuse until
+   * its old membership has been removed, as they rely on its state. Returns whether it has rejoined.
    */
   async #rejoinAsNew(error: unknown, signal: AbortSignal): Promise<boolean> {
     const { folder, identity, log, clock } = this.#modules;
@@ -193,7 +193,7 @@ export class ManagerSwitch implements AsyncDisposable {
     }
   }
 
-  /** Deletes the manager's state: it is obsolete if this node becomes a manager again. */
+  /** Stops the manager and deletes its state, which would be obsolete by the time this node is promoted again. */
   async #demote(): Promise<void> {
     const { identity, folder } = this.#modules;
     await this.#stop();

@@ -7,8 +7,8 @@ const WAIT_MS_MAX = 5_000;
 
 /**
  * Whether a node is part of the swarm, according to this node's assignments. A removed node is refused, although its
- * certificate is valid. A node that has just joined may connect before this node learns of it, so an unknown one waits for a
- * short time.
+ * certificate is valid. A node that has just joined may connect before the assignments list it, so the check waits up to
+ * WAIT_MS_MAX for an unknown node.
  */
 export async function isPeer(
   nodeId: NodeId,

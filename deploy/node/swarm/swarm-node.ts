@@ -61,7 +61,7 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
     return settingsOf(this.#membership.state)?.dataPathAddr;
   }
 
-  /** The cluster's networks as a node knows them that is no manager. */
+  /** The cluster's networks as far as a worker knows them. */
   readonly networks: KnownNetworks = {
     used: () => [...(this.#membership.services?.agent.assigned().networks.values() ?? [])],
     findAttachable: async (idOrName) => await this.#membership.services?.agent.attachments.find(idOrName),

@@ -48,9 +48,9 @@ export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'>
   readonly identity: NodeIdentity;
   readonly folder: SwarmFolder;
   readonly machine: Machine;
-  /** Gets the other nodes as a source of images while this node is in a swarm. */
+  /** Set to the other nodes, as a source of images, while this node is in a swarm. */
   readonly peers: Pick<PeersSwitch, 'set'>;
-  /** Gets the cluster's networks for containers outside services while this node is in a swarm. */
+  /** Set to the cluster's attachable networks while this node is in a swarm. */
   readonly attachable: Pick<AttachableSwitch, 'set'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -58,7 +58,7 @@ export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'>
   readonly metrics: Metrics;
   /** Called with an unrecoverable failure: the daemon should end. */
   readonly onFailure: (error: Error) => void;
-  /** Called when a manager has started: adds services beyond its own. */
+  /** Called when a manager has started, so that the caller can register further RPC services. */
   readonly onManager: (manager: LocalManager, dialer: RpcDialer) => void;
 }
 
@@ -134,7 +134,7 @@ async function describer(
     peer: { host: settings.advertiseHost, port: peerPort },
     dataPathAddr: settings.dataPathAddr,
   };
-  // Both ends of ESP must see the same addresses.
+  // ESP does not work behind NAT: both ends must see the same addresses.
   const modes = (await encryptionModes(modules)).filter((mode) => mode !== 'esp' || !isBehindNat(settings));
   return () => describeNode(daemon, reached, encryptionOf(modes, modules.machine.network));
 }
@@ -161,14 +161,12 @@ function localManager(own: LocalManager | undefined): string | undefined {
   return own?.store.view().nodes.get(own.nodeId) === undefined ? undefined : own.addr;
 }
 
-/** Returns how this node's manager answers signing requests of its own node; undefined unless it leads. */
+/** Returns a function that renews this node's certificate with its own manager's CA; undefined unless that manager leads. */
 function leadingCa(own: LocalManager | undefined): ReturnType<AgentModules['ownCa']> {
   return own?.consensus.leadership().leading ? (csr) => own.ca.renewOwn(csr) : undefined;
 }
 
-/**
- * Returns the managers known before the first session: this node's own and its members, or those it joined through.
- */
+/** Returns the managers known before the first session: on a manager its Raft group, else the addresses given to `join`. */
 function knownManagers(own: LocalManager | undefined, remoteAddrs: readonly string[]): KnownManager[] {
   if (own === undefined) return remoteAddrs.map((addr) => ({ addr }));
   const others = own.consensus.members().filter(({ nodeId }) => nodeId !== own.nodeId);

@@ -30,14 +30,14 @@ export interface SwarmSettings {
   /** Host that other nodes connect to. */
   readonly advertiseHost: string;
   readonly dataPathAddr: string;
-  /** The interfaces that have these addresses; unset if none has. */
+  /** The interfaces that have `advertiseHost` and `dataPathAddr`; unset for an address that is on no interface. */
   readonly advertiseDevice?: string;
   readonly dataPathDevice?: string;
-  /** The advertised host before the machine lost that address. */
+  /** The previous `advertiseHost`, if the machine has lost that address. */
   readonly formerHost?: string;
-  /** The swarm is being created: a restart discards it until this is unset. */
+  /** Set while the swarm is being created. A daemon that starts and finds it set discards the swarm. */
   readonly founding?: boolean;
-  /** This manager continues alone: a restart repeats that until this is unset. */
+  /** Set during a recovery with this manager alone. A daemon that starts and finds it set repeats the recovery. */
   readonly alone?: boolean;
   /** The swarm settings that were given with `--force-new-cluster`. */
   readonly aloneSettings?: ForcedClusterSettings;
@@ -74,7 +74,7 @@ export async function chooseSettings(
   return withCurrentAddresses(settings, interfaceAddresses());
 }
 
-/** INVALID_ARGUMENT for another port than that of `listen`: other nodes are told the ports on which this one listens. */
+/** Returns the host to advertise. Throws INVALID_ARGUMENT if the requested port differs from the port of `listen`. */
 function advertisedHost(requested: string, listen: HostPort, ignored?: ReadonlySet<string>): string {
   const { host, port } = advertiseAddress(requested, listen, ignored);
   if (port === listen.port) return host;
@@ -83,7 +83,7 @@ function advertisedHost(requested: string, listen: HostPort, ignored?: ReadonlyS
   );
 }
 
-/** Returns the settings with the requested addresses; others stay as they are, unless the machine has lost them. */
+/** Returns the settings with the requested addresses. Other addresses change only if the machine no longer has them. */
 export function withAddresses(
   settings: SwarmSettings,
   requested: Addresses = { listenAddr: '' },
@@ -101,14 +101,14 @@ export function withAddresses(
   return withCurrentAddresses(next, interfaceAddresses());
 }
 
-/** Returns true if the data path has an address that no interface ever had: that of a router with 1:1 NAT. */
+/** Whether the data path address was never on an interface of this machine, and so belongs to a router with 1:1 NAT. */
 export function isBehindNat({ dataPathAddr, dataPathDevice }: SwarmSettings): boolean {
   return dataPathDevice === undefined && !dataPathAddr.startsWith('127.');
 }
 
 /**
- * Returns the address at which this node reaches `addr`. Its own advertised address may belong to a router, and many
- * routers do not send packets back to their sender. Other ports of that router may lead to other nodes.
+ * Returns the address to dial for `addr`. This node's own address behind NAT is replaced by a local one, because many
+ * routers lack hairpin NAT. The port must match, too: other ports of the router may lead to other nodes.
  */
 export function directAddress(settings: SwarmSettings, addr: string): string {
   const { advertiseHost: host, advertiseDevice, listen, peerPort } = settings;
@@ -122,7 +122,7 @@ export function directAddress(settings: SwarmSettings, addr: string): string {
  * interface to a router's address.
  */
 function withAdvertisedHost(settings: SwarmSettings, host: string): SwarmSettings {
-  // The interface of the previous address would replace a new one that no interface has, such as that of a router.
+  // Forget the old interface, or withCurrentAddresses() would replace a new NAT address with that interface's address.
   const { advertiseDevice: _advertised, ...others } = settings;
   const isUsable = isBehindNat(settings) || ownAddresses().includes(host);
   if (settings.dataPathAddr !== settings.advertiseHost || !isUsable)

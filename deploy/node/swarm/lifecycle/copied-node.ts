@@ -5,15 +5,15 @@ import type { SwarmSettings } from '../swarm-settings.ts';
 import type { SwarmMembership } from './swarm-membership.ts';
 
 /*
- * A copy of a node's disk, such as a cloned virtual machine, has the node's key and finds itself at another address.
- * So does a node with a new DHCP lease. The difference: the original of a copy answers at the former address.
+ * A copy of a node, such as a cloned virtual machine, starts with the node's key but at another address. So does a node with
+ * a new DHCP lease. To tell them apart, the daemon probes its former address: if it is a copy, the original answers there.
  */
 
 const CHECK_EVERY_MS = 15_000;
-/** The former address may belong to a stranger by now, so a daemon asks it for one day only. */
+/** The former address may belong to an unrelated machine by now, so a daemon probes it for one day only. */
 const CHECKS_MAX = 86_400_000 / CHECK_EVERY_MS;
 
-/** This node is a copy of another one, which runs. */
+/** This node is a copy of another node that is running. */
 export class CopiedNodeError extends ShoalError {
   constructor({ opts, certified }: SwarmMembership, original: string) {
     super(
@@ -24,16 +24,16 @@ export class CopiedNodeError extends ShoalError {
   }
 }
 
-/** Throws CopiedNodeError if another machine has this node's identity. The services must not run: they might answer. */
+/** Throws CopiedNodeError if another machine has this node's identity. Stop the services first, or they might answer. */
 export async function refuseCopy(membership: SwarmMembership, settings: SwarmSettings): Promise<void> {
-  // The address of a router with NAT stays in the settings of a copy, and leads to the original.
+  // Behind NAT, a copy keeps the router's address as its advertised host, and that address leads to the original.
   const routed = settings.advertiseDevice === undefined ? settings.advertiseHost : undefined;
   for (const host of [settings.formerHost, routed])
     if (isForeign(host) && (await membership.isThisNodeAt({ host, port: settings.peerPort })))
       throw new CopiedNodeError(membership, host);
 }
 
-/** Stops the services of a copy that started while its original was off, when the original returns. */
+/** Keeps probing the former address, as the original may have been off. If the original answers, stops the services. */
 export async function watchForOriginal(
   membership: SwarmMembership,
   clock: Pick<Clock, 'sleep'>,
@@ -56,7 +56,7 @@ async function maybeGiveWay(membership: SwarmMembership): Promise<void> {
     if (membership.state !== state || stopping.aborted) return;
     await membership.stop();
     await refuseCopy(membership, state.settings);
-    // The answer came from this node: a router forwards the former address to it.
+    // No answer with the services stopped, so this node had answered itself: a router forwards the former address to it.
     await modules.folder.write(settings);
     await membership.start(settings);
   });

@@ -35,7 +35,7 @@ export async function followAddresses(
   }
 }
 
-/** Starts the services at the current addresses if these have changed, or if the state is that of a failed move. */
+/** Restarts the services if the machine's addresses have changed, or if the last such restart has failed. */
 async function maybeMove(
   membership: SwarmMembership,
   now: InterfaceAddresses,
@@ -52,6 +52,6 @@ async function maybeMove(
   if (!isRetry) modules.log.warn('the address of this machine has changed', { from, to });
   await modules.folder.write(current);
   await membership.stop();
-  // The next daemon starts the services with the stored addresses.
+  // If the daemon is stopping, its next start uses the addresses that were just stored.
   if (!stopping.aborted) await startAgain(membership, current);
 }

@@ -12,8 +12,8 @@ const JOIN_TIMEOUT =
   'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "docker info" command to see the current swarm status of your node.';
 
 /**
- * Joins a swarm. Resolves after the first session with a manager, because clients name this node in their next
- * request. UNAVAILABLE if that takes longer than `ANSWER_MS_MAX`; the node then continues to join.
+ * Joins a swarm. Resolves once the first session with a manager has begun, because a client's next request may refer to this
+ * node. Throws UNAVAILABLE if that takes longer than `ANSWER_MS_MAX`; the join then continues in the background.
  */
 export function joinSwarm(membership: SwarmMembership, request: JoinRequest): Promise<void> {
   const joined = membership.change(() =>

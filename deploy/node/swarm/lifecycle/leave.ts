@@ -63,7 +63,7 @@ async function stopAndClear(membership: SwarmMembership, { agent, manager }: Swa
   const { modules, stopping } = membership;
   await disconnectContainers(modules);
   await agent.attachments.releaseAll();
-  // Before this node's manager leaves the group: the session may depend on it to reach the leader.
+  // Say goodbye first: the session may reach the leader through this node's manager, which leaves the Raft group next.
   await agent.membership.session.goodbye('left the swarm');
   await manager.leaveGroup(AbortSignal.timeout(LEAVE_GROUP_MS_MAX)).catch((error: unknown) => {
     modules.log.warn('left the swarm, but the other managers have not removed this one', { err: error });

@@ -35,7 +35,7 @@ async function resumeFromFiles(membership: SwarmMembership): Promise<void> {
   await startAgain(membership, settings);
 }
 
-/** Throws if a single file is missing: the others may be the only copy of the swarm's state, so they are kept. */
+/** Throws if settings.json or identity.json is missing while other swarm files exist, which may be the state's only copy. */
 function refuseMissingFile(
   settings: SwarmSettings | undefined,
   { folder, identity }: Pick<SwarmServicesModules, 'folder' | 'identity'>,
@@ -62,7 +62,7 @@ export async function startAgain(membership: SwarmMembership, settings: SwarmSet
   );
 }
 
-/** Returns the start of a manager that continues without the others. */
+/** Returns the start options for a manager that continues without the others (`--force-new-cluster`). */
 function aloneBeginning(
   { identity, clock, random }: SwarmServicesModules,
   settings: ForcedClusterSettings = { spec: {} },

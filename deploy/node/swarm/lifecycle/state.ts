@@ -9,7 +9,7 @@ interface Inactive {
   readonly kind: 'inactive';
 }
 
-/** The services are being started, or they have stopped because the node leaves or starts them anew. */
+/** The swarm services are starting, or were stopped for a leave or a restart. */
 interface Pending {
   readonly kind: 'pending';
   readonly settings: SwarmSettings;

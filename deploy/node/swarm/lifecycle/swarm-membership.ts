@@ -18,7 +18,7 @@ import { nextState, type SwarmEvent, type SwarmState } from './state.ts';
 const ALREADY_MEMBER =
   'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.';
 
-/** Options for a start of the swarm services that does not just resume this node's state on disk. */
+/** Options for starting the swarm services at init, join, restore or recovery. A plain restart needs none. */
 export type ServicesStart = Partial<Pick<SwarmServicesOpts, 'remoteAddrs' | 'beginning'>>;
 
 /** The state of this node's membership, and the steps that init, join, leave, unlock and restart share. */
@@ -135,7 +135,7 @@ export class SwarmMembership implements AsyncDisposable {
     this.apply({ kind: 'erased' });
   }
 
-  /** Deletes the files in an order in which a partial deletion does not look like a manager that lost a file. */
+  /** Deletes the swarm files in an order in which a crash halfway does not make refuseMissingFile() throw. */
   async eraseFiles(): Promise<void> {
     const { folder, identity } = this.modules;
     await folder.forgetRaft();
@@ -148,7 +148,7 @@ export class SwarmMembership implements AsyncDisposable {
     await this.change(() => this.stop());
   }
 
-  /** Stores that the operation which these settings name is finished, so that a restart does not repeat it. */
+  /** Clears `founding` and `alone` on disk, so that a restart neither discards the swarm nor repeats the recovery. */
   async #settle({
     founding,
     alone,
