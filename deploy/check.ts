@@ -1,4 +1,4 @@
-/** `npm run check`: what must hold before a change lands, beside the tests. Prints only what is wrong. */
+/** `npm run check`: the checks, other than tests, that every change must pass. Prints only failures. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 

@@ -1,8 +1,7 @@
 /**
- * Preloaded into the program and its worker threads: finds and loads the program's own modules without the checks that Node
- * makes for each, which takes half of the time. In a checkout or an npm package, it loads the modules that strip-types.mjs has
- * written without types: Node itself would load a compiler into every process, which takes tens of megabytes. Node loads all
- * other modules.
+ * Preloaded into the program and its worker threads. Resolves and loads Shoal's own modules without Node's checks per
+ * module, which halves the load time. In a checkout or an npm package, the modules come from the cache of strip-types.mjs:
+ * to strip types itself, Node would load a compiler of tens of megabytes into every process. Node loads all other modules.
  */
 import { spawnSync } from 'node:child_process';
 import { registerHooks, stripTypeScriptTypes } from 'node:module';
@@ -30,7 +29,7 @@ registerHooks({
   },
 });
 
-// An import of node:http reads these properties, which loads Node's whole fetch. Shoal does not use it.
+// Importing node:http reads these getters, and they load Node's whole fetch implementation, which Shoal does not use.
 const http = process.getBuiltinModule('node:http');
 for (const name of ['WebSocket', 'CloseEvent', 'MessageEvent']) delete http[name];
 
@@ -46,12 +45,12 @@ function ownModule(specifier, parent) {
   return specifier.startsWith('#') ? ROOT + specifier.slice(1) : new URL(specifier, parent).href;
 }
 
-/** Node refuses to remove types below node_modules, which matters for a user who can write no cache. */
+/** Returns the cached module. If no cache is writable, strips types here where Node refuses to: below node_modules. */
 function withoutTypes(text) {
   return plain(cacheName(text)) ?? (ROOT.includes('/node_modules/') ? stripTypeScriptTypes(text) : undefined);
 }
 
-/** Returns the source of a module from the first cache that contains it. If none does, writes all modules, once. */
+/** Returns a module from the first cache that has it. On the first miss, runs strip-types.mjs to fill the cache. */
 function plain(name) {
   const found = lookUp(name);
   if (found !== undefined || stripped) return found;

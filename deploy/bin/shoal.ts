@@ -1,7 +1,7 @@
 import { errorText } from '../cli/context.ts';
 import { clientCommand } from '../cli/program.ts';
 
-// The reader of the output may go away first, such as `head`.
+// A reader such as `head` may close the pipe before the output ends.
 process.stdout.on('error', () => process.exit());
 
 try {

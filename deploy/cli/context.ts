@@ -51,7 +51,7 @@ export function errorText(error: unknown): string {
   if (error instanceof ApiError) return `Error response from daemon: ${error.message}`;
   const { code, syscall, message } = error as NodeJS.ErrnoException;
   if (code === 'ECONNRESET') return 'The Shoal daemon ended the connection before it answered: see its log.';
-  // A missing socket file fails in another system call than a refused connection.
+  // Test the system call, not the code: ENOENT can mean a missing socket, but also any other missing file.
   if (syscall === 'connect') {
     return `Cannot reach the Shoal daemon: ${message}. Is shoald running? Name another one with --host.`;
   }

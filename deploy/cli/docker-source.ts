@@ -9,7 +9,7 @@ export interface SourceOpts extends TlsFlags {
   readonly from: string;
 }
 
-/** Returns the options of SourceOpts. The names are those of docker's client. */
+/** Returns the command-line options for SourceOpts. The TLS options have the same names as in docker's client. */
 export function sourceOptions(what: string): Option[] {
   return [
     new Option('--from <host>', `${what}: unix://, tcp:// or ssh://, or a context of docker`).default(

@@ -29,8 +29,8 @@ export interface TlsFlags {
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * Returns the endpoint of `--from`, which is an address or the name of a context of docker's client. TLS is configured as
- * there, by options or DOCKER_TLS, DOCKER_TLS_VERIFY and DOCKER_CERT_PATH.
+ * Returns the endpoint of `--from`, which is an address or the name of a Docker context. As in docker's client, TLS is
+ * configured by options or by DOCKER_TLS, DOCKER_TLS_VERIFY and DOCKER_CERT_PATH.
  */
 export function endpointOf(
   address: string,

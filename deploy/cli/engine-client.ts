@@ -132,7 +132,7 @@ async function sendBody(call: ClientRequest, opts: CallOpts): Promise<void> {
   }
 }
 
-/** Closes the source, too, if the connection ends before the whole content was sent. */
+/** Sends the request body. If the connection ends early, `data` is closed, too. */
 async function sendContent(call: ClientRequest, data: AsyncIterable<Uint8Array> | Uint8Array): Promise<void> {
   if (data instanceof Uint8Array) call.end(data);
   else await pipeline(data, call);

@@ -38,7 +38,7 @@ export function parseFields(text: string): (readonly [key: string, value: string
   });
 }
 
-/** Whether a node gets tasks. */
+/** Returns the option `--availability`. */
 export function availabilityOption(): Option {
   return new Option('--availability <kind>', 'whether the node gets tasks').choices([
     'active',

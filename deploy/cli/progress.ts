@@ -10,8 +10,8 @@ const REQUESTED_ROLLBACK = 'manually requested rollback';
 type Client = Pick<EngineClient, 'call'>;
 
 /**
- * Shows the running replicas and the update status of a service until it has converged. Throws if its update is paused, or
- * fails and goes back to `before`.
+ * Shows the running replicas and the update status of a service until it has converged. Throws if the update is paused, or
+ * fails and is rolled back. `before` names the previous spec in the error message.
  */
 export async function followProgress(
   client: Client,
@@ -37,12 +37,12 @@ export async function followProgress(
   console.log('Service converged');
 }
 
-/** Whether the status just after a change is that of a rollback that a user requested, or of one that had ended before. */
+/** Whether the status shows a rollback that is no failure of this update: a user requested it, or it had already ended. */
 function isOtherRollback({ UpdateStatus }: ApiService): boolean {
   return UpdateStatus?.State === 'rollback_completed' || UpdateStatus?.Message === REQUESTED_ROLLBACK;
 }
 
-/** Whether all running tasks have the current spec. Just after a change, the status is still that of the last update. */
+/** Whether enough tasks run with the current spec. Just after a change, UpdateStatus still describes the previous update. */
 async function isUpToDate(client: Client, { ID, ServiceStatus, Spec }: ApiService): Promise<boolean> {
   if (Spec.Mode.ReplicatedJob || Spec.Mode.GlobalJob) return true;
   const filters = JSON.stringify({ service: [ID], '_up-to-date': ['true'], 'desired-state': ['running'] });

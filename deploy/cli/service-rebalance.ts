@@ -21,7 +21,7 @@ export function addRebalance(service: Command): void {
     });
 }
 
-/** Waits until the tasks are spread. A service that is unhealthy is spread when it has recovered. */
+/** Waits until the rebalancing has ended. The leader rebalances an unhealthy service only after it has recovered. */
 async function rebalanced(client: EngineClient, id: string): Promise<ServiceExplanation> {
   for (;;) {
     const now = await explanationOf(client, id);

@@ -17,13 +17,13 @@ export function sshArguments(address: string): string[] {
   ];
 }
 
-/** Opens a connection to the daemon through `ssh`. It fails with ssh's message if that ends with an error. */
+/** Opens a connection to the daemon through `ssh`. If ssh exits with an error, the stream fails with ssh's message. */
 export function connectBySsh(address: string): Duplex {
   const { Duplex } = process.getBuiltinModule('node:stream');
   const child = process.getBuiltinModule('node:child_process').spawn('ssh', sshArguments(address));
   const connection = new Duplex({
     read: () => void child.stdout.resume(),
-    // A failed write is no error of its own: ssh ends and says why.
+    // Write errors are ignored: ssh then exits, and its message has the cause.
     write: (chunk, _encoding, done) => void child.stdin.write(chunk, () => done()),
     final: (done) => void child.stdin.end(() => done()),
     destroy: (error, done) => {

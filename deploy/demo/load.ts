@@ -89,7 +89,7 @@ function main(): void {
   const [rate, ...urls] = process.argv.slice(2);
   const everyMs = 1_000 / Number(rate);
   const sending = urls.map((url, index) => {
-    // The addresses start at different times in the period.
+    // Stagger the URLs evenly over one interval.
     let timer = setTimeout(
       () => {
         timer = setInterval(send, everyMs, url);

@@ -30,7 +30,7 @@ const interrupted = new Promise<'interrupted'>((resolve) => {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve('interrupted'));
 });
 
-/** Removes the remains of an interrupted run first. */
+/** Runs the demonstration, after removing any cluster that an interrupted run has left. */
 async function main(): Promise<void> {
   await removeLocalCluster(opts.name);
   const outcome = await Promise.race([wholeRun(), interrupted]);

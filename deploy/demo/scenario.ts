@@ -172,7 +172,7 @@ export class Scenario implements AsyncDisposable {
     return leader;
   }
 
-  /** Tests a write through another manager than the dead one by setting a node label. */
+  /** Whether a surviving manager accepts a write. Tests this by setting a node label. */
   async #acceptsWrites(dead: LocalNode): Promise<boolean> {
     const alive = this.#managers().find(({ name }) => name !== dead.name) as LocalNode;
     try {

@@ -19,7 +19,7 @@ EXPOSE 80
 CMD ["/bin/sh", "/serve.sh"]
 `;
 
-/** Exits immediately on SIGTERM: no connections are left at that time. */
+/** The container's start script. It exits at once on SIGTERM, because the task has no connections left by then. */
 const SERVE = `#!/bin/sh
 trap 'kill $server; exit 0' TERM
 httpd -f -p 80 -h /www &

@@ -49,7 +49,7 @@ export async function startDaemon(node: LocalNode, program = SHOALD): Promise<vo
   try {
     await Promise.race([answers(node), ended]);
   } catch (error) {
-    // Without a pid file, nothing else could find a daemon that is still starting.
+    // Kill the daemon here: it may not have written its pid file yet, so a later cleanup could not find it.
     child.kill('SIGKILL');
     throw new Error(`${node.name} did not start: ${(error as Error).message}\n${await logTail(node)}`);
   }

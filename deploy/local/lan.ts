@@ -108,7 +108,7 @@ export function portOf({ bridge }: Pick<Lan, 'bridge'>, number: number): string 
   return `${bridge.slice(0, 10)}.${number}`;
 }
 
-/** Removes the link first, because the kernel removes the namespace with a delay. */
+/** Removes the node's link, then its namespace. Deleting only the namespace would remove the link with a delay. */
 export async function removeNode(lan: Lan, cluster: string, node: string, number: number): Promise<void> {
   await runIgnoringErrors(['ip', 'link', 'del', 'dev', portOf(lan, number)]);
   await runIgnoringErrors(['ip', 'netns', 'del', namespaceOf(cluster, node)]);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
-/** A processor for which packages can be made: its name in Debian and that in npm packages. */
+/** A CPU architecture for which packages can be built, with its names in Debian and in npm. */
 export interface Architecture {
   readonly debian: 'amd64' | 'arm64';
   readonly npm: 'x64' | 'arm64';
@@ -17,7 +17,7 @@ const ARCHITECTURES: readonly Architecture[] = [
   { debian: 'arm64', npm: 'arm64' },
 ];
 
-/** Returns the processor with this name, or that of this machine. */
+/** Returns the architecture with this name; by default that of this machine. */
 export function architectureOf(name: string = process.arch): Architecture {
   const found = ARCHITECTURES.find(({ debian, npm }) => debian === name || npm === name);
   if (found !== undefined) return found;

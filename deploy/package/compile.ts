@@ -58,7 +58,7 @@ function isText(path: string): boolean {
   return path.endsWith('.ts') || path.startsWith('deploy/bin/');
 }
 
-/** Removes types and lets imports and file names end in `.js`. Lines stay where they are. */
+/** Strips types and changes `.ts` to `.js` in imports and file names. Line numbers stay the same. */
 function compiled(path: string, source: string): string {
   const plain = path.endsWith('.ts') ? stripTypeScriptTypes(source) : source;
   return plain.replace(/([\w-])\.ts(['"]|" "\$@)/g, '$1.js$2').replace(/(from\s+)'raft-ts'/g, "$1'#raft'");

@@ -20,7 +20,7 @@ const TEMPLATES = join(import.meta.dirname, 'debian');
 
 export interface DebOpts {
   readonly architecture?: Architecture;
-  /** Compression takes most of the time. */
+  /** `none` is much faster: compression takes most of the build time. */
   readonly compression?: 'xz' | 'none';
 }
 

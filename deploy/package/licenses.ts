@@ -44,8 +44,8 @@ function parse(text: string): DebianPackage[] {
 }
 
 /**
- * Writes the copyright file of each package, the licenses that these name, and where the sources are, as the GNU licenses
- * ask of those who distribute programs. `root` is where the packages are installed or unpacked.
+ * Writes each package's copyright file, the license texts that those files refer to, and where to get the source code, as
+ * the GNU licenses require of distributors. `root` is where the packages are installed or unpacked.
  */
 export function writeLicenses(folder: string, packages: readonly DebianPackage[], root = '/'): void {
   mkdirSync(join(folder, 'common-licenses'), { recursive: true });

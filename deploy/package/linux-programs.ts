@@ -22,13 +22,13 @@ const PROGRAMS: readonly LinuxProgram[] = [
   { name: 'xz', package: 'xz-utils' },
   { name: 'bzip2', package: 'bzip2' },
 ];
-/** In this order, because some packages have absolute links from the later ones to the first. */
+/** Search order. `bin` is first, because some packages put absolute symlinks to it into the other folders. */
 const FOLDERS = ['bin', 'sbin', 'usr/bin', 'usr/sbin'];
 const MULTIARCH = { amd64: 'x86_64-linux-gnu', arm64: 'aarch64-linux-gnu' } as const;
 
 /**
- * Copies Debian's builds of the programs that the daemon runs to `PLACE/bin`, with all their libraries in `PLACE/lib`, so
- * that they and `node` work on every distribution. They find the libraries only if `folder` is at `place` later.
+ * Copies Debian's builds of the programs that the daemon runs to `folder/bin`, and their libraries to `folder/lib`, so that
+ * they and `node` work on every distribution. The library path is fixed, so `folder` must be installed at `place`.
  */
 export function writeLinuxPrograms(
   folder: string,
@@ -104,7 +104,7 @@ interface Bundle {
   readonly architecture: Architecture;
 }
 
-/** Copies the libraries of a program, and lets it use them. Leaves programs without libraries as they are. */
+/** Copies a program's shared libraries and patches the program to load the copies. Leaves static programs as they are. */
 function makePortable(program: string, { root, folder, place, architecture }: Bundle): void {
   const loader = loaderOf(program);
   if (loader === undefined) return;

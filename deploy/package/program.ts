@@ -3,7 +3,7 @@ import { join, relative } from 'node:path';
 import { type Architecture, architectureOf, fetchPackage, run } from './architecture.ts';
 import { compileProgram } from './compile.ts';
 
-/** Packages whose names end in a processor: Node and native modules. */
+/** Matches the npm packages that are built for one architecture: Node and native modules. */
 const OF_PROCESSOR = /-linux-(x64|arm64)$/;
 /**
  * What only development needs: types, source maps, pages, tests, settings of tools, and the headers and manual of Node.
@@ -40,7 +40,7 @@ function productionPackages(repo: string): string[] {
     );
 }
 
-/** Copies a package without the packages inside it, which are listed by themselves. */
+/** Copies a package without its nested node_modules: productionPackages() lists those separately. */
 function copyPackage(repo: string, path: string, target: string): void {
   const source = join(repo, path);
   const inner = join(source, 'node_modules');
@@ -49,7 +49,7 @@ function copyPackage(repo: string, path: string, target: string): void {
   cpSync(source, join(target, path), { recursive: true, filter: isNeeded });
 }
 
-/** Whether a file is a script for users of the package. The program only loads modules. */
+/** Whether a file is a command-line script of a package. Shoal only imports modules, so it needs no such scripts. */
 function isCommand(file: string): boolean {
   return /\.([cm]?js|sh)$/.test(file) && readFileSync(file, 'utf8').startsWith('#!');
 }

@@ -20,7 +20,7 @@ export interface OptionWords {
   /** For example `-H` and `--host`. */
   readonly names: readonly string[];
   readonly description: string;
-  /** Absent if the option has no value, or can have none. */
+  /** Absent unless the option requires a value. */
   readonly value?: { readonly choices: readonly string[]; readonly isPath: boolean };
 }
 
@@ -42,7 +42,7 @@ export function commandWords(command: Command, parents = ''): CommandWords[] {
     options: help.visibleOptions(command).map(optionWords),
     takesFiles: command.registeredArguments.some((argument) => PATHS.test(argument.name())),
   };
-  // Commander's `help` is visible, but not among the commands: any command can follow it.
+  // Do not descend into commander's built-in `help`: it is visible, but not in `command.commands`.
   const children = visible.filter((each) => command.commands.includes(each));
   return [own, ...children.flatMap((child) => commandWords(child, `${path} `))];
 }

@@ -21,7 +21,7 @@ export function completionCommand(): Command {
     });
 }
 
-/** Returns the script that completes the command `shoal`, which is given, and `shoald`. */
+/** Returns the completion script for `shoal` and `shoald`. `client` is the command `shoal`. */
 export function completionScript(shell: Shell, client: Command): string {
   return SCRIPTS[shell]([...commandWords(client), ...commandWords(daemonCommand().command)]);
 }

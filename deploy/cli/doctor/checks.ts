@@ -8,7 +8,7 @@ import { checkMeshRange, type RouteFacts } from './mesh-range.ts';
 import { checkNode, type NodeFacts } from './node-checks.ts';
 import { checkTables } from './tables.ts';
 
-/** What a machine is and can do. Undefined values could not be determined. */
+/** The properties and capabilities of a machine. A value is undefined if it could not be determined. */
 export interface MachineFacts {
   /** Kernel release such as `6.1.0-18-amd64`. */
   readonly kernel: string;
@@ -17,9 +17,9 @@ export interface MachineFacts {
   readonly missingPrograms: readonly LinuxProgram[];
   /** Why crun, conmon or nft cannot be used. */
   readonly programFaults: readonly ProgramFault[];
-  /** File systems and protocols of the kernel that could not be used, also not after loading a module. */
+  /** File systems and protocols that the kernel lacks, even after an attempt to load their modules. */
   readonly missingFeatures: readonly string[];
-  /** Only root can try the tables. */
+  /** The result of a trial load of Shoal's nftables tables, which needs root. */
   readonly tables: TableSupport | undefined;
   /** How this machine can encrypt overlay networks. */
   readonly encryptionModes: readonly EncryptionMode[];
@@ -52,7 +52,7 @@ const KERNEL_MIN = [5, 10] as const;
 const CONNTRACK_MIN = 65_536;
 const CONNTRACK_FULL = 0.8;
 const FREE_BYTES_MIN = 5e9;
-/** Raft needs several writes for a change: beyond this, changes become slow. */
+/** Above this time for a synchronous write, changes of the cluster become slow: Raft needs several writes for each. */
 const SYNC_MS_MAX = 30;
 /** File systems on which overlay mounts can keep their changes. */
 const GOOD_FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'f2fs', 'zfs', 'tmpfs'];
@@ -106,7 +106,7 @@ function checkPrograms({ missingPrograms, programFaults, missingFeatures }: Mach
 }
 
 function checkLimits({ missingLimits }: MachineFacts): Finding {
-  // Weights depend on the scheduler of a disk, and most machines have none that supports them.
+  // Block I/O weights are not reported: they need an I/O scheduler that most machines do not use.
   const missing = missingLimits.filter((kind) => kind !== 'block I/O weight');
   if (missing.length === 0) return { level: 'ok', what: 'limits for CPU, memory and processes work' };
   const isMemory = missing.includes('memory') || missing.includes('swap');

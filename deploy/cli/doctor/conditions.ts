@@ -17,7 +17,7 @@ interface ApiNode {
   readonly Status: { readonly State: string };
 }
 
-/** Returns the conditions of this node and, on a manager, of the others. Other checks report a cluster that does not answer. */
+/** Returns the conditions of this node; on a manager, of all nodes. Failed requests are left to other checks to report. */
 export async function findConditions(client: Pick<EngineClient, 'call'>): Promise<Finding[]> {
   const info = await client.call<Info>('GET', '/info').catch(() => undefined);
   if (info === undefined) return [];

@@ -75,13 +75,13 @@ function existingParent(path: string): string {
 function isLoadable(name: string): boolean {
   if (existsSync(`/sys/module/${name}`)) return true;
   if (readFileSync('/proc/filesystems', 'latin1').includes(`\t${name}\n`)) return true;
-  // In a container, modprobe does not find the modules, and reports also those in the kernel as missing.
+  // Without this folder, as in a container, modprobe reports even built-in modules as missing.
   if (!existsSync(`/lib/modules/${release()}`)) return true;
   const { status } = spawnSync('modprobe', ['--quiet', name], { stdio: 'ignore' });
   return status === null || status === 0;
 }
 
-/** Empty without the program `ip`, which is a finding of its own. */
+/** Returns no routes if `ip` is not installed; another check reports that. */
 function readRoutes(): RouteFacts[] {
   const args = ['-j', '-4', 'route', 'show', 'table', 'all'];
   const { status, stdout } = spawnSync(findProgram('ip') ?? 'ip', args, { encoding: 'utf8' });
@@ -136,7 +136,7 @@ interface ApiNode {
   readonly Status: { readonly State: string; readonly Addr?: string };
 }
 
-/** Asks the daemon for the nodes of its cluster and connects to their ports. Undefined if it does not manage one. */
+/** Asks the daemon for the cluster's nodes and tries to connect to their ports. Undefined if the daemon is no manager. */
 export async function readClusterFacts(client: EngineClient): Promise<ClusterFacts | undefined> {
   const info = await client
     .call<{ ServerVersion: string; Swarm: { ControlAvailable: boolean } }>('GET', '/info')

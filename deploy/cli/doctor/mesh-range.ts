@@ -12,7 +12,7 @@ const TAILSCALE_DEVICE = /^tailscale\d+$/;
 const TAILSCALE_RANGE = '100.64.0.0/10';
 /** Each node has a /20 of the mesh range. */
 const NODE_BITS = 20;
-/** A wider route stands for a default route. */
+/** A route with a shorter prefix counts as a default route, not as a conflict. */
 const ROUTE_BITS_MIN = 8;
 const ADVICE =
   'the range of a cluster never changes: move the other network, or create the cluster anew with "shoal swarm init --mesh-addr-pool"';
@@ -20,7 +20,7 @@ const ADVICE =
 /** Returns a warning if another network of this machine uses the mesh addresses of a node; nothing outside a swarm. */
 export function checkMeshRange(routes: readonly RouteFacts[]): Finding[] {
   const [own, other] = [routes.filter(isOfMesh), routes.filter((route) => !isOfMesh(route))];
-  // Routes to other nodes, and the node's own address. The device also has a wider one, for the proxy of published ports.
+  // Each node's /20, from the routes to other nodes and the own address. Skips the wider route for the published-port proxy.
   const blocks = own
     .filter(({ to }) => subnetOf(to).bits >= NODE_BITS)
     .map(({ to }) => subnetOf(to.replace(/\d+$/, String(NODE_BITS))));

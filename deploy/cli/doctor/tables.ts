@@ -2,7 +2,7 @@ import type { TableSupport } from '#agent/net/kernel/probe.ts';
 import { remedyFor } from '#agent/net/plan/state/kernel-features.ts';
 import type { Finding } from './finding.ts';
 
-/** Returns what loading Shoal's nftables tables in an empty network namespace has shown; nothing if it was not tried. */
+/** Returns the findings from a trial load of Shoal's nftables tables in an empty network namespace; none without a trial. */
 export function checkTables(support: TableSupport | undefined): Finding[] {
   if (support === undefined) return [];
   const findings = support.missing.map((feature): Finding => {

@@ -5,7 +5,7 @@ import { copyFiles, copyOnce, unpack } from './copy-volume.ts';
 import type { ApiContainer, ApiVolume } from './docker-objects.ts';
 import type { ImportPlan } from './plan.ts';
 
-/** The daemons: `docker` is only read. */
+/** The source and the target of an import. Nothing is changed in `docker`. */
 export interface Daemons {
   readonly docker: EngineClient;
   readonly shoal: EngineClient;
@@ -13,7 +13,7 @@ export interface Daemons {
 
 type Say = (line: string) => void;
 
-/** Creates what the plan names. A step that fails is reported and does not stop the others. Returns the failures. */
+/** Creates the objects of the plan. A step that fails is reported and does not stop the others. Returns the failures. */
 export async function carryOut(
   plan: ImportPlan,
   daemons: Daemons,
@@ -50,7 +50,7 @@ async function copyImage(name: string, { docker, shoal }: Daemons): Promise<void
     if (error !== undefined) throw new Error(error);
 }
 
-/** Creates the volume if it is missing. Returns false if nothing was to be copied. */
+/** Creates the volume if it is missing, and copies its files. Returns false if it was copied before or has other files. */
 async function importVolume(volume: ApiVolume, { docker, shoal }: Daemons): Promise<boolean> {
   const { Name, Options: DriverOpts, Labels, Mountpoint: from } = volume;
   const body = { Name, Driver: 'local', DriverOpts, Labels };

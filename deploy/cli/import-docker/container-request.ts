@@ -53,12 +53,12 @@ function hostConfigOf(container: ApiContainer, others: readonly ApiContainer[]):
   };
 }
 
-/** Whether Docker chose the name of the volume: `missingBinds` names it. */
+/** Whether the mount is an anonymous volume. `missingBinds` mounts it by the name that Docker generated. */
 function isUnnamed({ Type, Source }: NonNullable<HostConfig['Mounts']>[number]): boolean {
   return Type === 'volume' && !Source;
 }
 
-/** Returns the mounts that the settings do not name: volumes without a name, and those of other containers. */
+/** Returns binds for the mounts that HostConfig does not name: anonymous volumes, and mounts from `--volumes-from`. */
 function missingBinds({
   HostConfig: { Binds, Mounts = [], Tmpfs = {} },
   Mounts: actual,
@@ -75,7 +75,7 @@ function missingBinds({
     );
 }
 
-/** Keeps what a user chose for a network, not the addresses that Docker chose. */
+/** Returns the endpoint settings that the user gave, without the addresses that Docker assigned. */
 function endpointOf({ IPAMConfig, Aliases, DriverOpts }: EndpointConfig, shortId: string): EndpointConfig {
   return {
     IPAMConfig: IPAMConfig ?? null,

@@ -12,8 +12,8 @@ import { messageOf } from '#proto/base/errors.ts';
 const PROGRESS = '.import';
 
 /**
- * Calls `copy`, which writes the files of a volume to the folder, once. A volume that has other files already is left as it
- * is. Returns whether files were copied.
+ * Calls `copy` to fill the volume folder `to`, unless an earlier import has finished that, or the folder has files that no
+ * import wrote. Returns whether files were copied.
  */
 export async function copyOnce(to: string, copy: () => Promise<unknown>): Promise<boolean> {
   const file = join(dirname(to), PROGRESS);
@@ -32,7 +32,7 @@ export async function copyFiles(from: string, to: string): Promise<void> {
   await promisify(execFile)('cp', ['--archive', '--reflink=auto', '--sparse=auto', '--', `${from}/.`, to]);
 }
 
-/** Unpacks an archive with the same care. */
+/** Unpacks a tar archive, keeping owners, modes, times, links and extended attributes. */
 export async function unpack(archive: Readable, to: string): Promise<void> {
   const options = ['--numeric-owner', '--same-permissions', '--xattrs', '--xattrs-include=*'];
   const child = execFile('tar', ['--extract', ...options, '--directory', to]);
@@ -41,7 +41,7 @@ export async function unpack(archive: Readable, to: string): Promise<void> {
   child.stderr?.on('data', (text: string) => {
     message += text;
   });
-  // Either side can fail first, and then the other fails, too: only both messages surely have the cause.
+  // If the stream or tar fails, the other fails, too. Either message may have the cause, so both are reported.
   const [failure, [code]] = await Promise.all([
     pipeline(archive, child.stdin as Writable).then(() => '', messageOf),
     ended,

@@ -13,7 +13,7 @@ export interface ImportPlan {
   readonly containers: readonly { readonly name: string; readonly request: object }[];
   /** Names of the containers to start: those that Docker runs or would restart, even if imported earlier. */
   readonly starts: readonly string[];
-  /** What does not carry over, each with the reason. */
+  /** The objects and settings that cannot be imported, each with the reason. */
   readonly lost: readonly string[];
 }
 
@@ -57,7 +57,7 @@ function isPossible(container: ApiContainer, lost: string[]): boolean {
   }
 }
 
-/** Returns the container with the default log driver if Shoal lacks its own. */
+/** Returns the container, switched to the default log driver if Shoal does not have the container's driver. */
 function withLogs(container: ApiContainer, lost: string[]): ApiContainer {
   const type = container.HostConfig.LogConfig?.Type;
   if (!type || LOG_DRIVERS.includes(type)) return container;
@@ -103,7 +103,10 @@ function networksOf(docker: DockerObjects, shoal: DockerObjects, lost: string[])
     .map((network) => ({ name: network.Name, request: networkRequest(network, docker.containers) }));
 }
 
-/** Keeps the subnet only if it matters: while Docker has its bridge, the subnet is taken on this machine. */
+/**
+ * Returns the request that creates the network. An IPv4-only bridge network gets a new subnet unless a container has a fixed
+ * address in it, because Docker's bridge still occupies the old subnet on this machine.
+ */
 function networkRequest(network: ApiNetwork, containers: readonly ApiContainer[]): object {
   const { Name, Driver, EnableIPv6, Internal, Attachable, Options, Labels, IPAM } = network;
   const hasFixed = containers.some(

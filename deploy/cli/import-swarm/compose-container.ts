@@ -88,7 +88,7 @@ function healthcheckOf(check: Healthcheck | undefined): Compose | undefined {
   });
 }
 
-/** Returns the short form, the key alone, where all else has its default. */
+/** Converts a reference to a secret or config, to the key alone if all other fields have their defaults. */
 function referenceEntry({ name, target }: SecretOrConfigReference, keys: Keys): string | Compose {
   const source = keys.get(name) ?? name;
   const { name: path = source, uid = '0', gid = '0', mode = FILE_MODE } = target ?? {};

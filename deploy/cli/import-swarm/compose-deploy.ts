@@ -8,7 +8,7 @@ import type {
 import { bytesOf, type Compose, cpusOf, durationOf, filled, given, type Report } from './compose-values.ts';
 import { ownLabels } from './stack-names.ts';
 
-/** Converts what `deploy` of a stack file holds: how the swarm runs and updates the tasks. */
+/** Returns the `deploy` section of a service in a stack file: how the swarm runs and updates the tasks. */
 export function composeDeploy(spec: ServiceSpec, report: Report): Compose | undefined {
   const { resources, restart, placement } = spec.task;
   return given({

@@ -3,7 +3,7 @@ import { entryOptions, shellLine } from './shell-words.ts';
 import { fileNameOf, isScoped, ownLabels, stackOf } from './stack-names.ts';
 import type { ApiFile } from './swarm-objects.ts';
 
-/** A secret or config in a stack file, the command that has to create it before, and a config's data with its path. */
+/** A secret or config: its entry in the stack file, a command to run before deployment, and a config's data file. */
 export interface ComposedFile {
   readonly entry: Compose;
   readonly before?: string;

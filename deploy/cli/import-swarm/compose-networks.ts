@@ -17,7 +17,7 @@ interface Settings {
   readonly ipv6?: true;
 }
 
-/** A network in a stack file, and the command that has to create it before, if it is not the stack's own. */
+/** A network's entry in a stack file. For an external network, `before` is the command that creates it. */
 export interface ComposedNetwork {
   readonly network: Compose | null;
   readonly before?: string;

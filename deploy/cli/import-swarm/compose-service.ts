@@ -33,7 +33,7 @@ function imageOf({ labels, task }: ServiceSpec): string {
   return digest !== undefined && /:[^/]+$/.test(name) ? name : image;
 }
 
-/** A service without networks joins the network `default` of its stack, and has its own name as an alias. */
+/** Returns a service's `networks` without what `docker stack deploy` adds: the network `default`, the name as alias. */
 function networksOf({ name, task }: ServiceSpec, keys: StackKeys): Compose | undefined {
   const own = shortName(keys.stack, name);
   const networks = (task.networks ?? []).map(({ target, aliases = [], driverOpts }) => {

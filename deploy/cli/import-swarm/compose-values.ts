@@ -57,7 +57,7 @@ export function cpusOf(nanoCpus: number | undefined): string | undefined {
   return nanoCpus === undefined ? undefined : (nanoCpus / 1e9).toFixed(NANO_DIGITS).replace(/\.?0+$/, '');
 }
 
-/** Doubles the dollar signs in all texts, because `docker stack deploy` replaces variables. Keys are not replaced. */
+/** Escapes `$` as `$$` in string values, where `docker stack deploy` would substitute variables. Keys need no escaping. */
 export function withoutVariables(value: unknown): unknown {
   if (typeof value === 'string') return value.replaceAll('$', '$$$$');
   if (Array.isArray(value)) return value.map(withoutVariables);

@@ -1,4 +1,4 @@
-/** Returns a command line for a POSIX shell in which each word stays one word. */
+/** Joins words to a command line for a POSIX shell, quoting them where needed. */
 export function shellLine(words: readonly string[]): string {
   return words
     .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`))

@@ -27,7 +27,7 @@ export interface ImportedStack {
   readonly files: readonly { readonly path: string; readonly data: string | Uint8Array }[];
   /** Commands to run before the stack is deployed. */
   readonly before: readonly string[];
-  /** What does not carry over, each with the reason. */
+  /** The objects and settings that cannot be imported, each with the reason. */
   readonly lost: readonly string[];
 }
 
@@ -55,7 +55,7 @@ function stackFileOf(stack: string, swarm: SwarmObjects, opts: StackFileOpts): I
   return { name: stack, path, services, files: [{ path, data }, ...configs], before, lost };
 }
 
-/** Decodes the services as Shoal does when they are created. Those that it would refuse are reported. */
+/** Decodes the service specs as Shoal's API would, and reports each service that the API would refuse. */
 function specsOf({ services }: SwarmObjects, report: Report): ServiceSpec[] {
   const sorted = services.toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
   return sorted.flatMap(({ Spec }) => {
@@ -104,7 +104,7 @@ function contentOf(specs: readonly ServiceSpec[], { stack, swarm, opts, report }
       services: Object.fromEntries(services),
       networks: Object.fromEntries(
         networks
-          // The client creates this one by itself.
+          // `docker stack deploy` creates the network `default` by itself, so it needs an entry only if it has settings.
           .filter(({ key, network }) => key !== 'default' || network !== null)
           .map(({ key, network }) => [key, network]),
       ),
@@ -128,7 +128,7 @@ function usedFiles(
   });
 }
 
-/** Chooses the keys of everything that the services use. */
+/** Chooses the stack file's keys for the networks, volumes, secrets and configs that the services use. */
 function stackKeys(stack: string, networks: readonly ApiNetwork[], specs: readonly ServiceSpec[]): StackKeys {
   const containers = specs.map(({ task }) => task.container);
   const targets = new Set(specs.flatMap(({ task }) => task.networks ?? []).map(({ target }) => target));

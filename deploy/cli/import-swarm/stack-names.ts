@@ -3,7 +3,7 @@ import { STACK_LABEL } from '#proto/types/stacks.ts';
 
 export const IMAGE_LABEL = 'com.docker.stack.image';
 
-/** Names of objects of the swarm, and the keys by which the stack file refers to them. */
+/** Maps the name of an object in the swarm to its key in the stack file. */
 export type Keys = ReadonlyMap<string, string>;
 
 /** The keys by which services refer to the other objects of their stack file. */
@@ -16,7 +16,7 @@ export interface StackKeys {
   readonly configs: Keys;
 }
 
-/** Returns a key for each name. Names that begin with the stack's name lose it, as `docker stack deploy` adds it. */
+/** Returns a key for each name. The prefix `STACK_` is removed, because `docker stack deploy` adds it again. */
 export function keysOf(stack: string, names: Iterable<string>): Keys {
   const keys = new Map<string, string>();
   const taken = new Set<string>();
@@ -38,7 +38,7 @@ export function shortName(stack: string, name: string): string {
   return short === '' ? name : short;
 }
 
-/** Whether `docker stack deploy` would give an object with this key this name. */
+/** Whether `name` is `STACK_KEY`, the name that `docker stack deploy` derives from the key. */
 export function isScoped(stack: string, name: string, key: string): boolean {
   return name === `${stack}_${key}`;
 }
@@ -54,7 +54,7 @@ export function ownLabels(labels: LabelMap | null | undefined): LabelMap | undef
   return own.length === 0 ? undefined : Object.fromEntries(own);
 }
 
-/** Returns a name for a file in the chosen folder: labels can contain any text, also `../`. */
+/** Returns a file name that stays inside the output folder. `name` may come from a label, which can contain `../`. */
 export function fileNameOf(name: string): string {
   return name.replace(/[^\w.-]/g, '_').replace(/^\./, '_');
 }

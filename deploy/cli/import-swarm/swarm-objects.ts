@@ -33,7 +33,7 @@ export interface ApiFile {
   };
 }
 
-/** What Docker uses, but does not return, if no ranges were given. */
+/** Docker's default address pool. GET /swarm does not return it. */
 const ADDRESS_POOLS_DEFAULT = ['10.0.0.0/8'];
 
 /** Reads everything that stack files describe. Changes nothing. */
@@ -50,7 +50,7 @@ export async function readSwarm(client: EngineClient): Promise<SwarmObjects> {
   return { services, networks: [...networks, ...unlisted], secrets, configs, addressPools };
 }
 
-/** Reads the networks of services that the list lacks: the swarm's own objects for `host` and `bridge`. */
+/** Reads the networks that services use but GET /networks omits: the swarm-scoped objects for `host` and `bridge`. */
 function unlistedNetworks(
   client: EngineClient,
   services: readonly ApiService[],

@@ -10,7 +10,7 @@ interface Opts {
   readonly json: boolean;
 }
 
-/** `shoal service plan`: options that it does not know are those of `docker service update`. */
+/** `shoal service plan`: passes unknown options on to `docker service update`. */
 export function addServicePlan(service: Command): void {
   service
     .command('plan <service> [options...]')

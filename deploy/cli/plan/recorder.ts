@@ -16,12 +16,12 @@ interface Recorded {
   readonly Body: string;
 }
 
-/** Objects whose reads must show what the recorded requests have created. */
+/** Reads of these paths are answered from the plan, so that they include the effects of the recorded requests. */
 const READ_FROM_PLAN = /^\/(services|secrets|configs)(\/|\?|$)/;
 
 /**
- * Runs a command of docker's client and returns its effects without carrying them out: the client talks to a socket that
- * records its changes and answers as the cluster would. Throws if the command fails.
+ * Runs a command of docker's client and returns its effects without carrying them out. The client talks to a proxy that
+ * records write requests and answers them as the cluster would. Throws if the command fails.
  */
 export async function planOfCommand(client: EngineClient, args: readonly string[]): Promise<PlanView> {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-plan-'));
@@ -40,7 +40,7 @@ export async function planOfCommand(client: EngineClient, args: readonly string[
   }
 }
 
-/** The client's messages are only shown if it fails: they would say that objects were created. */
+/** Runs docker's client. Its output would claim that objects were created, so only the errors of a failed run are shown. */
 async function runDocker(host: string, args: readonly string[]): Promise<void> {
   const { DOCKER_TLS_VERIFY: _tls, DOCKER_TLS: _old, DOCKER_CONTEXT: _context, ...env } = process.env;
   const child = spawn('docker', ['--host', host, ...args], { env, stdio: ['inherit', 'ignore', 'pipe'] });

@@ -48,7 +48,7 @@ export function differenceLines({ removed, added }: SpecDifference): string[] {
   return lines.map(({ sign, name, value }) => `${sign} ${name}: ${value}`);
 }
 
-/** Settings named in a summary; the rest are counted. */
+/** A summary names at most this many settings and counts the rest. */
 const NAMED_MAX = 3;
 
 /** Fields whose values are short enough for a summary. */

@@ -18,7 +18,7 @@ export function addExplain(service: Command): void {
     });
 }
 
-/** Returns the explanation as text, one line for each task and each reason of nodes not to take one more. */
+/** Returns the explanation as text: a line for each task, then the reasons why nodes cannot take another task. */
 export function explanationLines(explanation: ServiceExplanation): string[] {
   const { Name, Tasks, Refusals, Scaling } = explanation;
   const tasks = Tasks.map(
@@ -36,7 +36,7 @@ export function explanationLines(explanation: ServiceExplanation): string[] {
 
 function roomFor({ FittingNodes, Refusals }: ServiceExplanation): string {
   if (FittingNodes.length > 0) return `room on ${FittingNodes.join(', ')}`;
-  // Nodes that have the task of a global service are not asked.
+  // For a global service, nodes that already run its task count neither as fitting nor as refusing.
   return Refusals.length > 0 ? 'no node has room' : 'every node has one';
 }
 

@@ -24,7 +24,7 @@ export function addLoad(service: Command): void {
     });
 }
 
-/** Says how a service follows its load, and why it was last scaled. */
+/** Returns the lines that show a service's autoscaling settings and why it was last scaled. */
 export function scalingLines(service: string, { Min, Max, Targets = [], LastChange }: ScalingView): string[] {
   return [
     `${service} follows its load with ${Min} to ${Max} tasks`,
@@ -35,7 +35,7 @@ export function scalingLines(service: string, { Min, Max, Targets = [], LastChan
   ];
 }
 
-/** Returns the cells of a task; a dash for what is not measured. The processor time is a share of one processor. */
+/** Returns a task's table row, with a dash for values that are not measured. CPU use is relative to one processor. */
 export function loadRow(service: string, task: TaskLoadView): string[] {
   const { Slot, Node, NanoCPUs, MemoryBytes, ConnectionsPerSecond } = task;
   return [

@@ -71,7 +71,7 @@ function nextOf(path: string, reader: SnapshotReader): Uint8Array | undefined {
   }
 }
 
-/** Replaces the advice of the snapshot reader, which is meant for managers. */
+/** Replaces the advice in an error of the snapshot reader, which is meant for managers, with advice for backups. */
 function ofBackup(path: string, error: unknown): unknown {
   const reason = messageWithoutAdvice(error);
   if (reason === messageOf(error)) return error;

@@ -36,7 +36,7 @@ export function formatLineAsJson(line: DumpLine): string {
   return JSON.stringify({ ...place, ...contentOf(data) }, withoutSecrets);
 }
 
-/** Yields the entries that this version of the store cannot decode. */
+/** Returns a finding for each log entry that this version of the store cannot decode. */
 export function findUnreadableEntries(lines: Iterable<DumpLine>): FileFinding[] {
   const findings: FileFinding[] = [];
   let path = '';

@@ -28,7 +28,7 @@ interface UpgradeService {
 export interface UpgradePlan {
   /** The nodes in the order in which to upgrade them. */
   readonly steps: readonly (UpgradeNode & { readonly isDone: boolean })[];
-  /** What is refused until the nodes named in it are upgraded; absent when nothing waits. */
+  /** A message that names the nodes to upgrade before new features can be used; absent if all nodes are upgraded. */
   readonly waits?: string;
   readonly risks: readonly Finding[];
 }

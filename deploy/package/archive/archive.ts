@@ -13,7 +13,7 @@ const UNITS = join(import.meta.dirname, '../debian');
 
 export interface ArchiveOpts {
   readonly architecture?: Architecture;
-  /** Compression takes most of the time. */
+  /** `none` is much faster: compression takes most of the build time. */
   readonly compression?: 'gzip' | 'none';
 }
 

@@ -78,7 +78,7 @@ function reasonOf({ handle }: Route): string {
   throw new Error('a route of a missing feature must refuse requests');
 }
 
-/** Returns the routes of a manager. They are listed, not called, so their modules are unused. */
+/** Returns the routes of a manager. The routes are only listed, so a stub stands in for their modules. */
 function routesOfNode(): Route[] {
   const unused: never = new Proxy(() => undefined, {
     get: () => unused,
