@@ -1,6 +1,6 @@
 import { containsAddress, parseAddress, parseAddress6, parseSubnet, parseSubnet6 } from '#proto/base/ip.ts';
 
-/** Whether an address equals `expected` in any notation, or lies in it if that is a subnet; undefined if `expected` is not valid. */
+/** Whether an address matches `expected`, an IP address in any notation or a subnet; undefined if `expected` is invalid. */
 export function matchesAddress(address: string, expected: string): boolean | undefined {
   const actual = parse(address);
   const subnet = parseSubnet(expected) ?? parseSubnet6(expected);

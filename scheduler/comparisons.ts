@@ -108,7 +108,7 @@ export function labelOf(node: Node, key: string): string | undefined {
   return undefined;
 }
 
-/** Whether the node has a value, which may be empty for a label. */
+/** Whether the node has the label, even with an empty value; for any other key, whether its value is not empty. */
 function exists(node: Node, key: string): boolean {
   if (startsWith(key, NODE_LABELS)) return key.slice(NODE_LABELS.length) in (node.spec.labels ?? {});
   if (startsWith(key, ENGINE_LABELS))
@@ -120,7 +120,7 @@ function startsWith(key: string, prefix: string): boolean {
   return key.slice(0, prefix.length).toLowerCase() === prefix;
 }
 
-/** Whether a pattern with `*` and `?` describes the whole text, in upper or lower case. Takes at most length times length steps. */
+/** Whether a glob pattern (`*`, `?`) matches the whole text, ignoring case. Takes O(text length × pattern length) steps. */
 function matches(text: string, pattern: string): boolean {
   const [chars, wanted] = [text.toLowerCase(), pattern.toLowerCase()];
   let [at, place, star, retryAt] = [0, 0, -1, 0];

@@ -2,8 +2,8 @@ import { type ConditionKind, conditionsOf, type NodeCondition } from '#proto/typ
 import type { Node } from '#proto/types/objects.ts';
 
 /**
- * `barred`: no task can start on the node. `avoided`: tasks may work there, so the node gets those that fit no other node.
- * Kinds that are not listed do not affect placement.
+ * `barred`: no task can start on the node. `avoided`: the node only gets tasks that fit no other node. Conditions that are
+ * not listed do not affect placement.
  */
 const EFFECTS: ReadonlyMap<string, 'barred' | 'avoided'> = new Map<ConditionKind, 'barred' | 'avoided'>([
   ['DiskFull', 'barred'],
@@ -14,7 +14,7 @@ const EFFECTS: ReadonlyMap<string, 'barred' | 'avoided'> = new Map<ConditionKind
   ['ClockOff', 'avoided'],
 ]);
 
-/** Returns the conditions because of which a node gets no new task. */
+/** Returns the conditions that prevent a node from getting new tasks. */
 export function barringConditions(node: Node): NodeCondition[] {
   return conditionsOf(node).filter(isBarring);
 }
@@ -23,7 +23,7 @@ export function isBarring({ kind }: NodeCondition): boolean {
   return EFFECTS.get(kind) === 'barred';
 }
 
-/** Returns the conditions because of which other nodes are preferred. */
+/** Returns the conditions that make the scheduler prefer other nodes to this one. */
 export function avoidedConditions(node: Node): NodeCondition[] {
   return conditionsOf(node).filter(({ kind }) => EFFECTS.get(kind) === 'avoided');
 }

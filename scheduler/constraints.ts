@@ -12,8 +12,8 @@ import {
 } from './comparisons.ts';
 
 /**
- * A placement constraint such as `node.labels.zone != east || node.role == manager`. A node must meet all constraints of a
- * service, and of each at least one comparison.
+ * A placement constraint such as `node.labels.zone != east || node.role == manager`. A node meets it if at least one of its
+ * comparisons is true, and must meet all constraints of a service.
  */
 export type Constraint = readonly Comparison[];
 
@@ -41,7 +41,7 @@ export function parseConstraints(expressions: readonly string[]): Constraint[] {
 
 function parseConstraint(expression: string): Constraint {
   const alternatives = expression.split(OR).map(split);
-  // In Swarm, a value may contain `||`.
+  // If a piece has no operator, `||` is part of a value, as Swarm allows: parse the expression as one comparison.
   const comparisons = alternatives.includes(undefined) ? [split(expression)] : alternatives;
   return comparisons.map((comparison) => {
     if (comparison === undefined) throw invalid(`constraint expected one operator from ${EXPECTED}`);
@@ -94,7 +94,7 @@ export function constraintText(constraint: Constraint): string {
 
 /** Whether a node meets all constraints. */
 export function meetsConstraints(node: Node, constraints: readonly Constraint[]): boolean {
-  // Called for each task of a service, most of which have none.
+  // Fast path: this is called for every task, and most tasks have no constraints.
   return constraints.length === 0 || constraints.every((constraint) => meetsConstraint(node, constraint));
 }
 

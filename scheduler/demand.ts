@@ -35,9 +35,9 @@ export interface Demand {
   readonly binpack: boolean;
   /** Among equally good nodes, the one whose tasks use the least processor time comes first. */
   readonly idleFirst?: boolean;
-  /** The services that the task must run near or apart from. */
+  /** Affinity and anti-affinity: the services that the task must run near or apart from. */
   readonly relations?: readonly Relation[] | undefined;
-  /** The nodes that `relations`, and the relations of other services to this one, allow during this placement. */
+  /** Node requirements in this placement, from `relations` and from other services' anti-affinity to this service. */
   readonly neighbours?: readonly Neighbour[] | undefined;
   /** Leaves out nodes with a condition such as DiskNearlyFull. Set for the first attempt to place a task. */
   readonly avoidsConditions?: boolean;
@@ -49,7 +49,7 @@ export interface Demand {
   readonly encrypted?: readonly { readonly name: string; readonly mode: EncryptionMode }[] | undefined;
   /** The task is on an overlay network or publishes ports through the routing mesh, so its node needs a mesh index. */
   readonly usesMesh?: boolean;
-  /** What older releases cannot read in the revision: their nodes would run the task without it. */
+  /** Features of the revision that older releases do not know. A node of such a release would run the task without them. */
   readonly need?: Need | undefined;
 }
 
@@ -130,8 +130,8 @@ export function reservationFlagOf(name: string): string {
 }
 
 /**
- * An amount as the value of `reservationFlagOf`, rounded down to what the option takes: `1.5`, `3GiB`, `2`. Undefined if nothing is
- * left.
+ * Formats an amount as a value for the option from `reservationFlagOf`, rounded down to two decimals: `1.5`, `3GiB`, `2`.
+ * Undefined if the result is not positive.
  */
 export function reservationFlagValueOf(name: string, amount: number): string | undefined {
   const [unit, size] =

@@ -9,7 +9,7 @@ import { type Demand, demandOf } from './demand.ts';
 export interface DemandFacts {
   readonly networks: { get(id: NetworkId): Network | undefined };
   revision(serviceId: ServiceId, specVersion: number): Revision | undefined;
-  /** Returns what older releases cannot read in a revision. */
+  /** Returns the features of a revision that older releases do not know, and the release that they need. */
   needOf(revision: Revision): Need | undefined;
 }
 

@@ -10,8 +10,8 @@ import type { NodeLoad } from './node-load.ts';
 import { resourceRemedy } from './resource-remedy.ts';
 
 /*
- * Texts that say why nodes cannot run a task and what a user can change. `docker service ps` shows them; there they only
- * depend on nodes and specs, not on tasks that come and go: each new text costs a write for every pending task.
+ * Texts that say why nodes cannot run a task and what a user can change. The texts that `docker service ps` shows depend
+ * only on nodes and specs, not on other tasks, because each change of the text costs a write for every pending task.
  */
 
 /** The nodes rejected by one filter. */
@@ -20,11 +20,11 @@ export interface RejectedNodes {
   readonly demand: Demand;
   /** Returns the names of the services that publish a host port, such as `tcp/80`. */
   readonly holdersOf: (port: string) => readonly string[];
-  /** The node that needs the smallest change. Only given for texts that are not stored, because it depends on tasks. */
+  /** The node that comes closest to fitting. It depends on other tasks, so it is absent for texts stored in a task. */
   readonly closest?: NodeLoad;
 }
 
-/** Why a filter rejected nodes: Swarm's words, and what Shoal adds. */
+/** Why a filter rejected nodes. `summary` has Swarm's wording if Swarm has the filter; the other fields are Shoal's. */
 export interface Reason {
   readonly summary: string;
   readonly details?: string;
@@ -205,7 +205,7 @@ function counted(nodes: number): string {
   return nodes === 1 ? '1 node' : `${nodes} nodes`;
 }
 
-/** Nodes that a text names; more are counted. */
+/** Maximum number of nodes that a text names; the rest appear as a count. */
 const NAMES_MAX = 3;
 
 /** For example `w1, w2, w3 and 4 more`. */

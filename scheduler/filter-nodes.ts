@@ -18,8 +18,8 @@ export interface NodeFilterResult {
 }
 
 /**
- * Applies the scheduler's filters to every node, for a global service to those without a task of it. Throws INVALID_ARGUMENT
- * for invalid constraints.
+ * Applies the scheduler's filters to every node; for a global service, only to nodes that have no task of it. Throws
+ * INVALID_ARGUMENT for invalid constraints.
  */
 export function filterNodes(
   facts: ClusterFacts,

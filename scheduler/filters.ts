@@ -76,10 +76,10 @@ export function isAvoided({ node }: NodeLoad, { avoidedNodes, avoidsConditions =
 }
 
 /**
- * Returns why no node can run a task, the most frequent reason first: Swarm's text, which clients compare, and after it
- * the details and what would help: `no suitable node (insufficient resources on 2 nodes): 64GiB of memory not free. Possible
- * changes: lower --reserve-memory or add a node`. `holdersOf` returns the names of the services that publish a host port,
- * such as `tcp/80`.
+ * Returns why no node can run a task, the most frequent reason first. Swarm's text, which clients compare, is followed by
+ * details and remedies: `no suitable node (insufficient resources on 2 nodes): 64GiB of memory not free. Possible changes:
+ * lower --reserve-memory or add a node`. `holdersOf` returns the names of the services that publish a host port, such as
+ * `tcp/80`.
  */
 export function explain(
   loads: readonly NodeLoad[],
@@ -100,16 +100,16 @@ export function explain(
   return `${summary}${details === '' ? '' : `: ${details}`}. Possible changes: ${remedies}`;
 }
 
-/** The nodes that one filter rejects, whether or not others reject them too. */
+/** The nodes that one filter rejects, whether or not other filters reject them too. */
 export interface Refusal extends Reason {
   readonly loads: readonly NodeLoad[];
-  /** Whether a node rejects the task only for this reason, so that the remedy alone is enough. */
+  /** Whether at least one node fails only this filter, so that the remedy alone is enough. */
   readonly isOnlyReason: boolean;
 }
 
 /**
- * Returns for each filter the nodes that it rejects with their current load; first those whose remedy alone is enough, then
- * those that reject most nodes.
+ * Returns, for each filter, the nodes that it rejects under their current load. Refusals with `isOnlyReason` come first,
+ * then those with the most nodes.
  */
 export function refusalsOf(
   loads: readonly NodeLoad[],

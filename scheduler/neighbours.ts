@@ -9,9 +9,9 @@ export interface Neighbour {
   readonly isApart: boolean;
   /** The name of the other service. */
   readonly service: string;
-  /** The label whose value decides, see Relation. */
+  /** The node label that defines "near", such as a zone; undefined means the same node. See Relation. */
   readonly label: string | undefined;
-  /** The other service, if the requirement comes from its label instead of the task's own. */
+  /** Name of the other service, if that service declared the anti-affinity instead of the task's own service. */
   readonly askedBy?: string;
   accepts(node: Node): boolean;
 }
@@ -30,7 +30,7 @@ export interface NeighbourFacts {
   readonly services: Services;
   /** The nodes of all active tasks of a service. */
   nodesOf(id: ServiceId): readonly Node[];
-  /** The demands that must run apart from some service. They bind that service too, whichever is placed first. */
+  /** The demands with an anti-affinity. It applies to both services, whichever is placed first. */
   readonly antiAffinities: Iterable<ServiceRelations>;
 }
 
@@ -63,7 +63,7 @@ function neighbourAt({ isApart, label }: Relation, service: string, nodes: reado
   return { isApart, service, label, accepts: (node) => places.has(placeOf(node, label)) !== isApart };
 }
 
-/** Empty for a node without the label: it is near no other node. */
+/** Returns the node's value of `label`, or its id if none is given. A node without the label gets '': near no node. */
 function placeOf(node: Node, label: string | undefined): string {
   return label === undefined ? node.id : (labelOf(node, label) ?? '');
 }

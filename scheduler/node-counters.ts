@@ -31,15 +31,15 @@ interface MutableUsage {
   readonly hostPorts: Map<string, number>;
 }
 
-/** The demand of a revision, kept while tasks with it are counted: the store may delete the revision before them. */
+/** A revision's demand, cached while its tasks are counted, because the store may delete the revision before the tasks. */
 interface CountedRevision {
   readonly demand: Demand | undefined;
   tasks: number;
 }
 
 /**
- * Counts what all tasks use of their nodes. The caller reports each change of a task, because reading all tasks for every
- * plan would take too long. A task uses its node from its assignment until it ends.
+ * Counts the resources that tasks use on each node. The caller reports each change of a task, because reading all tasks for
+ * every plan would take too long. A task uses its node from its assignment until it ends.
  */
 export class NodeCounters {
   readonly #findRevision: FindRevision;
@@ -78,7 +78,7 @@ export class NodeCounters {
     const demand = this.#demandOf(task, by);
     for (const [name, amount] of demand?.amounts ?? []) addTo(usage.reserved, name, by * amount);
     for (const port of demand?.hostPorts ?? []) addTo(usage.hostPorts, port, by);
-    // A negative count also keeps the entry, until the task that balances it is counted.
+    // Delete the entry only at exactly zero: a count can be negative until a later update balances it.
     if (usage.tasks === 0 && usage.reserved.size === 0 && usage.hostPorts.size === 0) this.#nodes.delete(id);
   }
 
@@ -113,7 +113,7 @@ export class NodeCounters {
 
 type Kind = 'active' | 'leaving';
 
-/** Undefined for a task that uses nothing of a node. */
+/** Undefined for a task that holds no node resources: it is not assigned yet, or has ended. */
 function kindOf(task: CountedTask): Kind | undefined {
   const { nodeId, state } = task;
   if (nodeId === undefined || state < TaskState.Assigned || isTerminal(state)) return undefined;

@@ -10,7 +10,7 @@ const TASKS_MIN = 100;
 /** The load of one node during a placement. Each placed task is added to it. */
 export class NodeLoad {
   readonly node: Node;
-  /** Active tasks. Of a service with pending tasks, only the newest active task of each slot counts. */
+  /** Number of active tasks. For a service with pending tasks, only the newest active task of each slot counts. */
   tasks: number;
   /** Active tasks of the service that is being placed, one per slot. Set by `NodeLoads`. */
   serviceTasks = 0;
@@ -52,7 +52,7 @@ export class NodeLoad {
     if (hostPorts.length > 0) this.#addedPorts = [...this.#addedPorts, ...hostPorts];
   }
 
-  /** Returns the resources of the node without those that this placement has reserved. */
+  /** Returns the node's total resources minus the reservations made during this placement. */
   #remainingAmounts(): Map<string, number> {
     this.#remaining ??= amountsOf(this.node.description?.resources);
     return this.#remaining;

@@ -4,7 +4,7 @@ import type { Demand } from './demand.ts';
 import type { NodeUsage } from './node-counters.ts';
 import { NodeLoad } from './node-load.ts';
 
-/** What tasks use of each node, counted up to `version` of the store. */
+/** The resource usage of tasks on each node, as of this `version` of the store. */
 export interface CountedNodes {
   readonly version: number;
   readonly nodes: {
@@ -12,14 +12,14 @@ export interface CountedNodes {
     /** The demands of assigned tasks that must run apart from other services. */
     readonly antiAffinities: Iterable<Demand>;
   };
-  /** Returns the processors that the tasks of a node use, in units of 1e-9; undefined if they are not measured. */
+  /** Returns the measured CPU usage of a node's tasks, in units of 1e-9 CPUs; undefined if it is not measured. */
   readonly measuredCpus?: ((id: NodeId) => number | undefined) | undefined;
 }
 
 /** The loads of all nodes during one placement, which places one service after the other. Never changes `usage`. */
 export class NodeLoads {
   readonly usage: CountedNodes;
-  /** In the order of the given nodes, which decides between equally good ones. */
+  /** In the order of the given nodes, which breaks ties in the ranking. */
   readonly all: readonly NodeLoad[];
   readonly #byId = new Map<NodeId | undefined, NodeLoad>();
   #withServiceTasks: NodeLoad[] = [];

@@ -4,7 +4,7 @@ import { fits, isAvoided } from './filters.ts';
 import { Heap } from './heap.ts';
 import type { NodeLoad } from './node-load.ts';
 
-/** From this many recent failures of a revision on a node, other nodes are preferred. */
+/** If a revision has recently failed this many times on a node, other nodes are preferred. */
 const FAILURES_MIN = 5;
 
 /** For each node, the number of recently failed tasks of the revision that is being placed. */
@@ -14,9 +14,9 @@ interface Candidate {
   readonly load: NodeLoad;
   /** Decides between equally good nodes. */
   readonly position: number;
-  /** The node's tasks when it was last sorted. Since then, other services may have added some. */
+  /** The node's task count when it was last sorted. Other services may have added tasks since. */
   tasks: number;
-  /** 0 for fewer than FAILURES_MIN. */
+  /** Recent failures of the revision on the node; 0 if there are fewer than FAILURES_MIN. */
   failures: number;
 }
 
@@ -37,7 +37,7 @@ export class NodeRanking {
     this.#byTasks = new Heap(candidates, (a, b) => a.tasks - b.tasks || a.position - b.position);
   }
 
-  /** Yields the best node that fits, again and again. The caller adds a task to each node before it takes the next one. */
+  /** Repeatedly yields the best node that fits. The caller must add a task to each node before it takes the next one. */
   *bestNodes(demand: Demand, failures: Failures | undefined): Generator<NodeLoad, undefined> {
     for (const candidate of this.#setAside.splice(0)) this.#byTasks.push(candidate);
     yield* this.#unusedNodes(demand, failures);
@@ -50,7 +50,7 @@ export class NodeRanking {
     }
   }
 
-  /** Yields the nodes without tasks and failures of the service, and sets all nodes aside that may still fit. */
+  /** Yields the nodes with no task or failure of the service, and moves the other nodes that may fit to `#setAside`. */
   *#unusedNodes(demand: Demand, failures: Failures | undefined): Generator<NodeLoad> {
     const heap = this.#byTasks;
     for (let best = heap.top; best !== undefined; best = heap.top) {
@@ -64,7 +64,7 @@ export class NodeRanking {
         this.#setAside.push(best);
         heap.pop();
       } else if (canTake(load, demand)) yield load;
-      // A placement only uses resources up, so the node will not fit a later service either.
+      // Drop the node for good: free resources only shrink during a placement, so later services will not fit either.
       else heap.pop();
     }
   }

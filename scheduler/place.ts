@@ -23,8 +23,8 @@ export interface Placement {
 }
 
 /**
- * Finds nodes for pending tasks and adds the tasks to `loads`. Tasks of global services already have a node, which is only
- * checked. They come first, because they cannot go to another node.
+ * Finds nodes for pending tasks and adds the tasks to `loads`. Tasks of global services come first, because they already
+ * have a node and cannot use another; the scheduler only checks that they fit.
  */
 export function place(
   facts: ClusterFacts,
@@ -122,7 +122,7 @@ class PlacementPass {
     this.#refuse(tasks.slice(next), this.#explain(this.#loads.all, demand));
   }
 
-  /** Returns the requirements of a task with those that follow from the tasks of other services. */
+  /** Returns a task's requirements, including affinity and anti-affinity, or the reason why they are invalid. */
   #demandOf(task: Task): Demand | string {
     const demand = this.#demands.of(task);
     if (typeof demand === 'string') return demand;

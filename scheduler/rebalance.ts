@@ -30,8 +30,8 @@ export function taskSharesPerNode(
 }
 
 /**
- * Returns the nodes from which one task each should move, at most `max`; a node can be in the list several times. Spreads tasks
- * as new ones are placed: first over the values of each placement preference, then over nodes. Differences of one task stay.
+ * Returns the source node of each task that should move, at most `max`; a node can appear several times. Balances like
+ * placement does: first over the values of each placement preference, then over nodes. A difference of one task stays.
  */
 export function crowdedNodes(shares: readonly Share[], max: number): NodeId[] {
   let current = shares;
@@ -53,7 +53,7 @@ interface Move {
   readonly to: Share;
 }
 
-/** Compares the groups of nodes at one level of the preferences, and after the last level the nodes themselves. */
+/** Finds a move between the node groups of this preference level, or else within a group. Last, compares single nodes. */
 function bestMove(shares: readonly Share[], level: number): Move | undefined {
   const isLast = level >= (shares[0]?.places.length ?? 0);
   const groups = isLast

@@ -2,8 +2,8 @@ import { type Amounts, type Demand, reservationFlagOf, reservationFlagValueOf } 
 import type { NodeLoad } from './node-load.ts';
 
 /**
- * Returns which reservations a user can lower so that a task finds a node. With `closest`, names the amounts that this node
- * has free: `lower --reserve-memory to 3GiB or add a node`.
+ * Returns advice on which reservations to lower so that a task finds a node. If the node `closest` is given, the advice
+ * names the amounts that are free there: `lower --reserve-memory to 3GiB or add a node`.
  */
 export function resourceRemedy(loads: readonly NodeLoad[], amounts: Amounts, closest?: NodeLoad): string {
   const isShort = (load: NodeLoad, name: string, amount: number): boolean => load.freeOf(name) < amount;
@@ -20,7 +20,7 @@ export function resourceRemedy(loads: readonly NodeLoad[], amounts: Amounts, clo
   return `lower ${lowered.join(' and ')} or add a node`;
 }
 
-/** Returns the node with the largest share of the requested resources free, judged by its scarcest one. */
+/** Returns the node closest to fitting: the one whose scarcest resource covers the largest share of the request. */
 export function closestToFitting(loads: readonly NodeLoad[], { amounts }: Demand): NodeLoad {
   const freeShare = (load: NodeLoad): number =>
     Math.min(1, ...[...amounts].map(([name, amount]) => load.freeOf(name) / amount));

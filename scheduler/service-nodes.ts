@@ -11,7 +11,7 @@ const FAILURE_MEMORY_MS = 5 * 60_000;
 export interface ServiceNodes {
   /** The node of the newest active task of each slot, if that task is assigned. */
   readonly current: readonly NodeId[];
-  /** The node of each other assigned, active task. These tasks stop soon. */
+  /** The nodes of the older active tasks of each slot, if assigned. These tasks are being replaced and stop soon. */
   readonly replaced: readonly NodeId[];
   /** The tasks that have recently failed or were rejected. */
   readonly failed: readonly LazyTask[];

@@ -51,7 +51,7 @@ export function runningSinceMs(task: Task): number | undefined {
   return task.status.state === TaskState.Running ? endedAtMs(task) : undefined;
 }
 
-/** Limits a node's time to the range. If its clock is far behind, returns `high`, so that no restart delay is shortened. */
+/** Clamps a node's time. If the node's clock is far behind, returns `high`, so that no restart delay is shortened. */
 function between(low: number, value: number, high: number): number {
   if (value < low - LIMITS.clockStepMsMin) return Math.max(low, high);
   return Math.max(low, Math.min(value, high));

@@ -5,7 +5,7 @@ import type { NodeLoad } from './node-load.ts';
 import type { NodeLoads } from './node-loads.ts';
 import { type Failures, NodeRanking } from './node-ranking.ts';
 
-/** Trees that one placement keeps. Each takes about 60 bytes per node. */
+/** Maximum number of node trees that one placement caches. Each takes about 60 bytes per node. */
 const TREES_MAX = 100;
 
 /** Nodes grouped by the placement preferences: one level for each label, and the ranked nodes as leaves. */
@@ -21,13 +21,13 @@ export class Spreader {
     this.#loads = loads;
   }
 
-  /** Yields the best node that fits, again and again. The caller adds a task to each node before it takes the next one. */
+  /** Repeatedly yields the best node that fits. The caller must add a task to each node before it takes the next one. */
   bestNodes(demand: Demand, failures: Failures | undefined): Iterable<NodeLoad> {
     return bestNodesIn(this.#treeFor(demand), this.#loads.withServiceTasks, demand, failures);
   }
 
   #treeFor(demand: Demand): NodeTree {
-    // Neighbours and avoided nodes apply to one service only.
+    // Neighbours and avoided nodes apply to one service only, so such a tree is not cached.
     if (demand.neighbours !== undefined || demand.avoidedNodes !== undefined) return this.#build(demand);
     const key = requirementsKey(demand);
     const tree = this.#trees.get(key) ?? this.#build(demand);
@@ -43,7 +43,7 @@ export class Spreader {
   }
 }
 
-/** Returns a text that is the same for services that fit the same nodes. */
+/** Returns a cache key that is the same for services that fit the same nodes. */
 function requirementsKey({ serviceId, specVersion, maxReplicas, amounts, ...others }: Demand): string {
   return JSON.stringify([...amounts, others]);
 }

@@ -1,7 +1,7 @@
 import type { Task } from '#proto/types/objects.ts';
 import type { TaskState } from '#proto/types/states.ts';
 
-/** Returns the tasks in this state that a draft has changed. The usage counters, which are at `version`, do not include them. */
+/** Returns the tasks in this state that the draft changed after `version`, and that the usage counters therefore lack. */
 export function uncounted(
   { tasks }: { readonly tasks: { drafted(): readonly Task[] } },
   version: number,
