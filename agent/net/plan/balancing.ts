@@ -10,23 +10,23 @@ import { hash } from './names.ts';
 /** An address of a task that gets new connections. */
 export interface Target {
   readonly address: string;
-  /** The replica of the task. A task that replaces another has the same one. */
+  /** Identifies the task's replica. A task that replaces another has the same value. */
   readonly replica: string;
 }
 
 /**
- * Number of parts into which client addresses are divided for affinity. Each part belongs to one replica. 512 parts share
- * the clients of 10 replicas with deviations of about 14 %. nft needs 25 µs for each part when a task comes or goes.
+ * Number of hash buckets of client addresses for affinity. Each bucket belongs to one replica. With 512 buckets, the shares
+ * of 10 replicas deviate by about 14 %. nft needs 25 µs per bucket when a task is added or removed.
  */
 const PARTS = 512;
-/** With more replicas, some would have no part. */
+/** With more replicas than this, some replicas would get no bucket. */
 const STABLE_REPLICAS_MAX = PARTS / 4;
 /** All nodes use the same seed, so that a client reaches the same task through each of them. */
 export const AFFINITY_SEED = 0x5a;
 
 /**
- * Returns the tasks that get new connections: the active ones, or those on standby if there are none. Nodes of all tasks can be
- * found down by mistake, for example when the managers are overloaded.
+ * Returns the tasks that get new connections: the active ones, or those on standby if none is active. The fallback helps
+ * when the nodes of all tasks are wrongly marked as down, for example by overloaded managers.
  */
 export function balancedEndpoints(endpoints: readonly EndpointInfo[]): readonly EndpointInfo[] {
   const active = endpoints.filter((endpoint) => endpoint.active);
@@ -48,24 +48,24 @@ export function targetsOf(
   return local.length > 0 ? local : reached;
 }
 
-/** A manager of release 0.2.0 does not send the slot. Tasks of global services have none, but one node each. */
+/** Returns the slot; the node id for a global service (slot 0); the task id if the manager sent no slot (release 0.2.0). */
 function replicaOf({ slot, nodeId, taskId }: EndpointInfo): string {
   if (slot === undefined) return taskId;
   return slot === 0 ? nodeId : String(slot);
 }
 
-/** Where a chain sends new connections: to one address, or to several in turn or by the client's address. */
+/** Where a chain sends new connections: to one address, or to several by round robin or by a hash of the client. */
 export interface Destinations {
-  /** With affinity, each address has the clients of some parts, and can appear many times. */
+  /** With affinity, one entry per hash bucket, so an address can appear many times. */
   readonly addresses: readonly string[];
   readonly byClient?: true;
-  /** The port to which a connection goes stands for its client (published/proxied.ts). */
+  /** Hash the destination port instead of the source address: the proxy encodes the client in it (published/proxied.ts). */
   readonly clientIsPort?: true;
-  /** Only connections with this protocol, to this port of the destinations; by default all, to the same port. */
+  /** Restricts the rule to this protocol and sets the destination port. By default: all protocols, port unchanged. */
   readonly port?: Pick<PortConfig, 'protocol' | 'targetPort'>;
 }
 
-/** Returns the destinations of a service's connections: those to a published port, or all; undefined if it has no task. */
+/** Returns the destinations of connections to a service, or to its published `port`; undefined if it has no task. */
 export function destinationsOf(
   targets: readonly Target[],
   service: ServiceInfo | undefined,
@@ -97,9 +97,9 @@ export function dnatRule({ addresses, byClient, clientIsPort, port }: Destinatio
 }
 
 /**
- * Returns the target for each hash bucket of client addresses. With rendezvous hashing, only the clients of an ended
- * replica move, and a new replica takes an equal share from all others. With very many replicas, each has one bucket. The
- * addresses of one replica share its buckets.
+ * Returns the target for each hash bucket of client addresses. With rendezvous hashing, only the clients of a removed
+ * replica move, and a new replica takes an equal share from all others. A replica with several addresses divides its buckets
+ * among them. Above STABLE_REPLICAS_MAX targets, each target simply gets one bucket.
  */
 function targetOfEachPart(targets: readonly Target[]): readonly Target[] {
   if (targets.length > STABLE_REPLICAS_MAX) return targets;

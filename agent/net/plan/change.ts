@@ -67,7 +67,7 @@ export function planDifference(
   found: KernelItems,
   table: string,
 ): Change {
-  // The order of the new plan: a router's device must exist before the routes of services over it.
+  // Keep the order of the new plan: a router's device must exist before the service routes that use it.
   const { put, removed } = changedRows(before, after);
   const touched = [...put, ...removed].map(([cause]) => cause);
   const old = sidesOf(before, touched);
@@ -176,8 +176,8 @@ function linkDeletions(was: Side): NamespaceChange {
 }
 
 /**
- * Returns the change from `was` to `is`. If `whole` is given, which has all objects of the namespace, the table is
- * replaced.
+ * Returns the change from `was` to `is`. `whole` has all objects of the namespace; if it is given, the nftables table is
+ * replaced instead of changed.
  */
 function namespaceChange(table: string, was: Side, is: Side, whole: Side | undefined): NamespaceChange {
   return {

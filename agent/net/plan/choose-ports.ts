@@ -25,8 +25,8 @@ export interface PortFacts {
 }
 
 /**
- * Assigns host ports to a container. Without a host address, a port is published for IPv4 and, if the container or the
- * node's translation has it, for IPv6, at the same host port. Errors have Docker's texts.
+ * Assigns host ports to a container. A port without a host address is published for IPv4, and at the same host port for IPv6
+ * if the container has IPv6 or the node translates it. Errors have Docker's texts.
  */
 export function choosePorts(
   request: SandboxRequest,
@@ -72,8 +72,8 @@ class PortChoice {
   }
 
   /**
-   * Returns the first available port of a range. If there is none, returns the first one, whose problem is then
-   * reported.
+   * Returns the bindings for the first available port of a range. If no port is available, returns those for the first port,
+   * so that the caller reports its conflict.
    */
   #firstFree(at: (hostPort: number) => PortBinding[], first: number, last: number): PortBinding[] {
     for (let hostPort = first; hostPort <= last; hostPort++)
@@ -166,9 +166,9 @@ function meets(a: PortBinding, b: PortBinding): boolean {
 }
 
 /**
- * Whether a socket of the node prevents publishing a port. A resolver at a loopback address of its own does not
- * conflict with a port published at every address. For IPv6 the addresses of sockets are not compared: any IPv6 socket
- * at the port conflicts.
+ * Whether a socket of the node prevents publishing a port. A socket at a loopback address other than 127.0.0.1, such as a
+ * local resolver, does not conflict with a port published at every address. For IPv6, addresses are not compared: any IPv6
+ * socket at the port conflicts.
  */
 export function conflictsWithSocket(port: PortBinding, socket: { address: string; port: number }): boolean {
   if (socket.port !== port.hostPort) return false;

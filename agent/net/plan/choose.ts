@@ -110,7 +110,7 @@ function firstFree(taken: readonly number[]): number {
   return number;
 }
 
-/** Names are compared in lower case. */
+/** Returns the `--link` aliases in lower case, the form in which names are compared. */
 function linksOf({ links = {} }: AttachmentRequest): Pick<AttachmentRecord, 'links'> {
   const named = Object.entries(links).map(([alias, name]) => [alias.toLowerCase(), name.toLowerCase()]);
   return named.length === 0 ? {} : { links: Object.fromEntries(named) };
@@ -119,7 +119,7 @@ function linksOf({ links = {} }: AttachmentRequest): Pick<AttachmentRecord, 'lin
 const LINK_LOCAL_BITS = 16;
 const LINK_LOCAL_BITS6 = 64;
 
-/** Returns the additional addresses; those of IPv6 have no effect on a network without it. */
+/** Returns the link-local addresses as CIDRs. IPv6 addresses are left out on a network without IPv6. */
 function linkLocalOf(
   { linkLocal = [] }: AttachmentRequest,
   { ipv6 }: LocalNetwork,
@@ -184,7 +184,7 @@ function chooseOverlay(wanted: AttachmentRequest, cluster: NetworkState | undefi
   };
 }
 
-/** Returns the IPv6 address that belongs to the IPv4 address. Throws INVALID_ARGUMENT if another one is requested. */
+/** Returns the IPv6 address derived from the IPv4 address. Throws INVALID_ARGUMENT if another one is requested. */
 function overlayIpv6(
   overlay: NetworkInfo,
   address: string,

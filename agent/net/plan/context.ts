@@ -9,7 +9,7 @@ import { type ChosenPeers, choosePeers, hasPath } from './state/peers.ts';
 
 /** Size of the VXLAN header with the outer UDP, IP and Ethernet headers. */
 const VXLAN_BYTES = 50;
-/** What encryption needs of each packet: ESP with VXLAN and padding, or the datagrams of the tunnel process. */
+/** Overhead per encrypted packet: of ESP with VXLAN and padding, or of a datagram of the tunnel process. */
 const ENCRYPTED_BYTES: Readonly<Record<EncryptionMode, number>> = { esp: 84, userspace: 68 };
 /** The default port of Docker Swarm. */
 const DATA_PATH_PORT = 4_789;
@@ -17,17 +17,15 @@ const DATA_PATH_PORT = 4_789;
 export const ANY_SOURCE = '0.0.0.0';
 const MTU_OPTION = 'com.docker.network.driver.mtu';
 
-/**
- * The address families in which Shoal switched packet forwarding on, and therefore must block it between other devices.
- */
+/** The address families in which Shoal enabled packet forwarding, and so must block it between non-Shoal devices. */
 export interface IsolatedDevices {
   readonly ipv4: boolean;
   readonly ipv6: boolean;
 }
 
 /**
- * Returns the UDP ports of encrypted networks. That of ESP is never seen on the wire: it only tells the kernel which
- * packets to encrypt.
+ * Returns the UDP port of encrypted networks for each mode. The ESP port never appears on the wire: it only tells the kernel
+ * which packets to encrypt.
  */
 export function encryptedPorts(dataPathPort: number): Readonly<Record<EncryptionMode, number>> {
   return { userspace: dataPathPort + 1, esp: dataPathPort + 2 };
@@ -52,7 +50,7 @@ export interface NodeFacts {
   readonly lanMtu: number;
   /** Whether IPv6 clients can reach containers that only have IPv4; see NetMachine.translatesIpv6(). */
   readonly translates?: boolean;
-  /** By default, forwarding between other devices is allowed. */
+  /** The families in which forwarding between non-Shoal devices is blocked; by default none. */
   readonly apart?: IsolatedDevices;
   /** The features that the kernel lacks; by default none. */
   readonly lacks?: readonly FeatureName[];
@@ -70,7 +68,7 @@ export interface MeshContext {
   readonly mac: string;
   /** The address at which other nodes reach this one. */
   readonly local: string;
-  /** The source of its packets: `local`, or ANY_SOURCE behind NAT. */
+  /** The source address of this node's VXLAN packets: `local`, or ANY_SOURCE behind NAT. */
   readonly source: string;
   readonly mtu: number;
 }
@@ -191,6 +189,6 @@ function routerContext({ lanMtu }: NodeFacts, info: NetworkInfo): RouterContext 
   const mtu = lanMtu - (mode === undefined ? VXLAN_BYTES : ENCRYPTED_BYTES[mode]);
   const common = { id, vni, subnet, gateway, ...(subnet6 === undefined ? {} : { subnet6 }) };
   if (mode === undefined) return { ...common, mtu: requested || mtu };
-  // A larger packet would be sent as two, which costs more than smaller packets do.
+  // Cap the requested MTU: a larger packet would be fragmented, which costs more than sending smaller packets.
   return { ...common, mtu: Math.min(requested || mtu, mtu), encryption: mode };
 }

@@ -11,9 +11,9 @@ import { meshAddressOf } from './sandbox.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
 import { addressesOn, groupByService, type ServiceGroup, virtualAddress } from './services.ts';
 
-/** What serves the ports of a name: the tasks of a service, or a container. */
+/** The SRV data of a name: its named ports and its targets, which are the tasks of a service or one container. */
 interface NamedServers {
-  /** The ports that have names; all others are given by number. */
+  /** The ports that a query can select by name. Any other port must be given by number. */
   readonly ports: readonly PortConfig[];
   readonly servers: readonly Omit<PortServer, 'port'>[];
 }
@@ -107,8 +107,8 @@ export class Directory {
   }
 
   /**
-   * Returns the tasks of a service, or the container, with the number of the port; an empty list if the service has no
-   * such port, undefined if the name is unknown.
+   * Returns the SRV targets of a name (the tasks of a service, or one container), each with the port number; an empty list
+   * if the service has no such port, undefined if the name is unknown.
    */
   serversOf(asker: SandboxRecord, name: string, port: string, protocol: string): PortServer[] | undefined {
     const found = this.#find(asker, name, (names, key, { overlay }) => {
@@ -121,7 +121,7 @@ export class Directory {
     return number === undefined ? [] : found.servers.map((server) => ({ ...server, port: number }));
   }
 
-  /** Looks a name up on each network of the container, with and without the network's name as its end. */
+  /** Looks a name up on each network of the container, both as given and without the suffix `.<network name>`. */
   #find<T>(
     asker: SandboxRecord,
     name: string,
@@ -192,7 +192,7 @@ export class Directory {
   }
 }
 
-/** Returns addresses with the IPv6 addresses that belong to them on an overlay network. */
+/** Returns the addresses; on an overlay network with IPv6, also the IPv6 addresses derived from them. */
 function withIpv6(overlay: DualStack | undefined, addresses: Iterable<string>): string[] {
   const all = [...addresses];
   return overlay === undefined
@@ -203,7 +203,7 @@ function withIpv6(overlay: DualStack | undefined, addresses: Iterable<string>): 
       );
 }
 
-/** Returns the names in a wanted state before it is applied, for example in the one that was saved. */
+/** Builds the directory of a wanted state that is not applied yet, such as the saved state after a restart. */
 export function directoryOf({ facts, cluster, sandboxes, locals }: PlanInput): Directory {
   const { mesh } = planContextOf(facts, cluster, sandboxes.values());
   const groups = cluster === undefined ? new Map() : groupByService(cluster);
@@ -250,7 +250,7 @@ function serversOn(networkId: string, endpoints: readonly EndpointInfo[]): Named
   }));
 }
 
-/** Returns the aliases of a service on a network, which its tasks carry. */
+/** Returns the aliases of a service on a network, collected from the network attachments of its tasks. */
 function aliasesOf(networkId: string, group: ServiceGroup): Set<string> {
   const attachments = group.endpoints.flatMap((endpoint) => endpoint.networks);
   return new Set(attachments.filter((on) => on.networkId === networkId).flatMap((on) => on.aliases ?? []));

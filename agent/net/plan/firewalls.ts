@@ -112,7 +112,7 @@ function dropsSharedRange({ expr }: NftRule): boolean {
   return matches && expr.some((statement) => 'drop' in statement);
 }
 
-/** The same, in the format of `iptables -S`. */
+/** Matches a rule that drops packets from 100.64.0.0/10, in the format of `iptables -S`. */
 const DROPS_SHARED_RANGE = /^-A INPUT -s 100\.64\.0\.0\/10 .*-j DROP$/;
 
 function nftRules(names: InstanceNames, { family, hook }: ForeignChain): string[] {
@@ -121,7 +121,7 @@ function nftRules(names: InstanceNames, { family, hook }: ForeignChain): string[
   return [
     `ct mark ${names.markBase}`,
     ...(family === 'ip6' ? [] : [`iifgroup ${inside} ip daddr ${RESOLVER_ADDRESS}`]),
-    // A container finds its IPv6 gateway by neighbour discovery. A small Debian lacks the names of /etc/protocols.
+    // Containers need neighbour discovery for their gateway. `icmpv6` works without /etc/protocols, unlike `ipv6-icmp`.
     ...(family === 'ip' ? [] : [`iifgroup ${inside} meta l4proto icmpv6`]),
   ];
 }

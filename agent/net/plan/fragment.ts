@@ -14,7 +14,7 @@ export interface FragmentPart {
   readonly base?: string;
   /** The fixed part of the table for IPv6, if the namespace has one. */
   readonly base6?: string;
-  /** Kernel settings by path, written before devices are created. The part that has them creates the namespace. */
+  /** Kernel settings by path, written before devices are created. Only a part with this field creates its namespace. */
   readonly settings?: Readonly<Record<string, number>>;
 }
 
@@ -31,7 +31,7 @@ export function fragmentPart(content: Partial<FragmentPart>): FragmentPart {
 /** Fragments by cause (`service:<id>`, `sandbox:<id>`, …), in the order in which their objects are created. */
 export type Fragments = ReadonlyMap<string, Fragment>;
 
-/** The cause of a service's fragment is this prefix and the service's id. Only a node's own objects have other causes. */
+/** The cause of a service's fragment is this prefix and the service's id. Such fragments never create a namespace. */
 export const SERVICE_CAUSE = 'service:';
 
 /** Returns the namespaces that a plan creates, and the node's own, which always exists. */

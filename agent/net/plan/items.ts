@@ -37,8 +37,8 @@ export interface Item {
   /** For a link: the name of its other end, which is in `createIn`. */
   readonly inner?: string;
   /**
-   * The kernel deletes this link together with the namespace `createIn`, a moment later. Ports of a bridge are an
-   * exception: they are deleted at once, because the next container may get the same address immediately.
+   * The kernel deletes this link shortly after the namespace `createIn`, so no explicit deletion is needed. Not set for
+   * bridge ports: they must be deleted at once, because the next container may get the same address immediately.
    */
   readonly goesWithPeer?: boolean;
 }
@@ -160,10 +160,9 @@ export function route6(to: string, device: string, via: string): Item {
 }
 
 /**
- * A route that accepts packets to ::1 from this device: answers to connections that a process of the node opened to a
- * port published at ::1. Other machines cannot use it, because the kernel drops packets from the network to ::1 before
- * it reverses the address translation. Each device needs its own `metric`; otherwise the kernel takes its route for the
- * route of another device.
+ * A route that accepts packets to ::1 from this device: the replies when a process of the node connects to a port published
+ * at ::1. Other machines cannot use the route, because the kernel drops external packets to ::1 before it reverses NAT. Each
+ * device needs its own `metric`; otherwise the kernel treats the routes of two devices as the same route.
  */
 export function loopback6(device: string, metric: number): Item {
   const object = { type: 'route', to: '::1/128', device, local: true, table: 'local', metric } as const;
@@ -204,7 +203,7 @@ export function route(spec: Omit<RouteObject, 'type' | 'metric'> & { readonly de
   };
 }
 
-/** The place of a device to which programs for its packets are attached. */
+/** The clsact qdisc of a device, to which BPF programs are attached. */
 export function packetHook(device: string): Item {
   return { key: `hook ${device}`, value: '', set: { verb: 'set', object: { type: 'hook', device } }, device };
 }
@@ -254,8 +253,8 @@ export function deviceSetting(
 }
 
 /**
- * The settings of a device of the node that leads to containers. `check`: a packet's source must have its route over this
- * device (`strict`), or over any (`loose`).
+ * Returns the settings of a node device that leads to containers. `check` is the reverse path filter: the route to a
+ * packet's source must use this device (`strict`), or any device (`loose`).
  */
 export function routingSettings(device: string, check: 'strict' | 'loose'): Item[] {
   return [

@@ -98,7 +98,7 @@ function ipv6Items(
     deviceSetting(device, 'disable_ipv6', 0, 'ipv6'),
     deviceSetting(device, 'accept_ra', 0, 'ipv6'),
     address6(device, `${gateway}/${subnet6Of(subnet).bits}`),
-    // The gateway's address is different for every bridge.
+    // The metric must differ between bridges, and the gateway's address does.
     loopback6(device, addressNumber(gateway4)),
   ];
 }

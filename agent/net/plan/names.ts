@@ -8,8 +8,8 @@ export interface InstanceNames {
   readonly table: string;
   readonly meshDevice: string;
   /**
-   * Both ends of the link on which packets are translated between IPv6 and IPv4, and the IPv4 address that stands for
-   * all IPv6 clients there.
+   * The two ends of the veth pair that translates between IPv6 and IPv4, and the IPv4 source address that all IPv6 clients
+   * get there.
    */
   readonly translator: { readonly ipv6: string; readonly ipv4: string; readonly client: string };
   /** Bridge device of the network `bridge`. */
@@ -20,11 +20,11 @@ export interface InstanceNames {
   /** Interface group of links that are being deleted. */
   readonly leavingGroup: number;
   /**
-   * Base of the firewall marks of flows by the node through which they came: the node's mesh index is added. Also the
-   * number of the route table for that node.
+   * A flow that arrives from another node gets this value plus that node's mesh index as its firewall mark. The mark is also
+   * the number of the route table that leads back to that node.
    */
   readonly markBase: number;
-  /** Addresses that stand for published ports (published/proxied.ts), in a range reserved by IANA (240.0.0.0/4). */
+  /** One address per published port for the PROXY protocol (published/proxied.ts), in IANA's reserved 240.0.0.0/4. */
   readonly balancedSubnet: string;
   /** First of the three priorities of the policy rules. */
   readonly rulePriority: number;

@@ -45,7 +45,7 @@ export type LinkDriver =
   | { readonly kind: 'bridge' }
   | { readonly kind: 'veth'; readonly peer: LinkEnd }
   | { readonly kind: 'vxlan'; readonly id: number; readonly port: number; readonly local: string }
-  /** A TAP device. The kernel creates it by another call than all others. */
+  /** A TAP device. Unlike the other kinds, it is created by ioctl instead of netlink. */
   | { readonly kind: 'tun' }
   | { readonly kind: 'macvlan'; readonly parent: string; readonly mode: string }
   | { readonly kind: 'vlan'; readonly parent: string; readonly id: number };
@@ -76,7 +76,7 @@ export interface Route {
   readonly source?: string;
   /** The gateway is on this link although no address of the link covers it. */
   readonly onlink?: boolean;
-  /** Packets to `to` are for this namespace. */
+  /** A route of type `local`: packets to `to` are delivered in this namespace. */
   readonly local?: boolean;
   /** `main`, `local` or a number; by default `main`. */
   readonly table?: string;
@@ -110,7 +110,7 @@ export interface PolicyRule {
     | { readonly kind: 'nop' };
 }
 
-/** The place of a device to which programs for its packets are attached. */
+/** The clsact qdisc of a device, to which BPF programs are attached. */
 export interface PacketHook {
   readonly type: 'hook';
   readonly device: string;

@@ -22,7 +22,7 @@ import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts'
 /** The bits of a mark that identify the instance; the other bits are a node's mesh index. */
 const MARK_MASK = 0xfffff000;
 const MESH_VNI = 4096;
-/** The device to other nodes in every router. */
+/** Name of the device in every router namespace that leads to other nodes. */
 export const ROUTER_DEVICE = 'vx0';
 
 /** Plans the fixed parts of the node's nftables tables. */
@@ -66,7 +66,7 @@ function meshItems({ names }: PlanContext, mesh: MeshContext): Item[] {
     }),
     address(device, `${mesh.address}/32`),
     ...routingSettings(device, 'loose'),
-    // Without a route, there would be no packet whose address the kernel can replace. Open connections always need it.
+    // The proxy's packets need a route before DNAT applies. It always exists, because open connections may still use it.
     route({ to: names.balancedSubnet, device }),
     // Packets without a mark of this instance skip the rules for peers.
     policyRule({
@@ -119,8 +119,8 @@ function meshPeerPart({ names }: PlanContext, mesh: MeshContext, peer: NetworkPe
 }
 
 /**
- * Plans the set of all nodes' addresses. Only these may send VXLAN packets, and their connections to published ports
- * need source address translation.
+ * Plans the nftables set of all nodes' addresses. Only these addresses may send VXLAN packets, and connections from them to
+ * published ports need source NAT.
  */
 export function addressesFragment(
   own: readonly string[],
@@ -159,8 +159,8 @@ const PUBLISHED = `ip daddr 127.0.0.11 return
     fib daddr type local meta l4proto . th dport vmap @ports`;
 
 /**
- * Blocks forwarding between other devices, because only Shoal switched forwarding on. The low byte of the interface
- * group identifies the devices of all Shoal instances. Frames within a bridge are accepted: they pass this chain if
+ * Blocks forwarding between non-Shoal devices, which was off until Shoal enabled it. The low byte of the interface group
+ * identifies the devices of all Shoal instances. Frames within a bridge are accepted: they pass this chain if
  * `bridge-nf-call-iptables` is on, and virtual machines need them.
  */
 const OTHERS_APART = ['iifkind', 'oifkind']
@@ -238,16 +238,16 @@ ${SETS}  ${timeouts.object}
 }
 
 /**
- * Returns the rule that drops packets of a container with the source address of another. The link's `rp_filter` is not
- * enough: the kernel takes the higher of it and `all/rp_filter`, which Ubuntu sets to 2, the loose check.
+ * Returns the rule that drops a container's packets if their source address is spoofed. The link's `rp_filter` is not
+ * enough: the kernel uses the maximum of that and `all/rp_filter`, which Ubuntu sets to 2, the loose check.
  */
 function ownSourceOnly(inside: number): string {
   return `iifgroup ${inside} meta iifkind "veth" fib saddr . iif oif missing drop`;
 }
 
 /**
- * Returns the chains that drop packets of networks encrypted by ESP if they are in clear. The kernel's policies do the same,
- * but only for known nodes.
+ * Returns the chains that drop unencrypted packets of networks that use ESP. The kernel's IPsec policies do the same, but
+ * only for known nodes.
  */
 function clearTextChains({ mesh, routers }: PlanContext): string {
   const isUsed = Object.values(routers).some(({ encryption }) => encryption === 'esp');

@@ -70,12 +70,12 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
   return { context, fragments, inputs: cache.inputs, groups, services };
 }
 
-/** Returns the fragments of the node and of services. A change of few of them copies no others. */
+/** Merges the fragments of the node and of services. If only a few changed, the unchanged ones are not copied. */
 function allFragments(
   { context, services, own }: Pick<Plan, 'context' | 'services'> & { readonly own: Fragments },
   before: Plan | undefined,
 ): Fragments {
-  // With another context, all fragments are new, and the devices of routers must come before the routes over them.
+  // A new context changes all fragments. Rebuild the map in order: router devices before the routes that use them.
   if (before?.context !== context) return new Map([...own, ...services.fragments]);
   const changed = changedRows(before.services.fragments, services.fragments);
   const put = [...own].filter(([cause, fragment]) => before.fragments.get(cause) !== fragment);

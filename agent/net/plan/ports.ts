@@ -26,8 +26,8 @@ const REGISTERED: Readonly<Record<string, number>> = {
 const PORT_MAX = 65_535;
 
 /**
- * Returns the number of a port that is given by number, by the name in the service's specification, or by the
- * registered name of the port that the service publishes or listens on; undefined if it has no such port.
+ * Resolves `port` to a container port; undefined if there is none. `port` is a number, a port name from the service's spec,
+ * or a registered name such as `http` whose number is a target or published port of the service.
  */
 export function portNumber(ports: readonly PortConfig[], port: string, protocol: string): number | undefined {
   if (/^\d{1,5}$/.test(port)) return Number(port) <= PORT_MAX ? Number(port) : undefined;

@@ -25,7 +25,7 @@ export interface AttachmentRecord {
 export interface SandboxRecord {
   readonly containerId: string;
   readonly names: readonly string[];
-  /** The first network that is not internal has the default route; that of an overlay network is `gw0`. */
+  /** The first network that is not internal has the default route. For an overlay network, that route uses `gw0`. */
   readonly attachments: readonly AttachmentRecord[];
   /** The published ports with their assigned host ports. */
   readonly ports: readonly PortBinding[];
@@ -40,7 +40,7 @@ export interface SandboxRecord {
 
 const SLOT_BITS = 8;
 
-/** Restores a record from the description of a sandbox. The description has no names. */
+/** Rebuilds a record from a `Sandbox`. Names and aliases stay empty, because a `Sandbox` has none. */
 export function sandboxRecordOf(sandbox: Sandbox, cluster: NetworkState | undefined): SandboxRecord {
   const networks = new Map<string, NetworkInfo>(cluster?.networks ?? []);
   const { containerId, ports, meshAddr } = sandbox;

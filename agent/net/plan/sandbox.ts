@@ -100,8 +100,8 @@ function merge(old: FragmentPart | undefined, more: Partial<FragmentPart>): Frag
 type Add = (id: NamespaceId, more: Partial<FragmentPart>) => void;
 
 /**
- * Whether a container with `gw0` keeps its default route on a bridge, so that its connections outlive `docker network
- * connect` to an overlay network. True if its first network that is not internal is a bridge.
+ * Whether a container with `gw0` keeps its default route on a bridge, so that its connections survive `docker network
+ * connect` to an overlay network. True if it publishes no mesh ports and its first non-internal network is a bridge.
  */
 function leavesByBridge(locals: Locals, { attachments, mesh }: SandboxRecord): boolean {
   const first = attachments.find((on) => !(on.overlay ?? locals.get(on.networkId))?.internal);
@@ -109,8 +109,8 @@ function leavesByBridge(locals: Locals, { attachments, mesh }: SandboxRecord): b
 }
 
 /**
- * Chooses networks for a container that leaves through its local networks: the first one that is not internal gets the
- * default route, and a bridge leads to the resolver.
+ * Chooses among a container's local networks: `exit`, the first one that is not internal, for the default route, and
+ * `resolver`, a bridge, for the route to the node's resolver.
  */
 function exitNetworks(
   locals: Locals,
@@ -135,8 +135,8 @@ function exitOf6(locals: Locals, attachments: readonly AttachmentRecord[]): Atta
 }
 
 /**
- * Returns the container's address for ports published at IPv6; undefined if it has none on a bridge with a default
- * route.
+ * Returns the container's IPv6 address to which published ports lead; undefined unless its IPv6 default route is on a
+ * bridge.
  */
 export function publishedAddress6(
   locals: Locals,
@@ -272,7 +272,7 @@ function addOverlay(
 /** The gateway's link-local address, which is the same on every network. */
 const GATEWAY6 = 'fe80::1';
 
-/** The IPv6 address of a container on an overlay network, and the route to the others through the router. */
+/** The IPv6 address of a container on an overlay network, and its route to the network's subnet through the router. */
 function overlayItems6(device: string, cidr: string): Item[] {
   return [
     address6(device, cidr, true),

@@ -43,7 +43,7 @@ export function groupByService(state: NetworkState): Map<string, ServiceGroup> {
 export interface ServicePort {
   readonly port: PortConfig;
   readonly families: readonly Family[];
-  /** Where the proxy process listens for this port, if its tasks get a header (published/proxied.ts). */
+  /** The proxy's listening port, if the service uses the PROXY protocol (published/proxied.ts). */
   readonly listener?: number | undefined;
 }
 
@@ -66,7 +66,7 @@ export function serviceFragment(
   return new Map(parts.filter(([, { items, elements }]) => items.length + elements.length > 0));
 }
 
-/** Returns the service without its tasks on nodes whose address belongs to another node. */
+/** Returns the group without its unreachable tasks: those on nodes that lost their address to another node (`displaced`). */
 function reachablePart({ displaced }: PlanContext, group: ServiceGroup): ServiceGroup {
   if (displaced.length === 0) return group;
   return { ...group, endpoints: group.endpoints.filter(({ nodeId }) => !displaced.includes(nodeId)) };
@@ -158,9 +158,9 @@ export function portKey(protocol: string, port: number | undefined): string {
 }
 
 /**
- * Returns the mesh address to which this node sends packets for a task. For TCP each node has its own address of the
- * task, so that connections with the same client port through different nodes stay separate. UDP servers answer from
- * their first address, so UDP uses only that one.
+ * Returns the mesh address to which this node sends packets for a task. For TCP, the address within the task's block depends
+ * on the sending node, so that connections from one client port through different nodes stay separate. UDP servers reply
+ * from their first address, so UDP always uses that address.
  */
 export function meshTarget(mesh: MeshContext, protocol: string, base: string): string {
   return protocol === 'udp' ? base : meshBucketAddress(base, mesh.index);

@@ -55,8 +55,8 @@ export function staleFlows(
 }
 
 /**
- * Whether a task begins to get connections at an address to which flows are still being deleted (`pending`): those of the
- * new task would be deleted, too.
+ * Whether a task starts to get connections at an address whose conntrack entries are still being deleted (`pending`). The
+ * deletion would also remove the entries of the new task.
  */
 export function isAddressReused(
   pending: readonly StaleFlows[],
@@ -74,7 +74,7 @@ export function isAddressReused(
 
 type Found = Map<string, StaleFlows & { addresses: Set<string> }>;
 
-/** `published` are the protocols of the service's published ports: the node's own namespace has no other flows to its tasks. */
+/** `published`: the protocols of the service's published ports. Only these have flows in the node's namespace. */
 function addFlows(
   found: Found,
   context: PlanContext,
@@ -116,8 +116,8 @@ function reachedAt(
 }
 
 /**
- * Returns the addresses at which TCP connections through this node reach a task: all of the container's if it runs here
- * (`sandbox`), because clients of other nodes use others than this node does.
+ * Returns the addresses at which TCP connections through this node reach a task. For a local task (`sandbox`), these are all
+ * addresses of its container, because other nodes send to different mesh addresses than this node.
  */
 export function connectionsTo(
   endpoint: EndpointInfo,
@@ -130,7 +130,7 @@ export function connectionsTo(
       : flowsToContainer(sandbox, 'all', context).flatMap(({ namespace, addresses }) =>
           [...addresses].map((address) => [namespace, address] as const),
         );
-  // A translated connection has a second entry for IPv4.
+  // A connection translated from IPv6 also has an IPv4 entry, and must be counted only once.
   return all.filter(([, address]) => !isTranslated(address));
 }
 

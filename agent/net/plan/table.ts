@@ -7,7 +7,7 @@ export type Family = 'ip' | 'ip6';
 /** A chain that gets the new connections to one virtual address or published port. */
 export interface Chain {
   readonly name: string;
-  /** Undefined if nothing accepts these connections. */
+  /** Undefined if the service has no task that gets connections. */
   readonly to: Destinations | undefined;
   /** `ip` by default. */
   readonly family?: Family;
@@ -33,7 +33,7 @@ export interface WholeTable {
   readonly name: string;
   readonly base: string;
   readonly base6: string | undefined;
-  /** By the cause that wants them. */
+  /** The chains and set elements of each fragment, by cause. */
   readonly parts: ReadonlyMap<string, TableContents>;
 }
 
@@ -114,8 +114,8 @@ export function changeTable(table: string, before: TableContents, after: TableCo
 }
 
 /**
- * Returns the chains that differ, if nothing else does; otherwise undefined. That is what remains to change when the tasks
- * of a service change, and the kernel can do it without `nft`.
+ * Returns the chains whose rules differ; undefined if the tables also differ in another way. A change of a service's tasks
+ * only changes rules, and netlink can apply those without running `nft`.
  */
 export function changedChains(before: TableContents, after: TableContents): readonly Chain[] | undefined {
   const old = new Map(before.chains.map((chain) => [chainKey(chain), chain]));
@@ -129,7 +129,7 @@ export function changedChains(before: TableContents, after: TableContents): read
   return after.chains.filter((chain) => !sameRules(old.get(chainKey(chain)), chain));
 }
 
-/** Whether two elements have one key. A change would keep only one of them, without an error. */
+/** Whether two elements have the same key. An incremental change would silently keep only one of them. */
 export function hasDoubleKey({ elements }: TableContents): boolean {
   return new Set(elements.map(elementKey)).size < elements.length;
 }
@@ -177,8 +177,8 @@ function elementCommands(verb: 'add' | 'delete', table: string, elements: readon
 const ERROR_CHARS_MAX = 300;
 
 /**
- * Returns the first error that `nft` printed, in one line. `nft` prints the command below each error, which may be very
- * long, and below that marks the part that it refuses.
+ * Returns the first error that `nft` printed, in one line. Below each error, `nft` prints the command, which may be very
+ * long, and then a line of `^` under the refused part. Only that part is kept.
  */
 export function nftErrorText(output: string): string {
   const [first = '', command = '', marks = ''] = output.trim().split('\n');

@@ -14,13 +14,13 @@ import {
 } from './items.ts';
 
 /*
- * IPv6 clients reach containers that only have IPv4 through a veth pair on which the kernel translates packets. An
- * address below TRANSLATED_PREFIX stands for an IPv4 address, so published ports are balanced as for IPv4.
+ * IPv6 clients reach containers that only have IPv4 through a veth pair on which the kernel translates packets. An address
+ * within TRANSLATED_PREFIX embeds an IPv4 address, so published ports are balanced as for IPv4.
  */
 
 /**
- * In a range for local use (RFC 8215). Its words add up to 0 in the arithmetic of checksums, so that the checksums of
- * translated packets remain valid.
+ * The /96 prefix of translated addresses, in a range for local use (RFC 8215). It is checksum-neutral (its 16-bit words sum
+ * to 0 in one's complement), so the checksums of translated packets remain valid.
  */
 export const TRANSLATED_PREFIX = '64:ff9b:1:fffe::';
 const TRANSLATED_BITS = 96;
@@ -30,8 +30,8 @@ const IPV4_MAC = '02:5a:00:00:00:04';
 /** A packet grows by 20 bytes when it is translated to IPv6. */
 const MTU = 1_520;
 /**
- * The largest TCP segment of a container to an IPv6 client. Its packets fit every IPv6 path (1,280 bytes), because
- * reports about smaller paths are not translated.
+ * The largest TCP segment that a container sends to an IPv6 client. It fits the minimum IPv6 MTU (1,280 bytes), because
+ * ICMPv6 "packet too big" messages are not translated.
  */
 export const SEGMENT_BYTES_MAX = 1_220;
 

@@ -5,15 +5,15 @@ import type { InstanceNames } from '../names.ts';
 import type { Family, SetElement } from '../table.ts';
 
 /*
- * Published ports whose tasks get a header of the PROXY protocol. A process of the node (agent/net/proxy) accepts the
- * connections and opens others to the port's balanced address, for which the kernel chooses a task. The port of that
- * address is free: with client affinity, it stands for the client.
+ * Published ports whose tasks get a PROXY protocol header. The node's proxy process (agent/net/proxy) accepts each
+ * connection and opens a second one to the port's balanced address, for which the kernel chooses a task. Any destination
+ * port works there, so with client affinity the proxy uses a hash of the client as the port.
  */
 
-/** What the proxy process does, as the daemon writes it to a file. Later releases may only add fields. */
+/** The configuration of the proxy process, which the daemon writes to a file. Later releases may only add fields. */
 export interface ProxyConfig {
   readonly ports: readonly ProxiedPort[];
-  /** End the open connections too. By default the process ends when they have ended. */
+  /** Also closes the open connections. By default the process exits only after the last one has closed. */
   readonly endsConnections?: boolean;
 }
 
@@ -24,10 +24,10 @@ export interface ProxiedPort {
   readonly clientAffinity: boolean;
 }
 
-/** The ports at which the proxy process listens, by published port. They differ if another program uses that one. */
+/** The proxy's listening port for each published port. The two differ if another program uses the published port. */
 export type ProxyListeners = Readonly<Record<number, number>>;
 
-/** Returns the ports that need a header, in ascending order. */
+/** Returns the published ports that use the PROXY protocol, in ascending order. */
 export function proxiedPorts(cluster: NetworkState | undefined, names: InstanceNames): ProxiedPort[] {
   const found = [...(cluster?.services.values() ?? [])].flatMap((service) => {
     const { proxyProtocol: version, clientAffinity = false, endpoint } = service;
@@ -60,8 +60,8 @@ function balancedAddress({ balancedSubnet }: InstanceNames, publishedPort: numbe
 }
 
 /**
- * Returns the elements that send the clients of a published port to the proxy process, and this process to `chain`, which
- * chooses a task. `key`: the port in the map `ports`.
+ * Returns the map elements that send clients of a published port to the proxy process, and the proxy's own connections to
+ * `chain`, which chooses a task. `key` is the port's key in the map `ports`.
  */
 export function proxiedElements(
   names: InstanceNames,

@@ -5,7 +5,7 @@ import type { Link } from '../network-command.ts';
 /* Why the kernel refuses to create a device: another one has its name, or its VXLAN id and UDP port. */
 
 export type Obstacle =
-  /** A bridge without ports that was made for this network: `com.docker.network.bridge.name` names it. */
+  /** An existing bridge without ports, assumed to be meant for this network (`com.docker.network.bridge.name`). */
   | { readonly kind: 'empty bridge' }
   /** A device of another Shoal daemon, which neither runs nor has containers. */
   | { readonly kind: 'leftover'; readonly instance: string }
@@ -20,7 +20,7 @@ export interface ObstacleFacts {
 
 const OTHER_PORT = "found the swarm with another port ('docker swarm init --data-path-port')";
 
-/** Returns what is in the way of a device that cannot be created; undefined if that is unknown. */
+/** Returns the obstacle that prevents the creation of a device; undefined if it cannot be identified. */
 export function findObstacle(wanted: Link, facts: ObstacleFacts): Obstacle | undefined {
   const links = rows<LinkRow>(facts.links);
   const holder = links.find((row) => excludes(row, wanted));
@@ -51,7 +51,7 @@ function holding({ ifname }: LinkRow, { name, driver }: Link): string {
   return `the device ${ifname} has VXLAN id ${driver.id} at UDP port ${driver.port}`;
 }
 
-/** A VXLAN device keeps its id in the namespace in which it was created, also after it has moved to another one. */
+/** No visible device conflicts, but a VXLAN device that was moved to another namespace still holds its id in this one. */
 function hiddenObstacle({ driver }: Link): Obstacle | undefined {
   if (driver?.kind !== 'vxlan') return undefined;
   return inUse(
@@ -73,7 +73,7 @@ function inUse(reason: string): Obstacle {
   return { kind: 'in use', reason };
 }
 
-/** Returns the instance whose interface group a device is in. Its name is a part of the names of some of its devices. */
+/** Returns the instance that owns a device's interface group. Candidates come from device names like `mesh-<instance>`. */
 function instanceOwning(holder: LinkRow, links: readonly LinkRow[]): string | undefined {
   const tags = links.flatMap(({ ifname }) => /^(?:mesh|shoal)-(.+)$/.exec(ifname)?.[1] ?? []);
   return ['', ...tags].find((tag) => {

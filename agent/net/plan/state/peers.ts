@@ -3,8 +3,8 @@ import type { NetworkPeer, NetworkState } from '#proto/types/assignments.ts';
 import { MARK_INDEX_BITS } from '../names.ts';
 
 /*
- * Several nodes can name one address: a node stays in the cluster until it is removed, also if its server was installed
- * again or its DHCP lease went to another one. The kernel knows other nodes by address, so each address has one owner.
+ * Several nodes can report the same address: a node stays in the cluster until it is removed, even if its server was
+ * reinstalled or its DHCP lease went to another machine. The kernel identifies peers by address, so one node is chosen.
  */
 
 type Claim = Pick<NetworkPeer, 'nodeId' | 'meshIndex' | 'dataPathAddr' | 'addresses' | 'up'>;
@@ -15,11 +15,11 @@ export interface ChosenPeers {
   readonly peers: Readonly<Record<string, number>>;
   /** The nodes whose address or mesh index belongs to another node. Their tasks cannot be reached. */
   readonly displaced: readonly string[];
-  /** The node to which all others send the packets for this node's address. */
+  /** Set if another node has won this node's address: the id of the node that now gets the packets. */
   readonly displacedBy?: string;
 }
 
-/** Chooses one node for each address and mesh index. All nodes choose alike. `own` are the addresses of this node. */
+/** Chooses one node for each address and mesh index, by the same rule on all nodes. `own` has this node's addresses. */
 export function choosePeers(
   { self, peers }: Pick<NetworkState, 'self' | 'peers'>,
   own: Pick<Claim, 'dataPathAddr' | 'addresses'>,
@@ -44,7 +44,7 @@ export function choosePeers(
   };
 }
 
-/** Whether a node has what packets to it need. Managers assign the mesh index shortly after a node has joined. */
+/** Whether a node has a valid mesh index and data path address. Managers assign the index shortly after it joins. */
 export function hasPath({ meshIndex, dataPathAddr }: Pick<Claim, 'meshIndex' | 'dataPathAddr'>): boolean {
   return meshIndex > 0 && meshIndex < 2 ** MARK_INDEX_BITS && isMachineAddress(dataPathAddr);
 }

@@ -24,8 +24,8 @@ export interface ServicePlan extends ServicePlanInput {
 }
 
 /**
- * Plans all services. If only tasks changed, or services that publish no ports, plans just these services. Otherwise
- * looks at all of them, because two services can want the same port, but still reuses the unchanged fragments.
+ * Plans all services. If only tasks or services without published ports changed, replans just the affected services.
+ * Otherwise checks all services, because two can want the same port, but still reuses the unchanged fragments.
  */
 export function planServices(input: ServicePlanInput, before?: ServicePlan): ServicePlan {
   const { context, groups, claimed } = input;

@@ -1,7 +1,7 @@
 /*
- * Tailscale drops packets from 100.64.0.0/10 that do not come from its own device. Clusters that were created before
- * release 0.4.0 have their mesh addresses there. Packets from Shoal's devices therefore return from Tailscale's chains
- * at once; all other rules of the machine still apply to them.
+ * Tailscale drops packets from 100.64.0.0/10 that do not come from its own device. Clusters that were created before release
+ * 0.4.0 have their mesh addresses in that range. So Shoal inserts a `return` rule for its devices at the top of Tailscale's
+ * chains; all other rules of the machine still apply.
  */
 import { type FirewallAction, type NftChain, type NftRule, objectsIn } from '../firewalls.ts';
 import type { InstanceNames } from '../names.ts';

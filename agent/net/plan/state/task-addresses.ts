@@ -19,7 +19,7 @@ export class TaskAddresses {
       if (now.active) for (const address of addressesOfTask(now)) this.#tasks.set(address, now);
   }
 
-  /** `address` is written as in the state: with the length of the prefix on networks. */
+  /** Returns the active task at `address`, given as in the cluster state: a CIDR for a network, a plain mesh address. */
   at(address: string): EndpointInfo | undefined {
     return this.#tasks.get(address);
   }
@@ -31,7 +31,7 @@ export class TaskAddresses {
   }
 }
 
-/** Returns all addresses of a task, as the state has them. */
+/** Returns all addresses of a task, in the notation of the cluster state. */
 export function addressesOfTask({ networks, meshAddr }: EndpointInfo): string[] {
   const overlay = networks.flatMap((on) => on.addresses);
   return meshAddr === undefined ? overlay : [...overlay, meshAddr];
