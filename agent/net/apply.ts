@@ -12,19 +12,19 @@ import { nftErrorText, type WholeTable } from './plan/table.ts';
 /** A change that could not be made. The state of its namespace must be read again before the next change. */
 export interface NamespaceFailure {
   readonly namespace: NamespaceId;
-  /** The fragments of the plan that wanted the change. */
+  /** The causes (fragment keys such as `service:<id>`) of the plan fragments that needed the change. */
   readonly causes: readonly string[];
   readonly message: string;
   /** The table of the namespace was not changed, so it may still send connections to tasks that are about to stop. */
   readonly keepsOldRules?: true;
-  /** The device that could not be created because another one is in its way. */
+  /** The device that could not be created because an existing device has its name or VXLAN id. */
   readonly blocked?: Link;
 }
 
 export interface ApplyOpts {
   readonly names: Pick<InstanceNames, 'leavingGroup' | 'table'>;
   readonly netnsDir: string;
-  /** The causes that failed in the last change. If the kernel refuses two fragments together, theirs is left out. */
+  /** The causes that failed in the last change. If the kernel refuses two fragments together, the suspect is left out. */
   readonly suspects: ReadonlySet<string>;
 }
 
@@ -49,7 +49,7 @@ export function netnsPath(opts: Pick<ApplyOpts, 'netnsDir'>, id: NamespaceId): N
   return id === NODE_NAMESPACE ? undefined : `${opts.netnsDir}/${id}`;
 }
 
-/** Whether a namespace changes while it exists: the node's and those of routers do, a container's is set up once. */
+/** Whether a namespace is the node's or a router's. These outlast single containers and change with the cluster. */
 export function isLasting(id: NamespaceId): boolean {
   return id === NODE_NAMESPACE || id.startsWith('net-');
 }
@@ -100,7 +100,7 @@ class Application {
     const path = netnsPath(this.#opts, id);
     try {
       if (wanted.fresh && path !== undefined) {
-        // An open socket would still reach the lost namespace that had this file.
+        // Close the cached netlink socket: it still belongs to the previous namespace at this path.
         if (isLasting(id)) this.#commands.release(path);
         this.#machine.removeNamespace(path);
         this.#machine.createNamespace(path);
@@ -135,7 +135,7 @@ class Application {
   async #runBatch(id: NamespaceId, batch: readonly Step[]): Promise<void> {
     if (batch.length === 0) return;
     let failed = await this.#tryBatch(id, batch);
-    // The veth pair of a container that was not removed can block the name: names derive from container ids.
+    // Link names derive from container ids, so a leftover veth pair of the same container can hold the name.
     const blocked = failed.filter(({ item, error }) => item.fixed === 'veth' && error.code === EXISTS);
     if (blocked.length > 0) {
       for (const { namespace, item } of blocked) await this.#deleteItems(namespace, [item]);
@@ -214,14 +214,14 @@ class Application {
     }
   }
 
-  /** After a refused change of single objects, the next change replaces the whole table. */
+  /** Changes the nftables table. If an incremental change fails, the next change replaces the whole table. */
   async #setTable(id: NamespaceId, { table, tableCauses }: NamespaceChange): Promise<void> {
     const error = await this.#loadTable(netnsPath(this.#opts, id), table);
     if (error === undefined || ('whole' in table && (await this.#loadAcceptedParts(id, table.whole)))) return;
     this.#fail(id, [...tableCauses], await this.#nftMessage(error), { keepsOldRules: true });
   }
 
-  /** Loads a table without the parts that the kernel refuses, and reports these. Returns false if that fails too. */
+  /** Loads a table without the fragments that the kernel refuses, and reports them as failures. False if it still fails. */
   async #loadAcceptedParts(id: NamespaceId, table: WholeTable): Promise<boolean> {
     const netns = netnsPath(this.#opts, id);
     const sifted = await withoutRefusedFragments(table, this.#opts.suspects, (script) =>
@@ -233,7 +233,7 @@ class Application {
     return true;
   }
 
-  /** The kernel's error for a missing feature is "No such file or directory". */
+  /** Adds missing kernel features to an nft error, because the kernel only says "No such file or directory". */
   async #nftMessage(error: string): Promise<string> {
     const needed = (await this.#machine.tableSupport()).missing.filter(({ lost }) => lost === undefined);
     return `nft: ${nftErrorText(error)}${needed.length === 0 ? '' : `; ${missingText(needed)}`}`;
@@ -280,12 +280,12 @@ class Application {
   }
 }
 
-/** Identifies the device that an item is, or is on. */
+/** Returns a key for the item's device: the item itself if it is a link, otherwise the device that it belongs to. */
 function deviceKey(namespace: NamespaceId, { key, device }: Item): string {
   return `${namespace} ${key.startsWith(LINK) ? key.slice(LINK.length) : device}`;
 }
 
-/** A VXLAN device binds its port when it is brought up. */
+/** Returns advice to append if a VXLAN device could not be brought up because its UDP port is in use; otherwise ''. */
 function portAdvice({ fixed = '' }: Item, { code }: NetError): string {
   const [kind, , , port] = fixed.split(' ');
   if (kind !== 'vxlan' || code !== 'EADDRINUSE') return '';

@@ -10,7 +10,7 @@ const KEYS = { peers: 'nodeId', networks: 'id', services: 'id', endpoints: 'task
 type TableName = keyof typeof KEYS;
 const TABLES = Object.keys(KEYS) as TableName[];
 
-/** Once the changes take more than this, the whole state is written again. */
+/** When the file of changes would exceed this size, the whole state is written again instead. */
 const CHANGES_BYTES_MAX = 1 << 20;
 
 const STATE = 'cluster.json';
@@ -42,14 +42,14 @@ export class ClusterRecord {
   /** The state on disk, if this process wrote it. */
   #written: { readonly state: NetworkState; readonly dataPathAddr: string } | undefined;
   #changesBytes = 0;
-  /** Serial number in the name of the file of changes. Each file of the whole state names its own file of changes. */
+  /** Serial number in the name of the file of changes. Each write of the whole state starts a new file of changes. */
   #serial = 0;
 
   constructor(directory: string) {
     this.#directory = directory;
   }
 
-  /** Returns undefined if there is none, or the file is incomplete. */
+  /** Returns the saved state with its changes applied; undefined if the state file is missing or incomplete. */
   read(): RecordedCluster | undefined {
     const whole = readJson<StateJson>(join(this.#directory, STATE));
     if (whole === undefined) return undefined;
@@ -65,10 +65,10 @@ export class ClusterRecord {
       before?.dataPathAddr === dataPathAddr
         ? `${JSON.stringify(changeJson(before.state, state))}\n`
         : undefined;
-    // A failed write leaves an unknown end, so the next one writes the whole state.
+    // A failed write may leave a partial line, so the next save must then write the whole state.
     this.#written = undefined;
     if (line !== undefined && this.#changesBytes + line.length <= CHANGES_BYTES_MAX) {
-      // Load balancing changes next. On a busy machine, another thread would take longer to begin than this write takes.
+      // Synchronous, because load balancing waits for it: on a busy machine, the thread pool is slower than the write.
       appendFileSync(join(this.#directory, changesFile(this.#serial)), line, { mode: 0o600 });
       this.#changesBytes += line.length;
     } else await this.#saveWhole(state, dataPathAddr);
@@ -90,7 +90,7 @@ export class ClusterRecord {
     this.#changesBytes = 0;
   }
 
-  /** Writes changes into the whole state: the only file that older releases read. */
+  /** Merges the file of changes into the state file, because older releases read only the state file. */
   async compact(): Promise<void> {
     if (this.#written === undefined || this.#changesBytes === 0) return;
     await this.#saveWhole(this.#written.state, this.#written.dataPathAddr);
@@ -149,7 +149,7 @@ function readLines(path: string): ChangeJson[] {
   try {
     for (const line of readFileSync(path, 'utf8').split('\n')) lines.push(JSON.parse(line) as ChangeJson);
   } catch {
-    // The file does not exist before the first change, and ends with an empty line.
+    // Expected: the file is missing before the first change, and its last line is empty or incomplete.
   }
   return lines;
 }

@@ -7,7 +7,7 @@ import type { SandboxRecord } from './plan/sandbox-record.ts';
 import type { ServiceGroup } from './plan/services.ts';
 import { connectionsTo } from './plan/stale-flows.ts';
 
-/** Counts open TCP connections by the address that answers them; undefined if the namespace has too many. */
+/** Counts open TCP connections by the address of their server; undefined if the namespace has too many to count. */
 type Count = (
   namespace: NamespaceId,
   addresses: ReadonlySet<string>,

@@ -31,8 +31,8 @@ export class DamageFinder implements Disposable {
   }
 
   /**
-   * Watches the namespaces of this plan from now on. `fixed` are the containers that cannot change their network
-   * themselves; only of these, the objects inside are watched.
+   * Starts watching the namespaces of this plan. In a container, links, addresses and routes are watched only if it is in
+   * `fixed`: the containers that cannot change their own network.
    */
   follow(plan: Fragments, fixed: ReadonlySet<NamespaceId>): void {
     for (const id of namespacesOf(plan)) {
@@ -55,8 +55,8 @@ export class DamageFinder implements Disposable {
   }
 
   /**
-   * Returns the namespaces that differ from the plan, and restores deleted files of namespaces. `own` is what this daemon
-   * has changed since the last call, each nftables table in one transaction.
+   * Returns the namespaces that differ from the plan, and restores deleted namespace files. `own` is this daemon's change
+   * since the last call, which is not damage; it accounts for one transaction per nftables table.
    */
   find(plan: Fragments, own?: Change): NamespaceId[] {
     const damaged: NamespaceId[] = [];
@@ -84,13 +84,13 @@ export class DamageFinder implements Disposable {
   }
 }
 
-/** Whether the plan has such an object in a namespace. It may have thousands of objects, so no list of them is made. */
+/** Whether the plan has a matching item in a namespace. Builds no list, because a plan may have thousands of items. */
 function hasItem(plan: Fragments, id: NamespaceId, matches: (item: Item) => boolean): boolean {
   for (const fragment of plan.values()) if (fragment.get(id)?.items.some(matches)) return true;
   return false;
 }
 
-/** Whether a container has devices that are created inside: setting all its objects again would fail for these. */
+/** Whether the plan creates devices in a container's own namespace (macvlan). Its items cannot all be applied twice. */
 function hasOwnDevices(plan: Fragments, id: NamespaceId): boolean {
   return hasItem(plan, id, (item) => item.create !== undefined);
 }
@@ -110,7 +110,7 @@ function changedByOthers(items: ChangedItems, own: NamespaceChange | undefined):
   return others;
 }
 
-/** Searches the whole plan, which may have thousands of objects: only for changes by other programs. */
+/** Whether a changed item differs from the plan. Scans thousands of items, so pass only changes by other programs. */
 function differs(plan: Fragments, id: NamespaceId, items: ChangedItems): boolean {
   if (items.size === 0) return false;
   return hasItem(plan, id, (item) => items.has(item.key) && !isAsPlanned(item, items.get(item.key)));

@@ -25,7 +25,7 @@ export class DataPlane implements Disposable {
   #unknown = new Set<NamespaceId>();
   #failedCauses: ReadonlySet<string> = new Set();
   readonly #damage: DamageFinder;
-  /** Another program has changed an unknown namespace. */
+  /** Another program has changed at least one of the namespaces in `#unknown`. */
   #isDamaged = false;
   #applying = false;
   /** Set for the first change after a start. */
@@ -42,7 +42,7 @@ export class DataPlane implements Disposable {
     return this.#plan;
   }
 
-  /** Reads all existing namespaces with the next change, which deletes every object that its plan does not contain. */
+  /** Makes the next apply() read all existing namespaces from the kernel and delete every object that is not planned. */
   adopt(): void {
     this.#adopting = true;
     this.#unknown = new Set([NODE_NAMESPACE, ...this.#machine.namespaceFiles(this.#opts.netnsDir)]);
@@ -68,7 +68,7 @@ export class DataPlane implements Disposable {
     if (this.#plan === undefined) return [];
     const settings: Record<string, number> = {};
     for (const [cause, fragment] of this.#plan.fragments) {
-      // A device that could not be created may have the name of another program's.
+      // Skip failed fragments: a device with the planned name may belong to another program.
       if (this.#failedCauses.has(cause)) continue;
       const part = fragment.get(NODE_NAMESPACE);
       Object.assign(settings, part?.settings);
@@ -152,7 +152,10 @@ export class DataPlane implements Disposable {
     return { links, addresses, routes, neighbours, forwarding, rules, routes6 };
   }
 
-  /** The objects in a container are not read, but all set again. After a start, its own changes are kept. */
+  /**
+   * Returns the items assumed to exist in a container, which is never read: none, so that all are applied again. After a
+   * daemon start, all are assumed to exist unless reapplying is safe, so that the container's own changes are kept.
+   */
   #containerAsFound(plan: Plan, id: NamespaceId, isFixed: boolean): readonly Item[] | 'absent' {
     if (!this.#machine.isNamespace(netnsPath(this.#opts, id) as string)) return 'absent';
     const items = [...plan.fragments.values()].flatMap((fragment) => fragment.get(id)?.items ?? []);
@@ -166,7 +169,7 @@ function fixedContainers({ sandboxes }: PlanInput): Set<NamespaceId> {
   return new Set([...sandboxes.values()].filter((one) => one.fixedNetwork).map((one) => one.containerId));
 }
 
-/** Returns the containers that have lost a link: the kernel deleted all objects on the other end with it. */
+/** Returns the containers whose veth pair is missing. The kernel deleted the addresses and routes of the inner end too. */
 function disconnected(plan: Plan, found: KernelItems): NamespaceId[] {
   const cut: NamespaceId[] = [];
   if (found.size === 0) return cut;

@@ -49,16 +49,16 @@ const LOOK_EVERY_MS = 20;
 const RESTART_MS = 1_000;
 
 /**
- * A process that works for this node and outlives the daemon. Finds the one that an earlier daemon started, and starts
- * it again if it ends. The daemon writes its configuration to a file.
+ * A helper process that outlives the daemon. Reconnects to a process that an earlier daemon started, and restarts the
+ * process if it exits. The daemon passes the configuration in a file.
  */
 export class DetachedProcess<Config, Reply extends DetachedReply> implements AsyncDisposable {
   readonly #opts: DetachedProcessOpts<Config>;
   readonly #modules: DetachedProcessModules<Reply>;
   readonly #files: DetachedFiles;
-  /** Held while the process is started or asked. */
+  /** Held while the process is started or a request to it is pending. */
   readonly #mutex = new Mutex();
-  /** The configuration that the process has applied without a failure, and its answer, if it runs. */
+  /** The last configuration that was applied without a failure, and the reply; no reply if no process runs. */
   #applied: { readonly text: string; readonly reply: Reply | undefined } | undefined;
   #connection: Connection<Reply> | undefined;
   #isIdle = true;
@@ -73,8 +73,8 @@ export class DetachedProcess<Config, Reply extends DetachedReply> implements Asy
   }
 
   /**
-   * Resolves with the answer when the process works by this configuration; with undefined if none is needed and none runs.
-   * Throws UNAVAILABLE if it cannot be started, and continues to try. Calls must not overlap.
+   * Resolves with the reply once the process has applied this configuration; with undefined if no process is needed and none
+   * runs. Throws UNAVAILABLE if the process cannot start, and keeps retrying. Calls must not overlap.
    */
   async apply(config: Config): Promise<Reply | undefined> {
     const text = JSON.stringify(config);
@@ -87,7 +87,7 @@ export class DetachedProcess<Config, Reply extends DetachedReply> implements Asy
     return reply;
   }
 
-  /** The process continues without the daemon. */
+  /** Disconnects from the process, which keeps running. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true;
     this.#cancelRestart();
@@ -105,7 +105,7 @@ export class DetachedProcess<Config, Reply extends DetachedReply> implements Asy
     });
   }
 
-  /** Tells the process that it is not needed. Returns its answer if it has to finish something before it ends. */
+  /** Sends an idle configuration, so that the process exits. Returns a reply only if it still has work to finish. */
   async #retire(text: string): Promise<Reply | undefined> {
     this.#cancelRestart();
     return await this.#mutex.run(async () => {
@@ -271,7 +271,7 @@ function opened(path: string): Promise<Socket | undefined> {
   });
 }
 
-/** Returns the error that Node wrote when it ended. */
+/** Returns the error message from the log file of a process that has exited. */
 function lastLine(path: string): string {
   const lines = maybeReadText(path)?.split('\n') ?? [];
   return (

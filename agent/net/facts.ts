@@ -75,9 +75,9 @@ export class NodeFactsReader {
     const row = links.find(({ ifname, addr_info: infos }) =>
       route ? ifname === route.dev : infos?.some(({ local }) => local === address),
     );
-    // No device has the address or the route yet: use the default, and look again with the next change.
+    // No device has the address or the route yet: use the default, and check again at the next change.
     if (row?.mtu === undefined) return LAN_MTU_DEFAULT;
-    // Jumbo frames of a cloud's own network do not pass its NAT.
+    // A cloud may allow jumbo frames internally, but they do not pass its NAT.
     this.#mtu = { of, value: isBehindNat ? Math.min(row.mtu, LAN_MTU_DEFAULT) : row.mtu };
     return this.#mtu.value;
   }

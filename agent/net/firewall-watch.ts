@@ -7,7 +7,7 @@ import type { InstanceNames } from './plan/names.ts';
 
 /** Containers are cut off for at most this time after another firewall reloads its rules. */
 const CHECK_MS = 1_000;
-/** iptables-legacy has no change counter, so its tables are read once in this number of checks. */
+/** iptables-legacy has no change counter, so its tables are read at every nth check. */
 const LEGACY_CHECKS = 10;
 
 export interface FirewallWatchModules {
@@ -21,8 +21,8 @@ export interface FirewallWatchModules {
 }
 
 /**
- * Keeps Shoal's rules in the other firewalls of the machine after those reload, and lets its own objects be restored,
- * for example after `nft flush ruleset`, with which most nftables configurations begin.
+ * Adds Shoal's rules to the machine's other firewalls again after they reload. Also triggers the repair of Shoal's own
+ * objects, for example after `nft flush ruleset`, with which most nftables configurations begin.
  */
 export class FirewallWatch implements AsyncDisposable {
   readonly #names: InstanceNames;

@@ -4,8 +4,8 @@ import type { InstanceNames } from './plan/names.ts';
 import { outputOf } from './program-output.ts';
 
 /**
- * The zone whose devices firewalld accepts all packets from; Podman uses it too. The change is not permanent, so a
- * reload of firewalld reverts it.
+ * firewalld accepts all packets from devices in this zone; Podman uses it too. Devices are added without `--permanent`, so a
+ * reload of firewalld removes them.
  */
 const ZONE = '--zone=trusted';
 /** The node's ends of the links to tasks. firewalld writes `+` where nft has `*`. */
@@ -18,9 +18,9 @@ export function devicesToTrust(names: InstanceNames, bridges: Iterable<string>):
 }
 
 /**
- * Adds devices to firewalld's trusted zone, or removes them. firewalld 2 owns its nftables table
- * (`NftablesTableOwner`), so only `firewall-cmd` can change it. That takes half a second, so it runs only for devices
- * whose state in the table is wrong.
+ * Adds devices to firewalld's trusted zone, or removes them. firewalld 2 owns its nftables table (`NftablesTableOwner`), so
+ * only `firewall-cmd` can change the table. That command takes half a second, so it runs only for devices that need a
+ * change.
  */
 export async function trustDevices(
   programs: FirewallPrograms,

@@ -32,8 +32,8 @@ export interface AdaptOpts {
 }
 
 /**
- * Adds Shoal's rules to the other firewalls of the machine that deny by default and to Tailscale's chains, or
- * removes them. Changes no other rules.
+ * Adds or removes Shoal's rules in Tailscale's chains and in those other firewalls of the machine that deny by default.
+ * Changes no other rules.
  */
 export async function adaptFirewalls(opts: AdaptOpts, programs: FirewallPrograms): Promise<FirewallState> {
   const { names, presence } = opts;
@@ -104,7 +104,7 @@ async function adaptIptables(
     input: await outputOf(programs, [how.program, '-S', 'INPUT']),
   };
   await maybeRestore(programs, how.program, iptablesScript(names, how.family, listing, how.presence));
-  // Tailscale's chains in all other tables are among those that nft lists.
+  // The caller finds Tailscale's other chains with nft, which does not list those of iptables-legacy.
   if (how.program !== 'iptables-legacy') return;
   const jumps = `${listing.input}\n${listing.forward}`;
   for (const chain of TAILSCALE_CHAINS.filter((name) => jumps.includes(`-j ${name}`))) {
@@ -113,7 +113,7 @@ async function adaptIptables(
   }
 }
 
-/** Tailscale writes the table `ip filter` with iptables or without it. Only in the first case must iptables read it. */
+/** Exempts Shoal's packets from a Tailscale chain. Prefers iptables, which could not read rules that `nft` adds. */
 async function exemptFromChain(
   { names, presence }: AdaptOpts,
   programs: FirewallPrograms,

@@ -11,8 +11,8 @@ export interface FlowRemoverModules {
 }
 
 /**
- * Deletes connection tracking entries. The kernel reads its whole table for each kind and namespace, which takes up to 20 ms of
- * processor time. Therefore the rules for other tasks change meanwhile, and what is requested meanwhile is deleted together.
+ * Deletes connection tracking entries in the background, because the kernel scans its whole table for each kind and
+ * namespace (up to 20 ms of CPU time). Rule changes do not wait for it; requests that arrive during a run are batched.
  */
 export class FlowRemover {
   readonly #opts: { readonly netnsDir: string };
@@ -27,12 +27,12 @@ export class FlowRemover {
     this.#modules = modules;
   }
 
-  /** The entries that may still exist. */
+  /** The entries whose deletion is queued or in progress. */
   get pending(): readonly StaleFlows[] {
     return [...this.#underWay, ...this.#waiting];
   }
 
-  /** Resolves when these entries are deleted, and those of all earlier calls. Logs failures. */
+  /** Resolves when these entries and those of all earlier calls are deleted. Logs failures. */
   remove(flows: readonly StaleFlows[]): Promise<void> {
     if (flows.length === 0) return this.#removed;
     this.#waiting.push(...flows);
@@ -52,7 +52,7 @@ export class FlowRemover {
     this.#underWay = [];
   }
 
-  /** A failure is not repeated: entries that remain expire by themselves. */
+  /** A failed deletion is not retried: the remaining entries expire by themselves. */
   async #removeSome({ namespace, kind, addresses }: StaleFlows): Promise<void> {
     const { machine, log } = this.#modules;
     const path = netnsPath(this.#opts, namespace);
@@ -69,7 +69,7 @@ export class FlowRemover {
   }
 }
 
-/** Returns one entry for each kind and namespace. */
+/** Merges the requests into one for each kind and namespace. */
 function merged(flows: readonly StaleFlows[]): StaleFlows[] {
   const groups = Map.groupBy(flows, ({ namespace, kind }) => `${namespace} ${kind}`);
   return [...groups.values()].map((group) => ({

@@ -83,9 +83,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     this.#reconciler.resolverPort = resolver.port;
   }
 
-  /**
-   * Sets the watch over the machine's other firewalls. It starts with recover() and is disposed of with this network.
-   */
+  /** Sets the watcher of the machine's other firewalls. It starts with recover() and is disposed of with this network. */
   setFirewallWatch(firewalls: FirewallWatch): void {
     this.#firewalls = firewalls;
   }
@@ -98,7 +96,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     return this.#firewalls?.problems ?? [];
   }
 
-  /** Restores what another program changed, and repeats what failed. Called every second. */
+  /** Restores objects that another program changed, and retries failed changes. Called every second. */
   repair(): Promise<void> {
     return this.#reconciler.repair();
   }
@@ -112,13 +110,13 @@ export class LinuxNodeNetwork implements NodeNetwork {
 
   async applyCluster(state: NetworkState | undefined): Promise<void> {
     this.#wanted.cluster = state;
-    // A new failure gets a second attempt. A part that still fails is left to repair(): no task has to wait for it.
+    // Retry a new failure once, then leave it to repair(). Throw only if old rules may still send traffic to old tasks.
     const isNew = !this.#reconciler.isFailing;
     await this.#reconciler.applyUntilDone(
       (failure, attempt) =>
         failure.keepsOldRules === true || (isNew && attempt === 0 && concernsCluster(failure)),
     );
-    // The caller reports this state as applied, and tasks that left load balancing stop.
+    // Wait for conntrack deletions: once the caller reports this state as applied, tasks that left load balancing stop.
     await this.#flows.idle();
   }
 
@@ -129,7 +127,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     const { locals } = this.#wanted;
     const isNew = !locals.has(network.id);
     if (isNew) {
-      // Names are unique in the engine: this is the record of a network that was lost with the engine's database.
+      // The engine keeps names unique, so a record with the same name is left over from a lost engine database.
       const former = [...locals.values()].find(({ name }) => name === network.name);
       if (former !== undefined && this.#sandboxesOn(former.id).length === 0)
         await this.removeLocal(former.id);
@@ -337,7 +335,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
         'net/bridge/bridge-nf-call-ip6tables': 0,
       });
     } catch {
-      // Without this setting, the kernel does not filter bridged frames.
+      // If these settings do not exist, br_netfilter is not loaded and the kernel does not filter bridged frames anyway.
     }
   }
 
@@ -353,7 +351,7 @@ function infoOf(on: AttachmentRecord): AttachmentInfo {
   return { networkId, address, gateway, mac, ...(ipv6 === undefined ? {} : { ipv6 }) };
 }
 
-/** Returns the last host port that was assigned without being requested. */
+/** Returns the last dynamically assigned host port; undefined if every request named its port. */
 function lastDynamic(requested: readonly PortBinding[], chosen: readonly PortBinding[]): number | undefined {
   const free = requested.filter((port) => port.hostPort === 0);
   return chosen.filter((port) => free.some((one) => isSamePort(one, port))).at(-1)?.hostPort;

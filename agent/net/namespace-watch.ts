@@ -17,7 +17,7 @@ export interface NamespaceChanges {
   readonly settings?: boolean;
   /** Number of nftables transactions that changed the watched table. */
   readonly transactions: number;
-  /** There were so many changes that some are unknown. */
+  /** Notifications were lost because there were too many, so some changes are unknown. */
   readonly incomplete: boolean;
 }
 
@@ -64,7 +64,7 @@ export function watchNamespace({ netns, items, table }: WatchOpts): NamespaceWat
   };
 }
 
-/** Opens a namespace without its file, so that the file can be unmounted. */
+/** Opens a namespace through /proc instead of its file, so that the descriptor does not prevent unmounting the file. */
 function openNamespace(netns: string): number {
   return inNetworkNamespace(netns, () => openSync('/proc/thread-self/ns/net', 'r'));
 }
@@ -83,7 +83,7 @@ function readItems(listener: NetlinkListener): NamespaceChanges {
 /** Message types of nftables: its subsystem (10), and the message that ends a transaction. */
 const NFTABLES = 10;
 const NEW_GENERATION = 15;
-/** The type of the table's name in all messages. */
+/** Type of the netlink attribute that holds the table's name, the same in all nftables messages. */
 const TABLE_NAME = 1;
 
 function countTransactions(

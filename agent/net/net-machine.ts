@@ -55,7 +55,7 @@ export interface NetMachine extends AsyncDisposable {
   /** File of the daemon's own namespace. It is valid in other processes and does not depend on the current thread. */
   readonly ownNetns: string;
   createNamespace(path: string): void;
-  /** Until it is disposed of, createNamespace(path) binds the existing namespace `made` instead of creating one. */
+  /** Until the result is disposed of, createNamespace(path) binds the existing namespace `made` instead of creating one. */
   offerNamespace(path: string, made: string): Disposable;
   removeNamespace(path: string): void;
   isNamespace(path: string): boolean;
@@ -64,12 +64,12 @@ export interface NetMachine extends AsyncDisposable {
   namespaceFiles(directory: string): string[];
   setSettings(netns: NetnsPath, settings: KernelSettings): void;
   /**
-   * Writes those settings of the own namespace that differ, and returns their paths. With `forwarding`, that includes the
-   * forwarding of IPv4 packets by each device.
+   * Writes the settings that differ in the daemon's namespace, and returns their paths. With `forwarding`, also restores the
+   * IPv4 forwarding setting of each device.
    */
   restoreSettings(settings: KernelSettings, forwarding: boolean): string[];
   /**
-   * Enables packet forwarding. Returns the address families in which Shoal must block forwarding between other devices.
+   * Enables packet forwarding. Returns the address families in which Shoal must block forwarding between non-Shoal devices.
    */
   openForwarding(ipv6: boolean): IsolatedDevices;
   /**
@@ -77,21 +77,21 @@ export interface NetMachine extends AsyncDisposable {
    * reach, and its kernel translates packets.
    */
   translatesIpv6(): boolean;
-  /** Returns what the kernel lacks for Shoal's tables. It is tried out at the first call. */
+  /** Returns the kernel features that Shoal's tables need and this machine lacks. Probed once, at the first call. */
   tableSupport(): Promise<TableSupport>;
   forgetFlows(netns: NetnsPath, kind: FlowKind, addresses: ReadonlySet<string>): Promise<number>;
-  /** Counts the open TCP connections that each address answers; undefined if there are too many. */
+  /** Counts the open TCP connections to each of these server addresses; undefined if there are too many to count. */
   countConnections(
     netns: NetnsPath,
     addresses: ReadonlySet<string>,
   ): Promise<ReadonlyMap<string, number> | undefined>;
-  /** Whether a server could bind this port now, at this address of the own namespace. 0.0.0.0 and :: stand for all. */
+  /** Whether a server could now bind this address and port in the daemon's namespace. 0.0.0.0 and :: mean all addresses. */
   canBind(protocol: 'tcp' | 'udp', address: string, port: number): boolean;
-  /** Sockets of the own namespace that accept connections or datagrams. */
+  /** Sockets in the daemon's namespace that accept connections or datagrams. */
   openSockets(protocol: 'tcp' | 'udp'): readonly SocketRow[];
-  /** IPv4 addresses of the own namespace by device, without loopback. */
+  /** IPv4 addresses in the daemon's namespace by device, without loopback. */
   addresses(): ReadonlyMap<string, readonly string[]>;
-  /** IPv6 addresses of the own namespace, without loopback and link-local ones. */
+  /** IPv6 addresses in the daemon's namespace, without loopback and link-local ones. */
   addresses6(): readonly string[];
 }
 

@@ -26,7 +26,7 @@ export interface LocalNetwork {
   readonly apart?: true;
   /** Containers keep their own source addresses when they connect to the outside. */
   readonly routed?: true;
-  /** Host address for published ports without one; by default every address. */
+  /** Host address for published ports that specify none; by default every address. */
   readonly hostIp?: string;
   readonly mtu?: number;
   /** Name of the bridge device; by default derived from the network id. */
@@ -45,7 +45,7 @@ export interface AttachmentRequest {
   readonly mac?: string;
   /** Additional names of the container on this network (Docker: aliases). */
   readonly aliases: readonly string[];
-  /** Names that only this container uses for others on the network, by alias (`--link`). */
+  /** Maps aliases that only this container can resolve to the names of other containers on the network (`--link`). */
   readonly links?: Readonly<Record<string, string>>;
 }
 
@@ -78,7 +78,7 @@ export interface SandboxRequest {
   readonly dns?: readonly string[];
   /** Whether the container's DNS options set `ndots`. If absent, the node's options apply. */
   readonly setsNdots?: boolean;
-  /** The container cannot change its interfaces and routes itself, so they are restored if another program does. */
+  /** The container cannot change its own interfaces and routes, so any change to them is damage and is reverted. */
   readonly fixedNetwork?: true;
 }
 
@@ -105,8 +105,8 @@ export interface Sandbox {
   /** Nameserver for the container's resolv.conf; if absent, the container gets the node's file. */
   readonly nameserver?: string;
   /**
-   * Address of the node's resolver for a container on the default bridge, which uses it only for nameservers that just
-   * the node can reach.
+   * Address of the node's resolver, for a container on the default bridge. The container uses it only in place of
+   * nameservers that are reachable from the node alone.
    */
   readonly forwarder?: string;
 }
@@ -143,18 +143,16 @@ export interface NodeNetwork extends AsyncDisposable {
   /** Connects a running container to another network (`docker network connect`). Returns the changed sandbox. */
   attach(containerId: string, attachment: AttachmentRequest): Promise<Sandbox>;
   detach(containerId: string, networkId: string): Promise<Sandbox>;
-  /** Counts the established inbound connections on these ports; if there are none, on all on which programs listen. */
+  /** Counts the established inbound connections on these ports; if `ports` is empty, on all listening ports. */
   inboundConnections(containerId: string, pid: number, ports: readonly PortConfig[]): InboundConnections;
   /** Returns the tasks of a service that this node knows, with their open connections. */
   endpointConnections(serviceId: string): Promise<readonly EndpointConnections[]>;
   /** Whether a process of the container listens on each TCP port and is bound to each UDP port. */
   listens(pid: number, ports: readonly PortConfig[]): boolean;
-  /** The id with which other nodes derive the keys of ESP packets from this node. It may change. */
+  /** The id from which other nodes derive the keys for this node's ESP packets. It may change. */
   readonly espSession?: string;
   /** Descriptions of problems on this machine that block the network of containers. */
   problems?(): readonly string[];
-  /**
-   * Deletes the connection tracking entries of this container, so that clients that reuse a socket reach another one.
-   */
+  /** Deletes the container's connection tracking entries, so that clients that reuse a socket reach another container. */
   forgetFlows(containerId: string, kind: 'all' | 'udp'): Promise<void>;
 }

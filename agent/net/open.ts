@@ -58,8 +58,8 @@ export interface NodeNetworkModules {
 }
 
 /**
- * Opens the network of the node in whose namespace this process runs. Its objects are not changed before `recover` or the
- * first change; the resolver answers from now on.
+ * Opens the network of the node in whose namespace this process runs. The resolver answers at once, but network objects are
+ * not changed until `recover` or the first change.
  */
 export async function openNodeNetwork(
   opts: NodeNetworkOpts,
@@ -125,9 +125,9 @@ export async function teardownNodeNetwork(
 }
 
 /**
- * Makes this instance the owner of the records. If a daemon with another data root had this exec root, removes its network:
- * its devices, addresses and published ports would be in the way. Containers that have moved with the data root keep their
- * records, and get new links.
+ * Makes this instance the owner of the records. If a daemon with another data root used this exec root before, removes that
+ * daemon's network, whose devices, addresses and published ports would conflict. Sandbox records are kept, so containers
+ * that moved with the data root get new links.
  */
 async function takeOver(instance: string, records: NetworkRecords, modules: InstanceModules): Promise<void> {
   const owner = records.owner();
@@ -156,7 +156,7 @@ function tunnelOf(
   return tunnelProcess({ directory: recordsDir(opts), group }, modules);
 }
 
-/** The process that sends headers to the tasks of this instance. */
+/** The process that relays connections to this instance's tasks and adds the PROXY protocol header. */
 function proxyOf(
   opts: Pick<NodeNetworkOpts, 'instance' | 'execRoot'>,
   modules: Pick<NodeNetworkModules, 'clock' | 'log'>,

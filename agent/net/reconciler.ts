@@ -49,11 +49,11 @@ const BACKOFF = { firstMs: 50, maxMs: 500 };
 const REPAIR_MS_MAX = 2_000;
 /** Longest time until a failed change is tried again. */
 const RETRY_MS_MAX = 10_000;
-/** Shorter failures are no problem of the node: they end with a retry, or with the container that could not start. */
+/** Failures become a node condition only after this time. Shorter ones end with a retry or with the failed container. */
 const PROBLEM_AFTER_MS = 2_000;
-/** The kernel does not notify of changes to some settings, such as `route_localnet`. */
+/** Interval of the check of kernel settings, because changes to some, such as `route_localnet`, send no notification. */
 const SETTINGS_EVERY_MS = 10_000;
-/** One missing device can fail an object for each node and task of the cluster. */
+/** Failures logged per run. One missing device can cause a failure for each node and task of the cluster. */
 const LOGGED_MAX = 10;
 
 /** Brings the kernel and the helper processes into the wanted state, one run at a time, and keeps them there. */
@@ -69,7 +69,7 @@ export class NetworkReconciler implements AsyncDisposable {
   #directory: Directory;
   /** The cluster state that the kernel was last changed to. */
   #reached: NetworkState | undefined;
-  /** The failures of the last run, and since when no run was without any. */
+  /** The failures of the last run, and the time since which every run has had failures. */
   #failures: readonly NamespaceFailure[] = [];
   #failingSinceMs: number | undefined;
   #settingsDueMs = 0;
@@ -85,7 +85,7 @@ export class NetworkReconciler implements AsyncDisposable {
     this.#directory = directoryOf(wanted.input(this.#savedFacts()));
   }
 
-  /** The facts that decide about names. The others are read before the first change. */
+  /** Returns the saved node facts that DNS names depend on. The rest is read before the first change. */
   #savedFacts(): NodeFacts {
     const { dataPathAddr } = this.#modules.wanted;
     return {
@@ -110,13 +110,13 @@ export class NetworkReconciler implements AsyncDisposable {
     return this.#failures.length > 0;
   }
 
-  /** The first run after a start: reads what the kernel has, and deletes what is not wanted. */
+  /** The first run after a start: reads the kernel's objects, and deletes those that are not wanted. */
   async adopt(): Promise<void> {
     this.#plane.adopt();
     await this.#runs.run();
   }
 
-  /** Applies the wanted state until no failure concerns the caller. Throws UNAVAILABLE after TRIES attempts. */
+  /** Applies the wanted state until no failure matches `isOurs`. Throws UNAVAILABLE after TRIES attempts. */
   async applyUntilDone(isOurs: (failure: NamespaceFailure, attempt: number) => boolean): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       const failure = (await this.#runs.run()).find((one) => isOurs(one, attempt));
@@ -144,8 +144,8 @@ export class NetworkReconciler implements AsyncDisposable {
   }
 
   /**
-   * Whether forwarding between other devices was switched on or off, the node got its first IPv6 address or lost the last,
-   * keys were deleted, or the proxy process has other ports.
+   * Whether the plan is outdated: forwarding between non-Shoal devices was switched on or off, the node gained or lost IPv6,
+   * ESP keys were deleted, or the proxy process listens on other ports.
    */
   async #hasMachineChanged(): Promise<boolean> {
     const context = this.#plane.plan?.context;
@@ -225,7 +225,7 @@ export class NetworkReconciler implements AsyncDisposable {
   async #run(): Promise<readonly NamespaceFailure[]> {
     const { wanted, flows, encryption, proxy } = this.#modules;
     const input = wanted.input(await this.#readFacts());
-    // The record only serves the next daemon: packets must not depend on the disk.
+    // Continue if saving fails: only the next daemon needs the record, and traffic must not depend on the disk.
     const unsaved = await wanted.saveCluster(input).then(
       () => [],
       (error: unknown) => [failureOf(error, 'cannot save the state of the network: ')],
@@ -255,7 +255,7 @@ export class NetworkReconciler implements AsyncDisposable {
     return result?.isCleared ? await this.#plane.apply(input) : (result?.failures ?? failures);
   }
 
-  /** Makes names and tracked connections follow the plan that the kernel has now. */
+  /** Updates the DNS directory and deletes stale conntrack entries after a plan was applied. */
   #follow({ cluster, sandboxes, locals }: PlanInput, { context, groups }: Plan): void {
     const { mesh } = context;
     this.#directory = new Directory({

@@ -48,7 +48,7 @@ export async function openNodeResolver(
       },
     };
   };
-  // In a container of Docker, the machine's own resolver is at 127.0.0.11 too and must stay reachable.
+  // If the daemon runs in a Docker container, Docker's resolver is also at 127.0.0.11:53 and must stay reachable.
   const isTaken = host.get().nameservers.includes(RESOLVER_ADDRESS);
   const ports = resolverPortsOf(names).filter((port) => port !== DNS_PORT || !isTaken);
   const forwarder = new Forwarder({ port: DNS_PORT }, modules);

@@ -50,8 +50,8 @@ export class DesiredNetworkState {
   }
 
   /**
-   * Keeps these sandboxes and forgets all others. Sandboxes without a record are restored from their description, those on
-   * networks of the cluster only if its state is known.
+   * Keeps these sandboxes and forgets all others. A missing record is rebuilt from the `Sandbox`; for a container on cluster
+   * networks, only if the cluster state is known.
    */
   keepOnly(sandboxes: readonly Sandbox[], isThere: (sandbox: Sandbox) => boolean): void {
     const wanted = new Map(sandboxes.map((sandbox) => [sandbox.containerId, sandbox]));

@@ -13,11 +13,11 @@ import { HEADER_BYTES } from './message.ts';
 export interface ResolvableNames {
   /** Returns the addresses of a name; an empty list if a known name has none, undefined if the name is unknown. */
   addressesOf(name: string): readonly string[] | undefined;
-  /** Returns the name of an IPv4 or IPv6 address in its shortest notation. */
+  /** Returns the name for a reverse lookup. `address` is IPv4, or IPv6 in its shortest notation. */
   nameOf(address: string): string | undefined;
   /**
-   * Returns the tasks of a service, or the container, with the number of a port that is given by name or number. The
-   * list is empty if the service has no such port; undefined if the name is unknown.
+   * Returns the SRV targets of a name: the tasks of a service, or one container. `port` is a port name or number. The list
+   * is empty if the service has no such port; undefined if the name is unknown.
    */
   serversOf(name: string, port: string, protocol: string): readonly PortServer[] | undefined;
 }
@@ -36,8 +36,8 @@ const UDP_BYTES_MAX = 1_232;
 const UDP_BYTES_DEFAULT = 512;
 
 /**
- * Returns the answer to a query; undefined if it must be forwarded. `turn` rotates the addresses, so that clients that
- * use the first one are spread.
+ * Returns the answer to a query; undefined if it must be forwarded. `turn` rotates the list of addresses, which balances
+ * clients that always use the first address.
  */
 export function answerTo(query: DecodedPacket, names: ResolvableNames, turn: number): Packet | undefined {
   const question = query.questions?.[0];
@@ -46,7 +46,7 @@ export function answerTo(query: DecodedPacket, names: ResolvableNames, turn: num
   if (question.class !== 'IN' || question.name.includes(UNREADABLE)) return undefined;
   const name = question.name.toLowerCase();
   const addresses = names.addressesOf(name);
-  // A known name without an address of this type is no error: some clients give up on the name if one type fails.
+  // A known name without an address of this type gets an empty answer: after NXDOMAIN, some clients try no other type.
   if (addresses !== undefined) return reply(query, NO_ERROR, addressAnswers(question, addresses, turn));
   if (question.type === 'PTR') {
     const address = reversed(name);
@@ -61,7 +61,7 @@ export function answerTo(query: DecodedPacket, names: ResolvableNames, turn: num
   return undefined;
 }
 
-/** Stands in decoded names for bytes that are no UTF-8 text. Such names are not those of containers. */
+/** The decoder's replacement for bytes that are not valid UTF-8. No container has such a name. */
 const UNREADABLE = '\ufffd';
 
 /** Returns the servers of a name such as `_http._tcp.web` (RFC 2782); undefined if it is no such name or unknown. */
@@ -70,7 +70,7 @@ function serversFor(name: string, names: ResolvableNames): readonly PortServer[]
   return match === null ? undefined : names.serversOf(match[3] ?? '', match[1] ?? '', match[2] ?? '');
 }
 
-/** The answer has one record for each server, and additionally their addresses, which saves clients further queries. */
+/** Builds an answer with one SRV record per server. Their addresses go in the additional section, which saves queries. */
 function serverAnswer(query: DecodedPacket, question: Question, servers: readonly PortServer[]): Packet {
   if (question.type !== 'SRV') return reply(query, NO_ERROR);
   const answers = servers.map(
@@ -130,7 +130,7 @@ function optOf(query: DecodedPacket): OptAnswer | undefined {
   return query.additionals?.find((one) => one.type === 'OPT') as OptAnswer | undefined;
 }
 
-/** Says that only version 0 of EDNS is known. The upper 8 bits of this code (16) are in the EDNS record (RFC 6891). */
+/** Sets the code BADVERS (16): only EDNS version 0 is known. The code's upper 8 bits are in the OPT record (RFC 6891). */
 function withBadVersion(answer: Packet): Packet {
   return { ...answer, additionals: [{ ...OPT, extendedRcode: 1 }] };
 }
@@ -173,7 +173,7 @@ export function encodeWithin(answer: Packet, bytesMax: number): Buffer {
   }
 }
 
-/** Codes of responses to queries whose content after the header is unknown, and therefore not repeated. */
+/** Response codes for queries that are not understood beyond their header. The response echoes only the header. */
 const HEADER_ONLY: readonly number[] = [FORMAT_ERROR, NOT_IMPLEMENTED];
 
 /**
@@ -195,7 +195,7 @@ export function isResponse(message: Buffer): boolean {
   return ((message[2] ?? 0) & 0x80) !== 0;
 }
 
-/** Returns the kind of a query: 0 asks for records, all others are unknown to the resolver. */
+/** Returns the opcode of a query. The resolver supports only 0, the standard query. */
 export function opcodeOf(query: Buffer): number {
   return ((query[2] ?? 0) >> 3) & 0x0f;
 }

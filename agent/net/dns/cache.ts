@@ -3,11 +3,11 @@ import { NAME_ERROR, NO_ERROR, responseCodeOf } from './answers.ts';
 import { HEADER_BYTES, type MessagePlaces, placesIn, questionEnd } from './message.ts';
 
 export interface AnswerCacheOpts {
-  /** Memory for all answers. Beyond it, the answers that were not used for the longest time are dropped. */
+  /** Memory limit for all answers. Beyond it, the least recently used answers are evicted. */
   readonly bytesMax: number;
 }
 
-/** Some thousand names. */
+/** Enough for a few thousand names. */
 export const ANSWER_CACHE_DEFAULTS: AnswerCacheOpts = { bytesMax: 2 << 20 };
 
 /** A larger answer is not kept. */
@@ -26,7 +26,7 @@ interface Entry {
   readonly bytes: number;
 }
 
-/** Keeps the answers of nameservers as long as their TTL permits, also that a name does not exist (RFC 2308). */
+/** Caches the answers of nameservers for their TTL, including negative answers (RFC 2308). */
 export class AnswerCache {
   readonly #opts: AnswerCacheOpts;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -45,8 +45,8 @@ export class AnswerCache {
   }
 
   /**
-   * Returns the answer that one of these nameservers gave to an equal query, with the time that is left; undefined if
-   * there is none, or if it is longer than `bytesMax`.
+   * Returns the cached answer of these nameservers to an equal query, with its TTLs reduced by its age; undefined if there
+   * is none, or if it is longer than `bytesMax`.
    */
   find(query: Buffer, upstreams: readonly string[], bytesMax: number): Buffer | undefined {
     const key = keyOf(query, upstreams);
@@ -59,7 +59,7 @@ export class AnswerCache {
     return agedAnswer(entry, query, Math.floor((nowMs - entry.sinceMs) / 1_000));
   }
 
-  /** Keeps an answer, if it may be kept. */
+  /** Stores an answer, unless it is too large, does not match the query or is not cacheable. */
   add(query: Buffer, upstreams: readonly string[], answer: Buffer): void {
     const key = keyOf(query, upstreams);
     const places = answer.length > ANSWER_BYTES_MAX ? undefined : placesIn(answer);
@@ -88,9 +88,7 @@ export class AnswerCache {
   }
 }
 
-/**
- * Returns a text that is equal for queries with the same answer: all bytes except the id, with the name in lower case.
- */
+/** Returns the cache key: the nameservers and all bytes of the query except its id, with the name in lower case. */
 function keyOf(query: Buffer, upstreams: readonly string[]): string | undefined {
   const end = questionEnd(query);
   if (end === undefined) return undefined;
@@ -127,10 +125,10 @@ function lifetimeOf(answer: Buffer, { records }: MessagePlaces): number {
   const isTruncated = ((answer[2] as number) & 0x02) !== 0;
   if (isTruncated || ![NO_ERROR, NAME_ERROR].includes(responseCodeOf(answer))) return 0;
   const soa = records.find(({ section, type }) => section === 'authority' && type === SOA);
-  // Without an SOA record, it is unknown how long the name or type will not exist.
+  // A negative answer without an SOA record has no TTL.
   if (soa === undefined && !records.some(({ section }) => section === 'answer')) return 0;
   const ttls = records.map(({ ttlAt }) => ttlOf(answer, ttlAt));
-  // The last field of the record is the TTL of negative answers.
+  // The last field of the SOA record is the TTL of negative answers.
   const negative = soa === undefined ? KEPT_S_MAX : ttlOf(answer, soa.end - 4);
   return Math.min(KEPT_S_MAX, negative, ...ttls);
 }

@@ -6,10 +6,10 @@ import { errorResponseTo, REFUSED, responseCodeOf, SERVER_FAILURE } from './answ
 
 /** Time in which a nameserver must answer before the next one is asked. */
 const ANSWER_MS_MAX = 2_000;
-/** For this time, a nameserver that did not answer is asked after the others, because clients give up after 5 s. */
+/** A nameserver that did not answer is tried last for this long, because clients give up after 5 s. */
 const SILENT_MS = 60_000;
 /**
- * Number of nameservers to remember as unresponsive; more than the containers of a node have. Beyond it, the oldest
+ * Maximum number of nameservers remembered as unresponsive: more than all containers of a node use. Beyond it, the oldest
  * entry is dropped.
  */
 const SILENT_MAX = 1_000;
@@ -29,7 +29,7 @@ export interface ForwarderOpts {
 export class Forwarder {
   readonly #opts: ForwarderOpts;
   readonly #modules: ForwarderModules;
-  /** Time of the last missing answer by nameserver. */
+  /** For each unresponsive nameserver, the time at which it last failed to answer. */
   readonly #silentAtMs = new Map<string, number>();
 
   constructor(opts: ForwarderOpts, modules: ForwarderModules) {

@@ -1,4 +1,4 @@
-/* Positions in an encoded DNS message (RFC 1035, 4.1). Its records stay encoded, so that unknown types are kept. */
+/* Finds positions in an encoded DNS message (RFC 1035, 4.1). Records are not decoded, so unknown types survive. */
 
 /** A resource record, except the EDNS record, whose TTL field has another meaning. */
 interface RecordPlace {

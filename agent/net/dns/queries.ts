@@ -42,7 +42,7 @@ export interface QueryHandlerModules {
 export type Transport = 'udp' | 'tcp';
 
 const MESSAGE_BYTES_MAX = 65_535;
-/** Queries that wait for nameservers at the same time. Further ones get a server failure at once. */
+/** Maximum number of queries waiting for upstream nameservers. Further queries get a server failure at once. */
 const FORWARDS_MAX = 1_024;
 /** Time between two log messages about containers that have too many queries waiting. */
 const WARNING_MS = 60_000;
@@ -109,8 +109,8 @@ export class QueryHandler {
 }
 
 /**
- * If `ndots` is set, answers a name without a dot with no address, as Docker does, so that clients try their search
- * domains.
+ * If the container sets `ndots`, returns an empty answer to an address query for a name without a dot, as Docker does, so
+ * that the client tries its search domains.
  */
 function maybeEmpty(query: DecodedPacket, asker: QueryingContainer): Packet | undefined {
   const { name = '', type } = query.questions?.[0] ?? {};

@@ -29,7 +29,7 @@ export interface ResolverModules {
 
 /** Names in the socket store. */
 const STORED = { tcp: 'dns-tcp', udp: 'dns-udp' } as const;
-/** Containers share so many queues of datagrams. A prime number, see openUdpQueues(). */
+/** Number of UDP sockets over which the queries of containers are spread. A prime number, see openUdpQueues(). */
 const UDP_QUEUES = 31;
 const TCP_CLIENTS_MAX = 1_024;
 const TCP_IDLE_MS = 10_000;
@@ -121,7 +121,7 @@ export class Resolver implements AsyncDisposable {
     }
     const messages = new TcpMessages((query) => {
       void this.#modules.queries.answer(query, source, 'tcp').then((answer) => {
-        // A client that does not read its answers gets no further ones.
+        // If a client does not read its answers, stop reading its queries.
         if (answer !== undefined && client.writable && !client.write(withLengthPrefix(answer)))
           client.pause();
       });

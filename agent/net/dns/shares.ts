@@ -1,6 +1,6 @@
 /**
- * Divides a number of slots among containers. A container gets another slot only while at least as many are free as it
- * holds. So one container takes at most half of the slots.
+ * Divides a number of slots among containers. A container gets another slot only while it holds fewer than are still free,
+ * so one container takes at most half of the slots.
  */
 export class FairShares {
   readonly #placesMax: number;
@@ -11,7 +11,7 @@ export class FairShares {
     this.#placesMax = placesMax;
   }
 
-  /** Takes a place until the result is disposed of; returns undefined if the owner has its share. */
+  /** Takes a slot until the result is disposed of; returns undefined if the owner already holds its share. */
   take(owner: string): Disposable | undefined {
     const own = this.#byOwner.get(owner) ?? 0;
     if (own >= this.#placesMax - this.#taken) return undefined;

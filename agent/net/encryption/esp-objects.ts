@@ -2,26 +2,26 @@ import { hash, hkdfSync } from 'node:crypto';
 import type { NetworkKey } from '#proto/types/encryption.ts';
 
 /*
- * The kernel's encryption (IPsec ESP in transport mode): policies say which packets must be encrypted, and drop them as
- * long as there is no key; states have the keys. Objects are written in the syntax of `ip xfrm`.
+ * Objects of the kernel's IPsec (ESP in transport mode), in the syntax of `ip xfrm`. A policy selects the packets to
+ * encrypt; a state holds a key. The kernel drops packets that match a policy but have no state.
  */
 
-/** What the objects of a node depend on. */
+/** The inputs from which the ESP policies and states of a node are computed. */
 export interface EspFacts {
   readonly local: EspNode;
   readonly peers: readonly EspNode[];
   /** UDP port whose packets are encrypted. */
   readonly port: number;
-  /** Marks the objects of this daemon. */
+  /** The `reqid` that marks the policies and states of this daemon. */
   readonly owner: number;
-  /** The previous, the current and the next one. */
+  /** The previous, the current and the next key. */
   readonly keys: readonly NetworkKey[];
 }
 
 interface EspNode {
   readonly address: string;
   readonly meshIndex: number;
-  /** Random id from which keys are derived. The node changes it before a packet counter would restart. Absent without ESP. */
+  /** Random id from which keys are derived. The node changes it to avoid reusing a key and counter. Absent without ESP. */
   readonly session?: string;
 }
 
@@ -31,7 +31,7 @@ export interface EspState {
   readonly id: string;
   /** In hexadecimal. */
   readonly key: string;
-  /** For a state that encrypts packets of this node: names the network's key and the receiver. */
+  /** Only for outbound states: the name of the network key and the address of the receiver. */
   readonly use?: string;
 }
 
@@ -41,7 +41,7 @@ export interface EspObjects {
   readonly policies: ReadonlyMap<string, string>;
 }
 
-/** Returns the wanted objects. Without a key or a session, only the policies: all packets are dropped. */
+/** Returns the wanted policies and states. Without a key or a session there are no states, so all packets are dropped. */
 export function espObjects(facts: EspFacts): EspObjects {
   const { local, peers, keys, port, owner } = facts;
   const policies = new Map<string, string>();
@@ -50,7 +50,7 @@ export function espObjects(facts: EspFacts): EspObjects {
     const spi = current && local.session ? ` spi ${spiOf(local, current)}` : '';
     policies.set(policyId(local, peer, port, 'out'), template(local, peer, owner, spi));
     policies.set(policyId(peer, local, port, 'in'), template(peer, local, owner, ''));
-    // The previous key remains for packets that are being encrypted; packets of the next one may arrive early.
+    // Outbound, the previous key stays for packets still being encrypted. Inbound, peers may already use the next key.
     const sending = keys.slice(0, 2).flatMap((key) => stateOf(local, peer, key, true));
     return [...keys.flatMap((key) => stateOf(peer, local, key, false)), ...sending];
   });
@@ -68,7 +68,7 @@ function template(from: EspNode, to: EspNode, owner: number, spi: string): strin
 const KEY_BYTES = 16;
 const SALT_BYTES = 4;
 
-/** Keys are derived per direction and session: the kernel counts packets from 1 in each state. */
+/** Keys are derived per direction and session, because each state counts packets from 1 and a nonce must not repeat. */
 function stateOf(from: EspNode, to: EspNode, key: NetworkKey, sends: boolean): EspState[] {
   if (from.session === undefined) return [];
   const id = `src ${from.address} dst ${to.address} proto esp spi ${spiOf(from, key)}`;
@@ -84,8 +84,8 @@ export function nameOfKey({ secret }: NetworkKey): string {
 }
 
 /**
- * Returns the id of a state at its receiver: the sender's mesh index (12 bits), the key id (8 bits), and a part of the
- * session (12 bits).
+ * Returns the SPI, by which the receiver finds a state: the sender's mesh index (12 bits), the key id (8 bits), and the
+ * start of the sender's session id (12 bits).
  */
 function spiOf({ meshIndex, session = '' }: EspNode, { id }: NetworkKey): string {
   const tag = Number.parseInt(session.slice(0, 3), 16) || 0;

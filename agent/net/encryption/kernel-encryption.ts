@@ -22,7 +22,7 @@ const CHECK_MS = 60_000;
 interface SessionRecord {
   readonly session: string;
   readonly bootId: string;
-  /** The keys and receivers of all packets in this session (EspState.use). */
+  /** The pairs of key and receiver (EspState.use) for which this session has added an outbound state. */
   readonly used: readonly string[];
 }
 
@@ -50,7 +50,7 @@ export class KernelEncryption {
     this.#record = known?.bootId === bootId ? known : this.#newRecord(bootId);
   }
 
-  /** The session that other nodes need to decrypt packets of this one. */
+  /** The session id from which other nodes derive the keys that decrypt this node's packets. */
   get session(): string {
     return this.#record.session;
   }
@@ -72,7 +72,7 @@ export class KernelEncryption {
     this.#checkAtMs = this.#modules.clock.monotonicMs() + CHECK_MS;
   }
 
-  /** Whether another program deleted keys or policies, as IPsec daemons do when they start. Looks once a minute. */
+  /** Whether another program deleted keys or policies, as IPsec daemons do when they start. Checks once a minute. */
   async isDamaged(owner: number): Promise<boolean> {
     const nowMs = this.#modules.clock.monotonicMs();
     if (this.#applied === '' || nowMs < this.#checkAtMs) return false;
@@ -95,8 +95,8 @@ export class KernelEncryption {
   }
 
   /**
-   * Returns the wanted objects. If a state for sending is missing that was used before, the kernel would count its packets
-   * from 1 again: begins a new session, so that all keys differ.
+   * Returns the wanted objects. If an outbound state that was used before is missing, adding it again would restart its
+   * packet counter with the same key. In that case a new session begins, which changes all keys.
    */
   #objectsFor(facts: Parameters<KernelEncryption['apply']>[0], existing: ReadonlySet<string>): EspObjects {
     const objects = (): EspObjects =>
@@ -109,7 +109,7 @@ export class KernelEncryption {
     const names = facts.keys.map(nameOfKey);
     const former = this.#record.used.filter((use) => names.some((name) => use.startsWith(name)));
     const used = new Set([...former, ...wanted.states.flatMap(({ use }) => use ?? [])]);
-    // Before the first packet: a daemon that is killed must know the states that it has added.
+    // Save before the states are added: if the daemon is killed, its successor must know which keys were used.
     this.#save({ ...this.#record, used: [...used] });
     return wanted;
   }
@@ -147,7 +147,7 @@ async function foundObjects(
   return { states: parseStates(states), policies: parsePolicies(policies, owner) };
 }
 
-/** Keys are passed as input, because arguments are visible to all users of the machine. */
+/** The commands go to standard input, because they contain keys and all users of the machine can see arguments. */
 async function runCommands(commands: readonly string[], modules: ProgramModules): Promise<void> {
   await run(['ip', '-force', '-batch', '-'], `${commands.join('\n')}\n`, modules);
 }

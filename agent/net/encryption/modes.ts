@@ -25,8 +25,8 @@ export function encryptionOf(
 }
 
 /**
- * Adds a key in a new network namespace, which also loads the modules. Only this shows whether the kernel has ESP with
- * AES-GCM: it accepts policies without.
+ * Whether the kernel has ESP with AES-GCM. Adds a key in a new network namespace, which also loads the modules. Adding a
+ * policy would prove nothing: the kernel accepts policies even without ESP.
  */
 async function hasEsp(modules: { readonly clock: Pick<Clock, 'timer'> }): Promise<boolean> {
   const key = `0x${randomBytes(20).toString('hex')}`;

@@ -11,7 +11,7 @@ import type { TunnelProcess } from './tunnel-process.ts';
 const ESP_BEHIND_NAT =
   'the network is encrypted with ESP, which does not pass NAT, and no interface has the data path address of this node: create the network again, or join with --data-path-addr';
 
-/** Encrypts the packets of overlay networks that ask for it. Without it, such a network carries none. */
+/** Encrypts the packets of overlay networks that have encryption enabled. If encryption fails, they carry no traffic. */
 export class OverlayEncryption implements AsyncDisposable {
   readonly #tunnel: TunnelProcess;
   readonly #kernel: Pick<KernelEncryption, 'apply' | 'isDamaged' | 'leave' | 'session'>;
@@ -29,8 +29,8 @@ export class OverlayEncryption implements AsyncDisposable {
   }
 
   /**
-   * Must run before the devices of a plan are created: the kernel sends no packet in clear once it has the policies. Returns
-   * the networks that cannot be encrypted.
+   * Installs the ESP policies and keys. Must run before the devices of a plan are created, so that no packet leaves
+   * unencrypted. Returns a failure for each network that cannot be encrypted.
    */
   async prepare({ facts, cluster, sandboxes }: PlanInput): Promise<NamespaceFailure[]> {
     const owner = facts.names.insideGroup;
@@ -39,7 +39,7 @@ export class OverlayEncryption implements AsyncDisposable {
       ({ encryption }) => encryption?.mode === 'esp',
     );
     const keys = networks[0]?.encryption?.keys;
-    // The states remain after the last container: the kernel must not begin to count again with the same key.
+    // Keep the states after the last container is gone: adding them again would restart the counter with the same key.
     if (cluster === undefined || keys === undefined) return [];
     const context = planContextOf(facts, cluster, sandboxes.values());
     if (context.mesh === undefined) return [];

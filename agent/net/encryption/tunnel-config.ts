@@ -7,7 +7,7 @@ import type { TunnelConfig, TunnelNetwork } from '../tunnel/config.ts';
 
 const MODE: EncryptionMode = 'userspace';
 
-/** Returns what the tunnel process must do for this plan. */
+/** Returns the configuration of the tunnel process for this plan. */
 export function tunnelConfigOf(
   { cluster, sandboxes }: Pick<PlanInput, 'cluster' | 'sandboxes'>,
   { mesh, routers, peers, netnsDir }: Pick<PlanContext, 'mesh' | 'routers' | 'peers' | 'netnsDir'>,

@@ -8,7 +8,7 @@ type Wanted = Pick<PlanInput, 'sandboxes' | 'locals'> & {
   readonly cluster?: PlanInput['cluster'] | undefined;
 };
 
-/** Returns the causes of the fragments without which a container's network does not work as requested. */
+/** Returns the causes (keys) of all plan fragments that a container's network depends on. */
 export function causesNeededBy(record: SandboxRecord, locals: Wanted['locals']): string[] {
   const { containerId, attachments, slot, mesh } = record;
   const isBridged = attachments.some(({ networkId }) => locals.get(networkId)?.driver === 'bridge');
@@ -25,7 +25,7 @@ export function concernsCluster({ causes }: NamespaceFailure): boolean {
   return causes.length === 0 || !causes.every((cause) => /^(sandbox|local):/.test(cause));
 }
 
-/** Describes the first failure, from which the others often follow, with the name of its object. */
+/** Describes the first failure and names its service, network, container or node. Later failures often follow from it. */
 export function failuresText(
   [first, ...others]: readonly NamespaceFailure[],
   wanted: Wanted,

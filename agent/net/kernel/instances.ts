@@ -24,7 +24,7 @@ export interface InstanceModules {
   readonly machine: NetMachine;
 }
 
-/** Cannot contain a file. */
+/** A path that cannot exist, used as a namespace directory without namespaces. */
 const NO_NAMESPACES = '/proc/self/no-namespaces';
 
 /**
@@ -52,12 +52,12 @@ export async function removeInstance(
     { names, presence: 'leave', devices: devicesToTrust(names, bridges) },
     linuxFirewallPrograms(modules),
   );
-  // The empty plan still has a table, which is deleted whether the kernel took it or not.
+  // Ignore a failure to load the empty plan's table: the table was deleted above anyway.
   const failure = failures.find(({ keepsOldRules }) => !keepsOldRules);
   return { problem: failure?.message ?? left ?? problems[0], shared };
 }
 
-/** Removes the network of a daemon that will not return. A failure is only logged: its effects are reported later. */
+/** Removes the network of a daemon that is gone for good. A failure is only logged: blocked changes report it later. */
 export async function removeLeftovers(
   instance: string,
   bridges: readonly string[],
@@ -71,7 +71,7 @@ export async function removeLeftovers(
   if (err !== undefined) modules.log.warn('cannot remove the network of another daemon', { err });
 }
 
-/** Removes leftover devices that block the creation of a device, or names the device that blocks it. */
+/** Handles devices that block the creation of a device: removes leftovers, and names any other device in the error. */
 export class Obstacles {
   readonly #names: InstanceNames;
   readonly #modules: InstanceModules;
@@ -109,7 +109,7 @@ export class Obstacles {
     return true;
   }
 
-  /** Every daemon has a resolver, whose socket systemd keeps open while the daemon restarts. */
+  /** Whether another daemon runs, judged by its resolver's socket, which systemd keeps open even during a restart. */
   #isRunning(other: InstanceNames, ownPort: number): boolean {
     const ports = resolverPortsOf(other).filter((port) => port !== ownPort);
     const sockets = this.#modules.machine.openSockets('udp');

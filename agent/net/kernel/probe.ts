@@ -17,12 +17,12 @@ export interface TableSupport {
 /** Loads an nft script, and returns the error, if any. */
 export type TryScript = (script: string) => Promise<string | undefined>;
 
-/** Returns a function that loads each script in a new network namespace, which ends with `nft`. */
+/** Returns a function that loads each script in a new network namespace, which disappears when `nft` exits. */
 export function inScratchNamespace(modules: { readonly clock: Pick<Clock, 'timer'> }): TryScript {
   return (script) => runNftScript(NEW_NAMESPACE, script, [], modules);
 }
 
-/** Loads the tables of a node. Only if that fails, tries the features of the kernel one by one. Never rejects. */
+/** Test-loads sample tables of a node. Only if that fails, probes the kernel's features one by one. Never rejects. */
 export async function probeTables(load: TryScript): Promise<TableSupport> {
   try {
     if ((await load(sampleTables([]))) === undefined) return { missing: [] };

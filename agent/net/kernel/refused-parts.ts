@@ -1,21 +1,21 @@
 import { type TableContents, type WholeTable, wholeTableScript } from '../plan/table.ts';
 import type { TryScript } from './probe.ts';
 
-/** Each check starts `nft`. About 20 find one part among 1,000; parts that are unchecked after this many stay out. */
+/** Each check runs `nft`; finding one bad fragment among 1,000 takes about 20. Fragments still unchecked are left out. */
 const CHECKS_MAX = 100;
 
 type Part = readonly [cause: string, contents: TableContents];
 
 export interface Sifted {
-  /** The table without the refused parts. */
+  /** The nft script of the table without the refused fragments. */
   readonly script: string;
-  /** The error for each cause whose chains and elements stay out. */
+  /** The error for each fragment that was left out, by cause. */
   readonly refused: ReadonlyMap<string, string>;
 }
 
 /**
- * Finds the parts of a table for which the kernel refuses the whole transaction, by checking halves. Of two parts that
- * exclude each other the earlier one stays; `suspects` come last. Returns undefined if not even the fixed part loads.
+ * Bisects a table to find the fragments that make the kernel refuse the whole transaction. Of two conflicting fragments the
+ * earlier one stays; `suspects` are tried last. Returns undefined if even the table's fixed part does not load.
  */
 export async function withoutRefusedFragments(
   table: WholeTable,

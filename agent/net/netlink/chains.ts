@@ -5,8 +5,8 @@ import { AFFINITY_SEED, type Destinations } from '../plan/balancing.ts';
 import type { Chain } from '../plan/table.ts';
 
 /*
- * Messages that replace the rule of a chain, as `nft` 1.0.6 sends them. `nft` itself reads all chains and sets of the
- * table before each command. Numbers: linux/netfilter/nf_tables.h.
+ * Netlink messages that replace the rule of a chain, as `nft` 1.0.6 sends them. Running `nft` is slower, because it reads
+ * all chains and sets of the table before each command. Numbers: linux/netfilter/nf_tables.h.
  */
 
 const MESSAGE = { NEWRULE: 6, DELRULE: 8, NEWSET: 9, NEWSETELEM: 12 } as const;
@@ -20,15 +20,15 @@ const SET = {
 /** Anonymous, constant, a map. */
 const MAP_FLAGS = 1 | 2 | 8;
 const ELEMENTS = { TABLE: 1, SET: 2, LIST: 3, SET_ID: 4 } as const;
-/** An attribute, here the list of elements, has at most 64 KiB. */
+/** Elements per message. Their list is one netlink attribute, which holds at most 64 KiB. */
 const ELEMENTS_AT_ONCE = 1_000;
 /** The kernel replaces `%d` by a free number. */
 const MAP_NAME = '__map%d';
-/** Numbers of types in `nft`, which needs them to print the map. */
+/** Data type ids of `nft`, which needs them to print the map. `bits` is the width of one id in a concatenated type. */
 const TYPE = { integer: 4, ipv4: 7, ipv6: 8, port: 13, bits: 6 } as const;
 
 const NUMBER_BYTES = 4;
-/** Registers have 16 bytes each; NEXT_4 is the second quarter of the first. */
+/** Registers have 16 bytes each; NEXT_4 addresses bytes 4 to 7 of the first register. */
 const REGISTER = { FIRST: 1, SECOND: 2, NEXT_4: 9 } as const;
 const PROTOCOLS = { tcp: 6, udp: 17, sctp: 132 } as const;
 
@@ -144,7 +144,7 @@ function onlyProtocol(protocol: number): Buffer[] {
   ];
 }
 
-/** Puts the number of a destination into the first register: the next one, or the hash of the client's address. */
+/** Puts the index of a destination into the first register: by round robin, or by a hash of the client's address. */
 function chosenNumber(
   { addresses, byClient, clientIsPort }: Destinations,
   { sourceAt, bytes }: FamilyNumbers,

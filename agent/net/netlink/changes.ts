@@ -3,14 +3,14 @@ import { AF_INET, attributesIn, HEADER_BYTES } from '../../core/linux/net/netlin
 import { forwarding, type Item, LINK, neighbour, policyRule, route } from '../plan/items.ts';
 
 /*
- * Notifications of the kernel as the items of a plan that they concern. Numbers: linux/rtnetlink.h, linux/if_link.h,
+ * Translates the kernel's netlink notifications into items of a plan. Numbers: linux/rtnetlink.h, linux/if_link.h,
  * linux/neighbour.h, linux/fib_rules.h.
  */
 
 /** An object after a change. */
 export interface ChangedItem {
   readonly key: string;
-  /** Undefined if the object was deleted. For a link, only the end of the value: the part that can change. */
+  /** Undefined if the object was deleted. For a link, only the mutable properties: a suffix of `Item.value`. */
   readonly value: string | undefined;
 }
 
@@ -32,7 +32,7 @@ const RTM = {
 } as const;
 const AF_BRIDGE = 7;
 
-/** Returns the changed object; undefined if no plan can contain it. */
+/** Returns the object that a notification reports as changed; undefined for a kind of object that plans never contain. */
 export function changedItem(message: Buffer, nameOf: DeviceName): ChangedItem | undefined {
   const type = message.readUInt16LE(4);
   const body = message.subarray(HEADER_BYTES);
@@ -121,8 +121,8 @@ const RTN = { UNICAST: 1, LOCAL: 2 } as const;
 const RTNH_F_ONLINK = 4;
 
 /**
- * `struct rtmsg`: family, prefix length, source prefix length, TOS, table, protocol, scope, type, flags (8). Routes for
- * IPv6 are not read: the kernel deletes those of a plan only together with an address or link.
+ * `struct rtmsg`: family, prefix length, source prefix length, TOS, table, protocol, scope, type, flags (at 8). IPv6 routes
+ * are ignored: the kernel deletes a planned IPv6 route only together with its address or link.
  */
 function routeIn(body: Buffer, nameOf: DeviceName): Item | undefined {
   const [family, prefix, , , smallTable = 0, protocol, , type] = body;

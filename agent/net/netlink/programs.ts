@@ -17,17 +17,17 @@ import type { PacketHook, PacketProgram } from '../plan/network-command.ts';
 import { TRANSLATED_PREFIX } from '../plan/translator.ts';
 
 /*
- * Messages that attach programs to the packets of a device. Both replace what exists; the kernel removes it with the
- * device. Numbers: linux/rtnetlink.h, linux/pkt_sched.h, linux/pkt_cls.h.
+ * Messages that attach BPF programs to a device: a clsact qdisc and a tc filter. Both replace an existing one, and the
+ * kernel removes both with the device. Numbers: linux/rtnetlink.h, linux/pkt_sched.h, linux/pkt_cls.h.
  */
 
 const RTM = { NEWQDISC: 36, NEWTFILTER: 44 } as const;
 const TCA = { KIND: 1, OPTIONS: 2 } as const;
 const TCA_BPF = { FD: 6, NAME: 7, FLAGS: 8 } as const;
-/** The program's result decides about the packet. */
+/** The program's return value is the verdict for the packet. */
 const DIRECT_ACTION = 1;
 const CLSACT = { HANDLE: 0xffff0000, PARENT: 0xfffffff1, EGRESS: 0xfffffff3 } as const;
-/** Priority 1 in the upper half; in the lower one every protocol (ETH_P_ALL) in network byte order. */
+/** The filter's `info`: priority 1 in the upper 16 bits, ETH_P_ALL (every protocol) in network byte order in the lower. */
 const FIRST_FOR_ALL = 0x00010300;
 const REPLACE = NLM_F.CREATE | NLM_F.REPLACE;
 

@@ -6,7 +6,7 @@ import type { ProxyVersion } from '#proto/types/assignments.ts';
 
 /** One end of a TCP connection. */
 export interface End {
-  /** IPv4 or IPv6; never an IPv4 address in the form of IPv6. */
+  /** IPv4 or IPv6; never an IPv4-mapped IPv6 address. */
   readonly address: string;
   readonly port: number;
 }
@@ -42,7 +42,7 @@ function binaryHeader(client: End, server: End): Buffer {
 
 const MAPPED = '::ffff:';
 
-/** Returns an end of a connection as a socket names it: IPv4 addresses may have the form of IPv6. */
+/** Converts the address and port that a socket reports to an `End`. An IPv4-mapped address becomes plain IPv4. */
 export function connectionEndOf(address = '', port = 0): End {
   const isMapped = address.startsWith(MAPPED) && address.includes('.');
   // A link-local address names its device after a percent sign.

@@ -3,7 +3,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import type { ProxiedPort, ProxyListeners } from '../plan/published/proxied.ts';
 import { relay, SOCKET_OPTS } from './relay.ts';
 
-/** Open connections of one node, which need 10 KB each. Further ones are refused. */
+/** Maximum number of open connections on one node, at 10 KB each. Further connections are refused. */
 const CONNECTIONS_MAX = 20_000;
 const BACKLOG = 4_096;
 
@@ -29,7 +29,7 @@ export class Listeners {
     return this.#listeners.size === 0 && this.#clients.size === 0;
   }
 
-  /** Listens for these ports only. Open connections to others continue. */
+  /** Listens on exactly these ports. Open connections to ports that are no longer listed continue. */
   async configure(
     ports: readonly ProxiedPort[],
   ): Promise<{ readonly listeners: ProxyListeners; readonly failures: Readonly<Record<number, string>> }> {
@@ -52,7 +52,7 @@ export class Listeners {
     return { listeners: Object.fromEntries(listeners), failures };
   }
 
-  /** Takes another port if a program of the node uses the published one. */
+  /** Listens on the published port, or on any free port if another program of the node uses that one. */
   async #listen(port: ProxiedPort): Promise<void> {
     const accept = (client: Socket): void => this.#accept(client, port.publishedPort);
     const server = createServer({ ...SOCKET_OPTS, pauseOnConnect: true }, accept);

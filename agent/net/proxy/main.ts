@@ -1,8 +1,8 @@
 /**
- * The proxy process: accepts connections to published ports whose tasks get a header of the PROXY protocol. It is
- * independent of the daemon, so that connections continue while that restarts. Arguments: the file of the configuration,
- * and the control socket. Each new connection to that socket, and each message on it, makes the process read its
- * configuration again and answer with one line.
+ * The proxy process: accepts connections to published ports whose tasks get a PROXY protocol header. It is independent of
+ * the daemon, so that connections survive a daemon restart. Arguments: the configuration file and the control socket. Each
+ * new connection to that socket, and each message on it, makes the process read its configuration again and answer with one
+ * line.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';

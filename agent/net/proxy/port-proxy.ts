@@ -26,14 +26,14 @@ const PROGRAM = {
   nodeFlags: ['--max-semi-space-size=4', '--single-threaded-gc'],
 };
 
-/** The cause under which failures are reported. It is local, so they do not delay the cluster's other services. */
+/** The cause of the proxy's failures. With the prefix `local:`, they do not delay applying the cluster state. */
 const CAUSE = 'local:proxy';
 
 /** Controls the process that sends headers of the PROXY protocol (main.ts). */
 export class PortProxy implements AsyncDisposable {
   readonly #process: DetachedProcess<ProxyConfig, ProxyReply>;
   #ports: readonly ProxiedPort[] = [];
-  /** Where the process listens, and what the newest plan knows of it. */
+  /** The ports on which the process listens now, and those that the latest plan was made with. */
   #listeners: ProxyListeners = {};
   #planned: ProxyListeners = {};
 
@@ -53,14 +53,14 @@ export class PortProxy implements AsyncDisposable {
     );
   }
 
-  /** Whether the process was started again and listens at other ports. The next plan contains them. */
+  /** Whether the process restarted and now listens on other ports than planned, so that a new plan is needed. */
   get hasMoved(): boolean {
     return JSON.stringify(this.#listeners) !== JSON.stringify(this.#planned);
   }
 
   /**
-   * Listens for the published ports of a cluster state. Those of the state before remain until `finish`, because the kernel
-   * still sends connections there.
+   * Listens on the published ports of a cluster state. The ports of the previous state stay open until `finish`, because the
+   * kernel still sends connections to them.
    */
   async prepare(
     cluster: NetworkState | undefined,
@@ -92,7 +92,7 @@ export class PortProxy implements AsyncDisposable {
     await this.#process[Symbol.asyncDispose]();
   }
 
-  /** Returns the problems. */
+  /** Configures the process with these ports, and returns the error messages. */
   async #apply(ports: readonly ProxiedPort[]): Promise<string[]> {
     try {
       const reply = await this.#process.apply({ ports });

@@ -3,14 +3,14 @@ import { hash } from '../plan/names.ts';
 import type { ProxiedPort } from '../plan/published/proxied.ts';
 import { connectionEndOf, proxyHeader } from './header.ts';
 
-/** Tasks that are tried for a connection before its client is refused. */
+/** Number of attempts to connect to a task before the client's connection is reset. */
 const TRIES = 5;
 const CONNECT_MS_MAX = 3_000;
 const PORT_MAX = 65_535;
 
 /**
- * Options of both connections. Idle ones stay open, unless the other end no longer answers: the kernel asks it after 10
- * minutes.
+ * Options of the client's and the task's socket. Idle connections stay open unless TCP keepalive, which starts after 10
+ * minutes, finds the peer dead.
  */
 export const SOCKET_OPTS = {
   allowHalfOpen: true,
@@ -36,9 +36,9 @@ export async function relay(client: Socket, port: ProxiedPort): Promise<void> {
 let serial = 0;
 
 /**
- * Returns the destination port for the connection to the balanced address. With client affinity it is a hash of the
- * client, equal on all nodes, by which the kernel chooses the task. Otherwise it changes with each connection, because a
- * single destination would exhaust the local ports.
+ * Returns the destination port for the connection to the balanced address. With client affinity, the port is a hash of the
+ * client's address, the same on all nodes, and the kernel chooses the task by it. Otherwise the port changes with each
+ * connection, because a single destination would exhaust the local ports.
  */
 function choicePort({ clientAffinity }: ProxiedPort, client: string, attempt: number): number {
   const choice = clientAffinity ? hash(`${client} ${attempt}`) : serial++;
@@ -61,7 +61,7 @@ function connected(host: string, port: number): Promise<Socket | undefined> {
   });
 }
 
-/** Sends everything that one connection receives to the other one, which ends or fails in the same way. */
+/** Pipes two connections into each other. If one is closed or reset, so is the other. */
 function join(client: Socket, task: Socket): void {
   for (const [one, other] of [
     [client, task],

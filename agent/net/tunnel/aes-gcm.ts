@@ -29,13 +29,13 @@ export class AesGcm implements Disposable {
     (this.#seals ? native.sealUpdate : native.openUpdate)(this.#context, to, lengths, from, length);
   }
 
-  /** Ends a sealed message and writes its tag. */
+  /** Finishes encrypting a message and writes its tag. */
   writeTag(to: number): void {
     native.sealFinal(this.#context, to, lengths);
     native.control(this.#context, GET_TAG, TAG_BYTES, to);
   }
 
-  /** Ends an opened message. Returns whether the tag at this address is valid. */
+  /** Finishes decrypting a message. Returns whether the tag at this address is valid. */
   hasTag(at: number): boolean {
     native.control(this.#context, SET_TAG, TAG_BYTES, at);
     return native.openFinal(this.#context, lengths, lengths) === 1;

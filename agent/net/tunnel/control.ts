@@ -18,7 +18,7 @@ export class ControlSocket {
   readonly #received = Buffer.alloc(4_096);
   #connection: number | undefined;
 
-  /** `apply` applies the configuration in its file. */
+  /** `apply` reads the configuration file and applies it. */
   constructor(path: string, apply: () => TunnelReply) {
     this.#apply = apply;
     rmSync(path, { force: true });

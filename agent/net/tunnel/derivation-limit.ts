@@ -5,8 +5,8 @@ const DERIVATIONS_MAX = 2_000;
 const DERIVATIONS_PER_MS = 1;
 
 /**
- * Limits how many keys are derived for unknown sessions. A key takes some 20 us, and anyone who can send datagrams in the
- * name of a node can invent sessions. Meanwhile a real new session starts later: each of its packets tries again.
+ * Rate-limits key derivation for unknown sessions: a derivation takes about 20 µs, and anyone who can spoof a node's address
+ * can invent sessions. At the limit, a genuine new session is only delayed, because each of its packets retries.
  */
 export class DerivationLimit {
   readonly #clock: Pick<Clock, 'monotonicMs'>;

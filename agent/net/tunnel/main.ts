@@ -1,7 +1,7 @@
 /**
- * The tunnel process: encrypts the overlay networks of this node if the kernel cannot. It is independent of the daemon,
- * so that traffic continues while that restarts. Arguments: the file of the configuration, and the control socket.
- * Everything is synchronous, because returning to the event loop would cost more than handling a packet.
+ * The tunnel process: encrypts the overlay networks of this node if the kernel cannot. It is independent of the daemon, so
+ * that traffic continues during a daemon restart. Arguments: the configuration file and the control socket. Everything is
+ * synchronous, because returning to the event loop would cost more than handling a packet.
  */
 import { dirname, join } from 'node:path';
 import { systemClock } from '#proto/base/clock.ts';
@@ -17,7 +17,7 @@ const [, , configPath = '', controlPath = ''] = process.argv;
 const RETRY_MS = 500;
 
 function run(): void {
-  // Stays when the process ends: the next one must refuse the packets that this one has accepted.
+  // The file outlives the process: its successor must refuse replays of the packets that this process accepted.
   const memory = new ReplayMemory(join(dirname(configPath), 'tunnel.replay'));
   const tunnel = new Tunnel({ memory, limit: new DerivationLimit(systemClock) });
   const control = new ControlSocket(controlPath, () => {

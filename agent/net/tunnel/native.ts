@@ -38,10 +38,10 @@ export interface FixedMemory {
   readonly address: number;
 }
 
-/** C code keeps addresses of these buffers, so that they must never be collected. */
+/** Protects these buffers from garbage collection, because C code keeps their addresses. */
 const kept: Buffer[] = [];
 
-/** Allocates memory until the process ends. */
+/** Allocates memory that is never freed. */
 export function fixedMemory(length: number): FixedMemory {
   const bytes = Buffer.from(new ArrayBuffer(length));
   kept.push(bytes);

@@ -11,7 +11,7 @@ const PACKET_BYTES_MAX = 65_535;
 const CONTENT_AT = DATAGRAM.content;
 const OVERHEAD = DATAGRAM.content + TAG_BYTES;
 
-/** Segments of one packet that arrived one after the other and form a frame again. */
+/** Consecutive segments of one packet, reassembled into one frame. */
 interface Joined {
   readonly sessions: PeerSessions;
   readonly write: WriteFrame;
@@ -22,27 +22,27 @@ interface Joined {
   readonly headers: number;
   readonly serial: number;
   readonly offset: number;
-  /** Payload of the first segment; all others have as much, except the last one. */
+  /** Payload bytes of the first segment. All further segments have the same size, except the last one. */
   readonly segment: number;
   bytes: number;
 }
 
 /**
- * Decrypts datagrams and joins the segments of a packet again, so that the kernel handles it once. If datagrams are
- * lost, the headers are adapted to what has arrived. Never trusts the content of a datagram to be consistent.
+ * Decrypts datagrams and reassembles the segments of a packet, so that the kernel handles one large packet. If datagrams are
+ * lost, the headers are adjusted to the segments that arrived. Never assumes that a datagram's fields are consistent.
  */
 export class Opener {
-  /** Where the datagrams are expected. */
+  /** Input buffer: the caller puts the received datagrams here. */
   readonly in: FixedMemory = fixedMemory(MEMORY_BYTES);
-  /** Where `write` finds the frame, with an Ethernet header that the caller sets. */
+  /** Output buffer: holds the frame when `write` is called. The caller fills in the Ethernet header. */
   readonly frame: FixedMemory = fixedMemory(MEMORY_BYTES);
   readonly #packet = this.frame.bytes.subarray(FRAME.packet);
   readonly #description = fixedMemory(64);
-  /** Takes the headers of the second and further segments, which equal those of the first. */
+  /** Scratch buffer for the decrypted headers of all segments after the first, which are identical and discarded. */
   readonly #ignored = fixedMemory(256);
   #joined: Joined | undefined;
 
-  /** Decrypts the datagram of `length` bytes at this position. Returns false if it is not authentic or was sent before. */
+  /** Decrypts the datagram of `length` bytes at this position. Returns false if it is not authentic or is a replay. */
   open(sessions: PeerSessions, at: number, length: number, write: WriteFrame): boolean {
     if (length < OVERHEAD) return false;
     const { bytes } = this.in;
@@ -91,7 +91,7 @@ export class Opener {
     return true;
   }
 
-  /** Returns the packet that this segment continues. */
+  /** Returns the packet being reassembled if this segment directly continues it; otherwise undefined. */
   #continued(sessions: PeerSessions, found: Buffer, offset: number, bytes: number): Joined | undefined {
     const joined = this.#joined;
     if (

@@ -26,9 +26,9 @@ export const ETHERNET_BYTES = 14;
 export const DATAGRAM = { label: 0, session: 4, counter: 12, description: 16, content: 24 } as const;
 
 /**
- * Positions in the description. `flags`, `segmentation` and `checksumOffset` are those of the frame; `transport` is the
- * length of the IP header, `headers` that of all headers. `serial` is the same for all segments of a packet, and
- * `offset` the place of this one in its payload.
+ * Positions in the description, the metadata of a segment. `flags`, `segmentation` and `checksumOffset` are copied from the
+ * frame. `transport` is the length of the IP header, `headers` the length of all headers. `serial` is the same for all
+ * segments of a packet, and `offset` is this segment's position in the packet's payload.
  */
 export const DESCRIPTION = {
   flags: 0,
@@ -44,7 +44,7 @@ export const DESCRIPTION = {
 /** Room for the largest frame or batch of datagrams, of 64 KiB, with all headers. */
 export const MEMORY_BYTES = 1 << 17;
 
-/** Returns the first word of a datagram. */
+/** Returns the label, the first 32 bits of a datagram: key id and VXLAN id. */
 export function datagramLabel(keyId: number, vni: number): number {
   return ((keyId << 24) | vni) >>> 0;
 }

@@ -26,7 +26,7 @@ export class Poller {
     this.#sources = sources;
   }
 
-  /** Waits until a source is ready, for ever if `waitMs` is -1, and serves all that are. */
+  /** Waits until a source is readable (without a timeout if `waitMs` is -1), and serves all readable sources. */
   serve(waitMs: number): void {
     const { bytes, address } = this.#memory;
     if (native.poll(address, this.#sources.length, waitMs) <= 0) return;

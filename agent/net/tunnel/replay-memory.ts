@@ -3,18 +3,18 @@ import type { TunnelNetwork } from './config.ts';
 import { mapFile } from './native.ts';
 import { REPLAY_WORDS } from './replay-window.ts';
 
-/** Identifies a session: the first word of its datagrams, the sender's address, and the session's id. */
+/** Identifies a session: the label of its datagrams (key id and VXLAN id), the sender's address, and the session's id. */
 export type SessionName = readonly [label: number, from: number, high: number, low: number];
 
-/** Words of a place in the file: the name of the session, then its window. A place is free if its label is 0. */
+/** An entry ("place") of the file has the session's name, then its window, in 32-bit words. Label 0 marks a free entry. */
 const NAME_WORDS = 4;
 const PLACE_WORDS = NAME_WORDS + REPLAY_WORDS;
-/** A session lasts until a key is replaced or a node restarts. The file takes space only for places in use. */
+/** Capacity in sessions; one lasts until a key is replaced or a node restarts. Only entries in use take up space. */
 const PLACES = 1 << 15;
 
 /**
- * The replay windows of all sessions, in a file that is mapped into memory. So a process that starts again, even after a
- * crash, still refuses the packets that the one before it accepted. The file contains no secrets.
+ * The replay windows of all sessions, in a memory-mapped file, so that a restarted process refuses replays of packets that
+ * its predecessor accepted, even after a crash. The file contains no secrets.
  */
 export class ReplayMemory {
   readonly #words: Uint32Array;
@@ -73,8 +73,8 @@ export class ReplayMemory {
 }
 
 /**
- * Returns whether packets with a label can still be valid: not if their network has other keys now. A network without
- * containers on this node is not among `networks`, but may return with the same keys.
+ * Returns a test of whether a label can still be valid: false only if its network is listed and lacks its key. Labels of
+ * unlisted networks stay valid, because a network without local containers may return with the same keys.
  */
 export function labelsInUse(
   networks: readonly Pick<TunnelNetwork, 'vni' | 'keys'>[],

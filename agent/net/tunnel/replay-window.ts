@@ -1,6 +1,6 @@
-/** Counters that may arrive late. Packets of several flows overtake each other by some hundred. */
+/** Size of the window in packets. Packets of different flows can be reordered by a few hundred positions. */
 const WINDOW = 2_048;
-/** Size of a window in memory: the newest counter, then a bit for each counter. */
+/** Size of a window in 32-bit words: the newest counter, then one bit for each counter. */
 export const REPLAY_WORDS = 1 + WINDOW / 32;
 
 /** Recognizes packets that arrive a second time, by their counters. */
@@ -8,7 +8,7 @@ export class ReplayWindow {
   readonly #words: Uint32Array;
   readonly #seen: Uint32Array;
 
-  /** `words` are those of a window that was in use before, or zeros. */
+  /** `words` is the saved state of a window, or all zeros for a new one. */
   constructor(words: Uint32Array = new Uint32Array(REPLAY_WORDS)) {
     this.#words = words;
     this.#seen = words.subarray(1);
@@ -18,7 +18,7 @@ export class ReplayWindow {
     return this.#words;
   }
 
-  /** Records a counter from 1 on. Returns false if it was recorded before, or is too old to tell. */
+  /** Records a packet's counter (1 or more). Returns false if it was recorded before, or is older than the window. */
   add(counter: number): boolean {
     const newest = this.#words[0] as number;
     if (counter > newest) this.#advance(newest, counter);

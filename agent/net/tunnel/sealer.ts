@@ -17,9 +17,9 @@ export type SendBatch = (length: number, size: number) => void;
  * headers: a lost datagram costs one segment, and all segments are sent by one system call.
  */
 export class Sealer {
-  /** Where the frame is expected. */
+  /** Input buffer: the caller puts the frame here. */
   readonly frame: FixedMemory = fixedMemory(MEMORY_BYTES);
-  /** Where `send` finds the datagrams. */
+  /** Output buffer: holds the datagrams when `send` is called. */
   readonly out: FixedMemory = fixedMemory(MEMORY_BYTES);
   /** Buffer for the metadata (`DESCRIPTION`) and packet headers of the segment that is being encrypted. */
   readonly #head = fixedMemory(DESCRIPTION.bytes + HEADERS_BYTES_MAX);

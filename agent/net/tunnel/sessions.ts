@@ -14,9 +14,9 @@ export interface NetworkKeys {
   readonly sendingKey: number;
 }
 
-/** A session is replaced before its counter of 32 bits ends; one frame can need this many datagrams. */
+/** A session is replaced before its 32-bit counter overflows. The margin covers all datagrams of one frame. */
 const COUNTER_MAX = 2 ** 32 - 2 ** 17;
-/** Sessions in which packets of a peer arrive: the current one and, during a change of keys or a restart, older ones. */
+/** Inbound sessions kept per peer: the current one, and older ones from before a key rotation or a restart. */
 const RECEIVING_MAX = 8;
 
 export class SendingSession implements Disposable {
@@ -68,8 +68,8 @@ export interface SessionsModules {
 }
 
 /**
- * The sessions with one peer on one network. Each direction and session has a key of its own, derived from the network's
- * key, and a session's id is random: no key is ever used twice with one counter, also not after a restart.
+ * The sessions with one peer on one network. Each direction and session has its own key, derived from the network's key and
+ * a random session id. So a pair of key and counter never repeats, even after a restart.
  */
 export class PeerSessions implements Disposable {
   readonly #local: string;
@@ -78,7 +78,7 @@ export class PeerSessions implements Disposable {
   readonly #modules: SessionsModules;
   #keys: NetworkKeys;
   #sending: SendingSession | undefined;
-  /** The one that was used last comes first. */
+  /** The most recently accepted session comes first. */
   #receiving: ReceivingSession[] = [];
 
   constructor(local: string, remote: string, keys: NetworkKeys, modules: SessionsModules) {
@@ -89,7 +89,7 @@ export class PeerSessions implements Disposable {
     this.#keys = keys;
   }
 
-  /** Sends with the new sending key from now on, and no longer accepts keys that are missing. */
+  /** Sends with the new sending key from now on, and drops inbound sessions whose key is not in `keys`. */
   changeKeys(keys: NetworkKeys): void {
     this.#keys = keys;
     const isValid = ({ label }: ReceivingSession): boolean => keys.secrets.has(label >>> 24);
@@ -113,8 +113,8 @@ export class PeerSessions implements Disposable {
   }
 
   /**
-   * Returns the session of a received packet; undefined if its key is unknown, or too many sessions are. The caller must call
-   * `accept` or dispose.
+   * Returns the session of a received packet; undefined if its key is unknown or the limit on key derivations is reached. If
+   * the session is new (not `isAuthentic`), the caller must pass it to `accept` or dispose of it.
    */
   receiving(label: number, high: number, low: number): ReceivingSession | undefined {
     const sessions = this.#receiving;

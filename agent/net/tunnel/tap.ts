@@ -13,7 +13,7 @@ const SIOCSIFHWADDR = 0x8924;
 const IFF_TAP = 0x0002;
 const IFF_NO_PI = 0x1000;
 const IFF_VNET_HDR = 0x4000;
-/** Checksums and the segmentation of TCP packets, with congestion notification, are left to the reader. */
+/** Offload flags: the kernel leaves checksums and TCP segmentation (also with ECN) to the program that reads the device. */
 const TUN_F = { CSUM: 1, TSO4: 2, TSO6: 4, TSO_ECN: 8 } as const;
 const ARPHRD_ETHER = 1;
 /** `struct ifreq`: a name of 16 bytes, then the value. */
@@ -39,8 +39,8 @@ export function createTap(netns: string, name: string, mac: Uint8Array): void {
 }
 
 /**
- * Opens an existing TAP device for reading and writing frames (packet-format.ts). Fails with EBUSY if it is open, and with
- * ENODEV if it does not exist: the kernel would create it.
+ * Opens an existing TAP device for reading and writing frames (packet-format.ts). Fails with EBUSY if it is already open,
+ * and with ENODEV if it does not exist; that is checked first, because the kernel would create a missing device.
  */
 export function openTap(netns: string, name: string): number {
   const devices = inNetworkNamespace(netns, () => readFileSync('/proc/thread-self/net/dev', 'latin1'));

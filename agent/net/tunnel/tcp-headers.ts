@@ -1,4 +1,4 @@
-/** A part of a TCP packet: `offset` and `bytes` describe the payload that it has. */
+/** A part of a large TCP packet. `offset` and `bytes` give its range within the packet's payload. */
 export interface PacketPart {
   /** Length of the IP header. */
   readonly transport: number;
@@ -17,8 +17,8 @@ const FIN_AND_PUSH = 0x09;
 const CONGESTION_WINDOW_REDUCED = 0x80;
 
 /**
- * Changes the headers of a whole TCP packet so that they describe this part of it. The checksum field contains the sum
- * over the pseudo header, which includes the length; the kernel adds the rest.
+ * Rewrites the headers of a whole TCP packet so that they describe only this part. The TCP checksum field holds just the sum
+ * of the pseudo header, which includes the length; the kernel completes the checksum.
  */
 export function fitHeaders(packet: Buffer, part: PacketPart): void {
   const { transport, headers, checksumOffset, offset, bytes } = part;
@@ -33,7 +33,7 @@ export function fitHeaders(packet: Buffer, part: PacketPart): void {
   }
   packet.writeUInt32BE((packet.readUInt32BE(transport + SEQUENCE) + offset) >>> 0, transport + SEQUENCE);
   let flags = packet.readUInt8(transport + FLAGS);
-  // Only the last segment ends the stream, and only the first reports a smaller window.
+  // Only the last segment keeps FIN and PSH, and only the first keeps CWR.
   if (offset + bytes < whole) flags &= ~FIN_AND_PUSH;
   if (offset > 0) flags &= ~CONGESTION_WINDOW_REDUCED;
   packet.writeUInt8(flags, transport + FLAGS);
@@ -42,7 +42,7 @@ export function fitHeaders(packet: Buffer, part: PacketPart): void {
   packet.writeUInt16BE(folded(sum), transport + checksumOffset);
 }
 
-/** Whether the description of a part fits its headers, which come from another node. */
+/** Whether the lengths and offsets in `part` are consistent with the packet's headers. Both come from another node. */
 export function areHeadersValid(packet: Buffer, part: Omit<PacketPart, 'bytes' | 'offset'>): boolean {
   const { transport, headers, checksumOffset } = part;
   const first = packet.readUInt8(0);

@@ -21,11 +21,11 @@ interface Peer {
   readonly ip: string;
   /** `struct sockaddr_in`. */
   readonly address: Buffer;
-  /** Source MAC address of frames from this node. */
+  /** Source MAC address of frames from this peer. */
   readonly mac: Buffer;
 }
 
-/** An open TAP device, and the peers that it has exchanged packets with by their address. */
+/** An open TAP device. `links` has the peers that it has exchanged packets with, by IPv4 address. */
 interface OpenNetwork {
   readonly wanted: TunnelNetwork;
   readonly tap: number;
@@ -54,7 +54,7 @@ export class Tunnel implements Disposable {
   #socket: BatchSocket | undefined;
   #bound = '';
   #local = '';
-  /** The keys and networks whose sessions are remembered. */
+  /** The labels (key id and VXLAN id) for which the replay memory was last pruned, as text to compare. */
   #labels = '';
   #config: TunnelConfig | undefined;
   readonly #modules: TunnelModules;
@@ -102,7 +102,7 @@ export class Tunnel implements Disposable {
     return this.#socket === undefined || this.#networks.size < (this.#config?.networks.length ?? 0);
   }
 
-  /** Tries to open what is missing: the daemon creates deleted devices again. */
+  /** Tries again to open a missing socket or device. The daemon recreates deleted devices. */
   retry(): void {
     if (this.#config !== undefined) this.configure(this.#config);
   }
@@ -192,7 +192,7 @@ export class Tunnel implements Disposable {
   }
 
   #sendSome(network: OpenNetwork): void {
-    // Closed in this round of the poller: the descriptor may already belong to another network.
+    // The network may have been closed earlier in this poll round, and its descriptor reused by another network.
     if (this.#networks.get(network.wanted.vni) !== network) return;
     const { frame } = this.#sealer;
     for (let packets = 0; packets < TURN_PACKETS; packets++) {

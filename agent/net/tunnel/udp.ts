@@ -17,10 +17,10 @@ const UDP_SEGMENT = 103;
 const UDP_GRO = 104;
 const SO_SNDBUFFORCE = 32;
 const SO_RCVBUFFORCE = 33;
-/** Datagrams that do not fit into a smaller link on the way are fragmented, as those of VXLAN devices are. */
+/** Allows fragmentation of datagrams that exceed the path MTU, as VXLAN devices do. */
 const IP_MTU_DISCOVER = 10;
 const IP_PMTUDISC_DONT = 0;
-/** The kernel's memory for datagrams that wait. */
+/** Sizes of the socket's receive and send buffers. */
 const RECEIVE_BYTES = 8 << 20;
 const SEND_BYTES = 4 << 20;
 
@@ -88,7 +88,7 @@ export class BatchSocket implements Disposable {
     to.copy(message.name.bytes);
     if (message.send(this.descriptor, 0, length, length > size ? size : 0)) return true;
     if (length <= size || isBusy(lastError())) return false;
-    // The device cannot cut a batch, or the path has a smaller MTU: the datagrams go one by one, as fragments.
+    // The device cannot segment a batch, or the path MTU is too small: send datagrams singly, which allows fragments.
     let isSent = true;
     for (let at = 0; at < length; at += size)
       isSent = message.send(this.descriptor, at, Math.min(size, length - at), 0) && isSent;
