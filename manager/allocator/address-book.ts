@@ -46,8 +46,8 @@ function poolsOf(view: StoreView, usage: Usage): ReadonlyMap<NetworkId, AddressP
 }
 
 /**
- * Marks the addresses that the usage counters do not include: virtual IPs, those of containers outside services, and
- * those of tasks allocated since.
+ * Marks as used the addresses that the usage counters do not include: virtual IPs, addresses of containers outside services,
+ * and addresses that tasks got after the counters' `version`.
  */
 function holdUncounted(
   view: StoreView,
@@ -75,8 +75,8 @@ function tasksAllocatedSince(view: StoreView, version: number): Task[] {
 }
 
 /**
- * The addresses of one network. Gives them out in rising order and prefers those that no stored task has used, because
- * connection tracking may still have entries for the earlier user.
+ * The addresses of one network. Allocates them in ascending order and prefers addresses that no stored task has used,
+ * because conntrack may still have entries for the task that had an address before.
  */
 export class AddressPool {
   readonly #subnet: Subnet;
@@ -91,7 +91,7 @@ export class AddressPool {
   /** Where the search for a free address begins: after the last one given out. */
   #next: number;
 
-  /** `fill` is called before an address is taken. It marks the addresses that `counted` does not include, in all pools. */
+  /** `fill` is called before each allocation. In all pools, it marks as used the addresses that the usage counters lack. */
   constructor(network: Network, subnet: Subnet, fill: () => void, counted?: AddressUsage) {
     this.#fill = fill;
     this.#counted = counted;

@@ -5,15 +5,14 @@ import { TaskState } from '#proto/types/states.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { AddressUsage } from '../orchestrator/controller.ts';
 
-/** Counters are kept in pages: addresses are given out in rising order, and there may be many small networks. */
+/** Counters are allocated in pages: addresses in use are mostly consecutive, and small networks need little memory. */
 const ADDRESSES_PER_PAGE = 256;
-/** A counter holds the number of tasks that have the address, plus this times the number of ended tasks that had it. */
+/** Weight of an ended task. The counter of an address is: tasks that hold it + ENDED * ended tasks that held it. */
 const ENDED = 2 ** 16;
 
 /**
- * Counts which addresses the stored tasks use, in each network. The caller reports each change of a task, because
- * reading all tasks for every plan would take too long. A task gets its addresses when it leaves state New, and keeps
- * the same ones.
+ * Counts for each network which addresses the stored tasks use. The caller reports each change of a task, because reading
+ * all tasks for every plan would take too long. A task gets its addresses when it leaves state New, and they never change.
  */
 export class AddressCounters {
   readonly #networks = new Map<NetworkId, NetworkCounters>();

@@ -4,8 +4,8 @@ import type { Change } from '../store/changes.ts';
 import { AddressBook, type AddressPool } from './address-book.ts';
 
 /**
- * Allocates an address to each new attachment of a container outside services. Deletes an attachment that cannot have
- * one, which its node then learns, and those of removed nodes and networks.
+ * Allocates an address to each new attachment of a container outside services. If no address is available, deletes the
+ * attachment, which tells its node that the request failed. Also deletes the attachments of removed nodes and networks.
  */
 export const attachmentAllocator: Controller = {
   name: 'attachments',

@@ -14,13 +14,13 @@ import type { Network } from '#proto/types/objects.ts';
 import type { IpamConfig, NetworkSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
 
-/* IPv6 subnets of overlay networks, and the addresses in them, which follow from the IPv4 addresses. */
+/* IPv6 on overlay networks. An IPv6 address is derived from the IPv4 address: both have the same offset in their subnets. */
 
 function isIpv6({ subnet = '' }: IpamConfig): boolean {
   return subnet.includes(':');
 }
 
-/** Returns an IPv4 address of a network, and its IPv6 address if the network has IPv6. All have a prefix length. */
+/** Returns the IPv4 address `cidr` and, if the network has IPv6, the matching IPv6 address. Both have a prefix length. */
 export function withIpv6(network: Network | undefined, cidr: string): string[] {
   const subnet6 = parseSubnet6((network && ipv6SubnetOf(network)) ?? '');
   const subnet4 = network?.ipam?.find((config) => !isIpv6(config))?.subnet ?? '';
@@ -49,14 +49,14 @@ export function ipv4AddressFor(network: Network, address: string): string {
   return formatAddress(subnet4.first + Number(number));
 }
 
-/** Returns the IPv6 subnet and gateway for a new network: the requested subnet, or one that follows from its id. */
+/** Returns the IPv6 subnet and gateway of a new network. Unless requested, the subnet is derived from the network id. */
 export function allocateIpv6({ id, spec }: Pick<Network, 'id' | 'spec'>, gatewayNumber: number): IpamConfig {
   const requested = parseSubnet6(spec.ipam?.configs?.find(isIpv6)?.subnet ?? '');
   const { first, bits } = requested ?? uniqueLocalSubnet(id);
   return { subnet: `${formatAddress(first)}/${bits}`, gateway: formatAddress(first + BigInt(gatewayNumber)) };
 }
 
-/** Returns a subnet for local use with 56 bits from the network's id, which is random (RFC 4193). */
+/** Returns a unique local /64 subnet (RFC 4193). Its 56 random bits are derived from the network id, which is random. */
 function uniqueLocalSubnet(id: string): Omit<Subnet<bigint>, 'last'> {
   let bits = 0n;
   for (const char of id) bits = BigInt.asUintN(56, bits * 37n + BigInt(char.charCodeAt(0)));
@@ -65,7 +65,7 @@ function uniqueLocalSubnet(id: string): Omit<Subnet<bigint>, 'last'> {
 
 /**
  * Checks the IPv6 settings of a new overlay network. Throws INVALID_ARGUMENT for invalid or overlapping subnets, and
- * NOT_IMPLEMENTED for addresses that do not follow from the IPv4 addresses.
+ * NOT_IMPLEMENTED for unsupported settings, such as IPv6 addresses that are not derived from the IPv4 addresses.
  */
 export function checkIpv6(view: StoreView, spec: NetworkSpec, gatewayNumber: number): void {
   if (!spec.ipv6) return;

@@ -51,8 +51,8 @@ export const networkAllocator: Controller = {
 };
 
 /**
- * Networks that have no subnet yet. Those that ask for a certain subnet or VXLAN id come first, so that no automatic
- * choice takes it; then the oldest.
+ * Returns the overlay networks that have no subnet yet, oldest first. Networks that request a subnet or VXLAN id come before
+ * all others, so that the requested value is not first assigned to another network.
  */
 function waiting(view: StoreView): Network[] {
   const askedFor = ({ spec }: Network): number =>
@@ -62,7 +62,7 @@ function waiting(view: StoreView): Network[] {
     .sort((a, b) => askedFor(a) - askedFor(b) || a.createdAtMs - b.createdAtMs);
 }
 
-/** Whether a network is an overlay network. Other drivers use the network of that name on each node. */
+/** Whether a network is an overlay network. With any other driver, each node uses its local network of the same name. */
 export function isOverlay({ spec }: Pick<Network, 'spec'>): boolean {
   return (spec.driver ?? 'overlay') === 'overlay';
 }
@@ -140,7 +140,7 @@ function ipamOf({ id, spec }: Network, subnet: Subnet): IpamConfig[] {
   ];
 }
 
-/** The number of the IPv4 gateway in its subnet. */
+/** Returns the offset of the IPv4 gateway from the start of its subnet. */
 function gatewayNumber(spec: NetworkSpec): number {
   const subnet = requestedSubnet(spec);
   const gateway = parseCidrAddress(spec.ipam?.configs?.find(isIpv4)?.gateway ?? '');

@@ -13,23 +13,24 @@ import {
  */
 
 /**
- * Where the default mesh pool is looked for. The first is reserved by IANA (RFC 1112, section 4), so no LAN, VPN or cloud
- * network of a node that joins later uses it. Mesh addresses never leave the nodes except inside VXLAN.
+ * Ranges from which the default mesh pool is taken. The first is reserved by IANA (RFC 1112, section 4), so it cannot
+ * collide with the LAN, VPN or cloud network of a node that joins later. Mesh addresses never leave the nodes except inside
+ * VXLAN.
  */
 const MESH_CANDIDATES = ['248.0.0.0/6', '10.0.0.0/8'];
 /** Room for 1,023 nodes (proto/types/mesh.ts). */
 const MESH_BITS = 10;
-/** From 4,095 nodes, which is the most that packet marks can name, to 3. */
+/** A /8 has room for 4,095 nodes, the most that packet marks can identify; a /18 has room for 3. */
 const MESH_BITS_MIN = 8;
 const MESH_BITS_MAX = 18;
-/** This network, loopback, link-local, multicast, broadcast. */
+/** Special-purpose ranges: "this network", loopback, link-local, multicast and broadcast. */
 const UNUSABLE = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/4', '255.255.255.255/32'];
-/** A wider route stands for a default route, such as the two halves with which a VPN replaces it. */
+/** Routes with a shorter prefix are ignored as default routes, such as the two /1 routes that a VPN installs. */
 const ROUTE_BITS_MIN = 8;
 
 /**
- * Returns the pool of the mesh addresses: the requested one, else one that overlaps neither the machine's `routes` nor
- * the pools of overlay networks. INVALID_ARGUMENT if the requested one cannot be used, or if none is free.
+ * Returns the pool of mesh addresses: the requested range, or else a range that overlaps neither the machine's `routes` nor
+ * the pools of overlay networks. Throws INVALID_ARGUMENT if the requested range is unusable, or if no range is free.
  */
 export function chooseMeshPool(
   requested: string | undefined,
@@ -61,7 +62,7 @@ function checkedMeshPool(text: string, routed: readonly Subnet[]): string {
   return formatSubnet(pool);
 }
 
-/** Returns the first subnet of the pools, for the network `ingress`. INVALID_ARGUMENT if a pool cannot be divided. */
+/** Returns the first free subnet of the pools, for `ingress`. Throws INVALID_ARGUMENT if a pool is smaller than a subnet. */
 export function chooseIngressSubnet(
   addressPools: readonly string[],
   subnetBits: number,

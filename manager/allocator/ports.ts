@@ -68,7 +68,7 @@ export class PortBook {
     return this.#holderAgainst(port, publishedPort, serviceId) === undefined;
   }
 
-  /** Two host ports do not conflict here: the scheduler keeps such tasks on different nodes. */
+  /** Returns another service's conflicting use of the port. Host ports may be shared: their tasks get different nodes. */
   #holderAgainst(port: PortConfig, publishedPort: number, serviceId?: ServiceId): Holder | undefined {
     return this.#holders
       .get(keyOf(port, publishedPort))
@@ -80,8 +80,8 @@ export class PortBook {
 }
 
 /**
- * The ports of a service, with a published port chosen for each ingress port: the requested one, else the earlier one,
- * else the lowest free one. Returns an error text if that is impossible.
+ * Returns the ports of a service with a published port number for each ingress port: the requested number, else the number
+ * allocated before, else the lowest free number. Returns an error text if a port is in use or no number is free.
  */
 export function choosePorts(book: PortBook, service: Service): readonly PortConfig[] | string {
   const requestedPorts = service.spec.endpoint?.ports ?? [];

@@ -10,8 +10,8 @@ import { isOverlay, noFreeAddress, whyUnallocated } from './networks.ts';
 import { choosePorts, readPorts } from './ports.ts';
 
 /**
- * Allocates the endpoint of each service: a virtual IP on each of its overlay networks, one on the ingress network if
- * it publishes ports there, and numbers for published ports without one. A service keeps what it has.
+ * Allocates the endpoint of each service: a virtual IP on each of its overlay networks, a virtual IP on the ingress network
+ * if it has ingress ports, and numbers for published ports that specify none. Existing allocations are kept.
  */
 export const serviceAllocator: Controller = {
   name: 'services',
@@ -41,7 +41,7 @@ export function whyNoEndpoint(view: StoreView, service: Service, usage: Usage): 
   return typeof endpoint === 'string' ? endpoint : undefined;
 }
 
-/** Chooses endpoints for several services, so that none gets a port or address chosen for an earlier one. */
+/** Chooses the endpoints of several services in one plan, without giving out a port or address twice. */
 class Endpoints {
   readonly #view: StoreView;
   readonly #addresses: AddressBook;
@@ -53,8 +53,8 @@ class Endpoints {
   }
 
   /**
-   * The endpoint for a service, or the reason why it cannot have one. Undefined for a service that is being removed and
-   * has none.
+   * Returns the endpoint for a service, or the reason why none can be allocated. Returns undefined for a service that is
+   * being removed and has no endpoint.
    */
   choose(service: Service): Endpoint | string | undefined {
     // A service that is being removed gives up its ports at once, but keeps its addresses until its last task is gone.
@@ -68,7 +68,7 @@ class Endpoints {
     return { mode, ports, vips };
   }
 
-  /** Reads the ports of all services only for one that publishes some. */
+  /** Reads the ports of all services only if this service publishes ports. */
   #choosePorts(service: Service): readonly PortConfig[] | string {
     if (!service.spec.endpoint?.ports?.length) return [];
     this.#ports ??= readPorts(this.#view);

@@ -11,8 +11,9 @@ import { isOverlay, noFreeAddress, whyUnallocated } from './networks.ts';
 import { whyNoEndpoint } from './services.ts';
 
 /**
- * Allocates an address on each overlay network to every new task, which makes it pending. If one is missing, or the task
- * waits for other services, it stays new with the reason in its status, and the next pass tries again.
+ * Allocates an address on each overlay network to every new task, which moves the task to Pending. If no address is
+ * available, or the task waits for other services, it stays New with the reason in its status, and the next pass tries
+ * again.
  */
 export const taskAllocator: Controller = {
   name: 'tasks',

@@ -5,7 +5,7 @@ import type { StoreView } from '../store/view.ts';
 /** Docker's driver option with the VXLAN ids of a network, separated by commas. */
 export const VXLAN_IDS = 'com.docker.network.driver.overlay.vxlanid_list';
 
-/** The VXLAN id of the mesh between nodes, which carries published ports. Chosen ids are higher. */
+/** The VXLAN id of the mesh between nodes, which carries published ports. Automatically allocated ids are higher. */
 const MESH_VNI = 4096;
 const VNI_MAX = 2 ** 24 - 1;
 
@@ -15,7 +15,7 @@ export function requestedVxlanId({ options }: NetworkSpec): number | undefined {
   return /^\s*\d+\s*$/.test(first) ? Number(first) : undefined;
 }
 
-/** The requested id, else the lowest free one; undefined if it is taken or none is free. */
+/** Returns the requested id, else the lowest free id; undefined if the requested id is taken or no id is free. */
 export function chooseVni(spec: NetworkSpec, taken: ReadonlySet<number | undefined>): number | undefined {
   const requestedId = requestedVxlanId(spec);
   if (requestedId !== undefined) return taken.has(requestedId) ? undefined : requestedId;

@@ -28,9 +28,9 @@ export interface AgentSessionOpts {
   /** Heartbeat period that the agent must keep. */
   readonly periodMs: number;
   readonly epoch: number;
-  /** The agent looks for another manager when it is told that this one cannot serve it. */
+  /** True if the agent switches to another manager by itself when this manager reports that it cannot serve it. */
   readonly movesItself: boolean;
-  /** On the liveness clock. */
+  /** Start of the session, on the liveness clock. */
   readonly beganMs: number;
 }
 
@@ -45,8 +45,8 @@ export interface AgentSessionModules {
 }
 
 /**
- * The manager's side of one agent's session. Messages are computed only when the stream can take them, so that a slow agent
- * receives fewer and larger ones.
+ * The manager's side of one agent's session. Messages are computed only when the stream is ready for them, so that a slow
+ * agent receives fewer, larger messages.
  */
 export class AgentSession {
   readonly opts: AgentSessionOpts;
@@ -99,7 +99,7 @@ export class AgentSession {
     for (const { topic, id } of rows) this.#dirty.add(topic, id, version);
   }
 
-  /** Tells the agent why it should move to another manager; with undefined, that it may stay. */
+  /** Tells the agent why it should move to another manager. Without a reason, tells the agent that it may stay. */
   setCannotServe(reason = ''): void {
     this.#cannotServe = reason;
     if (reason !== this.#sentCannotServe) this.#wake.up();
@@ -109,20 +109,20 @@ export class AgentSession {
     this.#clusterInfoDue = true;
   }
 
-  /** Records the arrival of a batch of reports. An agent may send the next batch only after this one is stored: flow control. */
+  /** Records the arrival of a batch of reports. For flow control, throws if the previous batch is not stored yet. */
   reportsReceived(): void {
     if (this.#storing) throw new ShoalError('FAILED_PRECONDITION', 'the last reports are not stored yet');
     this.#storing = true;
   }
 
-  /** The reports with this serial number are in the log. */
+  /** Tells the agent that its batch of reports with this serial number is in the Raft log. */
   reportsStored(serial: number): void {
     this.#storing = false;
     this.#storedDue = serial;
     this.#wake.up();
   }
 
-  /** The node has applied this version of the data plane. */
+  /** Records that the node has applied this version of the data plane. */
   acknowledge(version: number): void {
     this.#versions.acknowledged(version);
   }
@@ -132,7 +132,7 @@ export class AgentSession {
     this.#wake.up();
   }
 
-  /** Ends the session: with `failure` at once, without it after the pending messages. */
+  /** Ends the session: at once if `failure` is given, otherwise after the pending messages are sent. */
   end(failure?: ShoalError): void {
     this.#closing = true;
     if (failure === undefined) this.#wake.up();
@@ -158,7 +158,7 @@ export class AgentSession {
   }
 
   *#dueMessages(): Generator<EncodableMessage<ManagerMessage>> {
-    // First, so that the agent can move before it takes outdated assignments.
+    // Sent first, so that the agent can switch managers before it applies outdated assignments.
     if (this.#cannotServe !== this.#sentCannotServe) {
       this.#sentCannotServe = this.#cannotServe;
       yield { serving: { cannotServe: this.#cannotServe } };

@@ -17,7 +17,7 @@ import type { ManagerReport } from './manager-report.ts';
 const TRACKED_MAX = 64;
 
 interface SentMessage {
-  /** Acknowledging this version or a later one acknowledges the message. */
+  /** The message is acknowledged once the node acknowledges this version or a later one. */
   version: number;
   /** Version of the oldest change in the message. */
   readonly since: number;
@@ -88,7 +88,7 @@ export class UnreportedVersions {
     this.#awaited = Math.max(this.#awaited, version);
   }
 
-  /** Reports the versions of all these nodes again, because the leader is new or has dropped them. */
+  /** Marks these nodes to be reported again, because the leader is new or has dropped their versions. */
   reset(nodeIds: Iterable<NodeId>, storeVersion: number): void {
     this.#common = 0;
     this.#reported.clear();
@@ -105,7 +105,7 @@ export class UnreportedVersions {
     return differing;
   }
 
-  /** Returns what to report for a node: its current version if `refresh`, else the version reported last. */
+  /** Returns the version to report for a node: the current version if `refresh` is set, else the last reported version. */
   report(nodeId: NodeId, refresh: boolean): { readonly appliedVersion?: number } {
     const appliedVersion = refresh ? this.#current(nodeId) : this.#reported.get(nodeId);
     if (appliedVersion === undefined) this.#reported.delete(nodeId);

@@ -30,7 +30,7 @@ import type { RowKind } from './touched.ts';
  * containers, with every service and endpoint on them; every service with published ports, with its endpoints; and every other node.
  */
 
-/** What a node was last sent, as far as the changes since cannot be computed from the store alone. */
+/** What a node was last sent, limited to the facts that the next diff needs and the store cannot provide. */
 export interface SentState extends NodeNeeds {
   readonly version: number;
 }
@@ -81,7 +81,7 @@ export function completeAssignments(source: AssignmentSource, nodeId: NodeId): N
   };
 }
 
-/** Returns the changes for a node that was sent `sent`, if only the rows in `dirty` have changed since. May be empty. */
+/** Returns the diff from the state `sent` to the store, given that only the rows in `dirty` changed. It may be empty. */
 export function changedAssignments(
   source: AssignmentSource,
   nodeId: NodeId,
@@ -137,7 +137,7 @@ function specDiff(view: StoreView, was: NodeNeeds, is: NodeNeeds): DiffOf<'Revis
   return { putRevisions, removeRevisions: onlyIn(was, is), putFiles, removeFiles };
 }
 
-/** Returns the changed rows, and those that the node needs, or no longer needs, because it joined or left networks. */
+/** Returns the changed data-plane rows, and the rows to add or remove because the node joined or left networks. */
 function dataPlaneDiff(
   { view, dataPlane: { peers, services, endpoints } }: AssignmentSource,
   nodeId: NodeId,

@@ -25,7 +25,7 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
   };
 }
 
-/** Returns the fields of the cluster's row that are sent to nodes, as a text to compare. */
+/** Joins the cluster fields that are sent to nodes into one string, so that a change can be detected. */
 function sentFieldsOf(cluster: Cluster | undefined): string | undefined {
   return (
     cluster &&

@@ -12,15 +12,18 @@ import {
 } from './rows.ts';
 import type { ChangedRow } from './touched.ts';
 
-/** A row, and the nodes that need it: those with a network of each list in `needs`. Without any list, all nodes. */
+/**
+ * A row and its receivers: a node needs the row if it is on at least one network of every list in `needs`. If `needs` is
+ * empty, all nodes need the row.
+ */
 interface SharedRow<Row> {
   readonly row: Row;
   readonly needs: readonly (readonly NetworkId[])[];
 }
 
 /**
- * The peers, services and endpoints of the whole cluster. Hundreds of nodes get the same row, so it is computed, and then
- * encoded, once for each change. The simulation compares what nodes have received with the store.
+ * The peers, services and endpoints of the whole cluster. Hundreds of nodes get the same row, so each row is computed and
+ * encoded only once per change. The simulation tests check that the rows that nodes received match the store.
  */
 export class DataPlaneRows {
   readonly peers = new SharedTable(sharedPeer);
@@ -119,7 +122,9 @@ function sharedEndpoint(view: StoreView, id: EndpointId): SharedRow<EndpointInfo
   );
 }
 
-/** Every node needs the rows of a service with ports in the routing mesh, and none those of a service without networks. */
+/**
+ * Adds the receivers to a row of a service: all nodes if the service has ingress ports, otherwise the nodes on its networks.
+ */
 function ofService<Row>(
   service: Service,
   row: Row | undefined,

@@ -50,11 +50,14 @@ export interface DispatcherModules {
 const SWEEP_MS = 1_000;
 /** How long a new session waits for a read barrier. After that it starts from the local store, which may be stale. */
 const BARRIER_MS_MAX = 2_000;
-/** An agent of 0.3.0 changes managers only when its session ends. A manager that cannot serve it ends the session after this time. */
+/**
+ * An agent of release 0.3.0 switches managers only when its session ends. While this manager cannot serve such an agent, it
+ * ends each new session of the agent after this time.
+ */
 const UNSERVED_MS_MAX = 30_000;
 const HELLO_MS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
-/** Limit on the encoded loads of a node's tasks: twice as much as agents send. */
+/** Size limit of a node's encoded load measurements: twice the most that agents send. */
 const LOAD_BYTES_MAX = 256 * 1024;
 
 /** The Dispatcher RPC service of one manager: sends assignments to the agents connected to it, and receives their reports. */
@@ -98,7 +101,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     }
   }
 
-  /** Tells an agent that looks for another manager whether it may move here. */
+  /** Tells an agent that is searching for another manager whether this manager can serve it. */
   async standby(): Promise<EncodableMessage<StandbyReply>> {
     return { cannotServe: this.#modules.reporter.contact.reasonToAvoid() ?? '' };
   }
@@ -180,8 +183,8 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   }
 
   /**
-   * Receives messages until the agent closes its stream. A failure ends the session. After a goodbye, the session ends once the
-   * leader knows of it.
+   * Receives messages until the agent closes its stream. A failure ends the session. After a goodbye message, the session
+   * ends once the leader has been told of the node's departure.
    */
   async #receiveAll(session: AgentSession, messages: AsyncIterator<AgentMessage>): Promise<void> {
     let isLeaving = false;
@@ -217,7 +220,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       });
       if (!this.#modules.sessions.remove(session)) return session.end();
       reporter.departed(nodeId, { gone: message.goodbye.reason, heardMs: session.heardMs });
-      // The node may run this very manager, which stops after the session: keep it open until the leader has the report.
+      // This manager may run on the departing node, and stop when the session ends. So wait until the leader has the report.
       reporter.deliver(nodeId, [], () => session.end());
     }
   }
@@ -261,7 +264,9 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     }
   }
 
-  /** All rows have the same scope. */
+  /**
+   * Marks the rows as changed in the sessions of their scope, and queues those sessions. All rows must have the same scope.
+   */
   #touch(rows: readonly ChangedRow[], version: number): void {
     const isUrgent = rows.some((row) => row.isUrgent);
     for (const session of this.#modules.sessions.in((rows[0] as ChangedRow).scope)) {
@@ -287,7 +292,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     });
   }
 
-  /** Tells the agents to move while this manager cannot serve them. */
+  /** Tells the agents to switch to another manager while this manager cannot serve them. */
   #releaseAgents(): void {
     const { reporter, sessions, livenessClock, log } = this.#modules;
     const reason = reporter.contact.reasonToLeave();
@@ -315,7 +320,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   }
 }
 
-/** Copies the loads of tasks, which would keep the buffer of the whole message. Drops them if they are too large. */
+/** Copies the encoded task loads, so that they do not retain the whole message buffer. Drops them if they are too large. */
 function ownLoad(load: MeasuredLoad): MeasuredLoad {
   const { tasks } = load;
   return { ...load, tasks: tasks.length > LOAD_BYTES_MAX ? new Uint8Array() : new Uint8Array(tasks) };

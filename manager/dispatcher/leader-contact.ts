@@ -3,9 +3,9 @@ import type { Store } from '../store/view.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import { pacingFor } from './pacing.ts';
 
-/** Unconfirmed reports after which a manager takes no agents of others. Less than `Pacing.missedReportsMax`. */
+/** After this many unconfirmed reports, a manager advises agents not to move to it. Below `Pacing.missedReportsMax`. */
 const MISSED_REPORTS_TO_AVOID = 2;
-/** With a short heartbeat period, a report may take longer than the pause between two. */
+/** Least time allowed per report: with a short heartbeat period, a report may take longer than the report interval. */
 const REPORT_MS_MIN = 400;
 
 export interface LeaderContactModules {
@@ -22,10 +22,10 @@ export interface LeaderContactModules {
  */
 export class LeaderContact {
   readonly #modules: LeaderContactModules;
-  /** Time of the last reply whose version is in the store; at first, of the start. */
+  /** Time of the last reply whose version the local store has reached. Initially the time when this manager started. */
   #confirmedMs: number;
   #repliedMs: number | undefined;
-  /** The oldest reply whose version is not in the store yet. */
+  /** The oldest reply whose version the local store has not reached yet. */
   #awaited: { readonly version: number; readonly atMs: number } | undefined;
 
   constructor(modules: LeaderContactModules) {
@@ -49,7 +49,7 @@ export class LeaderContact {
   }
 
   /**
-   * Returns why no agent should move to this manager; undefined if they may. Stricter than `reasonToLeave`, so that agents
+   * Returns why agents should not move to this manager; undefined if they may. Stricter than `reasonToLeave`, so that agents
    * stay where they are if all managers lose the leader together.
    */
   reasonToAvoid(): string | undefined {

@@ -37,7 +37,7 @@ const SWEEP_MS = 500;
 export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisposable {
   /** Data-plane version that each node has applied. */
   readonly appliedVersions = new AppliedVersions();
-  /** What tasks use. A new leader has it after one interval of measurement. */
+  /** The measured load of tasks. A new leader has it after one measurement interval. */
   readonly loads: MeasuredLoads;
   readonly #modules: LeaderReportsModules;
   #liveness: Liveness;
@@ -68,7 +68,7 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Handles the RPC. FORBIDDEN unless the manager reports for itself. */
+  /** Handles the RPC. Throws FORBIDDEN if the caller is not the manager named in the report. */
   async report(request: NodeReports, call: CallInfo): Promise<NodeReportsReply> {
     if (call.peer?.nodeId !== request.managerId) {
       throw new ShoalError('FORBIDDEN', `node ${call.peer?.nodeId} may not report for ${request.managerId}`);
@@ -109,7 +109,7 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     for (const changed of [...this.#listeners]) changed();
   }
 
-  /** Schedules a write if the stored node differs from its liveness or from what it has reported. */
+  /** Schedules a write if the stored node differs from its tracked liveness, or from its reported description or address. */
   #updateNode(node: Node, nowMs: number, reported?: Pick<NodeUpdate, 'description' | 'addr'>): void {
     const { id: nodeId } = node;
     const status = this.#liveness.statusOf(nodeId, nowMs);

@@ -10,7 +10,7 @@ const TOLERANCE_MS = 100;
  */
 export class LivenessClock implements Disposable {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'timer'>;
-  /** Time of this clock at the last tick; `#tickedMs` is that of the system clock. */
+  /** This clock's time at the last tick. `#tickedMs` is the system's monotonic time at the same tick. */
   #noticedMs = 0;
   #tickedMs: number;
   #cancel: () => void = () => undefined;

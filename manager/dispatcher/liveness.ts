@@ -18,7 +18,7 @@ export interface LivenessStatus {
   readonly message?: string;
 }
 
-/** A manager that holds a session of a node, and when it last heard it. */
+/** A manager that holds a session of a node, and the time of the node's last message to that manager. */
 interface Holder {
   readonly managerId: NodeId;
   readonly heardMs: number;
@@ -32,8 +32,8 @@ interface KnownManager {
 
 interface TrackedNode {
   /**
-   * The managers that have a session of the node, sorted by its last message. There can be several: a node that lost power connects to any manager when it
-   * returns, and the former one still waits for its next heartbeat.
+   * The managers that hold a session of the node, sorted by `heardMs`. There can be several: after a power loss, a node may
+   * connect to another manager while its former manager still waits for a heartbeat.
    */
   holders: readonly Holder[];
   /** Time since which no manager holds a session of the node, on the liveness clock. */
@@ -51,7 +51,7 @@ interface TrackedNode {
  */
 const MASS_SHARE = 0.3;
 const MASS_NODES_MIN = 3;
-/** Factor of the grace period after a mass disconnect, and for all nodes after the election of a leader. */
+/** Multiplies the grace period after a mass disconnect, and for all nodes after the election of a leader. */
 const EXTENDED = 2;
 
 const FAILED = 'heartbeat failure';
@@ -65,7 +65,7 @@ const INHERITED = 'Node moved to "unknown" state due to leadership change in clu
 export class Liveness {
   readonly #opts: () => LivenessOpts;
   readonly #nodes = new Map<NodeId, TrackedNode>();
-  /** Includes every node with `silentSinceMs`, so that a sweep need not read all. */
+  /** Contains at least every node with `silentSinceMs`, so that a sweep need not read all nodes. */
   readonly #silent = new Set<NodeId>();
   readonly #managers = new Map<NodeId, KnownManager>();
 
@@ -74,7 +74,7 @@ export class Liveness {
     this.#opts = opts;
   }
 
-  /** Called by a new leader with the nodes that were up: they have an extended grace period to be reported. */
+  /** Called by a new leader with the nodes that were up. Gives managers an extended grace period to report these nodes. */
   inherit(nodeIds: Iterable<NodeId>, nowMs: number): void {
     for (const nodeId of nodeIds) {
       const graceMs = this.#graceMs() * EXTENDED;
@@ -84,8 +84,8 @@ export class Liveness {
   }
 
   /**
-   * Records a manager's report. Returns false if the manager was unknown, lost or started again, so that it must report all its
-   * nodes.
+   * Records a manager's report. Returns false if the manager was unknown, was lost or has restarted: it must then report all
+   * its nodes again.
    */
   managerReported(
     { managerId, process }: Pick<ManagerReport, 'managerId' | 'process'>,
@@ -97,7 +97,9 @@ export class Liveness {
     return known?.process === process;
   }
 
-  /** Records a manager's report of one node. The end of a session counts only if no other manager holds one. */
+  /**
+   * Records a manager's report of one node. An ended session makes the node silent only if no other manager has a session.
+   */
   nodeReported(
     managerId: NodeId,
     report: Pick<NodeReport, 'nodeId' | 'alive' | 'gone' | 'silentMs'>,
@@ -115,7 +117,7 @@ export class Liveness {
     else if (holders.length > 0) this.#nodes.set(nodeId, { holders: [], silentSinceMs: heardMs, graceMs });
   }
 
-  /** The nodes without a session whose grace period runs, or has ended in the last sweep. */
+  /** The nodes without a session whose grace period is running, or ended in the last sweep. */
   get silentNodes(): ReadonlySet<NodeId> {
     return this.#silent;
   }
@@ -153,7 +155,9 @@ export class Liveness {
     return undefined;
   }
 
-  /** Returns the manager that holds the node's session; of several, the one that heard it last. */
+  /**
+   * Returns the manager that holds the node's session; if there are several, the last to receive a message from the node.
+   */
   holderOf(nodeId: NodeId): NodeId | undefined {
     return this.#nodes.get(nodeId)?.holders.at(-1)?.managerId;
   }

@@ -10,9 +10,9 @@ export interface NodeReport {
   readonly nodeId: NodeId;
   /** Whether the node has a session with this manager. */
   readonly alive: boolean;
-  /** The node's reason for leaving. */
+  /** The reason that the node gave in its goodbye message. */
   readonly gone?: string;
-  /** Time since the node's last message; 0 while it is alive. */
+  /** Time since the manager last received a message from the node. */
   readonly silentMs: number;
   readonly description?: NodeDescription;
   /** The address from which the node connects, without port. */
@@ -25,12 +25,12 @@ export interface NodeReport {
 /** A manager's report of its agents to the leader. Nodes that it does not name are unchanged. */
 export interface ManagerReport {
   readonly managerId: NodeId;
-  /** Differs after each start of the manager; 0 from older releases. */
+  /** A random number that changes with each start of the manager. Older releases send 0. */
   readonly process: number;
   /** Data-plane version applied by every node of this manager for which no other version was reported. */
   readonly appliedVersion: number;
   readonly nodes: readonly NodeReport[];
-  /** What the tasks of some nodes use. */
+  /** New load measurements, by node. */
   readonly loads?: readonly (readonly [NodeId, MeasuredLoad])[];
 }
 

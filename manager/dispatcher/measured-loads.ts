@@ -21,7 +21,7 @@ interface NodeEntry {
 /** A measurement is valid for three intervals of the agents. After that, the load of the node's tasks is unknown. */
 const VALID_MS = 30_000;
 
-/** The newest measurement of each node, which contains only tasks that run. Kept in memory on the leader. */
+/** The newest load measurement of each node; it covers only running tasks. Kept in memory on the leader. */
 export class MeasuredLoads implements Disposable {
   readonly #modules: MeasuredLoadsModules;
   readonly #nodes = new Map<NodeId, NodeEntry>();
@@ -56,12 +56,12 @@ export class MeasuredLoads implements Disposable {
     this.#clearedMs = this.#modules.livenessClock.nowMs();
   }
 
-  /** Whether every node has had time to report since this manager leads. */
+  /** Whether every node has had time to report since this manager became the leader. */
   get isComplete(): boolean {
     return this.#modules.livenessClock.nowMs() - this.#clearedMs >= VALID_MS;
   }
 
-  /** Returns what a task uses; undefined if its node has not measured it lately. */
+  /** Returns the measured load of a task; undefined if its node has no recent measurement of it. */
   of({ id, nodeId }: Pick<Task, 'id' | 'nodeId'>): TaskLoad | undefined {
     const entry = nodeId && this.#valid(nodeId);
     if (!entry) return undefined;
@@ -69,7 +69,7 @@ export class MeasuredLoads implements Disposable {
     return entry.tasks.get(id);
   }
 
-  /** Returns the processors that all tasks of a node use; undefined if the node has not measured them lately. */
+  /** Returns the CPU usage of all tasks of a node; undefined if the node has no recent measurement. */
   nanoCpusOf(nodeId: NodeId): number | undefined {
     return this.#valid(nodeId)?.load.nanoCpus;
   }

@@ -4,7 +4,7 @@ import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../store/view.ts';
 import { assignedTask, isAssigned, networksOfNode, secretAndConfigIdsOf } from './rows.ts';
 
-/** What the containers of a node use. A task that has ended needs only its revision. */
+/** The networks, revisions, secrets and configs that a node's containers need. An ended task needs only its revision. */
 export interface NodeNeeds {
   readonly networks: ReadonlySet<NetworkId>;
   readonly revisions: ReadonlyMap<string, RevisionKey>;
@@ -22,7 +22,7 @@ export function needsOfNode(view: StoreView, nodeId: NodeId): NodeNeeds {
   return needsWith(view, nodeId, NO_NEEDS, view.tasks.byNode(nodeId).filter(isAssigned).map(assignedTask));
 }
 
-/** Returns `needs` together with what these tasks, and the node's containers outside services, use. */
+/** Returns `needs` extended by the needs of `tasks` and of the node's containers outside services. */
 export function needsWith(
   view: StoreView,
   nodeId: NodeId,

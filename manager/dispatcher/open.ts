@@ -22,7 +22,7 @@ export interface DispatcherPartsModules {
   readonly consensus: Pick<Consensus, 'leadership' | 'onLeadership'>;
   readonly dialer: RpcDialer;
   readonly clock: Clock;
-  /** Learns the leader's time while this manager follows. */
+  /** Is set to the leader's time while this manager is a follower. */
   readonly storeClock?: Pick<StoreClock, 'follow'>;
   readonly random: Random;
   readonly log: Log;
@@ -38,7 +38,7 @@ export interface RunningDispatcher extends AsyncDisposable {
   /** Data-plane version that each node has applied. Filled only while this manager leads. */
   readonly appliedVersions: ReadonlyMap<NodeId, number>;
   onAppliedVersions(changed: () => void): () => void;
-  /** What tasks use, as measured. Filled only while this manager leads. */
+  /** The measured load of tasks. Filled only while this manager leads. */
   readonly loads: Pick<MeasuredLoads, 'of' | 'nanoCpusOf' | 'isComplete'>;
 }
 

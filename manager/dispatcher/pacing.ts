@@ -1,18 +1,22 @@
-/** From this many nodes on, managers accept small delays to save work and elections (docs/cluster.md). */
+/** From this many nodes on, managers accept small delays to reduce load and avoid needless elections (docs/cluster.md). */
 const LARGE_CLUSTER_NODES_MIN = 200;
 
 const REPORT_GAP_MS_PER_NODE = 0.025;
 const REPORT_GAP_MS_MAX = 250;
-/** Certificates that the leader issues per second at most when all nodes change to another root. */
+/** The most certificates per second that the leader should have to issue during a root rotation. */
 const RENEWALS_PER_S = 100;
 
 /** The times and limits of a manager that depend on the number of nodes. */
 export interface Pacing {
-  /** Shortest time between two reports to the leader. A report and its log entry cost more than the states in it. */
+  /**
+   * Shortest time between two reports to the leader. The overhead of a report and its log entry exceeds the cost of the
+   * states.
+   */
   readonly reportGapMs: number;
   /**
-   * Unconfirmed reports after which a manager tells its agents to move. The leader drops a manager after five, so the agents
-   * of a small cluster move before their grace period begins. In a large one, moving would add to the load that delays reports.
+   * Unconfirmed reports after which a manager tells its agents to move. The leader drops a manager after five missed
+   * reports, so in a small cluster agents move before their grace period begins. A large cluster waits longer, because
+   * moving agents would add to the load that delays the reports.
    */
   readonly missedReportsMax: number;
   /** Added to the election timeout, because the Raft thread of a busy leader can pause for longer than that timeout. */

@@ -81,7 +81,7 @@ export class PendingReport {
     delivery.stored.push(...stored);
   }
 
-  /** Adds what a node's tasks use to the next report, which is not sent earlier for it. */
+  /** Adds a node's load measurement to the next report. A measurement alone does not trigger a report. */
   measured(nodeId: NodeId, load: MeasuredLoad): void {
     this.#loads.set(nodeId, load);
   }
@@ -95,7 +95,7 @@ export class PendingReport {
     this.#versions.await(version);
   }
 
-  /** Marks every node for the next reports: a new leader, or one that lost a report, knows none of them. */
+  /** Marks every node to be reported again: the leader is new or has missed a report, so it may not know their state. */
   resendAll(): void {
     const nodeIds = [...this.#modules.sessions.all()].map(({ opts }) => opts.nodeId);
     for (const nodeId of nodeIds) this.#changed.add(nodeId);
@@ -125,7 +125,7 @@ export class PendingReport {
     return { report, changed, departures, deliveries };
   }
 
-  /** Restores a report that did not reach the leader, except where newer information is pending, and without loads. */
+  /** Requeues the content of a report that did not reach the leader, unless newer data is pending. Its loads are dropped. */
   failed({ changed, departures, deliveries }: ReportBatch): void {
     for (const id of changed) if (!this.#departures.has(id)) this.#changed.add(id);
     for (const [id, departure] of departures) {

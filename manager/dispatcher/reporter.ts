@@ -45,9 +45,9 @@ export interface ReporterModules {
 
 /** Reports per heartbeat period. The leader drops a manager that is silent for a whole period. */
 const REPORTS_PER_PERIOD = 5;
-/** Longest time between two reports with a long heartbeat period: loads are measured every 10 s. */
+/** Caps the report interval if the heartbeat period is long, because reports also carry loads, measured every 10 s. */
 const REPORT_MS_MAX = 2_000;
-/** Large enough that two processes of a manager never have the same number. */
+/** Limit of the random `process` number: large enough that a restarted manager does not draw the same number. */
 const PROCESS_MAX = 2 ** 32 - 1;
 const RETRY = { firstMs: 50, maxMs: 2_000 };
 
@@ -102,7 +102,7 @@ export class Reporter implements AsyncDisposable {
     this.#wakeSoon();
   }
 
-  /** Reports what a node's tasks use, with the next report. */
+  /** Sends a node's load measurement with the next report. */
   measured(nodeId: NodeId, load: MeasuredLoad): void {
     this.#pending.measured(nodeId, load);
   }
@@ -129,8 +129,8 @@ export class Reporter implements AsyncDisposable {
   }
 
   /**
-   * Requests applied versions for every leaving task, which the leader releases when no node balances to it any more, and
-   * for new keys of a network, which must be on all its nodes before the next ones.
+   * Triggers a report of applied versions when the leader waits for them: for a stopping task, which it releases once no
+   * node balances to the task, and for new keys of a network, which all its nodes must have before the next rotation.
    */
   #applied(batch: EventBatch): void {
     for (const event of batch.events) {

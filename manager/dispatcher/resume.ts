@@ -7,8 +7,8 @@ import { needsOfNode } from './node-needs.ts';
 import type { ChangedRow } from './touched.ts';
 
 /**
- * Decides whether an agent that connects can keep its assignments: it can if no change has concerned its node since it
- * received them, from any manager. All other agents receive their complete assignments.
+ * Decides whether a connecting agent can keep the assignments that it received earlier, from this or another manager. It can
+ * if no change has affected its node since. Otherwise the agent receives its complete assignments.
  */
 export class Resumptions {
   /** Store version of the latest change for each node, and for the nodes on each network. */
@@ -37,11 +37,14 @@ export class Resumptions {
       this.#allChangedAt <= sent.version &&
       sent.version <= view.version &&
       [nodeId, ...sent.networks].every((id) => (this.#changedAt.get(id) ?? 0) <= sent.version);
-    // The node will receive the keys and endpoints of these networks, so the store must confirm each of them.
+    // The node will receive the keys and endpoints of the networks that it claims, so check its claim against the store.
     return isCurrent && sent.networks.isSubsetOf(needsOfNode(view, nodeId).networks) ? sent : undefined;
   }
 
-  /** A network is removed after its containers, and their removal was recorded for their nodes. */
+  /**
+   * Forgets removed nodes and networks. This is safe for a network: the removal of its containers was recorded for their
+   * nodes.
+   */
   #forgetRemoved({ nodes, networks }: StoreView): void {
     for (const id of this.#changedAt.keys())
       if ((nodes.get(id as NodeId) ?? networks.get(id as NetworkId)) === undefined)

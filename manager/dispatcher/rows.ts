@@ -52,7 +52,7 @@ export function assignedTask(task: Task): AssignedTask {
   };
 }
 
-/** Returns how long a leaving task waits for open connections, as the labels of its service say now. */
+/** Returns how long a stopping task waits for open connections, according to the current labels of its service. */
 export function drainOf(view: StoreView, task: Task): Pick<AssignedTask, 'drainMs'> {
   if (!isAskedToStop(task)) return {};
   const { drainMs } = settingsOf(view.services.get(task.serviceId)?.spec);
@@ -111,7 +111,7 @@ export function nodeSelfOf(node: Node, cluster: Cluster | undefined): NodeSelf {
   };
 }
 
-/** Returns the node as it is described to other nodes; undefined if it is no peer. */
+/** Returns the node as it is described to other nodes; undefined if it has not reported an address. */
 export function networkPeerOf(node: Node): NetworkPeer | undefined {
   if (node.description === undefined || !isPeer(node)) return undefined;
   const { dataPathAddr, peerAddr, addresses = [], espSession } = node.description;
@@ -167,7 +167,7 @@ export function serviceInfo(service: Service): ServiceInfo | undefined {
   };
 }
 
-/** Whether the service has ports in the routing mesh. Every node needs such a service: it may accept its connections. */
+/** Whether the service has ports in the routing mesh. Every node accepts connections for such a service, so all need it. */
 export function isIngress(service: Service | undefined): boolean {
   return service?.endpoint?.ports.some(({ publishMode }) => publishMode === 'ingress') ?? false;
 }
@@ -181,7 +181,7 @@ export function networksOfService(service: Service): ReadonlySet<NetworkId> {
   ]);
 }
 
-/** Returns the networks to which containers on the node are attached: those of its active tasks, and those outside services. */
+/** Returns the networks of the node's active tasks and of its containers outside services. */
 export function networksOfNode(
   view: StoreView,
   nodeId: NodeId,
@@ -204,8 +204,8 @@ export function isEndpoint(task: Task, service: Service | undefined): boolean {
 }
 
 /**
- * Returns whether load balancing sends new connections to the task: always if it is active, without another active task of
- * its service if it is on standby.
+ * Returns the task's role in load balancing. An `active` task gets new connections. A `standby` task, whose node is down,
+ * gets them only if its service has no active task.
  */
 export function balancedAs(task: Task, node: Node | undefined): Pick<EndpointInfo, 'active' | 'standby'> {
   if (task.status.state !== TaskState.Running || isAskedToStop(task)) return { active: false };
@@ -272,7 +272,7 @@ function hostnameOf(template: string | undefined, facts: TemplateFacts): string 
   }
 }
 
-/** Undefined before the task runs: other nodes get an update at that moment anyway, so that the id costs no extra one. */
+/** Returns undefined until the task runs. Other nodes get an update then anyway, so the id causes no extra message. */
 export function shortContainerId({ status }: Task): string | undefined {
   return status.state < TaskState.Running ? undefined : status.container?.id.slice(0, SHORT_ID_CHARS);
 }

@@ -2,7 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { Coalescer } from '#proto/base/coalescer.ts';
 import type { Store } from '../store/view.ts';
 
-/** A read barrier of the store that waiting callers share: after a failover hundreds of agents need one at the same time. */
+/** Lets concurrent callers share one read barrier, because hundreds of agents connect at the same time after a failover. */
 export class SharedBarrier {
   readonly #barriers: Coalescer<void>;
   readonly #clock: Pick<Clock, 'timer'>;

@@ -3,9 +3,9 @@ import { type AssignedSecretOrConfig, type AssignmentDiff, NO_CHANGES } from '#p
 
 /** Rows in one message. Far below the size limit of a message, so that large assignments do not delay other streams. */
 const ROWS_MAX = 2_000;
-/** Rows that one revision counts for: it holds a whole task spec. */
+/** A revision counts as this many rows, because it holds a whole task spec. */
 const REVISION_ROWS = 20;
-/** Bytes of a secret or config that count as one row: a message has up to 4 MB of them. */
+/** Bytes of a secret or config that count as one row, so that a message holds up to 4 MB of such data. */
 const BYTES_PER_ROW = 2_000;
 
 const LISTS = [

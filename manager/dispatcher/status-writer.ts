@@ -83,7 +83,9 @@ export class StatusWriter {
     return version;
   }
 
-  /** Returns undefined unless the task is assigned to this node, moves forward, and is in a state that agents may set. */
+  /**
+   * Returns a change only if the task is on this node, and the status is new, does not go back, and may be set by agents.
+   */
   #statusChange(nodeId: NodeId, task: Task | undefined, status: TaskStatus): Change | undefined {
     if (task?.nodeId !== nodeId || status.state < task.status.state) return undefined;
     if (status.state < TaskState.Accepted || status.state > TaskState.Rejected) return undefined;
@@ -95,7 +97,7 @@ export class StatusWriter {
   }
 }
 
-/** Times are not compared: the stored ones are shifted after a step of the leader's clock. */
+/** Whether the status equals the stored one. Ignores times, because a step of the leader's clock shifts the stored times. */
 function isRepeated(status: TaskStatus, stored: TaskStatus): boolean {
   const undated = (of: TaskStatus): TaskStatus => ({
     ...of,

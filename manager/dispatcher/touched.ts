@@ -38,7 +38,7 @@ export interface ChangedRow {
   readonly scope: NodeScope;
   readonly topic: RowKind;
   readonly id: string;
-  /** The row is sent ahead of others, because a service lacks a task until its node has it. */
+  /** The row is sent ahead of others, because its service is short of a task until the node receives the row. */
   readonly isUrgent?: boolean;
 }
 
@@ -79,7 +79,10 @@ function taskTouches({ id, row, previous }: RowEvent<'task', Task>, view: StoreV
   return touched;
 }
 
-/** Whether the task replaces another one, or an update waits for it to start or stop. Thousands of others may come or go at once. */
+/**
+ * Whether the task replaces another task, or an update waits for it to start or stop. Only such tasks are urgent: scaling
+ * may start or stop thousands of others at once.
+ */
 function isAwaited(task: Task, previous: Task | undefined, { services, tasks }: StoreView): boolean {
   if (task.desired === TaskState.Remove || isTerminal(task.status.state)) return false;
   if (isAskedToStop(task)) return task.released === true;
@@ -114,8 +117,8 @@ function ownScopes(previous: Task | undefined, row: Task | undefined): NodeScope
 }
 
 /**
- * Returns the nodes that have the task as an endpoint. If its service was removed by the same entry, its networks are no
- * longer known: all nodes.
+ * Returns the nodes that need the task's changed endpoint. If the same log entry removed the service, the service's networks
+ * are unknown, so this returns all nodes.
  */
 function otherScopes(previous: Task | undefined, row: Task | undefined, view: StoreView): NodeScope[] {
   const { serviceId, networks } = (row ?? previous) as Task;
@@ -149,7 +152,7 @@ function serviceTouches(event: RowEvent<'service', Service>, view: StoreView): C
   return [...drainTouches(event, view), ...balancingTouches(event, view)];
 }
 
-/** A new limit applies to tasks that wait for open connections already. */
+/** If the service's drain time changed, resends its stopping tasks: the new time also applies to them. */
 function drainTouches({ id, row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
   if (settingsOf(previous?.spec).drainMs === settingsOf(row?.spec).drainMs) return [];
   const leaving = view.tasks.byService(id as ServiceId).filter(isAskedToStop);
@@ -190,7 +193,7 @@ function serviceScopes(services: readonly (Service | undefined)[]): NodeScope[] 
   return networkScopes(services.flatMap((service) => (service ? [...networksOfService(service)] : [])));
 }
 
-/** The node of the container may not have the network yet, so it is named in addition. */
+/** Addresses the container's own node in addition to the network, because that node may not be on the network yet. */
 function attachmentTouches({ id, row, previous }: RowEvent<'attachment', ContainerAttachment>): ChangedRow[] {
   if (sameValue(previous && attachedEndpoint(previous), row && attachedEndpoint(row))) return [];
   const present = [previous, row].filter((each) => each !== undefined);
@@ -219,7 +222,9 @@ function nodeTouches({ id, row, previous }: RowEvent<'node', Node>, view: StoreV
   ];
 }
 
-/** Returns what the endpoints of a node's tasks take from the node: templates of hostnames can name its description. */
+/**
+ * Returns the node's fields that affect the endpoints of its tasks. Hostname templates can use its hostname and platform.
+ */
 function endpointFactsOf(node: Node | undefined): object {
   return { isUp: isUp(node), hostname: node?.description?.hostname, platform: node?.description?.platform };
 }

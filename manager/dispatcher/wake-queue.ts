@@ -1,21 +1,21 @@
 import type { Clock } from '#proto/base/clock.ts';
 
 /**
- * A message costs much more than one more row in it, and a change of the data plane concerns hundreds of nodes. So after this
- * many messages, sessions take turns at 100 messages a second, and each message holds more changes.
+ * A message costs much more than an extra row in it, and a data-plane change affects hundreds of nodes. So after a burst of
+ * this many messages, sessions are woken in turn at 100 messages a second, and each message carries more changes.
  */
 const BURST_MAX = 1_000;
 const MESSAGES_PER_TICK = 10;
 const TICK_MS = 100;
 /**
- * Sessions woken in one turn of the event loop. At 1,000 nodes a message takes up to 30 ms, and requests and new sessions
- * wait meanwhile. The successors of a lost node's tasks take one or two turns.
+ * Sessions woken in one turn of the event loop. At 1,000 nodes, computing a message takes up to 30 ms, which delays requests
+ * and new sessions. The replacements for a lost node's tasks are all sent within one or two turns.
  */
 const URGENT_PER_TURN = 32;
 const PACED_PER_TURN = 3;
 /**
- * Node accepts one connection in each turn, and hundreds arrive after a failover. So while many sessions wait, this many
- * short turns follow each one that sends paced messages.
+ * Node.js accepts one connection per turn of the event loop, and hundreds arrive after a failover. So while many sessions
+ * are queued, each turn that sends paced messages is followed by this many turns that send none.
  */
 const SHORT_TURNS = 16;
 const MANY_SESSIONS = 32;

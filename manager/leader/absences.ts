@@ -11,7 +11,7 @@ export class UnreachableManagers {
     this.#sinceMs = new Map(absent.map((nodeId) => [nodeId, this.#sinceMs.get(nodeId) ?? nowMs]));
   }
 
-  /** Returns how long a manager has been unreachable; 0 if it was last seen reachable, or never. */
+  /** Returns how long a manager has been unreachable; 0 if it is reachable or unknown. */
   forMs(nodeId: NodeId, nowMs: number): number {
     return nowMs - (this.#sinceMs.get(nodeId) ?? nowMs);
   }

@@ -21,8 +21,8 @@ function predefined(name: string, driver: string): NetworkSpec {
 }
 
 /**
- * The networks of a new cluster, written in the transaction that creates it. They are never created later, so that an
- * ingress network stays removed.
+ * Returns the changes that create the networks of a new cluster, in its first transaction. They are never created again, so
+ * that the ingress network does not come back after a user removes it.
  */
 export function initialNetworks(random: Random, ingressAddresses = DEFAULT_INGRESS): Change[] {
   const ipam = { driver: 'default', configs: [ingressAddresses] };

@@ -7,7 +7,9 @@ import type { StoreView } from '../store/view.ts';
 
 type Shift = ChangeOf<'shiftTimes'>;
 
-/** A shift rewrites every task in one transaction, which takes about a second for this many. */
+/**
+ * With more tasks, times are not shifted: a shift rewrites all tasks in one transaction, and this many take about a second.
+ */
 const TASKS_MAX = 50_000;
 
 export interface ClockStepsModules {
@@ -17,8 +19,8 @@ export interface ClockStepsModules {
 }
 
 /**
- * Keeps the length of delays and deadlines when the leader's clock is set, or differs from that of the leader before: shifts
- * the stored times by the difference. One object serves one term.
+ * Shifts the stored times when the leader's clock is stepped, or differs from the previous leader's clock, so that delays
+ * and deadlines keep their length. Each Raft term needs a new instance.
  */
 export class ClockSteps {
   readonly #modules: ClockStepsModules;
@@ -59,8 +61,9 @@ export class ClockSteps {
 }
 
 /**
- * Returns the shift that makes the newest of these times the present; undefined if none is in the future. Times before
- * `startedAtMs` stay if that keeps the order: they are from before the clock went wrong.
+ * Returns the shift that moves the newest of `times` back to `nowMs`; undefined if no time is in the future. Shifts only the
+ * future times, unless that would move one of them before a time written before `startedAtMs`, when the clock was still
+ * right.
  */
 export function shiftOutOfFuture(
   times: readonly number[],

@@ -2,13 +2,16 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import type { Store, StoreView } from '../store/view.ts';
 
-/** Far below the size limit of a log entry. A pass that creates, allocates and assigns tasks fits, so each is stored once. */
+/**
+ * Far below the size limit of a log entry, but enough for a pass that creates, allocates and assigns tasks, so that each
+ * task is written only once.
+ */
 const ENTRY_CHANGES_MAX = 1_600;
 
 /**
- * Commits a plan and resolves when this manager has applied it. `services` are those from which the plan was made; if
- * one has changed since, the write fails. A long plan is written in several entries. If one fails, the next pass plans
- * the rest again. Rejects like `Store.update`, or when the signal aborts between entries.
+ * Commits a plan and resolves when this manager has applied it. `services` is the table that the plan was made from; the
+ * write fails if a service that the plan depends on has a new spec. A long plan is written in several entries; if an entry
+ * fails, the next pass plans the rest again. Rejects like `Store.update`, or when the signal aborts between entries.
  */
 export async function commit(
   store: Pick<Store, 'view' | 'update'>,
@@ -24,8 +27,8 @@ export async function commit(
 }
 
 /**
- * Expects unchanged services for all changes that depend on a service spec. `tasks` may be newer than the plan: a task never
- * changes its service.
+ * Returns an expectation for each service whose spec the changes depend on. `tasks` may be newer than the plan, because it
+ * is read only for a task's service, which never changes.
  */
 function expectations(
   services: StoreView['services'],
@@ -40,7 +43,7 @@ function expectations(
 }
 
 function specDependency(tasks: StoreView['tasks'], change: Change): ServiceId | undefined {
-  // Stopping a task cannot be undone: a user may have scaled up or rolled back meanwhile.
+  // Stopping a task cannot be undone, so the write must fail if a user has scaled up or rolled back since the plan.
   if (change.kind === 'setDesired') return tasks.get(change.taskId)?.serviceId;
   return 'serviceId' in change ? change.serviceId : undefined;
 }

@@ -22,7 +22,8 @@ import { revisionController } from '../orchestrator/updates/kept-revisions.ts';
 
 /**
  * All controllers, in the order in which they run: the orchestrator's, then the allocator's, then the scheduler. A new task
- * gets its addresses and its node in the same round, so most changes need one round and a second one that plans nothing.
+ * gets its addresses and its node in the same round, so most passes need one round to plan and a second to find nothing
+ * left.
  */
 export const CONTROLLERS: readonly Controller[] = [
   nodeDownController,

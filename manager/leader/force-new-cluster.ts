@@ -26,7 +26,7 @@ export interface ForcedClusterSettings {
   readonly availability?: NodeAvailability;
 }
 
-/** The settings that only the creation of a cluster sets, with their flags. */
+/** The settings that cannot change after a cluster is created, with their CLI flags. */
 const FIXED = [
   ['addressPools', '--default-addr-pool'],
   ['subnetBits', '--default-addr-pool-mask-length'],
@@ -102,15 +102,12 @@ function withSpec(cluster: Cluster, named: Partial<ClusterSpec>, random: Pick<Ra
   return { ...next, ...unlockKeyFor(next, false, random) };
 }
 
-/**
- * The next epoch. It follows the clock, so that two restores of the same backup, one after the other, get different
- * epochs.
- */
+/** Returns the next epoch. It is derived from the time, so that two restores of the same backup get different epochs. */
 export function nextEpoch(epoch: number, nowMs: number): number {
   return Math.min(EPOCH_MAX, Math.max(epoch + 1, Math.floor(nowMs / S_MS)));
 }
 
-/** The state becomes `unknown`, not `down`, which would replace the tasks of a node that is about to connect. */
+/** Sets the node's state to `unknown`. State `down` would cause its tasks to be replaced, although it may soon reconnect. */
 function doubt({ id, status }: Node, nowMs: number): Change[] {
   if (status.state === 'down') return [];
   const message = 'has not reported since the swarm was restored or recovered';

@@ -13,7 +13,7 @@ import { PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, reconcile } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
 
-/** Passes of one forecast. An update takes about 5 for each batch of tasks. */
+/** Limit on the passes of one forecast. An update takes about 5 passes for each batch of tasks. */
 const PASSES_MAX = 10_000;
 /** An update has at most this many batches in a forecast: 1,000 tasks one by one would take most of a minute. */
 const BATCHES_MAX = 10;
@@ -40,7 +40,7 @@ export async function forecast(
   return false;
 }
 
-/** Returns changes that raise the update parallelism of the changed services. That makes no task outdated. */
+/** Returns changes that raise the parallelism of changed services to fit `BATCHES_MAX`. This alone replaces no task. */
 function largerBatches(before: StoreView, { services, tasks }: StoreView): Change[] {
   const changed = [...services.all()].filter(
     ({ id, specVersion, pendingDelete }) =>
@@ -95,10 +95,12 @@ class ForecastCluster {
     });
   }
 
-  /** Runs a pass; if none is due, lets the nodes report; else advances the time. Returns false if nothing is left to happen. */
+  /**
+   * Runs a pass if one is due, else simulates the nodes' reports, else advances the time. Returns false when all is done.
+   */
   step(): boolean {
     const planned = this.#reconcile();
-    // Tasks that find no node would let the update fail by its deadline: the plan shows them instead.
+    // Stop before tasks that find no node make the update miss its deadline, so that the plan shows these tasks as waiting.
     if (planned.some(stopsUpdate)) return false;
     if (planned.length > 0) return this.#write(planned);
     if (!this.#work.isEmpty) return true;

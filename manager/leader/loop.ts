@@ -21,7 +21,7 @@ export const RECONCILE_OPTS: ReconcileOpts = { controllers: CONTROLLERS, tasksMa
 const RESYNC_MS = 60_000;
 const BACKOFF = { firstMs: 50, maxMs: 5_000 };
 
-/** A source of what controllers must know and the store does not hold. */
+/** A source of observations: facts that controllers need and the store does not hold. */
 export interface LeaderInput {
   /** Called before each pass. */
   observations(): Observations;
@@ -33,7 +33,7 @@ export interface LeaderLoopModules {
   readonly store: Pick<Store, 'view' | 'draft' | 'update' | 'subscribe' | 'readBarrier'>;
   readonly inputs: readonly LeaderInput[];
   readonly measuredCpus?: UsageCounters['measuredCpus'];
-  /** Without it, a step of the clock changes the length of delays. */
+  /** If absent, a step of the clock lengthens or shortens pending delays. */
   readonly clockSteps?: Pick<ClockSteps, 'maybeShift'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -43,7 +43,7 @@ export interface LeaderLoopModules {
 
 /**
  * Reconciles the cluster while this manager leads: runs the controllers on one scope after another, and commits each plan.
- * The next leader builds all fields again from the store.
+ * Its state is in memory only; the next leader rebuilds it from the store.
  */
 export class LeaderLoop {
   readonly #opts: ReconcileOpts;
@@ -121,7 +121,8 @@ export class LeaderLoop {
       this.#work.putBack(scope);
       if (signal.aborted || codeOf(err) === 'OUT_OF_SEQUENCE') return false;
       log.warn('cannot commit planned changes, planning again', { err });
-      // The write may still be committed, and planning again would repeat it. The log keeps the order, so wait for a later write.
+      // The failed write may still commit, and a new plan would then repeat its changes. The log keeps the order of writes,
+      // so once this empty write is applied, the outcome of the failed write is in the store.
       await this.#untilDone(() => store.update({ changes: [] }), signal);
       return false;
     }

@@ -44,7 +44,7 @@ interface EncryptedNetwork extends Network {
 function dueRotations({ store, appliedVersions, clock }: NetworkKeysModules): EncryptedNetwork[][] {
   const view = store.view();
   const nowMs = clock.wallMs();
-  // A rotation in the future was dated by a clock that was wrong.
+  // A rotation time in the future comes from a wrong clock, so the absolute difference counts.
   return networksByKeys(view)
     .filter(([first]) => Math.abs(nowMs - (first?.encryption.rotatedAtMs ?? nowMs)) >= ROTATION_MS)
     .filter((networks) => networks.every((network) => isApplied(view, network, appliedVersions())));

@@ -13,7 +13,10 @@ import { WorkQueue } from './work-queue.ts';
 
 /** Changes of these tables need no pass. */
 const IGNORED_TABLES: ReadonlySet<TableName> = new Set(['revision', 'secret', 'config']);
-/** The services of a lost node get larger scopes: few of their slots are decoded, and each further pass waits for a commit. */
+/**
+ * Scopes for a lost node's services are this many times larger: few of their slots need decoding, and every extra pass would
+ * wait for a commit.
+ */
 const URGENT_SCOPE_FACTOR = 6;
 
 /** Which services need a pass: the named ones, all, or those whose tasks wait to be released. */
@@ -29,14 +32,17 @@ export class PendingWork {
   #source = this.#queue;
   readonly #serviceTimers = new RequeueTimers<ServiceId>();
   readonly #nodeTimers = new RequeueTimers<NodeId>();
-  /** Services with tasks that have no address or node. What they wait for may come with any change. */
+  /**
+   * Services with tasks that have no address or node. Any change may free an address or a node, so each change requeues
+   * them.
+   */
   readonly #unplaced = new Set<ServiceId>();
   /** Services with tasks that wait to be released. */
   readonly #stopping = new Set<ServiceId>();
   readonly #changedNodes = new Set<NodeId>();
   readonly #lostNodes = new Set<NodeId>();
   #isAllChanged = false;
-  /** Some controllers, such as the allocator of attachments, have work also in a pass with an empty scope. */
+  /** Requests a pass even if the queues are empty: some controllers, such as the attachment allocator, ignore the scope. */
   #isPassDue = false;
 
   constructor(tasksMax: number) {
@@ -93,7 +99,7 @@ export class PendingWork {
     this.#isPassDue = true;
   }
 
-  /** Notes which of these services have tasks that wait for something outside their service. */
+  /** Records which of these services have tasks that wait for an address, for a node or to be released. */
   findWaiting(view: StoreView, services: Iterable<ServiceId>): void {
     for (const id of services) {
       const tasks = view.tasks.lazyByService(id);
@@ -112,7 +118,10 @@ export class PendingWork {
     } else if (event.table !== 'attachment') this.#isAllChanged = true;
   }
 
-  /** A node affects the services with tasks on it, those that may get some, and those whose stopping tasks may wait for it. */
+  /**
+   * Queues each changed node and the services that it affects: services with tasks on it, services that may place tasks on
+   * it, and services whose stopping tasks may wait for it.
+   */
   #queueChangedNodes({ services, tasks }: StoreView): void {
     for (const id of this.#changedNodes)
       (this.#lostNodes.has(id) ? this.#urgent : this.#queue).add(tasks.servicesOn(id), [id]);
@@ -137,7 +146,7 @@ function usesNewNodes(service: Service): boolean {
   return kind === 'global' || kind === 'global-job' || isRebalanced(service);
 }
 
-/** False also if a task keeps running and only details of its status changed, which no controller reads. */
+/** Whether an event needs a pass. Controllers read neither the ignored tables nor the status details of a running task. */
 function isRelevant(event: StoreEvent): boolean {
   if (event.table !== 'task') return !IGNORED_TABLES.has(event.table);
   const { row, previous } = event;

@@ -7,7 +7,9 @@ export interface ReconcileOpts {
   readonly controllers: readonly Controller[];
   /** Tasks in the scope of one pass. A service with more gets a pass of its own, with a single round. */
   readonly tasksMax: number;
-  /** Changes of one pass. Each controller may plan this many, so that the tasks that a pass creates also get their nodes. */
+  /**
+   * Limit on the changes of one pass. It applies to each controller, so that the scheduler can place all tasks just created.
+   */
   readonly changesMax: number;
 }
 
@@ -22,7 +24,7 @@ export interface ReconcileResult {
 
 type OnFailure = (controller: string, error: unknown) => void;
 
-/** Stops controllers that undo each other's changes for ever. */
+/** Limit on the rounds of a pass, in case controllers keep undoing each other's changes. */
 const ROUNDS_MAX = 20;
 /** Pause before a controller that has thrown runs on the same scope again. */
 const RETRY_MS = 5_000;

@@ -85,7 +85,7 @@ function sameStanding(a: ManagerStatus | undefined, b: ManagerStatus): boolean {
   );
 }
 
-/** Clears the manager status of nodes that are no longer members. Only then can they become workers. */
+/** Clears the manager status of nodes that have left the Raft group. A node can become a worker only after that. */
 function formerManagers(view: StoreView, members: readonly MemberStatus[]): Change[] {
   const present = new Set(members.map(({ member }) => member.nodeId));
   return [...view.nodes.managers.all()]

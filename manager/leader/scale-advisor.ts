@@ -11,7 +11,7 @@ import type { LeaderInput } from './loop.ts';
 
 export interface ScaleAdvisorModules {
   readonly store: Pick<Store, 'view'>;
-  /** Returns what a task uses; undefined if it is not measured. */
+  /** Returns the measured load of a task; undefined if there is no measurement. */
   readonly loads: { of(task: Task): TaskLoad | undefined };
   readonly clock: Pick<Clock, 'sleep' | 'wallMs' | 'monotonicMs'>;
 }
@@ -20,7 +20,7 @@ interface DatedRecommendation extends Recommendation {
   readonly atMs: number;
 }
 
-/** The interval of Kubernetes. Nodes measure every 10 s. */
+/** The same interval as the Kubernetes autoscaler uses. Nodes measure every 10 s. */
 const EVERY_MS = 15_000;
 /** Tasks younger than this are not measured: their load comes from starting, not from requests. */
 const WARM_UP_MS = 30_000;
@@ -28,8 +28,8 @@ const WARM_UP_MS = 30_000;
 type Services = ReadonlySet<ServiceId>;
 
 /**
- * Recommends the number of tasks for each autoscaled service. Remembers the recommendations of each
- * service's stabilisation time. A new leader begins with the present number of tasks, so that it does not scale in early.
+ * Recommends the number of tasks for each autoscaled service, and keeps the recommendations of the stabilisation window. A
+ * new leader counts the present number of tasks as a recommendation, so that it does not scale in too early.
  */
 export class ScaleAdvisor implements LeaderInput {
   readonly #modules: ScaleAdvisorModules;
@@ -108,7 +108,9 @@ export class ScaleAdvisor implements LeaderInput {
   }
 }
 
-/** The row of a task last changed when the task began to run; the times in its status are those of the node's clock. */
+/**
+ * Whether a task has run for `WARM_UP_MS`. Uses the row's last update as its start, as status times are by the node's clock.
+ */
 function isWarm(task: Task, nowMs: number): boolean {
   const isRunning = task.status.state === TaskState.Running && !isAskedToStop(task);
   return isRunning && nowMs - task.updatedAtMs >= WARM_UP_MS;

@@ -6,7 +6,7 @@ import type { Observations } from '../orchestrator/controller.ts';
 import type { Store } from '../store/view.ts';
 import type { LeaderInput } from './loop.ts';
 
-/** Pause before a machine that has answered is asked again: it may be shutting down. */
+/** Pause before a machine that answered is probed again: it may be shutting down, and go silent later. */
 const RETRY_MS = 3_000;
 
 export interface SilentMachinesModules {
@@ -17,8 +17,8 @@ export interface SilentMachinesModules {
 }
 
 /**
- * Finds the nodes that are down because their machine is off or cut off, and not only their daemon. Such a node sends no
- * requests to tasks, so ending tasks need not wait for it.
+ * Finds the down nodes whose whole machine is off or unreachable, as opposed to only the daemon. Such a node sends no
+ * requests to tasks, so stopping tasks need not wait for it.
  */
 export class SilentMachines implements LeaderInput {
   readonly #modules: SilentMachinesModules;
@@ -41,7 +41,7 @@ export class SilentMachines implements LeaderInput {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Asks the machine of each node that goes down, until the signal aborts. */
+  /** Probes the machine of each node that goes down, until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { store } = this.#modules;
     const follow = (id: NodeId): void => {
@@ -60,7 +60,7 @@ export class SilentMachines implements LeaderInput {
     });
   }
 
-  /** Asks until the machine is silent, the node returns, or it no longer matters. */
+  /** Probes until the machine is silent, the node is up again, or stopping tasks no longer wait for the node. */
   async #ask(id: NodeId, signal: AbortSignal): Promise<void> {
     if (this.#asked.has(id) || this.#silent.has(id)) return;
     const { clock, answers } = this.#modules;
@@ -83,7 +83,7 @@ export class SilentMachines implements LeaderInput {
     }
   }
 
-  /** Returns the node if it is down and ending tasks may still wait for it. */
+  /** Returns the node if it is down and stopping tasks may still wait for it. */
   #waitedFor(id: NodeId): Node | undefined {
     const { store, clock } = this.#modules;
     const node = store.view().nodes.get(id);

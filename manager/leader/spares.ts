@@ -21,10 +21,10 @@ export interface Replacement {
 }
 
 /**
- * Returns the replacement that is due now. Both roles change in one transaction, so that a new leader finds all of it
- * or nothing. There is none while another manager joins or leaves, or if the reachable managers would have no majority
- * without the lost one. `unreachedForMs` tells how long a manager has not answered, even if its node is up: its Raft
- * state may be damaged.
+ * Returns the replacement that is due now. Both roles change in one transaction, so that a new leader never finds only one
+ * changed. Returns undefined while another manager joins or leaves, or if the reachable managers would have no majority
+ * without the lost manager. `unreachedForMs` tells how long Raft has not reached a manager. That counts even if the
+ * manager's node is up, because its Raft state may be damaged.
  */
 export function dueReplacement(
   view: Pick<StoreView, 'nodes'>,
@@ -48,7 +48,9 @@ export function dueReplacement(
   return undefined;
 }
 
-/** Whether a ready node with the manager role has no vote yet, or a node with the worker role still is a member. */
+/**
+ * Whether a promotion or demotion is in progress: a ready manager is not a voter yet, or a worker is still a Raft member.
+ */
 function isMoving(nodes: readonly Node[], members: readonly MemberStatus[]): boolean {
   const votes = new Map(members.map(({ member }) => [member.nodeId, !member.learner]));
   return nodes.some(({ id, spec, status }) => {
@@ -63,7 +65,7 @@ function mayManage({ spec, status, manager, description }: Node): boolean {
   );
 }
 
-/** During an upgrade, an older release may not be able to read the state: such spares come last. */
+/** Whether the node runs an older release. Such spares are chosen last, because they may be unable to read the state. */
 function isOld({ description }: Node): boolean {
   return isOlderEngine(description?.engine.version ?? '', SHOAL_VERSION);
 }

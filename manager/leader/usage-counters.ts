@@ -10,16 +10,16 @@ import type { EventBatch, StoreView } from '../store/view.ts';
 const TASKS_PER_SLICE = 500;
 
 /**
- * Counts what all tasks use of nodes and networks, as of the last applied entry. Counts each stored task once, then follows
- * the events of the store, because decoding 100,000 tasks for every pass would take 200 ms.
+ * Counts the node resources and network addresses that tasks use, as of the last applied entry. Counts each stored task
+ * once, then follows the events of the store, because decoding 100,000 tasks for every pass would take 200 ms.
  */
 export class UsageCounters implements Usage {
   readonly nodes: NodeCounters;
   readonly addresses = new AddressCounters();
-  /** Returns the processors that the tasks of a node use, as measured. */
+  /** Returns the measured CPU usage of a node's tasks. */
   readonly measuredCpus: ((id: NodeId) => number | undefined) | undefined;
   #version = 0;
-  /** Tasks with ids up to this one are counted. Events of later ones are ignored until the first count reaches them. */
+  /** The initial count has reached this task id. Events of tasks with greater ids are ignored: the count will read them. */
   #countedTo: TaskId | undefined;
   #isComplete = false;
 

@@ -3,7 +3,9 @@ import type { Scope } from '../orchestrator/controller.ts';
 import { isGone } from '../orchestrator/slots.ts';
 import type { StoreView } from '../store/view.ts';
 
-/** An update decodes all tasks of its service in each round, and other passes only few. Requests wait while a pass runs. */
+/**
+ * Weight of a task during an update, which decodes all tasks of the service in each round. Long passes delay API requests.
+ */
 const UPDATE_WEIGHT = 5;
 
 /** Services and nodes that wait for a pass, each once, first in, first out. */
@@ -21,8 +23,8 @@ export class WorkQueue {
   }
 
   /**
-   * Takes a scope with at most `tasksMax` tasks, or a single service or node that has more. Nodes come first: the tasks that
-   * are stopped because of a node are then replaced in the first pass over their service.
+   * Takes a scope with at most `tasksMax` tasks, or a single service or node that has more. Nodes come first, so that the
+   * tasks of a lost node are already stopped, and can be replaced, in the first pass over their service.
    */
   take(view: StoreView, tasksMax: number): Scope {
     let total = 0;
@@ -45,7 +47,7 @@ export class WorkQueue {
   }
 }
 
-/** Returns the number of tasks that a service has, or is about to get. Each counts several times during an update. */
+/** Returns the number of tasks that a service has or is about to get, times `UPDATE_WEIGHT` during an update. */
 function expectedTasks({ services, tasks }: StoreView, id: ServiceId): number {
   const { spec, update } = services.get(id) ?? {};
   const count = Math.max(
