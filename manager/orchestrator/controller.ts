@@ -28,7 +28,7 @@ export interface ReconcileContext extends Observations {
   readonly usage: Usage;
 }
 
-/** What nodes have measured. */
+/** The load of tasks, as measured by their nodes. */
 export interface TaskLoads {
   /** Whether every node has had time to report to this leader. */
   readonly isComplete: boolean;
@@ -41,7 +41,7 @@ export interface ScaleAdvice extends Recommendation {
   readonly current: number;
 }
 
-/** What all tasks use of nodes and networks, counted up to `version` of the store. */
+/** The node resources and network addresses that tasks use, counted up to `version` of the store. */
 export interface Usage extends CountedNodes {
   readonly addresses: { of(id: NetworkId): AddressUsage | undefined };
 }
@@ -65,7 +65,7 @@ export interface Plan {
 /**
  * Compares desired with actual state and plans changes. A controller is pure and level-triggered: the same view gives the
  * same plan, and after the plan has been applied there is nothing left to plan. It only reads the draft; the caller applies
- * the changes before the next controller runs. Of a long plan only the beginning is applied, so urgent changes come first.
+ * the changes before the next controller runs. The caller truncates a long plan, so urgent changes must come first.
  */
 export interface Controller {
   readonly name: string;

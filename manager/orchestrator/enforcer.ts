@@ -23,7 +23,7 @@ export const enforcer: Controller = {
 function planNode(view: StoreView, node: Node, { usage }: ReconcileContext): Change[] {
   if (node.description === undefined) return [];
   const capacity = amountsOf(node.description.resources);
-  // The counters include tasks that are being stopped. If even those fit, there is no shortage.
+  // Fast path: the counters also include stopping tasks, so if their total fits, there is no shortage.
   const shortage = shortageOf(capacity, [usage.nodes.of(node.id)?.reserved ?? new Map()]);
   if (![...shortage.values()].some((amount) => amount > 0)) return [];
   const tasks = view.tasks.byNode(node.id).filter(hasReservation);

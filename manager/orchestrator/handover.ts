@@ -10,10 +10,10 @@ import { activeOf, isUnplaced, type Slot } from './slots.ts';
 import { isUp, taskToKeep } from './update-progress.ts';
 
 /**
- * Where a slot has several active tasks, shuts down the old ones in favour of their successor. With update order
- * start-first this happens when the successor runs. With stop-first it happens when the successor is prepared, so that
- * a missing image stops nothing, or when it finds no node while the old task runs. Tasks on nodes that are down are shut down
- * when their successor runs.
+ * If a slot has several active tasks, shuts down the old tasks in favour of their successor. With update order start-first,
+ * this happens when the successor runs. With stop-first, it happens when the successor is Ready, so that a missing image
+ * does not stop the old task, or when no node is found for the successor while the old task runs. Tasks on nodes that are
+ * down are shut down when their successor runs.
  */
 export const handoverController: Controller = {
   name: 'handover',
@@ -52,7 +52,7 @@ function mostAdvanced(tasks: readonly Task[]): Task {
 }
 
 /**
- * When a task may be shut down in favour of its successor: 0 for now, Infinity if the successor has to change first.
+ * Returns when a task may be shut down in favour of its successor: 0 for now, Infinity until the successor makes progress.
  */
 function mayStopAtMs(state: ServiceState, task: Task, successor: Task | undefined): number {
   if (successor === undefined) return Number.POSITIVE_INFINITY;

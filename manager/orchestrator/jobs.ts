@@ -11,10 +11,10 @@ import { endedByItself, isAccepting, isUnplaced, newestOf, type Slot } from './s
 import { decideRestart, mayStartAtMs, replacementTask, successorTask } from './succession.ts';
 
 /**
- * Runs jobs. Every accepted update of a job starts a new run, unless `scheduledJobController` starts them. A run is
- * identified by the spec version of its tasks: a task in each slot until one task of the slot has completed. Slots are 1 to
- * `totalCompletions` for a replicated job, of which at most `maxConcurrent` have an active task, and the suitable nodes for
- * a global one. Tasks of an earlier run are stopped, and their successors start when they have ended.
+ * Runs jobs. Every accepted update of a job starts a new run; for a scheduled job, `scheduledJobController` starts the runs.
+ * A run is identified by the spec version of its tasks. Each slot gets tasks until one of them completes. A replicated job
+ * has the slots 1 to `totalCompletions`, at most `maxConcurrent` of them active; a global job has a slot per suitable node.
+ * Tasks of an earlier run are stopped, and must have ended before their successors start.
  */
 export const jobController: Controller = {
   name: 'jobs',
@@ -41,7 +41,7 @@ function runOf(service: Service): number | undefined {
   return last?.endedAtMs === undefined ? last?.specVersion : undefined;
 }
 
-/** Returns how the run in progress has ended; undefined if one of its slots needs another task or waits for one. */
+/** Returns the result of the current run; undefined while a slot still has an active task or will get another task. */
 export function resultOfRun(state: ServiceState, nowMs: number): 'completed' | 'failed' | undefined {
   const slots = jobSlots(state);
   if (state.isGlobal && slots.length === 0) return undefined;
@@ -59,7 +59,7 @@ export function isRunHeldUp(state: ServiceState): boolean {
   );
 }
 
-/** Whether the last task of a slot has failed, and the restart policy allows no other. */
+/** Whether the last task of a slot has failed, and the restart policy allows no restart. */
 function hasGivenUp(state: ServiceState, tasks: readonly Task[], nowMs: number): boolean {
   const [first] = tasks;
   if (first === undefined || tasks.some(isActive)) return false;
@@ -92,7 +92,7 @@ function removeSlot({ tasks }: Slot): Change[] {
   return tasks.map((task) => ({ kind: 'setDesired', taskId: task.id, desired: TaskState.Remove }));
 }
 
-/** Stops a task of an earlier run or on an unsuitable node. A task that has failed is marked as stopped. */
+/** Stops a task of an earlier run or on an unsuitable node. Also sets the desired state of a failed task to Shutdown. */
 function stopTask(state: ServiceState, task: Task): Change[] {
   const stop: Change = { kind: 'setDesired', taskId: task.id, desired: TaskState.Shutdown };
   if (isTerminal(task.status.state))
@@ -155,7 +155,7 @@ function nextTask(state: ServiceState, slot: Slot, tasks: readonly Task[], nowMs
   return { changes: [toCompletion(successorTask(state, slot, { startFirst: false, ...when }))] };
 }
 
-/** Tasks of jobs run to their end. */
+/** Changes the desired state of a new task from Running to Complete, because tasks of jobs run to completion. */
 function toCompletion(change: Change): Change {
   const isStarted = change.kind === 'createTask' && change.desired === TaskState.Running;
   return isStarted ? { ...change, desired: TaskState.Complete } : change;

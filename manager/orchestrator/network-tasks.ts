@@ -25,7 +25,7 @@ export function revisionsByNetwork(view: StoreView): NetworkRevisions {
   return found;
 }
 
-/** Returns the tasks that have addresses on a network: they do from state Pending until they end. */
+/** Returns the tasks that hold addresses on a network. A task holds them from state Pending until it ends. */
 function tasksOn(view: StoreView, network: NetworkId, revisions: NetworkRevisions): LazyTask[] {
   return (revisions.get(network) ?? []).flatMap(({ serviceId, specVersion }) =>
     view.tasks

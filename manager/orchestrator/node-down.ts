@@ -46,7 +46,7 @@ function planDown(view: StoreView, node: Node, nowMs: number): Plan {
   return { changes: [...active.map(stop), ...lost] };
 }
 
-/** Whether a task continues if its node returns before a successor runs. */
+/** Whether a task may keep running if its node returns before a successor runs. */
 function mayContinue(view: StoreView, task: Task): boolean {
   const service = view.services.get(task.serviceId);
   return isRunning(task) && service !== undefined && !isJob(service.spec.mode);

@@ -23,7 +23,7 @@ export function placementCheckOf(task: TaskSpec): PlacementCheck {
   };
 }
 
-/** Invalid constraints must not stop running tasks. The scheduler reports them for pending tasks. */
+/** Treats invalid constraints as none, so that they stop no running task. The scheduler reports them for pending tasks. */
 function readConstraints(task: TaskSpec): readonly Constraint[] {
   try {
     return parseConstraints(task.placement?.constraints ?? []);

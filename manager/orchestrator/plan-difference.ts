@@ -23,11 +23,13 @@ export interface ObjectPlan {
   readonly Action: 'create' | 'update' | 'remove';
 }
 
-/** `replace`: another spec. `move`: the same spec on another node. `start`: a waiting task gets a node. */
+/**
+ * A change of one task. `replace`: it gets a new spec. `move`: same spec, other node. `start`: a waiting task gets a node.
+ */
 export interface TaskPlan {
   readonly Name: string;
   readonly Action: 'create' | 'replace' | 'move' | 'start' | 'remove';
-  /** Names of nodes; absent if there is none. */
+  /** Names of the task's node before and after the change; absent if it has no node. */
   readonly From?: string;
   readonly To?: string;
   /** Why no node was found, or a lost task is not replaced. */

@@ -12,7 +12,7 @@ export function joinPlans(plans: readonly Plan[]): Plan {
   return { changes, ...(Number.isFinite(requeueAtMs) ? { requeueAtMs } : {}) };
 }
 
-/** A plan without changes that asks for a run at this time; Infinity asks for none. */
+/** Returns a plan without changes that requests another pass at this time. Infinity requests no pass. */
 export function waitUntil(requeueAtMs: number): Plan {
   return Number.isFinite(requeueAtMs) ? { changes: [], requeueAtMs } : EMPTY_PLAN;
 }

@@ -15,8 +15,8 @@ import { activeOf, newestOf, type Slot } from './slots.ts';
 import { isFailure, type Progress } from './update-progress.ts';
 
 /**
- * Deletes what is no longer needed: tasks to be removed once they have ended, task history beyond the limit, services
- * and networks to be removed once their last task is gone, and tasks whose service or global node no longer exists.
+ * Deletes rows that are no longer needed: ended tasks that are marked for removal, task history beyond the limit, removed
+ * services and networks once their last task is gone, tasks of deleted services, and global tasks of deleted nodes.
  */
 export const reaper: Controller = {
   name: 'reaper',

@@ -10,12 +10,12 @@ import type { Progress } from './update-progress.ts';
 
 /* Decides when and from where tasks move so that a service is spread evenly over its nodes again. */
 
-/** Tasks moved at a time if the service has no limit for updates. */
+/** Tasks moved at a time if the update parallelism of the service is unlimited. */
 const MOVES_MAX = 10;
 
 /**
- * When every slot of a service has had one running task with the current spec for the monitor period: the time may be in the
- * future, and is Infinity if a slot has to change first.
+ * Returns when rebalancing may begin: once every slot has had exactly one running, up-to-date task for the monitor period.
+ * Returns Infinity while a slot has no such task.
  */
 export function mayRebalanceAtMs({ state, config }: Progress): number {
   const { mode } = state.service.spec;
@@ -43,7 +43,7 @@ export function nodesToMoveFrom({ state, config }: Progress, usage: CountedNodes
   return crowdedNodes(shares, config.parallelism || MOVES_MAX);
 }
 
-/** Nodes on which a task has failed, as far as the task history reaches: a moved task could fail there again. */
+/** Returns the nodes with a failed task in the task history. They do not count as targets: a task could fail there again. */
 function nodesWithFailures(slots: readonly Slot[]): Set<NodeId> {
   const failed = slots.flatMap(({ tasks }) => tasks.filter(endedByItself));
   return new Set(failed.flatMap(({ nodeId }) => nodeId ?? []));

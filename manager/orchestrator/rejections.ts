@@ -5,14 +5,14 @@ import { runningSinceMs } from '#scheduler/slots.ts';
 import type { ServiceState } from './service-state.ts';
 import { endedByItself, isAccepting, type Slot } from './slots.ts';
 
-/* A node may reject a task for a reason of its own, such as a missing folder. Another node is then tried at once. */
+/* A node may reject a task for a local reason, such as a missing directory. Another node is then tried at once. */
 
 /** Nodes that a slot tries without a delay. If that many reject its task, the cause is probably in the service. */
 const TRIES_MAX = 5;
 
 /**
- * Returns the newest tasks of a slot that were rejected since a task last ran in it. They are kept whatever the limit of the
- * task history is: only they tell which nodes were tried.
+ * Returns the newest tasks of a slot that were rejected since a task last ran in it. The reaper keeps them even beyond the
+ * task history limit, because they are the only record of which nodes were tried.
  */
 export function rejectionsOf({ key, tasks }: Slot): readonly Task[] {
   if (typeof key !== 'number') return [];
@@ -23,11 +23,11 @@ export function rejectionsOf({ key, tasks }: Slot): readonly Task[] {
     .slice(-TRIES_MAX);
 }
 
-/** Whether the newest task of a slot was rejected, and a node that has not been tried should get its successor at once. */
+/** Whether the newest task of a slot was rejected and an untried node exists, so that the restart needs no delay. */
 export function triesAnotherNode(state: ServiceState, slot: Slot, ended: Task): boolean {
   const rejections = rejectionsOf(slot);
   const tried = new Set(rejections.map(({ nodeId }) => nodeId));
-  // A node that was tried twice shows that the scheduler finds no other.
+  // If a node was tried twice, the scheduler has found no other node.
   if (!isRejected(ended) || tried.size === 0 || tried.size < rejections.length || tried.size === TRIES_MAX)
     return false;
   for (const node of state.view.nodes.all()) {

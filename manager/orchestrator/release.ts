@@ -26,7 +26,7 @@ export const releaseController: Controller = {
   },
 };
 
-/** Returns the tasks of a service that wait to be released. A task that never ran gets no requests, and stops without that. */
+/** Returns a service's tasks that wait to be released. A task that never ran gets no requests, so it needs no release. */
 export function tasksAwaitingRelease(view: StoreView, id: ServiceId): Task[] {
   const stopping = view.tasks
     .lazyByService(id)
@@ -38,7 +38,7 @@ function releaseTask(task: Task): Change {
   return { kind: 'releaseTask', taskId: task.id };
 }
 
-/** Finds the oldest data plane among the nodes that balance requests to a task. */
+/** Finds the lowest applied data-plane version among the nodes that balance requests to a task. */
 class BalancingNodes {
   readonly #view: StoreView;
   readonly #context: ReconcileContext;
@@ -55,7 +55,7 @@ class BalancingNodes {
   /** Whether every node that balances requests to the task has applied a data plane without it. */
   haveRemoved(task: Task): boolean {
     const { leavingVersion = Number.POSITIVE_INFINITY, networks } = task;
-    // A version newer than the view exists only in this draft; the committed one may be higher.
+    // A `leavingVersion` above the view's version is not committed yet, and the committed value may be higher: wait.
     const needed = leavingVersion > this.#view.version ? Number.POSITIVE_INFINITY : leavingVersion;
     const isApplied = (network?: NetworkId): boolean => this.#lowestVersionOn(network) >= needed;
     if (publishes(this.#view, task)) return isApplied();
@@ -83,7 +83,9 @@ class BalancingNodes {
     return this.#nodes;
   }
 
-  /** Nodes with containers on a network balance requests to its tasks. Returns Infinity if there is no such node. */
+  /**
+   * Returns the lowest applied version of the nodes with containers on a network, or of all nodes; Infinity without nodes.
+   */
   #lowestVersionOn(network: NetworkId | undefined): number {
     const known = this.#lowestVersions.get(network);
     if (known !== undefined) return known;
@@ -100,8 +102,8 @@ function lowest(nodes: readonly Node[], valueFor: (node: Node) => number): numbe
 }
 
 /**
- * Returns the time until which a node counts as balancing. A node in state unknown has not reported since the leader changed.
- * While the daemon of a node restarts, its kernel still balances to the tasks that it knew.
+ * Returns until when a node is assumed to balance requests. A node in state unknown counts: it only has not reported to the
+ * new leader yet. A down node counts for `restartMsMax`, because its kernel keeps balancing while its daemon restarts.
  */
 function balancesUntilMs({ status, updatedAtMs }: Node): number {
   if (status.state !== 'down') return Number.POSITIVE_INFINITY;

@@ -9,8 +9,8 @@ import { isRunning, isVacant, type Slot } from './slots.ts';
 import { replacementTask } from './succession.ts';
 
 /**
- * Gives each replicated service as many slots as it has replicas. Fills slots whose task was taken away, for example
- * with its node; tasks that ended by themselves are left to the restart policy. Scaling never changes the tasks of the
+ * Gives each replicated service as many slots as it has replicas. Fills slots whose task was shut down, for example because
+ * its node was lost; tasks that ended by themselves are left to the restart policy. Scaling never changes the tasks of the
  * slots that remain.
  */
 export const replicatedController: Controller = {

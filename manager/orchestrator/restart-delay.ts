@@ -4,18 +4,18 @@ import type { RestartPolicy } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 
-/** The longest delay between tasks that fail again and again, as in Kubernetes, unless the policy has a longer one. */
+/** Cap on the restart delay of a crash loop, as in Kubernetes. A longer delay in the restart policy still applies. */
 const DELAY_MS_MAX = 5 * 60_000;
 /** The delay after the second failure in a row if the policy has no delay. */
 const DELAY_MS_MIN = 1_000;
-/** A task that ran for this long had started successfully, so the delay after its failure is the shortest again. */
+/** A task that ran this long counts as started successfully: its failure resets the delay to that of the policy. */
 const SUCCESS_MS = 60_000;
-/** The share of the delay that differs between tasks, so that those that failed together do not start together. */
+/** Fraction by which the delay varies between tasks, so that tasks that failed together do not restart together. */
 const JITTER = 0.1;
 
 /**
- * Returns how long the successor of an ended task waits. The delay of the policy doubles with each failure in a row. A
- * policy with `maxAttempts` ends the failures by itself, so its delay stays as in Swarm.
+ * Returns how long the successor of an ended task waits. The policy's delay doubles with each consecutive failure. With
+ * `maxAttempts` the restarts are limited anyway, so the delay stays constant, as in Swarm.
  */
 export function restartDelayMs(ended: Task, { delayNs, maxAttempts }: Required<RestartPolicy>): number {
   const policyMs = delayNs / NS_PER_MS;

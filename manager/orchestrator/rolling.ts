@@ -44,10 +44,12 @@ function planMoves(progress: Progress): Plan {
   return replaceSlots(progress, inOrder(misplaced), false, (slot) => inMoveUntilMs(progress, slot));
 }
 
-/** Interval at which a service that is kept balanced is compared with the nodes. */
+/** Interval at which the task spread of an automatically rebalanced service is checked. */
 const REBALANCE_EVERY_MS = 60_000;
 
-/** Replaces tasks on nodes with too many of them, while all tasks of the service run as they should. */
+/**
+ * Moves tasks off nodes that have too many tasks of the service, but only while all its tasks are running and up to date.
+ */
 function planRebalancing(progress: Progress, usage: CountedNodes): Plan {
   const { state } = progress;
   if (!isRebalanced(state.service)) return EMPTY_PLAN;
@@ -56,7 +58,7 @@ function planRebalancing(progress: Progress, usage: CountedNodes): Plan {
   const nodes = nodesToMoveFrom(progress, usage);
   if (nodes.length === 0 && state.service.rebalancing)
     return { changes: [{ kind: 'setRebalancing', serviceId: state.service.id, on: false }] };
-  // Tasks of other services may end and free resources, which does not queue this service.
+  // Poll, because this service is not queued when tasks of other services end and free resources.
   if (nodes.length === 0) return waitUntil(progress.nowMs + REBALANCE_EVERY_MS);
   const startFirst = updateOrderOf(state.service) === 'start-first';
   const moving = new Set<Slot>();
@@ -95,8 +97,8 @@ function replaceableSlots(state: ServiceState): number {
 }
 
 /**
- * Orders slots for replacement: those that are down first, because no running task is lost; then running ones; last
- * those that never found a node.
+ * Orders slots for replacement: first slots that are down, because replacing them stops no running task; then running slots;
+ * last slots whose tasks never found a node.
  */
 function inOrder(slots: readonly Slot[]): Slot[] {
   const rank = (slot: Slot): number => (isUp(slot) ? 1 : hasNeverRun(slot) ? 2 : 0);
@@ -104,9 +106,9 @@ function inOrder(slots: readonly Slot[]): Slot[] {
 }
 
 /**
- * Replaces as many of `slots` as the parallelism allows. `busyUntilMs` tells until when a slot counts as being
- * replaced. Slots that are down for another reason reduce the number of running slots that may be replaced, but may be
- * replaced themselves.
+ * Replaces as many of `slots` as the parallelism allows. `busyUntilMs` tells until when a slot counts as being replaced. A
+ * slot that is down for another reason also counts against the parallelism when a running slot is to be replaced, but not
+ * when a slot that is down is to be replaced.
  */
 function replaceSlots(
   progress: Progress,
@@ -143,9 +145,7 @@ function replaceSlots(
   return joinPlans(plans);
 }
 
-/**
- * The first task with the new spec is created at once. After it has failed, the restart policy decides about the next.
- */
+/** Creates the slot's first task with the new spec at once. If such a task has failed, the restart policy decides. */
 function replaceSlot({ state, nowMs }: Progress, slot: Slot, isUpdate: boolean): Plan {
   const startFirst = updateOrderOf(state.service) === 'start-first';
   const newest = newestOf(slot);

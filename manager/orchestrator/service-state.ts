@@ -27,7 +27,7 @@ import { Deadline } from './updates/deadline.ts';
  */
 export type ReplaceReason = 'lost' | 'drained' | 'unsuitable' | 'outdated';
 
-/** The fields of a task that tell where it runs, and what. */
+/** The fields of a task that tell where it runs and which spec it runs. */
 type Placed = Pick<LazyTask, 'slot' | 'specVersion'> & { readonly nodeId?: NodeId | undefined };
 
 /** A service with its slots, and the checks of its tasks against the current spec. Tasks are read when first needed. */
@@ -41,7 +41,7 @@ export class ServiceState {
   #slotsToCheck: readonly Slot[] | undefined;
   #deadline: Deadline | undefined;
   #waiting: ReadonlyMap<SlotKey, Slot> | undefined;
-  /** Both by spec version. */
+  /** Two caches, each keyed by spec version. */
   readonly #differences = new Map<number, Difference>();
   readonly #placementChecks = new Map<number, PlacementCheck>();
 
@@ -50,7 +50,7 @@ export class ServiceState {
     this.service = service;
   }
 
-  /** Whether a draft has changed neither the service nor its tasks since they were read. */
+  /** Whether the service and its tasks are unchanged in the draft since this object read them. */
   isCurrent(service: Service): boolean {
     return service === this.service && this.tasks === this.view.tasks.lazyByService(service.id);
   }
@@ -72,7 +72,7 @@ export class ServiceState {
     return this.#slots;
   }
 
-  /** The slots that may need a change, usually few. They are other objects than those of `slots`: compare their keys. */
+  /** The slots that may need a change, usually few. They are not the same objects as in `slots`, so compare slots by key. */
   get slotsToCheck(): readonly Slot[] {
     this.#slotsToCheck ??= this.slotsWhere((tasks) => !this.#needsNoChange(tasks));
     return this.#slotsToCheck;
@@ -88,7 +88,7 @@ export class ServiceState {
     return this.#groups;
   }
 
-  /** Whether one task of a slot starts or runs with the current spec on a suitable node, and all others are history. */
+  /** Whether a slot has one starting or running task with the current spec on a suitable node, and all others have ended. */
   #needsNoChange(tasks: readonly LazyTask[]): boolean {
     const task = tasks.find(({ desired }) => desired === TaskState.Running);
     if (task === undefined || isTerminal(task.state)) return false;
@@ -104,13 +104,13 @@ export class ServiceState {
     if (task.nodeId !== undefined && isGone(node)) return 'lost';
     if (node?.spec.availability === 'drain') return 'drained';
     const isWaiting = this.#waitingSlots.has(slotKeyOf(task));
-    // While canaries are tried, successors get the old spec, so the old placement decides which nodes are suitable.
+    // While the update waits for its canaries, the other slots keep the old spec, so its placement applies to them.
     if (node !== undefined && !this.suits(node, isWaiting ? task.specVersion : undefined))
       return 'unsuitable';
     return this.isOutdated(task) && !isWaiting ? 'outdated' : undefined;
   }
 
-  /** Whether all active tasks of a slot or, without any, its last task run an old spec. */
+  /** Whether all active tasks of a slot have an old spec. If no task is active, checks the slot's last task. */
   isOutdatedSlot({ tasks }: Slot): boolean {
     const active = tasks.filter(isActive);
     return (active.length > 0 ? active : tasks.slice(-1)).every((task) => this.isOutdated(task));
@@ -127,8 +127,9 @@ export class ServiceState {
   }
 
   /**
-   * Returns the spec version for a new task that is not created by the update, in `slot` or else in a new slot. That is an
-   * old version while the update waits for its canaries; otherwise the result is empty, which means the current one.
+   * Returns the spec version for a task that is created outside the update, such as by a restart or by scaling. Omit `slot`
+   * for a new slot. While the update waits for its canaries, this is an old version. An empty result means the current
+   * version.
    */
   versionFor(slot?: Slot): { readonly specVersion?: number } {
     const waiting = this.#waitingSlots;
@@ -154,7 +155,7 @@ export class ServiceState {
     return this.#differenceOf(specVersion) === 'none';
   }
 
-  /** Returns until when a task must be healthy that was created, or could start, at `sinceMs`. */
+  /** Returns the time by which a task must be healthy. `sinceMs` is when the task was created or allowed to start. */
   deadlineOf(sinceMs: number): number {
     const limitMs = settingsOf(this.service.spec).updateDeadlineMs;
     this.#deadline ??= new Deadline(this.#healthyTimes(), limitMs);
@@ -169,7 +170,7 @@ export class ServiceState {
       .flatMap((task) => runningSinceMs(task) ?? []);
   }
 
-  /** Whether a node satisfies the placement of a spec: without a version, of the one that new tasks have. */
+  /** Whether a node satisfies the placement of a spec version; by default, of the version that new tasks get. */
   suits(node: Node, specVersion = taskVersionOf(this.service)): boolean {
     const known = this.#placementChecks.get(specVersion);
     if (known !== undefined) return known(node);
@@ -184,7 +185,7 @@ export class ServiceState {
     return this.view.nodes.get(slot.key as NodeId);
   }
 
-  /** Whether slots are nodes. */
+  /** Whether the service has one slot per node: a global service or a global job. */
   get isGlobal(): boolean {
     const { kind } = this.service.spec.mode;
     return kind === 'global' || kind === 'global-job';
@@ -237,8 +238,8 @@ function portsOf(ports: readonly PortConfig[] | undefined): readonly PortConfig[
 }
 
 /**
- * The settings of the rollback while one is running, otherwise those of the update. While an update waits for its canaries,
- * the first that fails rolls it back.
+ * Returns the rollback settings during a rollback, otherwise the update settings. While an update waits for its canaries,
+ * the settings are tightened so that a single failed canary rolls the update back.
  */
 export function updateConfigOf(service: Service): Required<UpdateConfig> {
   const { rollback, update } = service.spec;
@@ -254,8 +255,8 @@ export function openCanaryOf({ spec, update }: Pick<Service, 'spec' | 'update'>)
 }
 
 /**
- * Returns the update status only if it is about the current spec. Just after a change, the stored status is still that of the
- * previous update, and clients would take the new one for finished.
+ * Returns the update status only if it refers to the current spec. Just after a spec change, the stored status still
+ * describes the previous update, and clients would conclude that the new update has finished.
  */
 export function currentUpdateOf({ update, specVersion }: Service): UpdateStatus | undefined {
   return update?.targetVersion === specVersion ? update : undefined;

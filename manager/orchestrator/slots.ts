@@ -10,11 +10,11 @@ import { compareAge, isActive, isDead, type SlotKey, slotKeyOf } from '#schedule
  */
 export interface Slot {
   readonly key: SlotKey;
-  /** Tasks of the slot, oldest first, with ended ones but without those to be removed. Never empty. */
+  /** The tasks of the slot, oldest first. Includes ended tasks, but not tasks marked for removal. Never empty. */
   readonly tasks: readonly Task[];
   /**
-   * Running tasks on nodes that are down. In `tasks` they appear as asked to stop, so that they get successors. The store asks
-   * them to stop only when a successor runs: until then they continue if their node returns.
+   * Running tasks on nodes that are down. In `tasks` they appear with desired state Shutdown, so that they get successors.
+   * The stored desired state changes only when a successor runs, so they keep running if their node returns before that.
    */
   readonly lost?: readonly Task[];
 }
@@ -73,8 +73,8 @@ export function endedByItself(task: Task): boolean {
 }
 
 /**
- * Whether the last task of a slot was taken away, for example with its node, instead of ending by itself. Such a slot
- * is filled at once.
+ * Whether a slot has no active task, and its last task did not end by itself but was shut down, for example because its node
+ * was lost. Such a slot is filled at once.
  */
 export function isVacant(slot: Slot): boolean {
   return activeOf(slot).length === 0 && !endedByItself(newestOf(slot));
@@ -95,8 +95,8 @@ export function isLost(task: { readonly nodeId?: NodeId | undefined }, nodes: No
 }
 
 /**
- * Whether the state of a task is only the last one known: its node is lost, or the leader has not heard from it, as after the
- * restore of a backup. Such a task is not shown as running, although it is only replaced when its node is down.
+ * Whether the stored state of a task may be stale: its node is lost, or has not reported to the leader, as after the restore
+ * of a backup. Such a task is not shown as running, but it is replaced only once its node is down.
  */
 export function isUnconfirmed(task: { readonly nodeId?: NodeId | undefined }, nodes: NodeLookup): boolean {
   return task.nodeId !== undefined && nodes.get(task.nodeId)?.status.state !== 'ready';
@@ -107,7 +107,7 @@ export function isGone(node: Node | undefined): boolean {
   return node === undefined || node.status.state === 'down';
 }
 
-/** Whether no address or no node was found for a task. The error in its status says why. */
+/** Whether the allocator or the scheduler has failed to place a task. The error in its status says why. */
 export function isUnplaced({ status }: Task): boolean {
   return status.state < TaskState.Assigned && status.error !== undefined;
 }

@@ -32,7 +32,7 @@ export function decideRestart(state: ServiceState, slot: Slot, nowMs: number): R
   const restarts = restartsBefore(state, slot, ended, policy);
   if (!asksForRestart(policy, ended)) return { kind: 'never' };
   if (policy.maxAttempts > 0 && restarts >= policy.maxAttempts) return { kind: 'never' };
-  // The failures of the old spec say nothing about the new one, which may be their repair.
+  // A new spec may fix the failures of the old spec, so start at once and reset the attempt count.
   if (!keepsSpec(state, slot, ended)) return { kind: 'now', attempt: 0 };
   if (ended.startAfterMs !== undefined && nowMs < ended.startAfterMs)
     return { kind: 'wait', untilMs: ended.startAfterMs };
@@ -47,8 +47,8 @@ export function decideRestart(state: ServiceState, slot: Slot, nowMs: number): R
 }
 
 /**
- * Whether the successor of a task runs the same as it: also while an update waits for its canaries, or if a job was changed
- * during its run.
+ * Whether the successor of a task gets the same task spec. That can be so even after the service has changed: while an
+ * update waits for its canaries, or during a run of a scheduled job.
  */
 function keepsSpec(state: ServiceState, slot: Slot, ended: Task): boolean {
   const next = state.versionFor(slot).specVersion ?? taskVersionOf(state.service);
@@ -65,9 +65,9 @@ function asksForRestart({ condition }: Required<RestartPolicy>, ended: Task): bo
 }
 
 /**
- * The number of restarts that count against the limit of the policy when `ended` ends: all of this spec, or only those
- * within the policy's window. If the task history does not reach back to the start of the window, the attempt number of
- * the oldest task in it covers the deleted ones.
+ * Returns the number of restarts up to `ended` that count against `maxAttempts`: all restarts with this spec or, if the
+ * policy has a window, the restarts within it. If the task history does not reach back to the start of the window, the
+ * restarts that were deleted from it are inferred from the attempt number of the oldest restart left.
  */
 function restartsBefore(
   state: ServiceState,
@@ -118,7 +118,9 @@ export function successorTask(
   };
 }
 
-/** Replaces a task that was taken away, for example with its node. Starts at once and does not count as a restart. */
+/**
+ * Replaces a task that was shut down, for example because its node was lost. Has no delay and does not count as a restart.
+ */
 export function replacementTask(state: ServiceState, slot: Slot): Change {
   const replacedTask = newestOf(slot);
   const attempt = keepsSpec(state, slot, replacedTask) ? (replacedTask.attempt ?? 0) : 0;

@@ -19,8 +19,8 @@ export interface Progress {
 }
 
 /**
- * Returns the newest active task of a slot that need not be replaced. A running one is preferred, because its node may have
- * returned before its successor ran. During rebalancing it is not: the task to be moved is running, and its successor must stay.
+ * Returns the newest active task of a slot that need not be replaced. Prefers a running task, because a lost node may return
+ * before the successor of its task runs. Rebalancing is the exception: there the running task is the one to be moved.
  */
 export function taskToKeep(state: ServiceState, slot: Slot): Task | undefined {
   const fit = activeOf(slot).filter((task) => state.misfitOf(task) === undefined);
@@ -29,8 +29,8 @@ export function taskToKeep(state: ServiceState, slot: Slot): Task | undefined {
 }
 
 /**
- * Whether the task of a slot can be replaced now. A global service keeps its tasks on nodes that accept no new ones, and leaves
- * nodes that do not satisfy the placement.
+ * Whether the task of a slot can be replaced now. A global service gets no new task on a node that accepts no tasks or does
+ * not satisfy the placement.
  */
 export function isReplaceable(state: ServiceState, slot: Slot): boolean {
   if (!state.isGlobal) return true;
@@ -38,19 +38,19 @@ export function isReplaceable(state: ServiceState, slot: Slot): boolean {
   return isAccepting(node) && state.suits(node);
 }
 
-/** Slots in which all active tasks or, without any, the last task run an old spec. */
+/** Returns the replaceable slots that still have an old spec. */
 export function outdatedSlots(state: ServiceState): Slot[] {
   return state.slotsToCheck.filter((slot) => isReplaceable(state, slot) && state.isOutdatedSlot(slot));
 }
 
-/** Slots that the update has changed, or did not have to. */
+/** Returns the replaceable slots that have the current spec, whether or not the update had to change them. */
 export function updatedSlots(state: ServiceState): Slot[] {
   return state.slots.filter((slot) => isReplaceable(state, slot) && !state.isOutdatedSlot(slot));
 }
 
 /**
- * Whether a task was created by the update. If the update began in the future, it was started by a leader with a
- * different clock, and the times cannot be compared: every task counts.
+ * Whether a task was created by the update. If the update's start time is in the future, it comes from a leader with a
+ * different clock and cannot be compared, so every task counts.
  */
 export function isOfUpdate(status: UpdateStatus, task: Task, nowMs: number): boolean {
   return task.createdAtMs >= status.startedAtMs || status.startedAtMs > nowMs;
@@ -58,7 +58,7 @@ export function isOfUpdate(status: UpdateStatus, task: Task, nowMs: number): boo
 
 /**
  * Whether a task counts as a failure of the update: it is not healthy by its deadline, or it ended by itself before it ran
- * or within the monitor period after its start. Both times come from the clock of its node.
+ * or within the monitor period after its start. The start and end times both come from the clock of its node.
  */
 export function isFailure(progress: Progress, status: UpdateStatus, task: Task): boolean {
   if (!isOfUpdate(status, task, progress.nowMs) || progress.state.isOutdated(task)) return false;
@@ -76,8 +76,8 @@ export function failuresOf(progress: Progress, status: UpdateStatus): Task[] {
 }
 
 /**
- * When a task that is not healthy yet has taken too long, by the label `shoal.update.deadline`: Infinity if it runs, or has
- * to wait for others. Preparing and starting it have the same limit. Each task that becomes healthy in time extends it.
+ * Returns when a task that is not healthy yet misses its deadline (label `shoal.update.deadline`); Infinity if it runs or is
+ * held in Ready. Preparing and starting each get the full time. Each task that becomes healthy in time extends the deadline.
  */
 function overdueAtMs(state: ServiceState, task: Task): number {
   const { status, desired, createdAtMs, startAfterMs = 0 } = task;
@@ -88,8 +88,8 @@ function overdueAtMs(state: ServiceState, task: Task): number {
 }
 
 /**
- * When the update has succeeded or failed in a slot: 0 if it has already, Infinity if that depends on its tasks. Slots
- * that have failed are settled, and running ones that the update did not change.
+ * Returns when the update's result in a slot is final: 0 if it already is, Infinity if the slot's tasks must change first.
+ * The result is final at once if a task has failed, or if the slot runs a task that the update did not need to replace.
  */
 export function settledAtMs(progress: Progress, status: UpdateStatus, slot: Slot): number {
   const { state, config, nowMs } = progress;
@@ -103,8 +103,8 @@ export function settledAtMs(progress: Progress, status: UpdateStatus, slot: Slot
 }
 
 /**
- * Until when a slot counts as being replaced: until its new task runs or has taken too long, 0 if it is not being replaced.
- * A new task that is already a restart does not count, so that a failing slot does not block the others.
+ * Returns until when a slot counts as being replaced, that is, until its new task runs or misses its deadline; 0 if it is
+ * not being replaced. A restarted task does not count, so that a failing slot does not block the others.
  */
 export function inFlightUntilMs({ state }: Pick<Progress, 'state'>, slot: Slot): number {
   const fit = taskToKeep(state, slot);
@@ -144,11 +144,11 @@ export function hasNeverRun(slot: Slot): boolean {
 }
 
 /**
- * Until when a slot that is down should run again, so that no other running slot may be stopped meanwhile. 0 for slots that
- * have ended, fail repeatedly or find no node: they could stay down for any time.
+ * Returns until when an update waits for a slot that is down to run again, and counts it against the parallelism. Returns 0
+ * for slots that have ended, fail repeatedly or find no node, because they could stay down indefinitely.
  */
 export function downUntilMs(state: ServiceState, slot: Slot): number {
-  // The slot gets its task in a later pass if this one had too many changes.
+  // A slot can still be vacant because this pass reached its limit of changes. The next pass fills it.
   if (!state.isGlobal && isVacant(slot)) return Number.POSITIVE_INFINITY;
   const active = activeOf(slot);
   if (active.length === 0 || isUp(slot) || hasNeverRun(slot) || !isReplaceable(state, slot)) return 0;

@@ -50,7 +50,7 @@ function planService(state: ServiceState, context: ReconcileContext): Plan {
   if (status === undefined) return maybeBegin(state, nowMs);
   if (status.targetVersion === specVersion) return continueUpdate(state, status, context);
   if (!isUnfinished(status)) return maybeBegin(state, nowMs);
-  // Also without outdated slots, for example in a service scaled to 0: otherwise the earlier update would never end.
+  // Begin even if no slot is outdated, as in a service scaled to 0: otherwise the earlier update would never end.
   if (!state.isSameTask(status.targetVersion)) return begin(state, nowMs);
   // The change of the spec does not affect tasks, for example scaling during an update: the update continues.
   const continued = { ...status, targetVersion: specVersion };
@@ -127,7 +127,7 @@ function maybeComplete(progress: Progress, status: UpdateStatus, errors?: Canary
   );
   const isReplacing = isTrial && slots.length < canariesOf(state.slots.length);
   if (isReplacing || settledMs > nowMs) {
-    // A task can fail by its deadline before the last one has settled.
+    // Also requeue at each task's deadline: a task can miss it before the last slot has settled.
     const times = [settledMs, ...slots.map((slot) => inFlightUntilMs(progress, slot))];
     if (errors !== undefined) times.push(nowMs + MEASURED_EVERY_MS);
     const report = maybeReport(state, status, isTrial ? slots.length : undefined, errors?.unmeasured);
@@ -138,7 +138,10 @@ function maybeComplete(progress: Progress, status: UpdateStatus, errors?: Canary
   return { changes: [setStatus(state, { ...completed(progress, status), completedAtMs: nowMs })] };
 }
 
-/** An update also completes with too many failures (action `continue`) or without tasks. Its spec then does not become the stable one. */
+/**
+ * Returns the final status. With too many failures (action `continue`) or no tasks, the spec does not become the stable
+ * revision.
+ */
 function completed(progress: Progress, status: UpdateStatus): UpdateStatus {
   const { state } = progress;
   const failures = failuresOf(progress, status);
@@ -152,7 +155,9 @@ function completed(progress: Progress, status: UpdateStatus): UpdateStatus {
     : withStableRevision(state, ended, stableVersionOf(state, status));
 }
 
-/** Keeps the message of a rollback unless it only names a task that ended: `docker service ps` shows the error of that. */
+/**
+ * Returns the rollback's reason as a suffix; empty if it only names an ended task, whose error `docker service ps` shows.
+ */
 function keptReason({ message }: UpdateStatus): string {
   return / because | to revision /.test(message) ? `: ${message}` : '';
 }

@@ -1,13 +1,13 @@
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { autoscalingOf } from './settings.ts';
 
-/** Docker's clients send this number if the user names none. */
+/** Docker clients send this replica count if the user specifies none. */
 const REPLICAS_DEFAULT = 1;
 
 /**
- * Returns the spec with the number of tasks that the service gets, and a warning if that is not the requested one. An
- * autoscaled service stays within its limits, and an update can only make it larger: deploying a stack again
- * must not stop tasks that the load needs. 0 stops the service. `before` is the spec that an update replaces.
+ * Returns the spec with the replica count that autoscaling allows, and a warning if that differs from the requested count.
+ * The count stays within the autoscaling limits. Within them an update cannot lower it, so that redeploying a stack does not
+ * stop tasks that the load needs. A count of 0 stops the service. `before` is the spec that an update replaces.
  */
 export function withAllowedScale(
   spec: ServiceSpec,

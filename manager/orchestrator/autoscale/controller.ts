@@ -12,14 +12,14 @@ import { autoscalingOf } from './settings.ts';
 export const autoscaleController: Controller = {
   name: 'autoscale',
   plan(view, { scope, scaleAdvice }) {
-    // Set once no manager runs a release before 0.3.0, which could not read the change.
+    // Releases before 0.3.0 cannot read `scaleService`. `keepsRevisions` shows that no manager runs such a release.
     if (scaleAdvice === undefined || !view.cluster?.keepsRevisions) return EMPTY_PLAN;
     const services = servicesInScope(view, scope);
     return { changes: services.flatMap((service) => planService(service, scaleAdvice.get(service.id))) };
   },
 };
 
-/** Advice that was given for another number of tasks is obsolete: a user has scaled the service since. */
+/** Ignores advice that was computed for a different replica count, because a user has scaled the service since. */
 function planService(service: Service, advice: ScaleAdvice | undefined): Change[] {
   const { id: serviceId, spec, update, pendingDelete } = service;
   const isUpdating = update?.state === 'updating' || update?.state === 'rollback_started';

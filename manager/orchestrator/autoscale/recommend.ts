@@ -6,20 +6,20 @@ import type { Autoscaling, Target } from './settings.ts';
  * https://kubernetes.io/docs/tasks/run-application/horizontal-pod-autoscale/#algorithm-details
  */
 
-/** A number of tasks with the measurement that it follows from. */
+/** A recommended number of tasks, with a description of the load that it is based on. */
 export interface Recommendation {
   readonly replicas: number;
   readonly reason: string;
 }
 
-/** A load that differs from its target by less than this share changes nothing. */
+/** The service is not scaled while its load is within this fraction of the target. */
 const TOLERANCE = 0.1;
-/** A service grows at most to twice its size at a time, or by this many tasks: their start may cause load itself. */
+/** One step at most doubles a service or adds this many tasks, whichever is more: starting tasks may cause load itself. */
 const GROWTH_MIN = 4;
 
 /**
- * Returns how many tasks a service with `current` tasks needs. `loads` has those that are measured. The others count as
- * idle if the service would grow, else as tasks that use exactly their target.
+ * Returns how many tasks a service with `current` tasks needs. `loads` covers only the measured tasks. Unmeasured tasks
+ * count as idle if the service would grow, and otherwise as using exactly the target.
  */
 export function recommend(
   { min, max, targets }: Autoscaling,
@@ -33,8 +33,8 @@ export function recommend(
 }
 
 /**
- * Returns the newest recommendation if the service should grow. It shrinks only to the highest number that was recommended
- * during the whole `history`, which includes the newest one.
+ * Returns the newest recommendation unless it would shrink the service. The service shrinks only to the highest
+ * recommendation in `history`, which includes `newest`.
  */
 export function stabilised(
   newest: Recommendation,
@@ -65,7 +65,7 @@ function neededFor(target: Target, current: number, loads: readonly TaskLoad[]):
   const needed = isOver ? used : used + unmeasured;
   const ratio = needed / Math.max(current, values.length);
   if (Math.abs(ratio - 1) <= TOLERANCE || ratio > 1 !== isOver) return current;
-  // Without the correction, rounding errors would add a task.
+  // Subtract an epsilon, so that a floating-point error does not add a task.
   return Math.ceil(needed - 1e-6);
 }
 

@@ -7,7 +7,7 @@ export interface Target {
   /** The value of the label without its unit. */
   readonly value: number;
   readonly unit: '%' | '/s';
-  /** The value in the unit of the measurement. 0 for a share of a resource that has neither reservation nor limit. */
+  /** The target in the unit of the measurement. 0 for a percentage of a resource that has neither reservation nor limit. */
   readonly perTask: number;
   readonly measurement: 'nanoCpus' | 'memoryBytes' | 'connectionsPerSecond';
 }
@@ -17,7 +17,7 @@ export interface Autoscaling {
   readonly max: number;
   /** At least one. */
   readonly targets: readonly Target[];
-  /** The service scales in to the highest number that it needed during this time. */
+  /** Stabilisation window: the service never scales in below the highest recommendation of this period. */
   readonly stabilisationMs: number;
 }
 
@@ -27,7 +27,7 @@ const TARGETS = [
   { name: 'connections', unit: '/s', measurement: 'connectionsPerSecond' },
 ] as const;
 
-/** Returns how a service follows its load; undefined if it does not, or if an older release has stored invalid labels. */
+/** Returns the autoscaling settings; undefined if the service has none, or if an older release has stored invalid labels. */
 export function autoscalingOf(spec: ServiceSpec): Autoscaling | undefined {
   const { replicasMin: min, replicasMax: max, stabilisationMs, invalidLabels } = settingsOf(spec);
   if (max === undefined || min > max || spec.mode.kind !== 'replicated') return undefined;

@@ -19,7 +19,7 @@ export interface ScalingView {
   readonly Targets?: readonly string[];
 }
 
-/** Returns no field for a service that is not autoscaled. */
+/** Returns the `Scaling` field of an API reply; an empty object if the service is not autoscaled. */
 export function scalingView(
   { spec, scaling }: Service,
   loads?: readonly TaskLoad[],

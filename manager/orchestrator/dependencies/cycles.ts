@@ -19,7 +19,7 @@ export function refuseCycle(services: ByName<Named>, spec: Named['spec']): void 
   );
 }
 
-/** Returns the names of the services on the way from `spec` to the service `name`; undefined if there is no way. */
+/** Returns the chain of dependencies from `spec` to the service `name`, as names; undefined if there is no such chain. */
 function pathTo(
   name: string,
   services: ByName<Named>,

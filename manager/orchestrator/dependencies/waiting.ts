@@ -20,9 +20,8 @@ const REASONS: Readonly<Record<Condition, string>> = {
 };
 
 /**
- * Returns why new tasks of a service must wait for other services; undefined if they need not. Only the first tasks wait:
- * those of a service without earlier ones, and those of each run of a job. When another service fails later, nothing stops,
- * and tasks are replaced as usual.
+ * Returns why new tasks of a service must wait for its dependencies; undefined if they need not. Only the first tasks of a
+ * service, or of each run of a job, wait. If a dependency fails later, no task is stopped, and replacements do not wait.
  */
 export function whyWaiting(view: StoreView, service: Service): string | undefined {
   const dependencies = settingsOf(service.spec).dependsOn;
@@ -34,11 +33,11 @@ export function whyWaiting(view: StoreView, service: Service): string | undefine
   return undefined;
 }
 
-/** Whether a task has already passed the check. */
+/** Whether a task of the service (for a job: of the current run) has already passed the dependency check. */
 function hasBegun({ tasks }: StoreView, service: Service): boolean {
   const run = isJob(service.spec.mode) ? taskVersionOf(service) : undefined;
   return tasks.lazyByService(service.id).some(({ state, specVersion }) => {
-    // The task of a global service can be orphaned with its node while it waits.
+    // Orphaned proves nothing: a global task has a node from the start, so it can be orphaned while it still waits.
     const isNew = state === TaskState.New || state === TaskState.Orphaned;
     return !isNew && (run === undefined || specVersion === run);
   });
@@ -51,7 +50,7 @@ function whyUnmet(view: StoreView, dependency: Dependency): string | undefined {
   return isMet(view, service, condition) ? undefined : `waits for service ${name} ${REASONS[condition]}`;
 }
 
-/** Whether every replica of a service meets a condition; of a job, one task, or all for `completed`. */
+/** Whether a service meets a condition: all its replicas must. For a job one task is enough, except for `completed`. */
 function isMet(view: StoreView, service: Service, condition: Condition): boolean {
   const { mode } = service.spec;
   if (isJob(mode) && condition === 'completed') return hasCompleted(view, service);

@@ -21,7 +21,7 @@ export interface ServiceExplanation {
   readonly FittingNodes: readonly string[];
   /** Why the other nodes could not. A node can appear under several reasons. */
   readonly Refusals: readonly RefusalView[];
-  /** Whether running tasks are moved because a user asked to spread them again. */
+  /** Whether running tasks are being moved because a user requested a rebalance. */
   readonly Rebalancing?: boolean;
   /** Present if the service is autoscaled. */
   readonly Scaling?: ScalingView;
@@ -39,7 +39,7 @@ interface TaskExplanation {
 export interface RefusalView {
   readonly Nodes: readonly string[];
   readonly Reason: string;
-  /** What would help. */
+  /** What the user can change so that these nodes fit. */
   readonly Remedy: string;
   /** Whether the remedy alone lets a node run the task. */
   readonly Sufficient: boolean;

@@ -17,8 +17,8 @@ import { decideRestart } from '../succession.ts';
 import { isReplaceable } from '../update-progress.ts';
 
 /**
- * Returns the task that stands for a slot: the newest that should run, else the newest. A task that failed to replace
- * another one is newer than that.
+ * Returns the task that represents a slot: its newest active task, else its newest task. The two differ if a replacement has
+ * failed while the old task still runs.
  */
 export function shownTask(slot: Slot): Task {
   return activeOf(slot).at(-1) ?? newestOf(slot);
@@ -33,7 +33,10 @@ export function explainSlot(state: ServiceState, slot: Slot, found: NodeFilterRe
   return before === undefined ? reason : `${reason}; task ${before.id} runs until it is replaced`;
 }
 
-/** Says that the state of a task that has not ended is only the last one known. Clients of Docker show the first 30 characters. */
+/**
+ * Returns a notice if a task has not ended and its node is not reporting, so that its state may be stale. Docker clients
+ * show only the first 30 characters.
+ */
 export function unconfirmedStateMessage(task: Task, nodes: NodeLookup): string | undefined {
   const { status, nodeId } = task;
   if (status.state < TaskState.Assigned || isTerminal(status.state) || !isUnconfirmed(task, nodes))
@@ -77,7 +80,7 @@ function misfitReason(state: ServiceState, task: Task): string | undefined {
   return `runs an earlier spec: ${currentUpdateOf(state.service)?.message ?? 'its update has not begun'}`;
 }
 
-/** What a task waits for that has a node and does not run yet. */
+/** Returns what an assigned task waits for before it runs. */
 function startReason(slot: Slot, task: Task): string {
   const { status, desired } = task;
   if (status.state < TaskState.Ready)
@@ -89,14 +92,14 @@ function startReason(slot: Slot, task: Task): string {
   return ended === undefined ? nextTry : `${ended.status.error ?? ended.status.message}; ${nextTry}`;
 }
 
-/** Says when a task starts that waits for its restart delay. Clients of Docker show the first 30 characters. */
+/** Returns a message with the end of a task's restart delay. Docker clients show only the first 30 characters. */
 export function restartDelayMessage({ desired, startAfterMs }: Task): string | undefined {
   if (desired !== TaskState.Ready || startAfterMs === undefined) return undefined;
   const [date, time] = new Date(startAfterMs).toISOString().split(/[T.]/);
   return `next try at ${time} UTC, ${date}`;
 }
 
-/** The scheduler prefers the node with the fewest tasks of the service. */
+/** Explains a task's node by the spread of tasks: the scheduler prefers the node with the fewest tasks of the service. */
 function placementReason({ spec }: Service, load: NodeLoad, fitting: readonly NodeLoad[]): string {
   const others = fitting.filter((other) => other !== load).map((other) => other.serviceTasks);
   if (others.length === 0) return 'fits, and no other node can take the task now';

@@ -9,13 +9,13 @@ import { nextTime } from './next-time.ts';
 import { type ScheduleSettings, scheduleOf } from './settings.ts';
 
 /**
- * Starts and ends the runs of scheduled jobs; `jobController` creates their tasks. The store records up to which time
- * runs were started, so that neither a new leader nor a corrected clock repeats one.
+ * Starts and ends the runs of scheduled jobs; `jobController` creates their tasks. The store records the time up to which
+ * the schedule has been handled (`sinceMs`), so that neither a new leader nor a corrected clock repeats a run.
  */
 export const scheduledJobController: Controller = {
   name: 'scheduled-jobs',
   plan(view, { nowMs, scope }) {
-    // Set once no manager runs a release before 0.3.0, which could not read the changes.
+    // Releases before 0.3.0 cannot read `setJobSchedule`. `keepsRevisions` shows that no manager runs such a release.
     if (!view.cluster?.keepsRevisions) return EMPTY_PLAN;
     return joinPlans(jobStates(view, scope).map((state) => planService(state, nowMs)));
   },
@@ -25,9 +25,9 @@ export const scheduledJobController: Controller = {
 const RUNS_MAX = 20;
 /** Characters kept of the error of a run. */
 const ERROR_CHARS_MAX = 200;
-/** If runs are recorded further in the future than this, a wrong clock has recorded them. */
+/** If a schedule's `sinceMs` is further in the future than this, it was written with a wrong clock. */
 const AHEAD_MS_MAX = 24 * 3_600_000;
-/** Scheduled times that a job leaves out after its clock was set back, because it has run at these already. */
+/** After the clock is set back, a job skips at most this many scheduled times at which it has already run. */
 const LEFT_OUT_MAX = 2;
 
 function planService(state: ServiceState, nowMs: number): Plan {
@@ -47,7 +47,9 @@ function planService(state: ServiceState, nowMs: number): Plan {
   return run.specVersion > state.view.version ? EMPTY_PLAN : maybeEnd(state, schedule, run, settings, nowMs);
 }
 
-/** Whether the clock was set back so far that the job should repeat times instead of pausing until it has caught up. */
+/**
+ * Whether the clock was set back so far that the job should repeat its runs, not pause until the clock reaches `sinceMs`.
+ */
 function isTooFarAhead(
   { sinceMs }: JobSchedule,
   { cron, timeZone }: ScheduleSettings,
@@ -59,12 +61,12 @@ function isTooFarAhead(
   return atMs <= sinceMs || sinceMs > nowMs + AHEAD_MS_MAX;
 }
 
-/** Returns the state of a new or changed schedule: later times are due. */
+/** Returns the state of a new or changed schedule. Only scheduled times after `nowMs` start runs. */
 function begin({ spec, schedule }: Service, rule: string, nowMs: number): JobSchedule {
   return { forceUpdate: spec.task.forceUpdate ?? 0, runs: [], ...schedule, rule, sinceMs: nowMs };
 }
 
-/** Starts a run if a time has passed since the last one, but only one for several times, or if a user has forced one. */
+/** Starts a run if a scheduled time has passed or a user has forced a run. Several missed times start only one run. */
 function maybeStart(
   state: ServiceState,
   schedule: JobSchedule,
@@ -80,19 +82,21 @@ function maybeStart(
 }
 
 /**
- * The first run of a spec has its version: clients that wait for the run after an update know it by this number. The store
- * replaces 0 by a new version.
+ * Returns the spec version of the next run; 0 makes the store assign a new version. The first run of a spec gets the version
+ * of that spec, because clients that wait after an update identify the run by it.
  */
 function versionOfNextRun(
   { view, service: { id, specVersion } }: ServiceState,
   { runs }: JobSchedule,
 ): number {
-  // Managers of releases before 0.3.0 ran a scheduled job at once.
+  // The spec may have run without a record: releases before 0.3.0 ignored the schedule and ran the job at once.
   const hasRun = view.tasks.byService(id).some((task) => task.specVersion === specVersion);
   return hasRun || (runs.at(-1)?.specVersion ?? 0) >= specVersion ? 0 : specVersion;
 }
 
-/** Returns the first scheduled time without a run, the present if a user has forced one, or Infinity. */
+/**
+ * Returns when the next run is due: now if a user has forced it, else the next scheduled time; Infinity if there is none.
+ */
 function dueAtMs(
   { service }: ServiceState,
   { sinceMs, forceUpdate }: JobSchedule,
@@ -130,7 +134,7 @@ function maybeEnd(
   return waitUntil(Math.min(overMs, replacedMs));
 }
 
-/** Unless the job's settings allow replacing runs, one is replaced only if it is stuck and the spec has changed, which may repair it. */
+/** Whether the next run may replace this run: with concurrency `replace`, or if it is stuck and a newer spec may fix it. */
 function mayReplace(
   state: ServiceState,
   { specVersion }: JobRun,
@@ -149,7 +153,7 @@ interface RunEnd {
   readonly error?: string | undefined;
 }
 
-/** Scheduled times during the run are skipped, unless the next run replaces it. */
+/** Records the end of the last run. Scheduled times that passed during the run are skipped, unless it was replaced. */
 function end(state: ServiceState, schedule: JobSchedule, { error, ...how }: RunEnd): Plan {
   const runs = schedule.runs.map((run, index) => {
     const isLast = index === schedule.runs.length - 1;

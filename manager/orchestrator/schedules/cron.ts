@@ -10,8 +10,8 @@ export interface CronExpression {
   /** 0 for Sunday. */
   readonly daysOfWeek: readonly number[];
   /**
-   * Whether one of the two day fields is enough. As in crontab(5), this is so if neither begins with `*`: `0 0 13 * FRI`
-   * means every 13th and every Friday.
+   * Whether a date needs to match only one of the two day fields. As in crontab(5), true if neither field begins with `*`:
+   * `0 0 13 * FRI` means every 13th and every Friday.
    */
   readonly eitherDay: boolean;
 }
@@ -85,7 +85,7 @@ function parseItem(field: Field, text: string): number[] {
 }
 
 function rangeOf(field: Field, text: string, hasStep: boolean): [first: number, last: number] {
-  // With 7 for Sunday, a step from Monday on would count Sunday again.
+  // Open ranges end on Saturday: if they ended at 7, a range such as `1/2` would also match Sunday.
   const max = field === DAY_OF_WEEK ? 6 : field.max;
   if (text === '*') return [field.min, max];
   const [from = '', to, ...rest] = text.split('-');

@@ -2,11 +2,12 @@ import { isScheduled, jobIterationOf } from '#proto/types/job-schedule.ts';
 import type { JobRun, Service } from '#proto/types/objects.ts';
 
 /*
- * The `JobIteration` of the API. Docker's client reads that of a replicated job once, and then waits for tasks that have it.
- * The spec version of a scheduled run is unknown until the run starts, so its number follows from the run before.
+ * Computes the `JobIteration` of the API. The Docker client reads it once for a replicated job, and then waits for tasks
+ * with that iteration. A scheduled run has no spec version until it starts, so its iteration is derived from the previous
+ * run.
  */
 
-/** Returns the iteration that clients wait for: that of the first or a forced run if it is still to come, else of the last. */
+/** Returns the iteration that clients wait for: of the first or a forced run if it has not started, else of the last run. */
 export function awaitedIteration(service: Service): number {
   const version = jobIterationOf(service);
   if (!isScheduled(service.spec)) return version;

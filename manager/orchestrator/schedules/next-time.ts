@@ -1,28 +1,26 @@
 import type { CronExpression } from './cron.ts';
 import { offsetAt, offsetChange } from './time-zone.ts';
 
-/*
- * Local times are numbers too: the time in milliseconds that UTC has when the clocks of the zone show the same.
- */
+/* A local time is represented as a number: the timestamp in milliseconds of the same date and time of day in UTC. */
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
-/** Longer than the time between two 29 February that are the same day of the week. */
+/** Limit of the search. The rarest date, 29 February on a given day of the week, recurs within this many years. */
 const YEARS_MAX = 50;
 
 /**
- * Returns the first time after `afterMs` that a cron expression names in a time zone; undefined if there is none, such as
- * 30 February. Clock changes: a time that the clocks skip is due when they have moved, and a time that they show twice is
- * due once. Expressions that allow every hour follow the time that passes instead: none is due between skipped hours, and
- * both of two equal hours have their times.
+ * Returns the first time after `afterMs` that matches a cron expression in a time zone; undefined if there is none, as for
+ * 30 February. At a daylight saving change, a skipped local time is due at the moment of the change, and a repeated local
+ * time is due once. Expressions that match every hour follow elapsed time instead: they are not due for a skipped hour, and
+ * are due in both occurrences of a repeated hour.
  */
 export function nextTime(cron: CronExpression, zone: string, afterMs: number): number | undefined {
   const fromMs = Math.floor(afterMs / MINUTE_MS) * MINUTE_MS + MINUTE_MS;
   return cron.hours.length === 24 ? nextPassed(cron, zone, fromMs) : nextShown(cron, zone, fromMs);
 }
 
-/** For expressions that allow every hour. */
+/** Returns the next time of an expression that matches every hour, by elapsed time. */
 function nextPassed(cron: CronExpression, zone: string, fromMs: number): number | undefined {
   for (let startMs = fromMs; ; ) {
     const offset = offsetAt(zone, startMs);
@@ -33,9 +31,9 @@ function nextPassed(cron: CronExpression, zone: string, fromMs: number): number 
   }
 }
 
-/** For times of the day. */
+/** Returns the next time of an expression that matches only some hours, by local time. */
 function nextShown(cron: CronExpression, zone: string, fromMs: number): number | undefined {
-  // Clocks that were moved back show times again for which the first occurrence has passed.
+  // After the clocks go back, local times repeat. The loop skips a time whose first occurrence has passed.
   let local = firstMatch(cron, fromMs - MINUTE_MS + offsetAt(zone, fromMs - MINUTE_MS) + MINUTE_MS);
   while (local !== undefined) {
     const atMs = firstShownAt(zone, local);
@@ -45,7 +43,9 @@ function nextShown(cron: CronExpression, zone: string, fromMs: number): number |
   return undefined;
 }
 
-/** Returns when the clocks of a zone first show a local time, or when they have moved if they skip it. */
+/**
+ * Returns the first occurrence of a local time in a zone or, if a clock change skips that time, the moment of the change.
+ */
 function firstShownAt(zone: string, local: number): number {
   const earlier = local - offsetAt(zone, local - DAY_MS);
   if (earlier + offsetAt(zone, earlier) === local) return earlier;

@@ -2,7 +2,7 @@ import { memoize } from '#proto/base/memoize.ts';
 
 const MINUTE_MS = 60_000;
 
-/** Formatters take much longer to create than to use. There are about 600 time zones, and few are in use. */
+/** Cached, because creating a formatter is much slower than using it. The cache stays small: there are about 600 zones. */
 const formatterOf = memoize(
   new Map<string, Intl.DateTimeFormat>(),
   (timeZone) => new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }),
@@ -17,7 +17,7 @@ export function isTimeZone(name: string): boolean {
   }
 }
 
-/** Returns what must be added to UTC for the time on the clocks of a zone, in milliseconds. */
+/** Returns the UTC offset of a zone at a time, in milliseconds: local time minus UTC. */
 export function offsetAt(zone: string, atMs: number): number {
   if (zone === 'UTC') return 0;
   const parts = formatterOf(zone).formatToParts(atMs);
@@ -27,8 +27,8 @@ export function offsetAt(zone: string, atMs: number): number {
 }
 
 /**
- * Returns the first minute after `fromMs` that has another offset than `fromMs`. Both are whole minutes, and the offset at
- * `toMs` must differ. If the offset changes several times in between, returns one of the changes.
+ * Returns the first minute after `fromMs` at which the zone's UTC offset has changed. `fromMs` and `toMs` must be whole
+ * minutes with different offsets. If the offset changes several times between them, returns any of the changes.
  */
 export function offsetChange(zone: string, fromMs: number, toMs: number): number {
   const offset = offsetAt(zone, fromMs);

@@ -13,22 +13,22 @@ import { isOfUpdate, type Progress } from '../update-progress.ts';
 
 /** Nodes measure at this interval. */
 export const MEASURED_EVERY_MS = 10_000;
-/** A node measures a new task twice before it reports it, with its next heartbeat. */
+/** Time allowed for a new task's first report: its node measures it twice, then sends the result with the next heartbeat. */
 const MEASURED_AFTER_MS = 60_000;
-/** Fewer failed connections than this decide nothing: a client may have connected too early. */
+/** Fewer failed connections than this never fail a canary: a client may have connected too early. */
 const FAILURES_MIN = 5;
-/** Standard errors by which a share must exceed the limit. Shares are compared often, so each must rule out chance. */
+/** Standard errors by which the failure rate must exceed the limit. High, because repeated checks multiply false alarms. */
 const DEVIATIONS_MIN = 3;
-/** Resets after the end of one connection: the client's last data and its end can arrive in several segments. */
+/** Resets that one closed connection can cause: the client's last data and its FIN can arrive in several segments. */
 const RESETS_MAX = 4;
 
-/** What the connections of canaries say about their update. */
+/** The verdict on an update, based on the connection counts of its canaries. */
 export interface CanaryErrors {
   /** Why the update must be rolled back now. */
   readonly tooMany: string | undefined;
   /** Why the update must be rolled back after the hold time: a canary is not measured. */
   readonly unmeasured: string | undefined;
-  /** Until when the update waits for measurements; 0 if it has all. */
+  /** Until when the update waits for measurements; 0 if every canary is measured. */
   readonly measuredAtMs: number;
 }
 
@@ -40,7 +40,7 @@ interface MeasuredTask {
   readonly counts: ConnectionCounts | undefined;
 }
 
-/** Returns undefined if the update waits for no canaries, without the label, and in forecasts. */
+/** Judges the canaries. Returns undefined if the update waits for none, if the label is not set, or in a forecast. */
 export function canaryErrorsOf(
   progress: Progress,
   status: UpdateStatus,
@@ -85,8 +85,9 @@ function waitFor(
 }
 
 /**
- * Returns which canary fails too many connections. If the other tasks exceed the limit as well, or have had too few
- * connections to know, the kernel's counters are not exact enough for the service: only certain errors count.
+ * Returns a message that names a canary with too many failed connections; undefined if there is none. The other tasks are
+ * the baseline: if they exceed the limit too, or have had fewer connections than the canary, the kernel's counters may
+ * overcount for this service, and only `certainErrors` are used.
  */
 function tooManyErrors(
   canaries: readonly MeasuredTask[],
@@ -104,7 +105,10 @@ function tooManyErrors(
   return undefined;
 }
 
-/** Omits resets that may belong to accepted connections: a task that closes TLS connections itself seems to refuse some. */
+/**
+ * Returns only the failures that accepted connections cannot explain. If a task closes a TLS connection first, the client's
+ * late segments cause resets that are counted as refused connections.
+ */
 function certainErrors({ accepted, refused }: ConnectionCounts): ConnectionCounts {
   return { accepted, refused: Math.max(0, refused - RESETS_MAX * accepted), reset: 0 };
 }

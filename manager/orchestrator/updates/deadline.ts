@@ -1,10 +1,10 @@
 /**
- * The deadline of an update: each task that becomes healthy in time extends it. A service can have 20,000 tasks, so every
- * extension is computed once.
+ * The deadline of an update: each task that becomes healthy in time extends it. The extensions are precomputed, because a
+ * service can have 20,000 tasks.
  */
 export class Deadline {
   readonly #healthyMs: readonly number[];
-  /** For each of these times, until when the deadline is extended from there on. */
+  /** For each time in `#healthyMs`, the deadline that results from it and from all later extensions. */
   readonly #endsMs: number[];
 
   /** `healthyMs`: when tasks became healthy, in any order. */
@@ -17,7 +17,7 @@ export class Deadline {
         this.#endsMs[index] = this.#endsMs[index + 1] as number;
   }
 
-  /** Returns until when a task has time that was due at `dueMs` without extensions. */
+  /** Returns the extended deadline of a task whose original deadline is `dueMs`. */
   extended(dueMs: number): number {
     let [low, high] = [0, this.#healthyMs.length];
     while (low < high) {

@@ -6,8 +6,8 @@ import { EMPTY_PLAN } from '../plans.ts';
 const SINCE = '0.3.0';
 
 /**
- * Starts to keep the revisions of services when every node runs a release that can read them: in a new cluster as soon as its
- * first node has described itself. From then on no node can return to an older release.
+ * Enables the revision history of services once every node runs a release that can read it. In a new cluster, that is when
+ * the first node has reported its description. From then on no node can be downgraded to a release before `SINCE`.
  */
 export const revisionController: Controller = {
   name: 'kept revisions',

@@ -9,9 +9,9 @@ import { haveSameTasks, isRollback, openCanaryOf, type ServiceState } from '../s
 import { isRunning } from '../slots.ts';
 
 /*
- * Finds the stable revision of a service: the last one that ran well, to which a failed update goes back. Each update
- * takes it over from the one before. Its status names it only if it is not the previous spec, so that usual updates write
- * nothing that release 0.3.0 cannot read.
+ * Finds the stable revision of a service: the last revision that ran well, to which a failed update rolls back. Each update
+ * inherits it from the previous update. The update status names it only if it differs from the previous spec, so that
+ * ordinary updates write nothing that release 0.3.0 cannot read.
  */
 
 /** The spec version that stands for "no revision ran well". */
@@ -54,7 +54,7 @@ export function inheritStableRevision(
   nowMs: number,
 ): UpdateStatus {
   const version = lastStableVersion(state, nowMs);
-  // Later changes of labels or update settings belong to the spec that ran well.
+  // Use the newest revision with the same tasks, so that a rollback keeps later changes of labels or update settings.
   const newest = versionsBefore(state).findLast((each) => isAlike(state, each, version)) ?? version;
   const isUsual = newest === previousVersion(state) && !state.isSameTask(newest);
   return isUsual ? status : withStableRevision(state, status, newest);
@@ -67,14 +67,14 @@ function lastStableVersion(state: ServiceState, nowMs: number): number {
   if (proven !== undefined) return proven;
   if (update === undefined) return firstVersion(state, nowMs);
   const version = stableVersionOf(state, update);
-  // The revision of a completed update is dropped after many changes that do not affect tasks.
+  // The revision of a completed update may be gone: many later changes that do not affect tasks push it out of the history.
   const isKnown = update.stableVersion !== undefined || state.view.revision(id, version) !== undefined;
   return isKnown ? version : previousVersion(state);
 }
 
 /**
- * Returns the earlier spec version that all slots have run for the monitor period, if there is one. No update status records that
- * version if its update was paused by a failure that has passed, or began when the service had no tasks.
+ * Returns the earlier spec version that all slots have run for the monitor period, if there is one. The update status alone
+ * can miss such a version: its update may have been paused by a temporary failure, or have begun without tasks.
  */
 function provenVersion(state: ServiceState, nowMs: number): number | undefined {
   const { specVersion, previousSpec } = state.service;
@@ -108,7 +108,7 @@ function ranMs(task: Task, nowMs: number): number {
   return untilMs - (runningSinceMs(task) ?? untilMs);
 }
 
-/** Where a failed update goes back: the fields of the change `rollBackService`, or the reason why it cannot. */
+/** The target of an automatic rollback, as fields of the change `rollBackService`, or the reason why there is no target. */
 export type RollbackTarget = { readonly specVersion?: number } | { readonly refusal: string };
 
 export function rollbackTarget(state: ServiceState, status: UpdateStatus): RollbackTarget {
@@ -121,8 +121,9 @@ export function rollbackTarget(state: ServiceState, status: UpdateStatus): Rollb
 }
 
 /**
- * Returns the fields of the change for a rollback that a user requests. It restores the previous spec, whether that ran well or
- * not. Only canaries go back to the stable revision, so that scaling during their update does not keep them.
+ * Returns the fields of `rollBackService` for a rollback that a user requests. It restores the previous spec, whether that
+ * ran well or not. While canaries run, it restores the stable revision instead: if the service was scaled meanwhile, the
+ * previous spec is the canaries' spec too.
  */
 export function requestedRollback(
   state: ServiceState,
@@ -138,7 +139,7 @@ export function requestedRollback(
   return { update: stable === previousVersion(state) ? update : withStableRevision(state, update, stable) };
 }
 
-/** Whether the update to a replaced revision did not complete, or only with failures. */
+/** Whether the update to an earlier revision did not complete, or completed with failed tasks. */
 function hasFailedOutcome({ view, service }: ServiceState, version: number): boolean {
   const outcome = view.revision(service.id, version)?.outcome;
   return outcome !== undefined && !/^(update|rollback) completed(:|$)/.test(outcome);
