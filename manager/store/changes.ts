@@ -18,7 +18,7 @@ import { type RowOf, TABLES, type TableName } from './schema.ts';
 
 export type { TableName };
 
-/** The tables whose rows are put as a whole. Services have a put of their own; tasks and revisions follow from other changes. */
+/** The tables with a generic put of whole rows. Services have their own put; other changes write tasks and revisions. */
 export type PutTable = Exclude<TableName, (typeof NOT_PUT)[number]>;
 const NOT_PUT = ['service', 'revision', 'task'] as const;
 
@@ -63,16 +63,15 @@ export function replacedRow(change: Change): { table: PutTable | 'service'; id: 
 export type Change =
   | Put
   /**
-   * Creates a service or changes its spec. An existing row keeps its endpoint, update status, task count and, if not
-   * given, pendingDelete. A different spec moves the stored one to previousSpec and adds a revision. A revision is
-   * removed when no task runs it and it is neither the service's current nor its previous one, nor kept (see
-   * `keepRevisions`).
+   * Creates a service or changes its spec. An existing row keeps its endpoint, update status, task count and, if not given,
+   * pendingDelete. A different spec adds a revision, and the stored spec becomes previousSpec. A revision is removed unless
+   * a task runs it, it is the service's current or previous revision, or it is kept for rollbacks (see `keepRevisions`).
    */
   | {
       readonly kind: 'putService';
       readonly service: Pick<Service, 'id' | 'spec'> & Partial<Pick<Service, 'pendingDelete'>>;
     }
-  /** `address`: CIDR. */
+  /** Stores the address of an attachment, in CIDR notation. */
   | { readonly kind: 'allocateAttachment'; readonly attachmentId: AttachmentId; readonly address: string }
   /**
    * Creates a task in state New that runs the service's current revision. Its id is deriveTaskId(service, epoch,
@@ -108,9 +107,9 @@ export type Change =
   | { readonly kind: 'allocateService'; readonly serviceId: ServiceId; readonly endpoint: Endpoint }
   | { readonly kind: 'setUpdateStatus'; readonly serviceId: ServiceId; readonly update: UpdateStatus }
   /**
-   * Swaps spec and previousSpec, which creates a revision, and sets the update status in the same change, because its
-   * targetVersion is the new specVersion. Without `update` the status stays. Skipped if the service has no
-   * previousSpec. With `specVersion`, the spec of that kept revision replaces the current one, except for the mode.
+   * Swaps spec and previousSpec, which creates a revision. Also sets the update status if `update` is given, because its
+   * targetVersion must be the new specVersion. With `specVersion`, restores the spec of that kept revision instead of
+   * previousSpec, but keeps the current mode. Skipped if the service has no previousSpec.
    */
   | {
       readonly kind: 'rollBackService';
@@ -119,8 +118,8 @@ export type Change =
       readonly specVersion?: number;
     }
   /**
-   * Sets the replicas of an autoscaled service. Unlike after a user's update, the service keeps its
-   * specVersion, and its previousSpec gets the same number, so that a rollback stops no tasks that the load needs.
+   * Sets the replica count of an autoscaled service. Unlike a user's update, this keeps the specVersion. It also sets the
+   * count in previousSpec, so that a rollback stops no tasks that the load needs.
    */
   | {
       readonly kind: 'scaleService';
@@ -158,9 +157,9 @@ export type Change =
       readonly certificateExpiresAtMs: number;
       readonly certificateKey?: string;
     }
-  /** From now on, replaced specs of services are kept, within limits. All managers must run a release that does so. */
+  /** Enables the revision history: replaced specs of services are kept, within limits. All managers must support this. */
   | { readonly kind: 'keepRevisions' }
-  /** After a step of the leader's clock: moves the times later than `afterMs` from which delays and deadlines count. */
+  /** After a step of the leader's clock, adds `byMs` to the start times of delays and deadlines that are after `afterMs`. */
   | { readonly kind: 'shiftTimes'; readonly byMs: number; readonly afterMs: number }
   /** Sets the user's settings of a node and its specVersion; status, role and description stay. */
   | { readonly kind: 'setNodeSpec'; readonly nodeId: NodeId; readonly spec: NodeSpec }

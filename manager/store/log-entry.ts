@@ -42,15 +42,15 @@ import type { TransactionName, TransactionPart } from './parts.ts';
 import { perTable, SCHEMA, sinceTable } from './schema.ts';
 
 /**
- * Format of entries with complete transactions, and of entries with one part of a large transaction. Newer formats are
- * refused.
+ * `FORMAT` marks entries with complete transactions, `PART_FORMAT` entries with one part of a large transaction. Unknown
+ * formats are refused.
  */
 const FORMAT = 1;
 const PART_FORMAT = 2;
-/** Like `FORMAT`, for transactions that older releases cannot read. Release 0.1.0 refuses the format itself. */
+/** Like `FORMAT`, for transactions that name the oldest release that can read them. Release 0.1.0 refuses this format. */
 const NEEDING_FORMAT = 3;
 
-/** A transaction in the log, with the proposer that waits for its outcome and its serial number. */
+/** A transaction in the log, with its serial number and the id of the proposer that waits for its outcome. */
 export interface LoggedTransaction extends Transaction, TransactionName {}
 
 /** A decoded entry: either transactions or one part of a large transaction. */
@@ -192,7 +192,9 @@ const transaction = messageConverter<LoggedTransaction, Omit<wire.Transaction, '
 
 const HEADER = encode('LogEntry', { format: FORMAT });
 
-/** Returns what older releases cannot read in the changes; undefined if they can read everything. */
+/**
+ * Returns the newest feature that the changes use, with the release that it needs; undefined if all releases can read them.
+ */
 export function needOfChanges(changes: readonly Change[]): Need | undefined {
   return newestNeed(changes.map((each) => change.needOf?.(each)));
 }

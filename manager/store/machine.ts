@@ -27,13 +27,15 @@ export interface TransactionResult extends TransactionName {
 }
 
 export interface StoreMachineOpts {
-  /** State that needs a later release than this one is refused. Tests set an older one than `SHOAL_VERSION`. */
+  /**
+   * The machine refuses state that needs a newer release than this. Defaults to `SHOAL_VERSION`; tests set older releases.
+   */
   readonly release?: string;
 }
 
 /**
- * The replicated state of the cluster, to which Raft applies committed log entries. Create it first, then pass it to
- * consensus, which drives it, and to the Store, which proposes changes.
+ * The replicated state of the cluster, to which Raft applies committed log entries. Create the machine first, then pass it
+ * to the consensus module, which applies entries, and to the Store, which proposes changes.
  */
 export class StoreMachine implements StateMachine {
   readonly #subscribers = new Set<(batch: EventBatch) => void>();
@@ -89,7 +91,7 @@ export class StoreMachine implements StateMachine {
     for (const entry of entries) this.#applyEntry(entry);
   }
 
-  /** Writes the state at the time when the first chunk is read. */
+  /** Yields a snapshot of the state as it is when the first chunk is read. */
   async *snapshot(): AsyncGenerator<Uint8Array> {
     yield* writeSnapshot(this.#tables.copy(), this.#version, this.#parts);
   }

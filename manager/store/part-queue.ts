@@ -20,7 +20,7 @@ export class PartQueue<Large extends LargeTransaction> {
   readonly #proposer: number;
   readonly #partBytes: number;
   #queue: Large[] = [];
-  /** Parts of the first queued transaction that next() has returned. */
+  /** How many parts of the first queued transaction next() has returned. */
   #partsTaken = 0;
   #bytes = 0;
 

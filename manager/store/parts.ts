@@ -20,7 +20,7 @@ export interface TransactionPart extends TransactionName {
   readonly data: Uint8Array;
 }
 
-/** The first parts of one transaction, without gaps, all from entries of this term. */
+/** The parts of one transaction received so far. They have no gaps, and all come from entries of `term`. */
 export interface PendingParts {
   readonly term: number;
   readonly parts: readonly TransactionPart[];

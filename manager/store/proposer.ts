@@ -71,7 +71,9 @@ interface PendingTransaction {
   readonly changes: number;
   /** True if the transaction is split into parts. */
   readonly isLarge: boolean;
-  /** True once all of it was proposed. From then on it can be committed even if the proposal reports an error. */
+  /**
+   * True once the whole transaction was proposed. From then on it can be committed even if the proposal reports an error.
+   */
   proposed: boolean;
   readonly settle: (result: number | ShoalError) => void;
 }
@@ -85,8 +87,8 @@ export class Proposer {
   readonly #opts: ProposerOpts;
   readonly #modules: ProposerModules;
   /**
-   * A random id in the log. After a restart the proposer has another one, so results of earlier transactions are
-   * ignored.
+   * Identifies this proposer in the log. Chosen at random on each start, so that outcomes of transactions proposed before a
+   * restart are ignored.
    */
   readonly #name: number;
   /** Transactions without an outcome, by serial number. */
@@ -294,8 +296,8 @@ export class Proposer {
   }
 
   /**
-   * Proposes an entry. `whole` are the transactions that it completes, `ofPart` the one of which it holds an earlier
-   * part.
+   * Proposes an entry. `whole` lists the transactions that the entry completes. `ofPart` has the large transaction, if the
+   * entry holds one of its parts other than the last.
    */
   async #propose(
     entry: Uint8Array,

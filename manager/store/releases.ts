@@ -9,24 +9,24 @@ import { ROW_CONVERTERS, SCHEMA, TABLES } from './schema.ts';
 import type { ReadonlyTables, StoreView } from './view.ts';
 
 /*
- * Releases of Shoal that run in one cluster during an upgrade. `since()` in the converters of proto/convert marks what
- * older ones cannot read. The leader refuses changes with such values until all nodes that read them are upgraded; log
- * entries and snapshots with such values name the oldest release that can read them.
+ * Compatibility between releases of Shoal that run in one cluster during an upgrade. `since()` in the converters of
+ * proto/convert marks values that older releases cannot read. The leader refuses changes with such values until all nodes
+ * that read them are upgraded. Log entries and snapshots with such values name the oldest release that can read them.
  */
 
-/** Names of nodes in an error message. */
+/** Limit on the nodes that an error message lists. */
 const NAMES_MAX = 5;
 
 /**
- * How long changes wait for a manager that is down: longer than an upgrade of its machine takes. A manager that returns
- * later with its old release refuses to start and names the release that it needs.
+ * How long a down manager with an old release blocks changes that it cannot read: longer than upgrading its machine takes.
+ * If it returns later with the old release, it refuses to start and names the release that it needs.
  */
 const RETURN_MS_MAX = 3_600_000;
 
 /**
- * Throws FAILED_PRECONDITION if a node that will read the changes runs a release that cannot. Managers read all changes,
- * also a manager that is down and returns soon. Workers receive services and root certificates. `leader` runs this
- * release, even if its description still names the previous one.
+ * Throws FAILED_PRECONDITION if a node that will receive the changes runs a release too old to read them. Managers receive
+ * all changes; a manager that went down recently counts too. Workers receive services and root certificates. `leader` is not
+ * checked: it runs this code, even if its stored description still names an older release.
  */
 export function refuseUnreadable(
   { changes, atMs }: Pick<Transaction, 'changes' | 'atMs'>,
@@ -48,7 +48,7 @@ export function refuseUnreadable(
   if (old.length > 0) throw unreadable(need, old);
 }
 
-/** Throws FAILED_PRECONDITION if the changes make a node a manager whose release cannot read the state. */
+/** Throws FAILED_PRECONDITION if the changes promote a node whose release cannot read the state. */
 export function refuseOldPromotions(changes: readonly Change[], view: StoreView): void {
   for (const change of changes) {
     const node = promotedNode(change, view);
@@ -63,7 +63,7 @@ function promotedNode(change: Change, { nodes }: StoreView): Node | undefined {
   return node?.spec.role === 'worker' ? node : undefined;
 }
 
-/** Returns the node that has the manager role after the change. */
+/** Returns the id of the node if the change writes a node spec with the manager role. */
 export function nodeWithManagerRole(change: Change): NodeId | undefined {
   if (change.kind === 'setNodeSpec' && change.spec.role === 'manager') return change.nodeId;
   if (change.kind === 'putNode' && change.node.spec.role === 'manager') return change.node.id;
@@ -72,7 +72,7 @@ export function nodeWithManagerRole(change: Change): NodeId | undefined {
 
 /** Throws FAILED_PRECONDITION if a node with this engine version cannot be a manager, because it cannot read the state. */
 export function refuseOldManager(engineVersion: string, name: string, view: StoreView): void {
-  // Reading the whole state takes long in a large swarm.
+  // A current release can read everything. Skip the scan of all rows, which is slow in a large swarm.
   if (!isOlderEngine(engineVersion, SHOAL_VERSION)) return;
   const need = newestNeed(needsOfRows(view));
   if (need === undefined || !isOlderEngine(engineVersion, need.release)) return;
@@ -82,7 +82,7 @@ export function refuseOldManager(engineVersion: string, name: string, view: Stor
   );
 }
 
-/** Yields for each row what older releases cannot read in it. Skips tables that all releases can read. */
+/** Yields for each row the release that it needs, if any. Skips tables that all releases can read. */
 export function* needsOfRows(tables: ReadonlyTables): Generator<Need | undefined> {
   for (const table of TABLES) {
     const converter = ROW_CONVERTERS[table];

@@ -140,8 +140,8 @@ export class NodeRows extends RowTable<Node> {
   readonly peers: TableView<NodeId, Node> = this.index(peers);
   readonly withoutMeshIndex: TableView<NodeId, Node> = this.index(withoutMeshIndex);
   /**
-   * The nodes found so far, shared by the copies until a node changes. Controllers look up the node of every task that they
-   * read, and a map is faster than the tree.
+   * Cache for get(), shared by copies of the table until a node changes. Controllers look up the node of every task that
+   * they read, and a map is faster than the tree.
    */
   #found: Map<NodeId, Node>;
 

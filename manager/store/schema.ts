@@ -13,8 +13,8 @@ import { AttachmentRows, NamedRows, NodeRows, RevisionRows, RowTable, ServiceRow
 import { TaskRows } from './tasks/task-rows.ts';
 
 /**
- * The receivers of a table's events that have a case for each table: the dispatcher updates the assignments of agents, and
- * `docker events` reports to clients.
+ * The consumers of store events that must handle every table that names them in `notifies`: the dispatcher, which updates
+ * the assignments of agents, and `docker events`, which reports to clients.
  */
 export type Notified = 'dispatcher' | 'clients';
 
@@ -33,9 +33,9 @@ interface Declaration<Wire> {
 type WireTable = Exclude<keyof SnapshotRecord, 'header' | 'trailer' | 'taskPage' | 'keptPart'>;
 
 /**
- * The stored tables. From an entry `secret` follow `view.secrets`, the changes `putSecret` and `delete`, expectations,
- * events, records of snapshots, and the checks of releases. Add new tables at the end: the order is that of the state's
- * hash, which managers of two releases compare.
+ * The stored tables. An entry such as `secret` defines `view.secrets`, the changes `putSecret` and `delete`, and the table's
+ * expectations, events, snapshot records and release checks. Add new tables at the end: the order determines the state's
+ * hash, which must be equal on managers of different releases.
  */
 export const SCHEMA = {
   cluster: {

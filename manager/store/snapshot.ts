@@ -27,7 +27,7 @@ const OLDEST_FORMAT = 1;
 const FORMAT_WITH_PARTS = 3;
 /** Used if older releases cannot read all rows. The header names the oldest release that can. */
 const NEEDING_FORMAT = 4;
-/** Format 5 is only read: early versions wrote it for snapshots with attachments, without naming a release. */
+/** Format 5 is read but never written. Early versions wrote it for snapshots with attachments, without naming a release. */
 const NEWEST_FORMAT = 5;
 const LENGTH_BYTES = 4;
 /**
@@ -37,7 +37,9 @@ const LENGTH_BYTES = 4;
 const SLICE_BYTES = 128 * 1024;
 /** Records written or read before yielding to the event loop. */
 const SLICE_RECORDS = 256;
-/** A row is made by few changes, and each change fits in a log entry. */
+/**
+ * Limit on one record. A row is built from a few changes, each of which fits in a log entry, so no valid row is this large.
+ */
 const RECORD_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The state that a snapshot stores. */
@@ -94,7 +96,7 @@ function* recordsOf(
   yield { trailer: { rows } };
 }
 
-/** Returns what older releases cannot read in the rows; undefined if they can read everything. */
+/** Returns the newest feature that the rows use, with the release that it needs; undefined if all releases can read them. */
 async function needOfRows(tables: Tables): Promise<Need | undefined> {
   let newest: Need | undefined;
   let checked = 0;

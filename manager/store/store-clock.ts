@@ -43,7 +43,7 @@ export class StoreClock implements Clock {
     this.#machineAheadMs = Math.abs(aheadMs) < LIMITS.clockStepMsMin ? 0 : aheadMs;
   }
 
-  /** Continues with the machine's time. Returns by how much this clock has advanced; negative if it went back. */
+  /** Resets this clock to the machine's time. Returns the size of the jump in milliseconds; negative if it is backwards. */
   takeMachineTime(): number {
     this.#machineMs();
     const stepMs = this.#machineAheadMs;

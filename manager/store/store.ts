@@ -23,7 +23,7 @@ const LATENCY_BUCKETS_SECONDS = [
 
 /** The Store of a manager: reads the local replica and writes through the Raft log. */
 export class ReplicatedStore implements Store, AsyncDisposable {
-  /** Dates the writes. Code that compares stored times with the present must read this clock. */
+  /** Gives writes their timestamps. Code that compares stored times with the present must read this clock. */
   readonly clock: StoreClock;
   readonly #modules: ReplicatedStoreModules;
   readonly #proposer: Proposer;
@@ -65,8 +65,8 @@ export class ReplicatedStore implements Store, AsyncDisposable {
   }
 
   /**
-   * Whether a write would be applied after all earlier ones. False while a large transaction waits, which it would
-   * overtake.
+   * Whether a new write would be applied after all earlier writes. False while a large transaction is queued, because a
+   * small write would overtake it.
    */
   keepsOrder(): boolean {
     return !this.#proposer.hasLarge;

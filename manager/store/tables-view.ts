@@ -28,7 +28,7 @@ export class TablesView extends Tables implements StoreView {
   }
 }
 
-/** A view that applies changes to its own copy of the tables, with the same code as the log. */
+/** A view that applies changes to its own copy of the tables, with the same code that applies log entries. */
 export class TablesDraft extends TablesView implements Draft {
   readonly #atMs: number;
 

@@ -37,7 +37,7 @@ const TableProperties = class {
 export class Tables extends TableProperties {
   readonly #rows: RowsByTable;
 
-  /** Creates empty tables, or another object for the same rows as `from`. */
+  /** Creates empty tables or, with `from`, an object that shares the rows of `from` without copying them. */
   constructor(from: Tables | RowsByTable = perTable((table) => new SCHEMA[table].rows())) {
     const rows = from instanceof Tables ? from.#rows : from;
     super(rows);

@@ -32,11 +32,13 @@ export interface StoreView extends ReadonlyTables {
   revision(serviceId: ServiceId, specVersion: number): Revision | undefined;
   /** Returns the revisions of a service, the oldest first. */
   revisionsOf(serviceId: ServiceId): readonly Revision[];
-  /** Returns what older releases cannot read in a revision. */
+  /**
+   * Returns the newest feature that a revision uses, with the release that it needs; undefined if all releases can read it.
+   */
   needOf(revision: Revision): Need | undefined;
   /**
-   * Returns the object that `make` created at its first call for this view. Use this instead of a WeakMap with views as keys,
-   * whose values only a full garbage collection frees.
+   * Calls `make` once per view and caches the result. Use this instead of a WeakMap keyed by view, whose values are freed
+   * only by a full garbage collection.
    */
   cached<T extends object>(make: () => T): T;
 }
@@ -47,8 +49,8 @@ export interface StoreView extends ReadonlyTables {
  */
 export interface Draft extends StoreView {
   /**
-   * Applies changes as one transaction and returns its events. Throws the error that would refuse it (see Change) and then
-   * changes nothing.
+   * Applies changes as one transaction and returns its events. If the store would refuse the transaction (see Change),
+   * throws that error and changes nothing.
    */
   apply(...changes: readonly Change[]): readonly StoreEvent[];
 }
@@ -66,7 +68,7 @@ export interface RowEvent<Table extends TableName, Row = RowOf<Table>> {
   readonly previous?: Row;
 }
 
-/** Whether the schema names `receiver` for the event's table. A `switch` after this check must cover those tables. */
+/** Whether the event's table lists `receiver` in `notifies`. Narrows the type, so a `switch` must cover all such tables. */
 export function notifies<Receiver extends Notified>(
   receiver: Receiver,
   event: StoreEvent,

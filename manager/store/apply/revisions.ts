@@ -9,18 +9,18 @@ import type { NewRow, Writer } from './writer.ts';
 
 /* Revisions of services: one for each accepted spec. Tasks refer to them, and replaced ones are kept for rollbacks. */
 
-/** Replaced specs kept for one service: with the current one, 20. */
+/** Earlier specs kept for one service. With the current spec, that makes 20. */
 const REPLACED_MAX = 19;
-/** Bytes of JSON of these specs. A usual spec has 1 to 3 KiB; one with a large environment can have 1.5 MiB. */
+/** Limit on the total JSON size of a service's earlier specs. A typical spec has 1 to 3 KiB, a large one up to 1.5 MiB. */
 const REPLACED_BYTES_MAX = 1024 * 1024;
 
 /**
- * Pause between two changes of one deployment. `docker stack deploy` changes one service after the other and asks registries
- * in between.
+ * Longest pause between two service changes that count as one stack deployment. `docker stack deploy` updates the services
+ * one by one and queries registries in between.
  */
 const DEPLOYMENT_PAUSE_MS_MAX = 60_000;
 
-/** From now on, replaced specs are kept. */
+/** Enables the revision history: from now on, replaced specs are kept. */
 export function keepRevisions(writer: Writer): void {
   for (const cluster of writer.tables.clusters.all())
     if (!cluster.keepsRevisions) writer.put('cluster', { ...cluster, keepsRevisions: true });
@@ -50,7 +50,7 @@ export function putRevision(
   });
 }
 
-/** Returns the number that users see. A new run of a job has the same spec, so it keeps the number. */
+/** Returns the revision number that users see. A new run of a job has the same spec, so it keeps the number. */
 function nextNumber({ tables }: Writer, spec: ServiceSpec, replaced: Service | undefined): number {
   if (replaced === undefined) return 1;
   const { number = 1 } = tables.get('revision', keyOf(replaced)) ?? {};
@@ -84,8 +84,8 @@ function keyOf({ id, specVersion }: Pick<Service, 'id' | 'specVersion'>): string
 }
 
 /**
- * Keeps a service's spec when a new one replaces it. `outcome` is the last message of the update to it. Drops the oldest
- * kept specs beyond the limits.
+ * Adds a service's spec to the history when a new spec replaces it. `outcome` is the last status message of the update that
+ * rolled out the replaced spec. Drops the oldest kept specs beyond the limits.
  */
 export function keepReplaced(writer: Writer, service: Service, outcome: string | undefined): void {
   const revision = writer.tables.get('revision', keyOf(service));
@@ -126,7 +126,7 @@ function dropOldest(writer: Writer, id: ServiceId): void {
   }
 }
 
-/** Removes a revision if it is not kept, and neither its service nor a task refers to it. */
+/** Removes a revision unless it is kept for rollbacks, or its service or a task refers to it. */
 export function maybeDropRevision(writer: Writer, serviceId: ServiceId, specVersion: number): void {
   const service = writer.tables.get('service', serviceId);
   if (service?.specVersion === specVersion || service?.previousSpecVersion === specVersion) return;

@@ -9,7 +9,7 @@ import { dropRevisions, keepReplaced, maybeDropRevision, putRevision } from './r
 import { refuseTakenName } from './rows.ts';
 import type { NewRow, Writer } from './writer.ts';
 
-/** Changes to services. A new spec creates a revision. */
+/** Creates or updates a service. A new spec creates a revision. */
 
 export function putService(writer: Writer, { service: given }: ChangeOf<'putService'>): void {
   const current = writer.get('service', given.id);
@@ -24,10 +24,7 @@ export function putService(writer: Writer, { service: given }: ChangeOf<'putServ
   else changeSpec(writer, current, next, given.spec);
 }
 
-/**
- * Whether the change starts a run of a job: every update does, also one that changes nothing, unless the job runs at
- * scheduled times.
- */
+/** Whether the change starts a run of a job. Every update of an unscheduled job does, even with an unchanged spec. */
 function startsJob(
   { spec, pendingDelete }: ChangeOf<'putService'>['service'],
   { schedule }: Service,
@@ -71,7 +68,7 @@ function changeSpec(
     maybeDropRevision(writer, current.id, current.previousSpecVersion);
 }
 
-/** Returns the last message of the update to the current spec; undefined if its tasks were not updated. */
+/** Returns the outcome of the update that rolled out the current spec; undefined if that spec needed no update of tasks. */
 function outcomeOf({ update, specVersion }: Service, reason: string | undefined): string | undefined {
   if (update?.targetVersion !== specVersion) return undefined;
   return update.completedAtMs === undefined ? (reason ?? update.message) : update.message;

@@ -30,7 +30,7 @@ function shiftedTask(task: Task, shift: Shift): Task {
   };
 }
 
-/** Scheduled times are times of day and stay; only the deadline of a run in progress is a duration. */
+/** Shifts the times of the update and the start of a run in progress. Cron times refer to the wall clock, so they stay. */
 function shiftedService(service: Service, shift: Shift): Service {
   const { update, schedule } = service;
   const shiftedRun = (run: JobRun): JobRun =>

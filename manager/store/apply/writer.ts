@@ -12,7 +12,7 @@ interface WrittenRow {
   readonly key: string;
   readonly previous: RowOf<TableName> | undefined;
   row: RowOf<TableName> | undefined;
-  /** False while only counters changed: these emit no event. */
+  /** False while only a service's `tasksMade` counter has changed, which emits no event. */
   hasEvent: boolean;
   /** `row` is not in the table yet, and is changed in place. */
   isDeferred: boolean;
@@ -31,8 +31,8 @@ type TaskChange = Partial<
 >;
 
 /**
- * Writes the rows of one transaction and records their previous values, for events and for undo(). Tasks and counters reach
- * their tables as late as possible: a task that is created, allocated and assigned is encoded and indexed once.
+ * Writes the rows of one transaction and records their previous values, for events and for undo(). Writes of tasks and task
+ * counters are deferred, so that a task that is created, allocated and assigned is encoded and indexed only once.
  */
 export class Writer {
   readonly #tables: Tables;
@@ -74,7 +74,7 @@ export class Writer {
     Object.assign(written.row as Task, change);
   }
 
-  /** Replaces a task by one with other times. */
+  /** Replaces a task and keeps the timestamps of `task`, instead of setting them to the time of the transaction. */
   redateTask(task: Task): void {
     const row = { ...this.#copyOf(task, task.createdAtMs), updatedAtMs: task.updatedAtMs };
     this.#defer(this.#recordWrite('task', task.id, true), row);
@@ -125,7 +125,7 @@ export class Writer {
     if (!sameValue(row, changed)) this.put(table, changed);
   }
 
-  /** Counts a task of a stored service and returns its serial number. The version of the service stays, and no event is emitted. */
+  /** Increments a service's `tasksMade` and returns the new task's serial number. Changes no version and emits no event. */
   countTask(service: Service): number {
     const written = this.#recordWrite('service', service.id, false);
     if (!written.isDeferred) this.#defer(written, { ...service });

@@ -2,13 +2,13 @@ import { PackedTasks } from './packed-tasks.ts';
 import type { StringTable } from './string-table.ts';
 
 /*
- * Views share one task table that changes in place. Before a task changes, its old value (before-image) is recorded,
- * and views read it instead of the new one. Before-images form a linked list from old to new: a view refers to the
- * segment that was current when it was taken, so the garbage collector frees a segment together with the last view that
- * needs it. They are stored as bytes, because views can stay in memory for a while until they are collected.
+ * Views share one task table that changes in place. Before a task changes, its old value (before-image) is recorded, and
+ * older views read that value. Segments of before-images form a linked list from old to new. A view refers to the segment
+ * that was current when the view was taken, so the garbage collector frees a segment together with the last view that needs
+ * it. Before-images are packed as bytes to save memory, because unused views can linger until they are collected.
  */
 
-/** The before-images of one period. */
+/** One segment of the list: the before-images of consecutive changes. */
 export class BeforeImages {
   /**
    * The previous values of changed tasks; new tasks are recorded as missing. If a task occurs repeatedly, its first

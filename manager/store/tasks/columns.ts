@@ -2,9 +2,9 @@ import { ID_WORDS, packId, unpackId } from './packed-id.ts';
 import type { RowOrder } from './sorted-index.ts';
 
 /*
- * The fixed-size fields of all tasks in typed arrays, which the garbage collector does not scan. The arrays are
- * allocated in pages, so that growing copies nothing. The fields of a row are adjacent: most rows are read in random order, and
- * each cache miss takes longer than the computing for a row.
+ * The fixed-size fields of all tasks in typed arrays, which the garbage collector does not scan. The arrays are allocated in
+ * pages, so that growing copies nothing. The fields of a row are adjacent, because rows are mostly read in random order and
+ * a cache miss costs more than processing the row.
  */
 
 const PAGE_BITS = 12;
@@ -27,14 +27,14 @@ export const PROBE_ROW = 0;
 
 /** A table of task rows addressed by number. Removed rows are reused. */
 export class Columns {
-  /** Two views of each page. */
+  /** Each page as 32-bit words and, over the same memory, as doubles. */
   readonly #words: Uint32Array[] = [];
   readonly #doubles: Float64Array[] = [];
   readonly #free: number[] = [];
   #made = 0;
 
   constructor() {
-    // PROBE_ROW.
+    // Reserves row 0 as PROBE_ROW.
     this.add();
   }
 
@@ -58,7 +58,7 @@ export class Columns {
     return unpackId(this.#page(row), startOf(row));
   }
 
-  /** Returns false if the text is not a valid id; the row's id is then undefined. */
+  /** Sets the id of a row. Returns false if the text is not a valid id; the row then holds an arbitrary id. */
   setId(row: number, id: string): boolean {
     return packId(id, this.#page(row), startOf(row));
   }
@@ -122,7 +122,7 @@ export class Columns {
     this.#setWord(row, DESIRED, desired);
   }
 
-  /** Returns the slab block with the encoded rest of the task. */
+  /** Returns the slab block of the task's body: the encoded fields that have no column. */
   body(row: number): number {
     return this.#word(row, BODY);
   }

@@ -45,7 +45,7 @@ export class LiveRow implements LazyTask {
   }
 }
 
-/** Returns the stored tasks of a service with the differences of a view or draft, ordered by slot, then id. */
+/** Returns the tasks of a service with the overlay of a view or draft applied, ordered by slot, then id. */
 export function withOverlay(
   stored: readonly LiveRow[],
   serviceId: ServiceId,
@@ -64,7 +64,7 @@ function compareBySlot(a: LazyTask, b: LazyTask): number {
   return a.slot - b.slot || compareIds(a, b);
 }
 
-/** Avoids decoding two stored tasks. */
+/** Compares task ids. If both tasks are live rows, neither is decoded. */
 function compareIds(a: LazyTask, b: LazyTask): number {
   return a instanceof LiveRow && b instanceof LiveRow ? a.compareId(b) : compareTexts(a.task.id, b.task.id);
 }

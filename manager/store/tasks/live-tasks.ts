@@ -11,9 +11,7 @@ import { SortedIndex } from './sorted-index.ts';
 import { RefCountedStringTable, StringTable } from './string-table.ts';
 import { decodeTask, encodeBody } from './task-body.ts';
 
-/**
- * Number of decoded tasks in the cache: all tasks of a small table, the latest ones of a large table. Powers of two.
- */
+/** Sizes of the cache of decoded tasks: all tasks of a small table, the latest of a large table. Must be powers of two. */
 const SMALL_TABLE_CACHE_ROWS = 16_384;
 const LARGE_TABLE_CACHE_ROWS = 256;
 /** Starts a new segment of before-images at this size, so that the old one can be freed if no view needs it. */
@@ -128,7 +126,7 @@ export class LiveTasks implements RowSource {
     return this.#revisionCounts.get(revision) ?? 0;
   }
 
-  /** True while the cache holds all decoded tasks. */
+  /** True while the table is small enough for the cache to hold all its tasks. */
   get isSmall(): boolean {
     return this.#size < SMALL_TABLE_CACHE_ROWS;
   }

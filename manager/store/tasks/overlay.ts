@@ -17,7 +17,7 @@ function compareByNode(a: NodeKey, b: NodeKey): number {
   return compareTexts(a.nodeId ?? '', b.nodeId ?? '') || compareTexts(a.id, b.id);
 }
 
-/** Sort before and after every task id. */
+/** Range bounds that sort before and after every task id. */
 const FIRST_ID = '' as TaskId;
 const LAST_ID = '\uffff' as TaskId;
 
@@ -50,7 +50,9 @@ export class Overlay {
     return this.#rows.size === 0;
   }
 
-  /** Returns the task, null if it does not exist in this view, or undefined if the live table is valid. */
+  /**
+   * Returns the task, null if it does not exist in this view, or undefined if the view does not differ from the live table.
+   */
   get(id: TaskId): OverlayRow | undefined {
     return this.#rows.get(id);
   }
@@ -101,7 +103,9 @@ export class Overlay {
     this.#rows.forEach(use);
   }
 
-  /** Adds the tasks and counts that changed in the live table. Values already in the overlay are older and stay. */
+  /**
+   * Adds the old values of tasks and counts that changed in the live table. Values already in the overlay take precedence.
+   */
   addBeforeImages({ tasks, revisionCounts }: BeforeImages, live: Pick<LiveTasks, 'get'>): void {
     for (const packed of tasks.all()) {
       const id = unpackId(packed.id, 0) as TaskId;

@@ -17,9 +17,7 @@ const Z = 0x7a;
 
 const scratch = Buffer.alloc(ID_CHARS);
 
-/**
- * Packs an id into `into` at offset `at`. Returns false if the text is not a valid id; the words are then undefined.
- */
+/** Packs an id into `into` at offset `at`. Returns false if the text is not a valid id; the words are then arbitrary. */
 export function packId(id: string, into: Uint32Array, at: number): boolean {
   if (id.length !== ID_CHARS) return false;
   for (let word = 0; word < ID_WORDS; word++) {

@@ -14,7 +14,7 @@ export class PageLoader {
   readonly #live: LiveTasks;
   /** Service and node ids by their number in the snapshot; 0 means none. */
   readonly #names: (string | undefined)[] = [undefined];
-  /** String table ids by number in the snapshot. */
+  /** Maps the snapshot's numbers of services and nodes to their ids in the live string tables. */
   readonly #services: number[] = [];
   readonly #nodes: number[] = [];
   /** The loaded rows are consecutive, starting with this one. */

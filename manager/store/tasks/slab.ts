@@ -7,13 +7,11 @@ const UNITS_IN_CHUNK = CHUNK_BYTES / UNIT_BYTES;
 const LENGTH_BYTES = 2;
 const BITS_IN_BYTE = 8;
 const BYTE = 0xff;
-/**
- * Numbers from here on are large blocks, stored outside of the chunks. Smaller numbers address up to 64 GiB of chunks.
- */
+/** Block numbers from this value on denote large blocks, stored outside the chunks. Lower numbers address up to 64 GiB. */
 const FIRST_LARGE = 2 ** 31;
 /**
- * Few sizes, so that freed blocks can be reused. The smallest one fits most tasks in their final state, so that they
- * are rarely moved when they grow.
+ * Size classes in bytes. There are few, so that freed blocks can be reused. The smallest fits most tasks even in their final
+ * state, so that a growing task rarely moves to another block.
  */
 const SIZES = [96, 128, 192, 256, 384, 512, 768, 1024, 2048, 4096];
 

@@ -27,7 +27,9 @@ export class SnapshotOverlay implements RowSource {
   /** A scratch row that holds the highest task id that rowsUpTo() may return. */
   readonly #limitRow = this.columns.add();
 
-  /** Adds the previous values of tasks that are not written yet. Existing values are older and stay. */
+  /**
+   * Adds the old values of tasks that the snapshot has not written yet. A value already in the overlay is older and stays.
+   */
   addBeforeImages(tasks: PackedTasks): void {
     for (const task of tasks.all()) {
       this.columns.setIdWords(PROBE_ROW, task.id, 0);

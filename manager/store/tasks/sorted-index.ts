@@ -19,9 +19,9 @@ interface Leaf {
 }
 
 /**
- * A sorted index of row numbers. It stores the key of each row, because a search would otherwise wait for memory at every
- * step. To search, write the values into a scratch row and pass that row as the probe. Remove a row from the index before
- * changing a column that determines its position.
+ * A sorted index of row numbers. It stores the key of each row, because reading keys from the rows would cause a cache miss
+ * at every step of a search. To search, write the values into a scratch row and pass that row as the probe. Remove a row
+ * from the index before changing a column that determines its position.
  */
 export class SortedIndex {
   readonly #order: RowOrder;
@@ -104,7 +104,7 @@ export class SortedIndex {
     this.#firsts = leaves.map(({ entries }) => entries[0] as number);
   }
 
-  /** Returns the lowest entry with the key of a row. */
+  /** Returns the smallest entry value that the row's key can have: `key * ROWS`. */
   #baseOf(row: number): number {
     return this.#order.key(row) * ROWS;
   }

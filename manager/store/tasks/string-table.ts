@@ -88,7 +88,9 @@ export class StringTable {
     return this.#texts.slice(from);
   }
 
-  /** Adds strings with consecutive ids, as written by another table. Existing strings must come from the same table. */
+  /**
+   * Appends strings from another table's textsFrom(), with the same ids. All earlier strings must come from that table too.
+   */
   load(texts: readonly string[]): void {
     for (const text of texts) {
       this.#ids.set(text, this.#texts.length);

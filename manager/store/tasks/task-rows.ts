@@ -29,7 +29,7 @@ export class TaskRows implements TaskTable {
   #beforeImages: BeforeImages | undefined;
   #size: number | undefined;
   #isConsumed = false;
-  /** Only in drafts: the tasks of each service in the live table, and with the changes of the draft. */
+  /** Only in drafts: caches each service's tasks as in the live table (`stored`) and with the draft's changes (`shown`). */
   #services:
     | Map<ServiceId, { readonly stored: readonly LiveRow[]; shown: readonly LazyTask[] | undefined }>
     | undefined;
@@ -164,7 +164,7 @@ export class TaskRows implements TaskTable {
    * afterwards: it no longer records changes, so that before-images can be freed while the snapshot is written.
    */
   pages(): Iterable<TaskPage> {
-    // Uses an existing copy directly: a copy of the copy would keep all before-images in memory for the first one.
+    // Consume an existing copy instead of copying it again: it would otherwise keep all later before-images in memory.
     return taskPages((this.#overlay === undefined ? this.copy() : this).#consume());
   }
 
@@ -196,7 +196,7 @@ export class TaskRows implements TaskTable {
     }
   }
 
-  /** Merges live rows without an overlay entry and tasks of the overlay by id. */
+  /** Merges live rows and the overlay's `tasks` in order of id. Omits live rows that the overlay replaces or hides. */
   #mergeRows(overlay: Overlay, rows: readonly number[], tasks: readonly Task[]): (number | Task)[] {
     const joined: (number | Task)[] = [];
     let next = 0;
@@ -245,7 +245,7 @@ export class TaskRows implements TaskTable {
     this.#size = this.size + by;
   }
 
-  /** Returns the copy's overlay after adding all changes of the live table. */
+  /** Returns the copy's overlay, after adding the before-images of all changes to the live table since the last call. */
   #currentOverlay(): Overlay | undefined {
     assert(!this.#isConsumed, 'this copy of the tasks was written as pages, and is used up');
     if (
@@ -271,7 +271,7 @@ function revisionOf(key: string): Pick<RevisionTaskCount, 'serviceId' | 'specVer
   return { serviceId: serviceId as ServiceId, specVersion: Number(specVersion) };
 }
 
-/** Replaces tasks of the live table by those of the overlay, in order of id. `changed` are the overlay's tasks in the result. */
+/** Merges `changed`, tasks from the overlay, with the `live` tasks that the overlay does not replace, in order of id. */
 function mergeTasks(overlay: Overlay, live: Task[], changed: readonly Task[]): Task[] {
   if (overlay.isEmpty) return live;
   const others = live.filter(({ id }) => overlay.get(id) === undefined);

@@ -17,8 +17,8 @@ export interface RevisionTaskCount {
  */
 export interface TaskTable extends TableView<TaskId, Task> {
   /**
-   * Returns the tasks of a service, ordered by slot, then id. Read their `task` before the next `await`: they cannot be decoded
-   * after the store has changed. A draft returns the same array until it changes one of them.
+   * Returns the tasks of a service, ordered by slot, then id. Read their `task` property before the next `await`: they
+   * cannot be decoded after the store has changed. A draft returns the same array until it changes a task of the service.
    */
   lazyByService(serviceId: ServiceId): readonly LazyTask[];
   /** Decodes all of lazyByService(). */
@@ -33,7 +33,7 @@ export interface TaskTable extends TableView<TaskId, Task> {
   pageAfter(id: TaskId | undefined, max: number): readonly Task[];
   /** Returns the tasks whose id starts with `prefix`, in order of id. */
   byIdPrefix(prefix: string): readonly Task[];
-  /** Returns the tasks that a draft has changed, in order of id. The result can contain others. */
+  /** Returns the tasks that a draft has changed, in order of id. May also include tasks that the draft has not changed. */
   drafted(): readonly Task[];
   /** Returns the number of tasks by observed state, without states that have no task. */
   countByState(): ReadonlyMap<TaskState, number>;
@@ -41,6 +41,6 @@ export interface TaskTable extends TableView<TaskId, Task> {
   revisions(): Iterable<RevisionTaskCount>;
   /** Returns the services that have tasks on a node. */
   servicesOn(nodeId: NodeId): ReadonlySet<ServiceId>;
-  /** Returns all nodes that have tasks; the set can contain other nodes. */
+  /** Returns all nodes that have tasks. May also include nodes that have none in this view. */
   nodeIds(): ReadonlySet<NodeId>;
 }
