@@ -15,7 +15,7 @@ export interface ClusterNetworks {
 }
 
 /** Error codes on a worker or without a leader. Requests for local networks must succeed despite these errors. */
-export const UNANSWERED = ['NOT_MANAGER', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'] as const;
+export const NO_MANAGER_CODES = ['NOT_MANAGER', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'] as const;
 
 /** Returns the result of `ask`, or `otherwise` if it fails with one of the `tolerated` error codes. */
 export async function askCluster<T>(

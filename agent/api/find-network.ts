@@ -1,6 +1,6 @@
 import type { NetworkRecord } from '../core/networks/network-record.ts';
 import type { LocalNetworks } from '../core/networks/networks.ts';
-import { askCluster, type ClusterNetworks, UNANSWERED } from './cluster-networks.ts';
+import { askCluster, type ClusterNetworks, NO_MANAGER_CODES } from './cluster-networks.ts';
 import type { NetworkView } from './network-views.ts';
 
 /** Getter for the cluster's networks; it returns undefined if this node has no access to them. */
@@ -17,7 +17,7 @@ export async function findLocal(
 ): Promise<NetworkRecord | undefined> {
   const exact = networks.list().find(({ id, name }) => id === ref || name === ref);
   const beginsId = (): boolean => networks.list().some(({ id }) => id.startsWith(ref));
-  if (exact !== undefined || !beginsId() || (await sharedNamed(cluster, ref))) return exact;
+  if (exact !== undefined || !beginsId() || (await findClusterNetworkByName(cluster, ref))) return exact;
   return networks.find(ref);
 }
 
@@ -27,10 +27,13 @@ export async function findShared(cluster: KnownCluster, ref: string): Promise<Ne
 }
 
 /** Returns the cluster's network with this name; undefined if there is none, or no leader to ask. */
-export async function sharedNamed(cluster: KnownCluster, name: string): Promise<NetworkView | undefined> {
+export async function findClusterNetworkByName(
+  cluster: KnownCluster,
+  name: string,
+): Promise<NetworkView | undefined> {
   // INVALID_ARGUMENT means that no network has this name, but it is a prefix of several ids.
   const found = await askCluster(() => cluster?.()?.find(name), undefined, [
-    ...UNANSWERED,
+    ...NO_MANAGER_CODES,
     'INVALID_ARGUMENT',
   ]);
   return found?.Name === name ? found : undefined;

@@ -14,9 +14,9 @@ import { clusterNetworkOf } from '../core/networks/network-membership.ts';
 import type { IpamConfig, NetworkRequest } from '../core/networks/network-record.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { checkedBody } from './body-shape.ts';
-import { askCluster, UNANSWERED } from './cluster-networks.ts';
+import { askCluster, NO_MANAGER_CODES } from './cluster-networks.ts';
 import { NETWORK, NETWORK_MEMBER } from './containers/container-shape.ts';
-import { findLocal, findShared, type KnownCluster, sharedNamed } from './find-network.ts';
+import { findClusterNetworkByName, findLocal, findShared, type KnownCluster } from './find-network.ts';
 import { localNetworkView, type NetworkView, networkContainersView } from './network-views.ts';
 
 export interface NetworkModules {
@@ -49,7 +49,7 @@ async function list({ engine, cluster }: NetworkModules, { query, version }: Api
   const members = version.minor <= MEMBERS_MINOR_MAX;
   const filters = parseFilters(query, KEYS);
   const local = engine.modules.networks.list().map((record) => localNetworkView(engine, record, members));
-  const shared = (await askCluster(() => cluster?.()?.list(), [], UNANSWERED)) ?? [];
+  const shared = (await askCluster(() => cluster?.()?.list(), [], NO_MANAGER_CODES)) ?? [];
   const all = [...local, ...shared];
   return json(all.filter((network) => isChosen(engine, network, filters)));
 }
@@ -118,7 +118,7 @@ async function create({ engine, cluster }: NetworkModules, request: ApiRequest):
     return json(await networks.create(body, request.caller), 201);
   }
   const wanted = localRequest(body);
-  if (await sharedNamed(cluster, wanted.name))
+  if (await findClusterNetworkByName(cluster, wanted.name))
     throw new ShoalError('CONFLICT', `network with name ${wanted.name} already exists`);
   const record = await engine.modules.networks.create(wanted);
   return json({ Id: record.id, Warning: '' }, 201);
@@ -222,6 +222,6 @@ async function prune({ engine, cluster }: NetworkModules, { query, caller }: Api
     await networks.remove(id, () => false);
     deleted.push(name);
   }
-  deleted.push(...((await askCluster(() => cluster?.()?.prune(query, caller), [], UNANSWERED)) ?? []));
+  deleted.push(...((await askCluster(() => cluster?.()?.prune(query, caller), [], NO_MANAGER_CODES)) ?? []));
   return json({ NetworksDeleted: deleted.length > 0 ? deleted : null });
 }

@@ -8,7 +8,7 @@ import type { BuildkitService } from './api/service.ts';
  * Returns a function that loads BuildKit's API on its first call, which saves memory on nodes that never build. Tests can
  * pass `solve` to replace the builder.
  */
-export function buildkitWhenAsked(
+export function lazyBuildkit(
   modules: Omit<BuildkitModules, 'solve'> & Partial<BuildkitModules>,
 ): () => Promise<BuildkitService> {
   let opened: Promise<BuildkitService> | undefined;

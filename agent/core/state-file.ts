@@ -141,7 +141,7 @@ function resultCode(error: unknown): number | undefined {
 }
 
 /** Returns true if a write may have failed because the disk is full. SQLite does not always report SQLITE_FULL then. */
-export function mayLackRoom(error: unknown): boolean {
+export function mayBeDiskFullError(error: unknown): boolean {
   return [SQLITE.full, SQLITE.ioError, SQLITE.cannotOpen].includes(resultCode(error) ?? 0);
 }
 

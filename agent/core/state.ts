@@ -5,7 +5,13 @@ import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { ContainerRun, ContainerSpec } from './containers/record.ts';
 import { GroupCommit } from './group-commit.ts';
 import { tryLockFile } from './linux/files/lock.ts';
-import { databasePath, mayLackRoom, openDatabase, type StateFileOpts, SyncSerial } from './state-file.ts';
+import {
+  databasePath,
+  mayBeDiskFullError,
+  openDatabase,
+  type StateFileOpts,
+  SyncSerial,
+} from './state-file.ts';
 
 /** JSON rows by id. Each write is on disk when its call returns. */
 export interface JsonTable<T> {
@@ -17,7 +23,7 @@ export interface JsonTable<T> {
 
 export interface EngineStateModules {
   /** Frees some disk space, if it can, before a failed write is repeated. */
-  readonly makeRoom?: (() => void) | undefined;
+  readonly freeDiskSpace?: (() => void) | undefined;
 }
 
 /**
@@ -103,10 +109,10 @@ export class EngineState implements Disposable {
       try {
         return void statement.run(...values);
       } catch (cause) {
-        if (!mayLackRoom(cause)) throw cause;
+        if (!mayBeDiskFullError(cause)) throw cause;
         const message = `cannot write ${this.#file}: ${messageOf(cause)}. "docker info" on this node shows the condition of its disk`;
         if (isLast) throw new ShoalError('RESOURCE_EXHAUSTED', message, { cause });
-        this.#modules.makeRoom?.();
+        this.#modules.freeDiskSpace?.();
       }
   }
 

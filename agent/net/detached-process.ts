@@ -45,7 +45,7 @@ export interface DetachedProcessModules<Reply> {
 /** A busy machine needs seconds to start Node. */
 const START_MS_MAX = 15_000;
 const ANSWER_MS_MAX = 10_000;
-const LOOK_EVERY_MS = 20;
+const POLL_EVERY_MS = 20;
 const RESTART_MS = 1_000;
 
 /**
@@ -137,7 +137,7 @@ export class DetachedProcess<Config, Reply extends DetachedReply> implements Asy
     while (ended === undefined && clock.monotonicMs() < untilMs) {
       const reply = await this.#connect();
       if (reply !== undefined) return reply;
-      await clock.sleep(LOOK_EVERY_MS);
+      await clock.sleep(POLL_EVERY_MS);
     }
     throw new ShoalError(
       'UNAVAILABLE',

@@ -30,7 +30,7 @@ export const CONTROL_PORT = 2377;
 const NODES_MAX = 253;
 /** How long to wait for new nodes, and how often to check them. */
 const READY_MS_MAX = 60_000;
-const LOOK_EVERY_MS = 50;
+const POLL_EVERY_MS = 50;
 
 /** Returns the file that describes the cluster, for `shoal down`. */
 function stateFile(name: string): string {
@@ -142,7 +142,7 @@ async function untilReady({ nodes }: LocalCluster): Promise<void> {
     if (missing.length === 0) return;
     if (Date.now() > untilMs)
       throw new Error(`joined, but not up after ${READY_MS_MAX / 1000} s: ${missing.join(', ')}`);
-    await sleep(LOOK_EVERY_MS);
+    await sleep(POLL_EVERY_MS);
   }
 }
 

@@ -1,5 +1,5 @@
 import { connectionsOf } from '#agent/api/connections.ts';
-import { buildkitWhenAsked } from '#agent/buildkit/upgrade.ts';
+import { lazyBuildkit } from '#agent/buildkit/upgrade.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
@@ -85,7 +85,7 @@ async function startNode(
   await requirePrograms();
   stack.use(lockDataRoot(given.dataRoot));
   // Free space first: the exec root and the pid file may be on the same full disk as the data root.
-  new Reserve(given.dataRoot).makeRoom('start');
+  new Reserve(given.dataRoot).freeDiskSpace('start');
   stack.use(lockExecRoot(given.execRoot));
   stack.use(writePidFile(given.pidFile));
   const opts = { ...withRemappedRoots(given, log) };
@@ -104,7 +104,7 @@ async function startNode(
   attachable.resumed();
   const builder = builderModules(machine, opts.builder, shared);
   stack.use(builder.cache);
-  const buildkit = buildkitWhenAsked({
+  const buildkit = lazyBuildkit({
     ...builder,
     log,
     nodeId: machine.engine.id,

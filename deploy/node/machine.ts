@@ -76,7 +76,7 @@ export async function openContainerCore(
   const instance = instanceOf(opts.dataRoot);
   const [reserve, damage] = [new Reserve(opts.dataRoot), new DamageNotes(opts.dataRoot, { log })];
   checkLayout(opts.dataRoot);
-  reserve.makeRoom('start');
+  reserve.freeDiskSpace('start');
   for (const note of missingImages(opts.dataRoot)) damage.add(note);
   const conditions = new Conditions({ log });
   const network = stack.use(
@@ -102,7 +102,7 @@ export async function openContainerCore(
       ...{
         images: imagesForContainers(imageStore),
         net: network,
-        makeRoom: () => reserve.makeRoom('state'),
+        freeDiskSpace: () => reserve.freeDiskSpace('state'),
       },
     }),
   );

@@ -5,7 +5,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 
 /** Writes the pid file. Throws CONFLICT if the file names another daemon that still runs. */
 export function writePidFile(path: string): Disposable {
-  const other = daemonIn(path);
+  const other = runningDaemonPid(path);
   if (other !== undefined) {
     throw new ShoalError(
       'CONFLICT',
@@ -18,7 +18,7 @@ export function writePidFile(path: string): Disposable {
 }
 
 /** Returns the process id of the daemon that wrote this file; undefined if it has ended. */
-export function daemonIn(path: string): number | undefined {
+export function runningDaemonPid(path: string): number | undefined {
   const pid = pidIn(path);
   return pid !== undefined && isDaemon(pid) ? pid : undefined;
 }

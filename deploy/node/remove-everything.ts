@@ -46,7 +46,7 @@ function belongings(opts: DaemonOpts): string[] {
 
 async function removeContainers(opts: DaemonOpts): Promise<void> {
   const modules = { clock: systemClock, random: systemRandom, log: openLog('warn') };
-  new Reserve(opts.dataRoot).makeRoom('start');
+  new Reserve(opts.dataRoot).freeDiskSpace('start');
   // Lets the engine open even a damaged database. It then stops and removes containers that the database no longer lists.
   mkdirSync(join(opts.dataRoot, 'engine'), { recursive: true, mode: 0o700 });
   writeFileSync(join(opts.dataRoot, 'engine', ACCEPT_LOSS), '');

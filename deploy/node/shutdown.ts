@@ -8,7 +8,7 @@ import { withRemappedRoots } from './config/userns-remap.ts';
 import { isInUse, lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { openLog } from './log.ts';
 import { type Machine, openStoppedMachine } from './machine.ts';
-import { daemonIn } from './pid-file.ts';
+import { runningDaemonPid } from './pid-file.ts';
 
 /** Makes the daemon stop all containers and then end. */
 export const STOP_CONTAINERS_SIGNAL = 'SIGUSR2';
@@ -28,10 +28,11 @@ export async function stopForShutdown({ engine, conditions }: Machine): Promise<
  * ended. Containers that have outlived a stopped or crashed daemon are stopped by this process.
  */
 export async function stopContainers(given: DaemonOpts): Promise<void> {
-  const pid = isInUse(given.dataRoot) ? daemonIn(given.pidFile) : undefined;
+  const pid = isInUse(given.dataRoot) ? runningDaemonPid(given.pidFile) : undefined;
   if (pid !== undefined) {
     process.kill(pid, STOP_CONTAINERS_SIGNAL);
-    while (isInUse(given.dataRoot) && daemonIn(given.pidFile) === pid) await systemClock.sleep(POLL_MS);
+    while (isInUse(given.dataRoot) && runningDaemonPid(given.pidFile) === pid)
+      await systemClock.sleep(POLL_MS);
   }
   const log = openLog(given.logLevel);
   const opts = withRemappedRoots(given, log);

@@ -8,7 +8,7 @@ import { findService } from './lookup.ts';
 import { retryOutOfSequence } from './retry.ts';
 import type { RestoredSpec } from './revisions.ts';
 import { checkReplicas } from './service-checks.ts';
-import { changesTo, checkClusterState, type ServicesModules } from './services.ts';
+import { checkClusterState, type ServicesModules, specUpdateChanges } from './services.ts';
 
 /** Controls service updates: rolls back to earlier specs, promotes canaries and rebalances tasks. */
 export class Rollouts {
@@ -78,7 +78,7 @@ export class Rollouts {
   async restore(targets: readonly RestoredSpec[]): Promise<void> {
     const { store, mutex } = this.#modules;
     const changes = targets.flatMap(({ service, spec }) =>
-      changesTo(store.view(), service, withAllowedScale(spec, service.spec).spec),
+      specUpdateChanges(store.view(), service, withAllowedScale(spec, service.spec).spec),
     );
     const attempt = (): Promise<number> => {
       // The services may exchange ports, so each is checked against the others' new specs.

@@ -122,7 +122,7 @@ export class Services {
       const allowed = withAllowedScale({ ...named, task }, present.spec);
       ofScale = allowed.warnings;
       const own: Expectation = { table: 'service', id: service.id, version };
-      const changes = changesTo(store.view(), present, allowed.spec);
+      const changes = specUpdateChanges(store.view(), present, allowed.spec);
       return store.update({ expects: [own, ...expects], changes });
     });
     return [...serviceLabelWarnings(named), ...warnings, ...ofScale];
@@ -172,7 +172,7 @@ const NOT_UPDATED = { state: 'completed', startedAtMs: 0, message: '', targetVer
  * leader then updates all tasks that run another spec. Scaling alone keeps the pause while tasks are outdated or not
  * running: the service probably needs every running task, and the paused state tells clients not to wait for failing ones.
  */
-export function changesTo(view: StoreView, service: Service, spec: ServiceSpec): Change[] {
+export function specUpdateChanges(view: StoreView, service: Service, spec: ServiceSpec): Change[] {
   const { id, update, spec: before } = service;
   const change: Change = { kind: 'putService', service: { id, spec } };
   if (update?.state !== 'paused' && update?.state !== 'rollback_paused') return [change];

@@ -18,7 +18,7 @@ export interface RoleKeeperModules {
 }
 
 /** Changes of reachability cause no event, so they are polled. */
-const LOOK_EVERY_MS = 1_000;
+const POLL_EVERY_MS = 1_000;
 /** Delay after a failed change, for example without a quorum. */
 const RETRY_MS = 2_000;
 
@@ -38,7 +38,7 @@ export async function syncRaftMembership(modules: RoleKeeperModules, signal: Abo
     }),
   );
   while (!signal.aborted) {
-    let waitMs = LOOK_EVERY_MS;
+    let waitMs = POLL_EVERY_MS;
     try {
       await doDuties(modules, absences);
     } catch (error) {

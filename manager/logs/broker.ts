@@ -5,7 +5,7 @@ import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { EventBatch, Store } from '../store/view.ts';
-import { wholeLines, withEnds } from './lines.ts';
+import { wholeLines, withClosedLines } from './lines.ts';
 import { StreamMerger } from './merge.ts';
 import type { LogOpts, LogRecord, LogSelector } from './records.ts';
 import { type TaskSourceModules, taskRecords } from './task-source.ts';
@@ -132,7 +132,7 @@ class Reading {
       if (opts.follow && source.nodeId !== undefined) gaps.push(this.#gapRecord(source, reason));
     };
     const modules: TaskSourceModules = { ...this.#modules, onGap };
-    yield* withEnds(taskRecords(task.id, opts, modules, this.#modules.signal));
+    yield* withClosedLines(taskRecords(task.id, opts, modules, this.#modules.signal));
     yield* gaps;
   }
 

@@ -74,7 +74,7 @@ class OpenLines {
 }
 
 /** Adds an empty record with `isLast` for each stream of a task that ends within a line. */
-export async function* withEnds(records: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
+export async function* withClosedLines(records: AsyncIterable<LogRecord>): AsyncGenerator<LogRecord> {
   const unfinished = new Map<boolean, LogRecord>();
   for await (const record of records) {
     if (endsLine(record)) unfinished.delete(record.stderr);

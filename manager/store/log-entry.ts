@@ -48,7 +48,7 @@ import { perTable, SCHEMA, sinceTable } from './schema.ts';
 const FORMAT = 1;
 const PART_FORMAT = 2;
 /** Like `FORMAT`, for transactions that name the oldest release that can read them. Release 0.1.0 refuses this format. */
-const NEEDING_FORMAT = 3;
+const FORMAT_WITH_RELEASE = 3;
 
 /** A transaction in the log, with its serial number and the id of the proposer that waits for its outcome. */
 export interface LoggedTransaction extends Transaction, TransactionName {}
@@ -195,7 +195,7 @@ const HEADER = encode('LogEntry', { format: FORMAT });
 /**
  * Returns the newest feature that the changes use, with the release that it needs; undefined if all releases can read them.
  */
-export function needOfChanges(changes: readonly Change[]): Need | undefined {
+export function releaseNeededByChanges(changes: readonly Change[]): Need | undefined {
   return newestNeed(changes.map((each) => change.needOf?.(each)));
 }
 
@@ -205,9 +205,12 @@ export function needOfChanges(changes: readonly Change[]): Need | undefined {
  */
 export function encodeTransaction(value: LoggedTransaction): Uint8Array {
   const message = transaction.toWire(value);
-  const need = needOfChanges(value.changes);
+  const need = releaseNeededByChanges(value.changes);
   if (need === undefined) return encode('LogEntry', { transactions: [message] });
-  return encode('LogEntry', { format: NEEDING_FORMAT, transactions: [{ ...message, needs: need.release }] });
+  return encode('LogEntry', {
+    format: FORMAT_WITH_RELEASE,
+    transactions: [{ ...message, needs: need.release }],
+  });
 }
 
 /** Returns the encoded size of the largest change, in bytes. */
@@ -243,12 +246,12 @@ export function decodeParts(
 export function decodeEntry(data: Uint8Array, release = SHOAL_VERSION): EntryContent {
   const { format, transactions, part } = decode('LogEntry', data);
   for (const { needs } of transactions) refuseNewer('log', needs, release);
-  if (format === FORMAT || format === NEEDING_FORMAT)
+  if (format === FORMAT || format === FORMAT_WITH_RELEASE)
     return { transactions: transactions.map(transaction.fromWire) };
   if (format === PART_FORMAT && part) return { transactions: [], part: copyPart(part) };
   throw new ShoalError(
     'INTERNAL',
-    `log entry of format ${format}: this version of Shoal reads formats ${FORMAT} to ${NEEDING_FORMAT}, so a newer one is needed here`,
+    `log entry of format ${format}: this version of Shoal reads formats ${FORMAT} to ${FORMAT_WITH_RELEASE}, so a newer one is needed here`,
   );
 }
 

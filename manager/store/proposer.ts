@@ -9,7 +9,7 @@ import {
   encodeTransaction,
   entryOfTransactions,
   largestChangeBytes,
-  needOfChanges,
+  releaseNeededByChanges,
 } from './log-entry.ts';
 import type { StoreMachine, TransactionResult } from './machine.ts';
 import { type NextPart, PartQueue } from './part-queue.ts';
@@ -116,7 +116,7 @@ export class Proposer {
     this.#refuseUnlessLeading();
     this.#refuseTooMany(transaction);
     const { changes } = transaction;
-    if (needOfChanges(changes) !== undefined) this.#refuseUnreadable(transaction);
+    if (releaseNeededByChanges(changes) !== undefined) this.#refuseUnreadable(transaction);
     if (changes.some(nodeWithManagerRole)) refuseOldPromotions(changes, this.#modules.machine.view());
     const serial = ++this.#serial;
     const bytes = encodeTransaction({ ...transaction, proposer: this.#name, serial });

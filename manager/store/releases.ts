@@ -4,7 +4,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isOlder, isOlderEngine, type Need, releaseOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { type Change, replacedRow, type Transaction } from './changes.ts';
-import { needOfChanges } from './log-entry.ts';
+import { releaseNeededByChanges } from './log-entry.ts';
 import { ROW_CONVERTERS, SCHEMA, TABLES } from './schema.ts';
 import type { ReadonlyTables, StoreView } from './view.ts';
 
@@ -34,7 +34,7 @@ export function refuseUnreadable(
   leader?: NodeId,
 ): void {
   const added = changes.filter((change) => addsNeed(change, view));
-  const need = needOfChanges(added);
+  const need = releaseNeededByChanges(added);
   if (need === undefined) return;
   const reachesAll = added.some(waitsForAllNodes);
   const old = [...view.nodes.all()].filter(
@@ -102,10 +102,10 @@ function mayRead({ manager, status }: Node, nowMs: number): boolean {
 
 /** Whether the change needs a newer release than the stored row that it replaces. */
 function addsNeed(change: Change, view: StoreView): boolean {
-  const need = needOfChanges([change]);
+  const need = releaseNeededByChanges([change]);
   if (need === undefined) return false;
   const stored = storedAs(change, view);
-  const storedNeed = stored && needOfChanges([stored]);
+  const storedNeed = stored && releaseNeededByChanges([stored]);
   return storedNeed === undefined || isOlder(storedNeed.release, need.release);
 }
 

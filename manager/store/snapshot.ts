@@ -26,7 +26,7 @@ const OLDEST_FORMAT = 1;
  */
 const FORMAT_WITH_PARTS = 3;
 /** Used if older releases cannot read all rows. The header names the oldest release that can. */
-const NEEDING_FORMAT = 4;
+const FORMAT_WITH_RELEASE = 4;
 /** Format 5 is read but never written. Early versions wrote it for snapshots with attachments, without naming a release. */
 const NEWEST_FORMAT = 5;
 const LENGTH_BYTES = 4;
@@ -77,7 +77,9 @@ function* recordsOf(
 ): Generator<EncodableMessage<SnapshotRecord>> {
   let rows = 0;
   const format = parts.parts.length > 0 ? FORMAT_WITH_PARTS : FORMAT;
-  yield { header: needs === undefined ? { format, version } : { format: NEEDING_FORMAT, version, needs } };
+  yield {
+    header: needs === undefined ? { format, version } : { format: FORMAT_WITH_RELEASE, version, needs },
+  };
   for (const table of TABLES) {
     if (table === 'task') continue;
     for (const row of tables.all(table)) {

@@ -18,7 +18,7 @@ import { privilegesOf } from './entitlements.ts';
 import { checkFrontend, checkSyntaxLine, type FrontendOptions } from './frontend.ts';
 import { checkDockerfile, showWarnings } from './lint-warnings.ts';
 import { buildOptionsOf, withPrefix } from './options.ts';
-import { answerQuestion } from './questions.ts';
+import { answerSubrequest } from './questions.ts';
 import { fetchRemoteContext } from './remote-context.ts';
 import type { BuildResult, BuildResultsById } from './results.ts';
 import { SessionSources } from './session-sources.ts';
@@ -66,7 +66,7 @@ export async function solveDockerfile(
   const check = (): LintResult => checkDockerfile(file, options, images.store);
   try {
     const question = options['requestid'];
-    if (question) return { ...NO_RESULT, answer: answerQuestion(question, file, plain, check) };
+    if (question) return { ...NO_RESULT, answer: answerSubrequest(question, file, plain, check) };
     showWarnings(build, file, vertex, check());
   } catch (error) {
     throw describe(error, file, {});

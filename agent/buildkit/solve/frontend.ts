@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { checkQuestion } from './questions.ts';
+import { checkSubrequest } from './questions.ts';
 import { type SourceFile, sourceError } from './source-errors.ts';
 
 /** The options that a client passes to the Dockerfile frontend, by name. */
@@ -11,7 +11,7 @@ const SYNTAX_ARG = 'build-arg:BUILDKIT_SYNTAX';
 
 /** Refuses unsupported subrequests (`docker build --call`), and frontends that a client names by an option. */
 export function checkFrontend(frontend: string, options: FrontendOptions): void {
-  if (options['requestid']) checkQuestion(options['requestid']);
+  if (options['requestid']) checkSubrequest(options['requestid']);
   const named = frontend === 'gateway.v0' ? (options['source'] ?? '') : (options[SYNTAX_ARG] ?? '');
   if (frontend !== 'dockerfile.v0' && frontend !== 'gateway.v0') throw unsupported(frontend);
   if (named !== '' && !OWN_SYNTAX.test(syntaxName(named))) throw unsupported(named);

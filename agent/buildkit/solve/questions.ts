@@ -22,12 +22,12 @@ const QUESTIONS: Readonly<Record<string, string>> = {
 };
 
 /** Throws if this daemon does not implement the subrequest `name`. Clients show the error as "not supported". */
-export function checkQuestion(name: string): void {
+export function checkSubrequest(name: string): void {
   if (!(name in QUESTIONS)) throw subrequestError(name);
 }
 
 /** Answers `docker build --check` and `--call`. */
-export function answerQuestion(
+export function answerSubrequest(
   question: string,
   file: SourceFile,
   options: Pick<BuildOptions, 'buildArgs' | 'target' | 'labels'>,

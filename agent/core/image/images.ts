@@ -9,7 +9,7 @@ import type {
 } from '../engine.ts';
 import type { HttpClient } from '../registry/http.ts';
 import type { Registries, ResolvedReference } from '../registry/registries.ts';
-import { workerBehind } from './cluster/tag-choice.ts';
+import { workerThatSetTag } from './cluster/tag-choice.ts';
 import type { ContentLease } from './content-leases.ts';
 import type { Digest } from './digest.ts';
 import type { ImageStore } from './image-store.ts';
@@ -240,7 +240,7 @@ export class Images implements ImagesOfEngine {
     return {
       target: { digest, mediaType, size },
       isRegistered: mayHaveMoved,
-      copiedFrom: workerBehind(tag) ?? tag.copiedFrom ?? (mayHaveMoved ? undefined : tag.holder),
+      copiedFrom: workerThatSetTag(tag) ?? tag.copiedFrom ?? (mayHaveMoved ? undefined : tag.holder),
       source: this.#peersThen(this.#lazyRegistry(wanted, opts)),
     };
   }

@@ -7,8 +7,8 @@ import {
   fallbackWarning,
   isAuthoritative,
   type KnownTag,
-  workerBehind,
   workerTagRefusal,
+  workerThatSetTag,
 } from './cluster/tag-choice.ts';
 import type { ImageStore } from './image-store.ts';
 import { localTag } from './lookup.ts';
@@ -85,13 +85,13 @@ export class Resolver {
   /** Returns the warning of `resolve` if the tag resolves to this digest only because a worker says so. */
   async workerWarning(reference: string, digest: string, opts: LookupOpts): Promise<string | undefined> {
     const own = localTag(this.#modules.store.table, reference);
-    if (own?.digest === digest && workerBehind(own) === undefined) return undefined;
+    if (own?.digest === digest && workerThatSetTag(own) === undefined) return undefined;
     const wanted = withDefaultTag(parseReference(reference));
     const tags = [...(own ? [own] : []), ...(await this.#tagsOf('manager', wanted, opts))];
     if (tags.some(isAuthoritative)) return undefined;
     tags.push(...(await this.#tagsOf('worker', wanted, opts)));
     const best = bestTag(tags);
-    if (best?.digest !== digest || workerBehind(best) === undefined) return undefined;
+    if (best?.digest !== digest || workerThatSetTag(best) === undefined) return undefined;
     return (await this.resolve(reference, opts)).warning;
   }
 
@@ -132,7 +132,7 @@ export class Resolver {
     if (wanted.digest !== undefined) return { tag };
     const failure = classifyRegistryError(error, wanted, opts.auth);
     if (!mayStandIn(tag, failure === 'unreachable', opts.purpose)) throw error;
-    const [image, worker] = [familiarName(wanted), workerBehind(tag)];
+    const [image, worker] = [familiarName(wanted), workerThatSetTag(tag)];
     const isAllowed = this.#modules.peers?.allowsWorkerImages() ?? true;
     const refusal = worker && workerTagRefusal({ failure, isAllowed, canWarn: opts.purpose !== 'task' });
     if (refusal) {

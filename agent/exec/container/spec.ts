@@ -165,7 +165,7 @@ function securityOf({ privileged, privileges = {}, securityOpt = [] }: Container
   const options = [
     ...(noNewPrivileges ? ['no-new-privileges'] : []),
     // A privileged container gets no seccomp profile unless one is named explicitly.
-    ...(privileged && privileged && seccomp?.mode === 'default' ? ['seccomp=builtin'] : []),
+    ...(privileged && seccomp?.mode === 'default' ? ['seccomp=builtin'] : []),
     ...(seccomp?.mode === 'unconfined' ? ['seccomp=unconfined'] : []),
     ...(seccomp?.mode === 'custom' ? [`seccomp=${decodedProfile(seccomp.profile)}`] : []),
     ...(apparmor?.mode === 'disabled' ? ['apparmor=unconfined'] : []),

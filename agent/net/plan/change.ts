@@ -11,7 +11,7 @@ import {
   type Chain,
   changedChains,
   changeTable,
-  hasDoubleKey,
+  hasDuplicateKey,
   type SetElement,
   type TableContents,
   type WholeTable,
@@ -84,7 +84,7 @@ export function planDifference(
       continue;
     }
     const is = now.get(id) ?? new Side();
-    const differs = is.base !== was.base || is.base6 !== was.base6 || hasDoubleKey(is);
+    const differs = is.base !== was.base || is.base6 !== was.base6 || hasDuplicateKey(is);
     const whole = asFound !== undefined || differs ? sideOf(after, id) : undefined;
     namespaces.set(id, namespaceChange(table, was, asFound === undefined ? is : (whole as Side), whole));
   }

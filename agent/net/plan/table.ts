@@ -130,7 +130,7 @@ export function changedChains(before: TableContents, after: TableContents): read
 }
 
 /** Whether two elements have the same key. An incremental change would silently keep only one of them. */
-export function hasDoubleKey({ elements }: TableContents): boolean {
+export function hasDuplicateKey({ elements }: TableContents): boolean {
   return new Set(elements.map(elementKey)).size < elements.length;
 }
 

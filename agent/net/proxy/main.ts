@@ -8,7 +8,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { messageOf } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
-import { preferThisProcess } from '../../core/linux/processes/priority.ts';
+import { raiseProcessPriority } from '../../core/linux/processes/priority.ts';
 import type { ProxyConfig } from '../plan/published/proxied.ts';
 import { Listeners } from './listeners.ts';
 import type { ProxyReply } from './port-proxy.ts';
@@ -49,6 +49,6 @@ function serve(daemon: Socket): void {
   answer();
 }
 
-preferThisProcess();
+raiseProcessPriority();
 rmSync(controlPath, { force: true });
 createServer(serve).listen(controlPath);

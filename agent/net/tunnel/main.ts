@@ -5,7 +5,7 @@
  */
 import { dirname, join } from 'node:path';
 import { systemClock } from '#proto/base/clock.ts';
-import { preferThisProcess } from '../../core/linux/processes/priority.ts';
+import { raiseProcessPriority } from '../../core/linux/processes/priority.ts';
 import { readTunnelConfig } from './config.ts';
 import { ControlSocket } from './control.ts';
 import { DerivationLimit } from './derivation-limit.ts';
@@ -45,5 +45,5 @@ function run(): void {
   }
 }
 
-preferThisProcess();
+raiseProcessPriority();
 run();

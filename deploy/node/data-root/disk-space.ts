@@ -25,7 +25,7 @@ export function fullBelowBytes({ blocks, bsize }: DiskStats): number {
 }
 
 /** Returns the free bytes and inodes above the level at which the condition DiskFull ends; negative below that level. */
-export function spareRoom(stats: DiskStats): { readonly bytes: number; readonly inodes: number } {
+export function spaceAboveDiskFull(stats: DiskStats): { readonly bytes: number; readonly inodes: number } {
   const inodesMin = FULL.endsAt * Math.min(FULL.inodes, FULL.share * stats.files);
   return {
     bytes: stats.bavail * stats.bsize - FULL.endsAt * fullBelowBytes(stats),

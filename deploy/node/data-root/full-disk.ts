@@ -11,11 +11,14 @@ import { unwritableText } from './watch.ts';
 const FREES_SPACE = /^DELETE |^POST .*\/(prune|stop|kill|leave|update)$/;
 
 /** Wraps the routes so that, on a full disk, a request in FREES_SPACE first frees space from the reserve. */
-export function withRoomForRemovals(routes: readonly Route[], reserve: Pick<Reserve, 'makeRoom'>): Route[] {
+export function withRoomForRemovals(
+  routes: readonly Route[],
+  reserve: Pick<Reserve, 'freeDiskSpace'>,
+): Route[] {
   return routes.map((route) => ({
     ...route,
     handle: (request) => {
-      if (FREES_SPACE.test(route.line)) reserve.makeRoom('removal');
+      if (FREES_SPACE.test(route.line)) reserve.freeDiskSpace('removal');
       return route.handle(request);
     },
   }));

@@ -2,7 +2,7 @@ import { closeSync, mkdirSync, openSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { allocate } from '#agent/core/linux/files/allocate.ts';
 import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
-import { type DiskStats, fullBelowBytes, spareRoom } from './disk-space.ts';
+import { type DiskStats, fullBelowBytes, spaceAboveDiskFull } from './disk-space.ts';
 
 /** Many small files: a full disk may lack inodes, and space is freed in steps because other writers soon use it up. */
 const FILES = 64;
@@ -26,17 +26,17 @@ export class Reserve {
 
   /** Creates missing files, as far as the disk has room for them without becoming full. */
   refill(stats: DiskStats): void {
-    const { bytes, inodes } = spareRoom(stats);
+    const { bytes, inodes } = spaceAboveDiskFull(stats);
     const missing = FILES - entryNames(this.#folder).length;
     this.#add(Math.floor(Math.min(missing, bytes / fileBytes(stats), inodes)), stats);
   }
 
   /** On a full disk, frees the space of a few reserve files. Never throws: the caller's next write reports any failure. */
-  makeRoom(purpose: keyof typeof PURPOSES): void {
+  freeDiskSpace(purpose: keyof typeof PURPOSES): void {
     const { files, left } = PURPOSES[purpose];
     try {
       const stats = statfsSync(this.#dataRoot);
-      const { bytes, inodes } = spareRoom(stats);
+      const { bytes, inodes } = spaceAboveDiskFull(stats);
       if (bytes > 0 && inodes > 0) return;
       // Try to add as many files as are deleted next: root may use blocks that statfs does not count as available.
       // If that succeeds, the reserve keeps its size.

@@ -71,7 +71,7 @@ export class DataRootWatch implements Disposable {
     this.#space = found?.kind;
     if (found?.kind !== 'DiskFull') reserve.refill(stats);
     // The disk has just become full. A manager needs space to store this condition and the rescheduling of the node's tasks.
-    else if (before !== 'DiskFull') reserve.makeRoom('state');
+    else if (before !== 'DiskFull') reserve.freeDiskSpace('state');
     if (found !== undefined) conditions.set(found.kind, found.message);
     if (before !== undefined && before !== found?.kind) conditions.clear(before);
   }

@@ -18,7 +18,7 @@ export type KnownTag = LocalTag & Partial<Pick<PeerTag, 'holder' | 'holderId'>>;
 const WORKER = 'worker ';
 
 /** Returns the worker that chose the image of this tag; undefined if a manager, this node or a registry did. */
-export function workerBehind({ holder, copiedFrom }: KnownTag): string | undefined {
+export function workerThatSetTag({ holder, copiedFrom }: KnownTag): string | undefined {
   return [holder, copiedFrom].find((node) => node?.startsWith(WORKER));
 }
 
@@ -30,7 +30,7 @@ export function isAuthoritative(tag: KnownTag): boolean {
 /** Lower ranks are trusted more. A pulled tag proves that the registry has the name, so it outranks a worker's build. */
 function rankOf(tag: KnownTag): number {
   if (tag.copiedFrom !== undefined) return 4;
-  if (workerBehind(tag) === undefined) return tag.mayHaveMoved ? 1 : 0;
+  if (workerThatSetTag(tag) === undefined) return tag.mayHaveMoved ? 1 : 0;
   return tag.mayHaveMoved ? 2 : 3;
 }
 

@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { MS, mount, SyscallError } from '../sys.ts';
-import { OF_ONE_MOUNT, parseMountOptions, RESTRICTIONS, serverOf } from './mount-options.ts';
+import { PER_MOUNT_FLAGS, parseMountOptions, RESTRICTIONS, serverOf } from './mount-options.ts';
 import { makeSlave, mountOf, readMounts, unmountIfMounted } from './mounts.ts';
 
 export interface VolumeMount {
@@ -24,7 +24,7 @@ export async function mountVolume({ name, options, target }: VolumeMount): Promi
   try {
     mount(device, target, type, flags, (await withAddress(type, device, data)).join(','));
     if (flags & MS.REC) makeSlave(target);
-    if (flags & MS.BIND && flags & OF_ONE_MOUNT) restrictBind(target, flags);
+    if (flags & MS.BIND && flags & PER_MOUNT_FLAGS) restrictBind(target, flags);
     if (propagation) mount('', target, '', propagation);
   } catch (error) {
     unmountVolume(target);
@@ -58,7 +58,7 @@ export async function withAddress(
 /** Applies flags to a bind mount, and keeps the restrictions of its source, which a plain remount would clear. */
 function restrictBind(target: string, flags: number): void {
   const inherited = parseMountOptions(mountOf(target)?.options ?? []).flags & RESTRICTIONS;
-  mount('', target, '', MS.BIND | MS.REMOUNT | inherited | (flags & OF_ONE_MOUNT));
+  mount('', target, '', MS.BIND | MS.REMOUNT | inherited | (flags & PER_MOUNT_FLAGS));
 }
 
 function reasonOf(error: unknown, type: string): string {

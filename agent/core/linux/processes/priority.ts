@@ -9,7 +9,7 @@ const PRIORITY = -10;
  * Makes this process, which serves many containers, the last choice of the OOM killer. Also gives it CPU priority over the
  * containers, as the kernel's own network code has.
  */
-export function preferThisProcess(): void {
+export function raiseProcessPriority(): void {
   for (const [name, value] of Object.entries(SETTINGS)) {
     try {
       writeFileSync(`/proc/self/${name}`, value);

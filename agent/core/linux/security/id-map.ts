@@ -20,7 +20,7 @@ export function toHostId(map: readonly IdRange[], id: number): number | undefine
   return range && range.outside + id - range.inside;
 }
 
-/** Returns the namespace's id for a host id; NOBODY if it has none. */
+/** Returns the namespace's id for a host id; OVERFLOW_ID if it has none. */
 export function toContainerId(map: readonly IdRange[], id: number): number {
   const range = map.find(({ outside, length }) => id >= outside && id < outside + length);
   return range ? range.inside + id - range.outside : OVERFLOW_ID;

@@ -5,7 +5,7 @@ import { buildRoutes } from '#agent/api/images/build.ts';
 import { distributionRoutes } from '#agent/api/images/distribution.ts';
 import { imageRoutes } from '#agent/api/images/images.ts';
 import type { BuildkitModules } from '#agent/buildkit/api/modules.ts';
-import { buildkitRoutes, buildkitWhenAsked } from '#agent/buildkit/upgrade.ts';
+import { buildkitRoutes, lazyBuildkit } from '#agent/buildkit/upgrade.ts';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { type Route, route } from '#proto/http/router.ts';
@@ -44,7 +44,7 @@ export async function openBuildServer(
   const clock = clockUntilEnd(t);
   const own = { clock, log: nullLog, nodeId: 'test-node', ...(solve && { solve }) };
   const modules = { ...bench.modules, ...own, ...more };
-  const buildkit = buildkitWhenAsked(modules);
+  const buildkit = lazyBuildkit(modules);
   const { images } = bench;
   const all = { images, registries: images.registries };
   const routes = [

@@ -1,6 +1,6 @@
 import { NODE_NAMESPACE } from '#agent/net/plan/fragment.ts';
 import { makePlan } from '#agent/net/plan/plan.ts';
-import { hasDoubleKey } from '#agent/net/plan/table.ts';
+import { hasDuplicateKey } from '#agent/net/plan/table.ts';
 import { planInputOf } from '#test/support/net/plan-input.ts';
 import type { SimNode } from './node.ts';
 
@@ -14,7 +14,7 @@ export function dataPlaneDifference(node: SimNode, nodes: readonly SimNode[]): s
   const facts = { ...input.facts, dataPathAddr: node.address, addresses: [node.address] };
   const { context, fragments } = makePlan({ ...input, facts });
   const elements = [...fragments.values()].flatMap((one) => one.get(NODE_NAMESPACE)?.elements ?? []);
-  if (hasDoubleKey({ chains: [], elements })) return `the table of ${node.name} has a key twice`;
+  if (hasDuplicateKey({ chains: [], elements })) return `the table of ${node.name} has a key twice`;
   if (context.displacedBy !== undefined) return `${node.name} leaves its address to ${context.displacedBy}`;
   const isReached = ({ id, address }: SimNode): boolean =>
     context.peers[id] !== undefined && node.dataPlane?.peers.get(id)?.dataPathAddr === address;

@@ -6,7 +6,7 @@ import type { SimGroup } from '../group/group.ts';
 import { type SimManager, STATE_DIR } from '../group/manager.ts';
 
 const LEADS_WITHIN_MS = 20_000;
-const LOOK_EVERY_MS = 5;
+const POLL_EVERY_MS = 5;
 /** An interrupted recovery is repeated; the last attempt is never interrupted. */
 const STARTS_MAX = 3;
 const CUT_SHORT_CHANCE = 0.4;
@@ -65,8 +65,8 @@ export class Disaster {
 
   async #comesToLead(survivor: SimManager): Promise<boolean> {
     const { time, checker } = this.#group;
-    for (let ms = 0; ms < LEADS_WITHIN_MS && !survivor.leading; ms += LOOK_EVERY_MS)
-      await time.sleep(LOOK_EVERY_MS);
+    for (let ms = 0; ms < LEADS_WITHIN_MS && !survivor.leading; ms += POLL_EVERY_MS)
+      await time.sleep(POLL_EVERY_MS);
     if (!survivor.leading) checker.violate(`alone: ${survivor.name} does not come to lead`);
     return survivor.leading;
   }

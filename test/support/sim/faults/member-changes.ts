@@ -41,7 +41,7 @@ const AWAY_MS_MAX = 800;
 const LOST_AFTER_MS = 250;
 /** Time limit for a change of several members. */
 const SEVERAL_WITHIN_MS = 1500;
-const LOOK_EVERY_MS = 20;
+const POLL_EVERY_MS = 20;
 
 /** Changes the membership of the group, one change at a time, while everything else continues. */
 export class MemberChanges {
@@ -165,8 +165,8 @@ export class MemberChanges {
       const members = this.#group.members();
       return members.length > 0 && members.every(({ raftId }) => !removed.includes(raftId));
     };
-    for (let ms = 0; ms < SEVERAL_WITHIN_MS && !isDone(); ms += LOOK_EVERY_MS)
-      await time.sleep(LOOK_EVERY_MS);
+    for (let ms = 0; ms < SEVERAL_WITHIN_MS && !isDone(); ms += POLL_EVERY_MS)
+      await time.sleep(POLL_EVERY_MS);
     if (!isDone()) return undefined;
     for (const manager of managers.filter(({ raftId }) => removed.includes(raftId)))
       this.#group.letGo(manager);
