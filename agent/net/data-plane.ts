@@ -55,7 +55,10 @@ export class DataPlane implements Disposable {
     return this.#isDamaged;
   }
 
-  /** Whether isDamaged() or apply() has seen settings of the node's devices change since the last call. */
+  /**
+   * Returns whether a sysctl of the node's devices has changed since the last call. Only isDamaged() and apply() detect
+   * such changes.
+   */
   takeSettingsNotice(): boolean {
     return this.#damage.takeSettingsNotice();
   }

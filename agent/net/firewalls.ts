@@ -113,7 +113,10 @@ async function adaptIptables(
   }
 }
 
-/** Exempts Shoal's packets from a Tailscale chain. Prefers iptables, which could not read rules that `nft` adds. */
+/**
+ * Exempts Shoal's packets from a Tailscale chain. Uses iptables if possible, because iptables cannot read rules that
+ * were added with `nft`.
+ */
 async function exemptFromChain(
   { names, presence }: AdaptOpts,
   programs: FirewallPrograms,

@@ -164,7 +164,7 @@ function deviceOf(text: string): object {
   };
 }
 
-/** For example `gpu=2`. */
+/** Parses a generic resource given as `KIND=COUNT`, such as `gpu=2`. */
 function genericOf(text: string): object {
   const [, kind, count] = /^([^=]+)=(\d+)$/.exec(text) ?? [];
   if (kind === undefined)

@@ -4,7 +4,10 @@ import { type Api, dispatch, failureReply } from './dispatch.ts';
 import type { RawRequest, Reply } from './types.ts';
 import { type EncodedReply, encodedReply } from './write-reply.ts';
 
-/** A request without a connection: from another manager, in a plan, or made by this daemon. */
+/**
+ * An API request that is dispatched in-process, without an HTTP connection: forwarded by another manager, simulated for
+ * a dry run, or made by this daemon.
+ */
 export interface Call extends Pick<RawRequest, 'method' | 'target' | 'headers' | 'caller' | 'forwardedBy'> {
   readonly body: Uint8Array;
 }

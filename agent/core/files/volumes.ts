@@ -286,7 +286,10 @@ export class LocalVolumes {
       }
   }
 
-  /** Empties a volume that has the FILLING marker. Must run before a container uses it, or its data is deleted later. */
+  /**
+   * Empties a volume whose initial copy from an image did not finish (FILLING exists). Must run before a container uses
+   * the volume; otherwise a later call would delete that container's data.
+   */
   #undoFill(name: string, mounts = readMounts()): void {
     const mark = join(this.#folder, name, FILLING);
     if (!isLocalPath(mark, mounts) || !existsSync(mark)) return;

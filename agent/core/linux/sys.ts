@@ -374,8 +374,8 @@ const O_CLOEXEC = 0o2000000;
 const MOUNT_ATTR_IDMAP = 0x100000n;
 
 /**
- * Mounts a folder at `target` a second time with mapped owners: an id on disk is taken as an id of the user
- * namespace and shown as the host id it maps to. Needs Linux 5.12 and a file system that supports it.
+ * Creates an idmapped bind mount of `source` at `target`: a file owned by id N on disk appears as owned by the host id
+ * to which `userNamespace` maps N. Needs Linux 5.12 and a file system that supports idmapped mounts.
  */
 export function bindMapped(source: string, target: string, userNamespace: number): void {
   const calls = newMount();

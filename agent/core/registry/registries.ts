@@ -149,8 +149,8 @@ export class Registries implements Disposable {
   }
 
   /**
-   * Runs `work` with the first endpoint that responds. If a mirror fails, the next endpoint is tried. `behind` has the
-   * clients of the endpoints after a mirror, for content that the mirror lacks.
+   * Runs `work` with the first endpoint that responds. If a mirror fails, the next endpoint is tried. For a mirror,
+   * `work` also gets the clients of the remaining endpoints (`behind`), to fetch content that the mirror lacks.
    */
   async #withFirstEndpoint<T>(
     { domain, path }: Reference,

@@ -55,8 +55,8 @@ export function staleFlows(
 }
 
 /**
- * Whether a task starts to get connections at an address whose conntrack entries are still being deleted (`pending`). The
- * deletion would also remove the entries of the new task.
+ * Whether `after` sends connections to an address whose old conntrack entries are still being deleted (`pending`). That
+ * deletion would also remove the entries of the task that now has the address.
  */
 export function isAddressReused(
   pending: readonly StaleFlows[],

@@ -40,7 +40,7 @@ export function translated(address: string): string {
   return formatAddress((parseAddress6(TRANSLATED_PREFIX) as bigint) + BigInt(addressNumber(address)));
 }
 
-/** Whether an address stands for an IPv4 address. */
+/** Whether an IPv6 address is a translated IPv4 address, that is, begins with TRANSLATED_PREFIX. */
 export function isTranslated(address: string): boolean {
   return address.startsWith(TRANSLATED_PREFIX.slice(0, -1));
 }

@@ -23,7 +23,7 @@ export interface ComposedNetwork {
   readonly before?: string;
 }
 
-/** Converts a network that services of the stack use under this key. */
+/** Converts a network to the entry `networks.<key>` of the stack file. It is external unless the stack owns it. */
 export function composeNetwork(
   network: ApiNetwork,
   { stack, key, addressPools }: { stack: string; key: string; addressPools: readonly string[] },

@@ -147,7 +147,7 @@ export class Columns {
   readonly byId: RowOrder = { key: (row) => this.#word(row, 0), compare: this.compareIds };
   /** By service, then slot, then task id. */
   readonly bySlot: RowOrder = { key: (row) => this.service(row), compare: this.compareBySlot };
-  /** By node, then row number, which needs no access to other rows. */
+  /** By node, then row number. Comparing row numbers is cheap, because it reads no row. */
   readonly byNode: RowOrder = { key: (row) => this.node(row), compare: compareNumbers };
 
   #page(row: number): Uint32Array {

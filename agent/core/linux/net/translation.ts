@@ -98,7 +98,7 @@ class Program {
       .dropUnless(0, 0);
   }
 
-  /** Replaces the IP header by one of the other version, which has no content yet. */
+  /** Replaces the IPv4 header by an empty IPv6 header, or the reverse. The caller must fill in the new header. */
   changeVersion(to: TranslationTarget): this {
     return this.move(1, 6)
       .add(OP.MOVE, 2, PROTOCOL[to])

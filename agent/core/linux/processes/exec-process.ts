@@ -123,7 +123,8 @@ async function inTime(
 /** Kills the process that crun has made in the container for the exec with this folder. crun then reaps it and exits. */
 function killStarting(folder: string, group: Modules['group']): void {
   const members = new Set(group.processes());
-  // Match by the parent's command line: reading that of a container process could hang on the same file system.
+  // Identify the process by the command line of its parent, crun. Reading the process's own command line could hang on
+  // the file system that blocks its start.
   for (const member of [...members].flatMap((pid) => processStat(pid) ?? []))
     if (!members.has(member.parent) && commandOf(member.parent).includes(`--log=${join(folder, 'log')}\0`))
       signalProcess(member, 'SIGKILL');

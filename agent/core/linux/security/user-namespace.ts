@@ -153,7 +153,10 @@ export class UserNamespace implements Disposable {
   }
 }
 
-/** Enables per-namespace socket hash tables. New network namespaces inherit this from the one they are created in. */
+/**
+ * Sets the sysctls in the network namespace `network` that give each namespace created from it its own socket hash
+ * tables.
+ */
 function preferOwnTables(network: string): void {
   try {
     setSettings(network, OWN_TABLES);
