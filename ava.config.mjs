@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 
-/** Folders with long files. They begin first, so that short files fill the processors at the end. */
-const isLong = (file) => Number(/\/test\/(sim|e2e)\//.test(file));
+/** Simulations are long. They begin first, so that short files fill the processors at the end. */
+const isLong = (file) => Number(file.includes('/test/sim/'));
 
 // test/run/main.ts names the folders of each suite; this is how every one of them runs.
 export default {

@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -14,9 +14,16 @@ const REPO = join(import.meta.dirname, '../..');
 const AVA = join(REPO, 'node_modules/ava/entrypoints/cli.js');
 /** Tests on the machine wait for half of their time. More files at once would only make daemons miss their timeouts. */
 const MACHINE_FILES_AT_ONCE = Math.min(availableParallelism() + 1, 8);
-/** The mark with which ava begins the line of a failed test, an uncaught exception or a timeout. */
+/** The beginning of ava's line for a failed test, an uncaught exception or a timeout. */
 const FAILURE = /^\s*(✘|Uncaught exception|Unhandled rejection)/;
 
+const UNITS = [
+  'test/*.test.ts',
+  'test/unit/**',
+  'test/sim/**',
+  'test/conformance/**',
+  'manager/raft/test/**',
+];
 /** Files that kill processes at random moments, as often as SHOAL_TEST_KILLS says. */
 const RANDOM_KILLS = [
   'test/e2e/buildkit.test.ts',
@@ -24,17 +31,36 @@ const RANDOM_KILLS = [
   'test/integration/manager/consensus/kill.test.ts',
 ];
 
-/** The arguments of ava for each suite. */
-const SUITES: Readonly<Record<string, readonly string[]>> = {
-  units: ['test/*.test.ts', 'test/unit/**', 'test/sim/**', 'test/conformance/**', 'manager/raft/test/**'],
-  machine: ['--serial', `--concurrency=${MACHINE_FILES_AT_ONCE}`, 'test/e2e/**', 'test/integration/**'],
-  release: ['--serial', '--concurrency=1', 'test/release/**', ...RANDOM_KILLS],
+/** Each suite returns the lines that name its failures. */
+const SUITES: Readonly<Record<string, () => Promise<string[]>>> = {
+  units: () => runAva(UNITS),
+  machine: () => runFiles([...filesIn('test/e2e'), ...filesIn('test/integration')], MACHINE_FILES_AT_ONCE),
+  release: () => runFiles([...filesIn('test/release'), ...RANDOM_KILLS], 1),
 };
 
-/** Runs a suite and returns the lines that name its failures. */
-async function run(suite: string, timesFile: string): Promise<string[]> {
-  const args = SUITES[suite];
-  if (args === undefined) return [`there is no suite ${suite}: expected ${Object.keys(SUITES).join(', ')}`];
+function filesIn(folder: string): string[] {
+  return globSync(`${folder}/**/*.test.ts`, { cwd: REPO }).sort();
+}
+
+/** Runs several files at once, and the tests of each in turn. Each file gets its own ava, whose `--serial` allows only one file. */
+async function runFiles(files: readonly string[], atOnce: number): Promise<string[]> {
+  const waiting = files.values();
+  const failures: string[] = [];
+  const runWaiting = async (): Promise<void> => {
+    for (const file of waiting) {
+      const output = [file];
+      failures.push(...(await runAva(['--serial', file], (line) => output.push(line))));
+      console.log(output.join('\n'));
+    }
+  };
+  await Promise.all(Array.from({ length: atOnce }, runWaiting));
+  return failures;
+}
+
+async function runAva(
+  args: readonly string[],
+  print: (line: string) => void = console.log,
+): Promise<string[]> {
   const env = { ...process.env, SHOAL_TEST_TIMES: timesFile };
   const ava = spawn(process.execPath, [AVA, ...args], {
     cwd: REPO,
@@ -44,15 +70,20 @@ async function run(suite: string, timesFile: string): Promise<string[]> {
   const ended = once(ava, 'close');
   const failures: string[] = [];
   for await (const line of createInterface(ava.stdout)) {
-    console.log(line);
+    print(line);
     if (FAILURE.test(line)) failures.push(line);
   }
   const [code, signal] = await ended;
-  return code === 0 ? [] : [`the suite ${suite} failed (${signal ?? `exit code ${code}`}):`, ...failures];
+  return code === 0 ? [] : [`failed (${signal ?? `exit code ${code}`}): ava ${args.join(' ')}`, ...failures];
 }
 
-function readTimes(file: string): FileTime[] {
-  const lines = readFileSync(file, 'utf8').split('\n').slice(0, -1);
+function runSuite(name: string): Promise<string[]> {
+  const known = Object.keys(SUITES).join(', ');
+  return SUITES[name]?.() ?? Promise.resolve([`there is no suite ${name}: expected one of ${known}`]);
+}
+
+function readTimes(): FileTime[] {
+  const lines = readFileSync(timesFile, 'utf8').split('\n').slice(0, -1);
   return lines.map((line) => JSON.parse(line) as FileTime);
 }
 
@@ -63,6 +94,6 @@ process.on('SIGINT', () => process.exit(130));
 const timesFile = join(folder, 'times');
 writeFileSync(timesFile, '');
 const failures: string[] = [];
-for (const suite of process.argv.slice(2)) failures.push(...(await run(suite, timesFile)));
-console.log([...timesTable(readTimes(timesFile)), ...failures].join('\n'));
+for (const suite of process.argv.slice(2)) failures.push(...(await runSuite(suite)));
+console.log([...timesTable(readTimes()), ...failures].join('\n'));
 process.exitCode = failures.length === 0 ? 0 : 1;
