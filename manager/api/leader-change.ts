@@ -3,7 +3,7 @@ import type { Caller } from '#proto/http/access.ts';
 import { dispatchCall } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 
-export interface LeaderChange {
+export interface LeaderApiRequest {
   readonly caller: Caller;
   readonly method: string;
   readonly target: string;
@@ -11,7 +11,7 @@ export interface LeaderChange {
 }
 
 /** Calls one of this manager's routes that run on the leader. Returns the JSON of the reply, or throws its error. */
-export async function changeOnLeader<T>(api: Api, { body, ...change }: LeaderChange): Promise<T> {
+export async function changeOnLeader<T>(api: Api, { body, ...change }: LeaderApiRequest): Promise<T> {
   const headers = { 'content-type': 'application/json' };
   const call = { ...change, headers, body: Buffer.from(body === undefined ? '' : JSON.stringify(body)) };
   const { status, body: text } = await dispatchCall(api, call, new AbortController().signal);

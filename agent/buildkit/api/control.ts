@@ -1,6 +1,6 @@
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { type Method, method } from '#proto/rpc/h2/server.ts';
-import { grpcErrorOf, statusOf } from '#proto/rpc/h2/status.ts';
+import { statusOf, toGrpcError } from '#proto/rpc/h2/status.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { Builds } from '../builds/builds.ts';
 import type { BuildHistory } from '../builds/history.ts';
@@ -81,6 +81,6 @@ function remember(
   { history, clock }: ControlModules,
 ): void {
   if (request.internal) return;
-  const failure = error === undefined ? undefined : statusOf(grpcErrorOf(error));
+  const failure = error === undefined ? undefined : statusOf(toGrpcError(error));
   history.add({ build, request, endedAtMs: clock.wallMs(), response, error: failure });
 }

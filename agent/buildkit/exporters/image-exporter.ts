@@ -19,7 +19,7 @@ import { type ExporterAttributes, isOn } from './image-options.ts';
 /** What an exporter tells the client, by BuildKit's keys. */
 export type ExporterResponse = Readonly<Record<string, string>>;
 
-export interface ImageTarget {
+export interface ImageExportRequest {
   readonly session: ClientSession;
   /** `name`: names, joined by commas. `push`: whether to push them. */
   readonly attrs: Readonly<Record<string, string>>;
@@ -29,7 +29,7 @@ export interface ImageTarget {
 export async function exportImage(
   build: BuildRecord,
   exported: ExportedImage,
-  { session, attrs }: ImageTarget,
+  { session, attrs }: ImageExportRequest,
   images: Images,
 ): Promise<ExporterResponse> {
   const { store } = images;

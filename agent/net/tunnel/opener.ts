@@ -2,7 +2,7 @@ import { TAG_BYTES } from './aes-gcm.ts';
 import { type FixedMemory, fixedMemory } from './native.ts';
 import { DATAGRAM, DESCRIPTION, ETHERNET_BYTES, FRAME, MEMORY_BYTES } from './packet-format.ts';
 import type { PeerSessions, ReceivingSession } from './sessions.ts';
-import { areHeadersValid, fitHeaders } from './tcp-headers.ts';
+import { areHeadersValid, rewriteHeadersForSegment } from './tcp-headers.ts';
 
 /** Writes the frame of this length to the TAP device. */
 export type WriteFrame = (length: number) => void;
@@ -129,7 +129,7 @@ export class Opener {
     const { headers, bytes, flags, segmentation, segment, transport, checksumOffset } = joined;
     if (headers > 0) {
       if (!areHeadersValid(this.#packet, joined)) return;
-      fitHeaders(this.#packet, joined);
+      rewriteHeadersForSegment(this.#packet, joined);
     }
     const isLarge = headers > 0 && bytes > segment;
     frame[FRAME.flags] = flags;

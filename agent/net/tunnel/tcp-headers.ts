@@ -20,7 +20,7 @@ const CONGESTION_WINDOW_REDUCED = 0x80;
  * Rewrites the headers of a whole TCP packet so that they describe only this part. The TCP checksum field holds just the sum
  * of the pseudo header, which includes the length; the kernel completes the checksum.
  */
-export function fitHeaders(packet: Buffer, part: PacketPart): void {
+export function rewriteHeadersForSegment(packet: Buffer, part: PacketPart): void {
   const { transport, headers, checksumOffset, offset, bytes } = part;
   const isIpv6 = packet.readUInt8(0) >> 4 === 6;
   const whole = (isIpv6 ? packet.readUInt16BE(4) + IPV6_BYTES : packet.readUInt16BE(2)) - headers;

@@ -7,7 +7,7 @@ import {
 import type { Log } from '../../base/log.ts';
 import type { BuildInput, BuildMessage, BuildMessages } from './buildkit-codec.ts';
 import { readRequest, writeMessage } from './messages.ts';
-import { CANCELED, failureTrailers, GrpcError, grpcErrorOf } from './status.ts';
+import { CANCELED, failureTrailers, GrpcError, toGrpcError } from './status.ts';
 import type { TakenSocket } from './taken-socket.ts';
 
 export interface CallContext {
@@ -50,7 +50,7 @@ export function serveCalls(
   session.on('stream', (stream, metadata) => {
     stream.on('error', () => undefined);
     void respond(stream, metadata, methods).catch((error: unknown) => {
-      const failure = grpcErrorOf(error);
+      const failure = toGrpcError(error);
       log.debug('call of a build client failed', { path: metadata[':path'], err: failure });
       endWith(stream, failureTrailers(failure));
     });

@@ -55,7 +55,7 @@ export class GrpcError extends Error {
 export const CANCELED = new GrpcError('CANCELLED', 'context canceled');
 
 /** Converts any thrown value to the failure of a call. A ShoalError keeps its code and message. */
-export function grpcErrorOf(error: unknown): GrpcError {
+export function toGrpcError(error: unknown): GrpcError {
   if (error instanceof GrpcError) return error;
   if (!(error instanceof ShoalError))
     return new GrpcError('INTERNAL', messageOf(error), [], { cause: error });
