@@ -10,12 +10,13 @@ const run = promisify(execFile);
 /** A process in its own session that raises its priority and prints the result. */
 const PROGRAM = `
   import { getPriority } from 'node:os';
-  import { existsSync, readFileSync } from 'node:fs';
+  import { existsSync, readdirSync, readFileSync } from 'node:fs';
   import { nullLog } from '#proto/base/log.ts';
-  import { helperThreads, raiseManagerPriority } from '#deploy/node/manager-priority.ts';
+  import { raiseManagerPriority } from '#deploy/node/manager-priority.ts';
   raiseManagerPriority(nullLog);
   const session = existsSync('/proc/self/autogroup') ? readFileSync('/proc/self/autogroup', 'utf8').trim() : '';
-  console.log(JSON.stringify({ main: getPriority(), helpers: helperThreads().map((id) => getPriority(id)), session }));
+  const threads = readdirSync('/proc/self/task').filter((id) => /V8Worker/.test(readFileSync('/proc/self/task/' + id + '/comm', 'utf8')));
+  console.log(JSON.stringify({ main: getPriority(), helpers: threads.map((id) => getPriority(Number(id))), session }));
 `;
 
 test('manager priority: a manager and the threads that write its disk are scheduled before containers', async (t) => {
