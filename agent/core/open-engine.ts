@@ -28,12 +28,7 @@ import { FileHelpers } from './files/helpers/file-helpers.ts';
 import { type ImageSource, RootFilesystems } from './files/rootfs.ts';
 import { LocalVolumes } from './files/volumes.ts';
 import { removeGroupIfEmpty } from './linux/cgroups/cgroup.ts';
-import {
-  type CgroupLayout,
-  fixHybridCgroups,
-  readCgroupLayout,
-  unfixHybridCgroups,
-} from './linux/cgroups/cgroup-layout.ts';
+import { type CgroupLayout, holdHybridCgroups, readCgroupLayout } from './linux/cgroups/cgroup-layout.ts';
 import { CgroupMoves } from './linux/cgroups/cgroup-moves.ts';
 import { SupervisorGroup } from './linux/cgroups/cgroup-supervisors.ts';
 import { watchOomKills } from './linux/cgroups/oom-watch.ts';
@@ -152,7 +147,7 @@ function makeModules(
   stack: AsyncDisposableStack,
 ): CoreModules {
   requireOpenat2();
-  fixHybridCgroups();
+  stack.use(holdHybridCgroups());
   const cgroups = readCgroupLayout();
   const machine = readMachine(cgroups);
   openExecRoot(opts.execRoot);
@@ -276,7 +271,6 @@ function removeGroups(opts: EngineOpts, cgroups: CoreModules['cgroups']): void {
   const group = engineGroup(opts);
   removeGroupIfEmpty(cgroups, group);
   removeGroupIfEmpty(cgroups, dirname(group));
-  unfixHybridCgroups();
 }
 
 /** Watches for ended containers. The first scan finds those that ended between recovery and this call. */

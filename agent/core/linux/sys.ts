@@ -171,15 +171,16 @@ export function listXattrs(path: SysPath): string[] {
     .filter((name) => name !== '');
 }
 
+const LOCK_SH = 1;
 const LOCK_EX = 2;
 const LOCK_NB = 4;
 
 /**
- * Takes an exclusive lock on an open file. Returns false if another process holds it. Closing the descriptor
+ * Takes a lock on an open file. Returns false if another process holds it. Closing the descriptor
  * releases it.
  */
-export function tryLock(fd: number): boolean {
-  if (native.flock(fd, LOCK_EX | LOCK_NB) === 0) return true;
+export function tryLock(fd: number, kind: 'exclusive' | 'shared' = 'exclusive'): boolean {
+  if (native.flock(fd, (kind === 'shared' ? LOCK_SH : LOCK_EX) | LOCK_NB) === 0) return true;
   const errno = koffi.errno();
   if (errno === constants.errno.EWOULDBLOCK) return false;
   throw new SyscallError('flock', errno, `descriptor ${fd}`);

@@ -2,9 +2,9 @@ import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { runIgnoringErrors } from '#deploy/local/run.ts';
 
-const CONTROL_GROUPS = '/sys/fs/cgroup';
 const END_MS_MAX = 5_000;
 const POLL_MS = 20;
 
@@ -60,10 +60,7 @@ function readIfThere(path: string): string {
 
 /** The group's folder in every hierarchy (version 1) or in the only one (version 2), with those within, innermost first. */
 function foldersOf(group: string): string[] {
-  const hierarchies = existsSync(join(CONTROL_GROUPS, 'cgroup.controllers'))
-    ? [CONTROL_GROUPS]
-    : readdirSync(CONTROL_GROUPS).map((name) => join(CONTROL_GROUPS, name));
-  return hierarchies.map((hierarchy) => join(hierarchy, group)).flatMap(innermostFirst);
+  return readCgroupLayout().roots.flatMap((root) => innermostFirst(join(root, group)));
 }
 
 function innermostFirst(folder: string): string[] {

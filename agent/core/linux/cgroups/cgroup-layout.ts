@@ -1,8 +1,8 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { readMounts } from '../files/mounts.ts';
-import { mount, unmountDetach } from '../sys.ts';
+import { mount, tryLock, unmountDetach } from '../sys.ts';
 
 const ROOT = '/sys/fs/cgroup';
 /** Mount source that marks the hierarchies mounted by Shoal. */
@@ -72,21 +72,38 @@ export function isHybridRefusal(message: string): boolean {
   return message.includes('cgroups in hybrid mode not supported');
 }
 
+/**
+ * Calls fixHybridCgroups(), and undoes it at the disposal unless another daemon runs on this machine: a crun that loses a
+ * hierarchy while it starts a container creates ordinary folders in its place. Each daemon holds a shared lock to show that
+ * it runs. None waits for the lock, because every user can take it.
+ */
+export function holdHybridCgroups(): Disposable {
+  using stack = new DisposableStack();
+  const fd = stack.adopt(openSync(ROOT, 'r'), closeSync);
+  tryLock(fd, 'shared');
+  stack.defer(() => {
+    if (tryLock(fd)) unfixHybridCgroups();
+  });
+  fixHybridCgroups();
+  return stack.move();
+}
+
 /** Unmounts what fixHybridCgroups() has mounted, unless containers use it. */
-export function unfixHybridCgroups(): void {
+function unfixHybridCgroups(): void {
   for (const { target, source, type } of readMounts()) {
     if (source !== OURS || type !== 'cgroup' || !target.startsWith(`${ROOT}/`)) continue;
     if (readdirSync(target, { withFileTypes: true }).some((entry) => entry.isDirectory())) continue;
     unmountDetach(target);
-    removeUnlessMounted(target);
+    removeUnlessUsed(target);
   }
 }
 
-/** Ignores EBUSY: another daemon may have mounted its own hierarchy on the same folder. */
-function removeUnlessMounted(folder: string): void {
+/** Another program may have mounted its own hierarchy on the folder, or created folders in it. */
+function removeUnlessUsed(folder: string): void {
   try {
     rmdirSync(folder);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EBUSY') throw error;
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== 'EBUSY' && code !== 'ENOTEMPTY') throw error;
   }
 }

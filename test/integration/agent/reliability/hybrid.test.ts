@@ -1,6 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { openEngine } from '#agent/core/open-engine.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -46,4 +47,16 @@ test('hybrid control groups: if another program enables them again, containers s
     rmSync(lab.folder, { recursive: true, force: true });
   }
   t.deepEqual(leftoversOf(lab.instance), []);
+});
+
+test('hybrid control groups: a daemon that ends leaves them mounted for another daemon without containers', async (t) => {
+  await using _staying = await EngineLab.open('stays');
+  const ending = await EngineLab.open('ends');
+  const { roots } = readCgroupLayout();
+  await ending[Symbol.asyncDispose]();
+  const remaining = readCgroupLayout().roots;
+  t.deepEqual(
+    roots.filter((root) => !remaining.includes(root)),
+    [],
+  );
 });

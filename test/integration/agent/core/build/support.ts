@@ -17,7 +17,7 @@ import type { StoredImage } from '#agent/core/image/image-table.ts';
 import { Images } from '#agent/core/image/images.ts';
 import type { Progress } from '#agent/core/image/progress.ts';
 import { parseReference } from '#agent/core/image/reference.ts';
-import { fixHybridCgroups, unfixHybridCgroups } from '#agent/core/linux/cgroups/cgroup-layout.ts';
+import { fixHybridCgroups, holdHybridCgroups } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { unmountIfMounted } from '#agent/core/linux/files/mounts.ts';
 import { mountOverlay } from '#agent/core/linux/files/overlay.ts';
 import type { OciMount } from '#agent/core/oci/types.ts';
@@ -39,7 +39,8 @@ const CAPABILITIES = [
 ];
 
 // Not after each test: those of one file run at the same time.
-process.once('exit', unfixHybridCgroups);
+const hierarchies = holdHybridCgroups();
+process.once('exit', () => hierarchies[Symbol.dispose]());
 
 /** Runs build steps directly with crun, in a temporary folder. */
 export class CrunRunner implements StepRunner {
