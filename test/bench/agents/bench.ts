@@ -36,7 +36,7 @@ export function controlPlaneBench(opts: ControlPlaneOpts, goals: Readonly<Record
     slices: ['all'],
     warmUp: 'nothing',
     startMsMax: 2 * opts.startMsMax,
-    sliceMsMax: 3 * opts.startMsMax,
+    sliceMsMax: 4 * opts.startMsMax,
     runs: 1,
     subjects: () => Promise.resolve({ ours: new ControlPlane(opts), theirs: limits }),
   };

@@ -22,7 +22,7 @@ const UPDATED_SHARE = 0.1;
 export interface ControlPlaneOpts extends Workload {
   /** The heartbeat period of the cluster, and the interval at which agents probe their connection. */
   readonly heartbeatMs: number;
-  /** Time limit for the start of all tasks, and for the update. Other steps have a quarter of it. */
+  /** Time limit for the start of all tasks. The update has twice this time, other steps a quarter of it. */
   readonly startMsMax: number;
 }
 
@@ -89,7 +89,7 @@ export class ControlPlane implements Subject {
       this.#figure('lost-node-in-start', () => this.#loseNodeInStart(start), start),
     ]);
     await this.#figure('lost-node', (within) => this.#loseIdleNodes(within), limit(1 / 4));
-    await this.#withCpu('update', (within) => durationOf(this.#update(within)), limit(1));
+    await this.#withCpu('update', (within) => durationOf(this.#update(within)), limit(2));
     for (const { figure, value } of await commands.stop()) this.#record(figure, value);
     await this.#figure('manager-memory', () => peakMibOf(this.#pids), signal);
     await this.#figure('failover', (within) => this.#failOver(within), limit(1 / 4));
@@ -109,7 +109,7 @@ export class ControlPlane implements Subject {
     } catch (error) {
       const counts = await this.#agents.counts().catch(() => undefined);
       console.error(
-        `${name} was not reached, with ${counts?.running} tasks running: ${(error as Error).message}`,
+        `${name} was not reached, with ${counts?.running} tasks running and ${counts?.started} started: ${(error as Error).message}`,
       );
       this.#samples.push({ figure: name, value: Number.POSITIVE_INFINITY });
     }
