@@ -24,6 +24,7 @@ export const NOTHING_ASSIGNED: NodeAssignments = {
   networks: new Map(),
   services: new Map(),
   endpoints: new Map(),
+  volumes: new Map(),
 };
 
 /** Returns the state after `diff`; undefined if the diff is based on another version, because an earlier diff was missed. */
@@ -45,6 +46,7 @@ export function applyDiff(known: NodeAssignments, diff: AssignmentDiff): NodeAss
     networks: changed(from.networks, diff.putNetworks, ({ id }) => id, diff.removeNetworks),
     services: changed(from.services, diff.putServices, ({ id }) => id, diff.removeServices),
     endpoints: changed(from.endpoints, diff.putEndpoints, ({ taskId }) => taskId, diff.removeEndpoints),
+    volumes: changed(from.volumes, diff.putVolumes, ({ id }) => id, diff.removeVolumes),
   };
 }
 

@@ -105,6 +105,8 @@ export function changedAssignments(
     version: view.version,
     putTasks,
     removeTasks,
+    putVolumes: [],
+    removeVolumes: [],
     ...(self && { self: nodeSelfOf(self, view.cluster) }),
     ...specDiff(view, sent, needs),
     ...dataPlaneDiff(source, nodeId, sent.networks, needs.networks, dirty),

@@ -23,6 +23,8 @@ const LISTS = [
   'removeServices',
   'putEndpoints',
   'removeEndpoints',
+  'putVolumes',
+  'removeVolumes',
 ] as const satisfies (keyof AssignmentDiff)[];
 
 type List = (typeof LISTS)[number];

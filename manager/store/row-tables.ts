@@ -1,5 +1,7 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Node, Revision, Service } from '#proto/types/objects.ts';
+import { nodesOf } from '#proto/types/volumes/rules.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { compareTexts, Tree } from './tree.ts';
 
 /* The classes that hold the rows of a table, with the indexes by which they are read. */
@@ -13,8 +15,13 @@ export interface TableView<Id extends string, Row> {
 
 type IdOf<Row> = Row extends { readonly id: infer Id extends string } ? Id : string;
 
-/** Returns the key of a row in an index; undefined if the index leaves the row out. */
-type IndexKey<Row> = (row: Row) => string | undefined;
+/** Returns the key or keys of a row in an index; undefined if the index leaves the row out. */
+type IndexKey<Row> = (row: Row) => string | readonly string[] | undefined;
+
+function keysOf<Row>(keyOf: IndexKey<Row>, row: Row): readonly string[] {
+  const keys = keyOf(row) ?? [];
+  return typeof keys === 'string' ? [keys] : keys;
+}
 
 export class RowTable<Row> {
   readonly #rows: Tree<string, Row>;
@@ -50,10 +57,8 @@ export class RowTable<Row> {
   put(id: string, row: Row): void {
     this.#removeFromIndexes(id);
     this.#rows.set(id, row);
-    for (const [keyOf, index] of this.#indexes) {
-      const key = keyOf(row);
-      if (key !== undefined) index.#rows.set(key, row);
-    }
+    for (const [keyOf, index] of this.#indexes)
+      for (const key of keysOf(keyOf, row)) index.#rows.set(key, row);
   }
 
   remove(id: string): void {
@@ -78,11 +83,9 @@ export class RowTable<Row> {
   #removeFromIndexes(id: string): void {
     const row = this.#rows.get(id);
     if (row === undefined) return;
-    for (const [keyOf, index] of this.#indexes) {
-      const key = keyOf(row);
-      // While a transaction is undone, another row can have taken the key.
-      if (key !== undefined && index.#rows.get(key) === row) index.#rows.delete(key);
-    }
+    // While a transaction is undone, another row can have taken the key.
+    for (const [keyOf, index] of this.#indexes)
+      for (const key of keysOf(keyOf, row)) if (index.#rows.get(key) === row) index.#rows.delete(key);
   }
 }
 
@@ -183,6 +186,26 @@ export class AttachmentRows extends RowTable<ContainerAttachment> {
 
   protected override indexKeys(): readonly IndexKey<ContainerAttachment>[] {
     return [byNode];
+  }
+}
+
+const volumesByNode: IndexKey<Volume> = (volume) => nodesOf(volume).map((nodeId) => `${nodeId} ${volume.id}`);
+const volumesByUser: IndexKey<Volume> = ({ id, users }) => users.map(({ serviceId }) => `${serviceId} ${id}`);
+
+/** The id of a volume is its name. */
+export class VolumeRows extends RowTable<Volume> {
+  /** Returns the volumes of which a node has the data or a copy, or on whose operation it works; in order of name. */
+  byNode(nodeId: NodeId): readonly Volume[] {
+    return this.index(volumesByNode).byIdPrefix(`${nodeId} `);
+  }
+
+  /** Returns the volumes that list a service as a user, in order of name. */
+  byService(id: ServiceId): readonly Volume[] {
+    return this.index(volumesByUser).byIdPrefix(`${id} `);
+  }
+
+  protected override indexKeys(): readonly IndexKey<Volume>[] {
+    return [volumesByNode, volumesByUser];
   }
 }
 

@@ -6,10 +6,19 @@ import { SECRETS_AND_CONFIGS, secretOrConfig } from '#proto/convert/secret-or-co
 import { revision, service } from '#proto/convert/service.ts';
 import { type Converter, since } from '#proto/convert/shape.ts';
 import { task } from '#proto/convert/task.ts';
+import { volume } from '#proto/convert/volume.ts';
 import type { SnapshotRecord } from '#proto/gen/shoal.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
-import { AttachmentRows, NamedRows, NodeRows, RevisionRows, RowTable, ServiceRows } from './row-tables.ts';
+import {
+  AttachmentRows,
+  NamedRows,
+  NodeRows,
+  RevisionRows,
+  RowTable,
+  ServiceRows,
+  VolumeRows,
+} from './row-tables.ts';
 import { TaskRows } from './tasks/task-rows.ts';
 
 /**
@@ -88,6 +97,13 @@ export const SCHEMA = {
     since: { release: '0.2.0', what: 'containers outside services on overlay networks' },
     waitsFor: 'managers',
     notifies: ['dispatcher'],
+  },
+  volume: {
+    converter: volume,
+    rows: VolumeRows,
+    since: { release: '0.4.0', what: 'the records of volumes' },
+    waitsFor: 'managers',
+    notifies: [],
   },
 } as const satisfies { readonly [Table in WireTable]: Declaration<NonNullable<SnapshotRecord[Table]>> };
 

@@ -31,6 +31,7 @@ import {
   word,
 } from './shape.ts';
 import { desiredState, networkAttachments, taskState } from './task.ts';
+import { assignedVolume } from './volume.ts';
 
 const self = messageConverter<NodeSelf, wire.NodeSelf>('self', {
   nodeId: id<NodeId>(),
@@ -137,4 +138,6 @@ export const assignments: Converter<AssignmentDiff, wire.Assignments> = messageC
   removeServices: list(id<ServiceId>()),
   putEndpoints: list(encodedOnce('EndpointInfo', endpoint)),
   removeEndpoints: list(id<EndpointId>()),
+  putVolumes: list(assignedVolume),
+  removeVolumes: list(text),
 });

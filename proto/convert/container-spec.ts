@@ -132,7 +132,7 @@ const device = messageConverter<DeviceMapping, wire.DeviceMapping>('device', {
   cgroupPermissions: optional(text),
 });
 
-const registryAuth = messageConverter<RegistryAuth, wire.RegistryAuth>('registry credentials', {
+export const registryAuth = messageConverter<RegistryAuth, wire.RegistryAuth>('registry credentials', {
   username: optional(text),
   password: optional(text),
   identitytoken: optional(text),

@@ -3,6 +3,7 @@ import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, Task
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
 import type { LabelMap } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
+import type { AssignedVolume } from './volumes/assigned.ts';
 
 /*
  * The assignments that a manager sends to a node (message Assignments in dispatcher.proto): its tasks, and the network state
@@ -133,6 +134,8 @@ export interface NodeAssignments extends NetworkState {
   /** Keyed by revisionKey(). */
   readonly revisions: ReadonlyMap<string, Revision>;
   readonly secretsAndConfigs: ReadonlyMap<SecretOrConfigId, AssignedSecretOrConfig>;
+  /** Keyed by name. */
+  readonly volumes: ReadonlyMap<string, AssignedVolume>;
 }
 
 /**
@@ -162,6 +165,8 @@ export interface AssignmentDiff {
   readonly removeServices: readonly ServiceId[];
   readonly putEndpoints: readonly EndpointInfo[];
   readonly removeEndpoints: readonly EndpointId[];
+  readonly putVolumes: readonly AssignedVolume[];
+  readonly removeVolumes: readonly string[];
 }
 
 /** A diff without rows. */
@@ -183,6 +188,8 @@ export const NO_CHANGES: AssignmentDiff = {
   removeServices: [],
   putEndpoints: [],
   removeEndpoints: [],
+  putVolumes: [],
+  removeVolumes: [],
 };
 
 export interface RevisionKey {

@@ -61,6 +61,7 @@ export function nodeAssignments(tasks: readonly AssignedTask[], labels: LabelMap
     networks: new Map(),
     services: new Map(),
     endpoints: new Map(),
+    volumes: new Map(),
     secretsAndConfigs: new Map(),
     tasks: new Map(tasks.map((task) => [task.id, task])),
     revisions: new Map([[revisionKey(SERVICE, SPEC_VERSION), revision(labels)]]),

@@ -42,7 +42,9 @@ export function serviceLabelWarnings({ labels, task: { container } }: ServiceSpe
 
 /** Returns why a label is not a setting of this kind of object; undefined if it is one. */
 export function nameProblem(kind: LabelledKind, name: string): string | undefined {
-  const known = SETTINGS.find(({ label }) => label === name) ?? nearestSetting(name);
+  const label = SETTINGS.some((setting) => setting.label === name) ? name : nearestSetting(name).label;
+  const named = SETTINGS.filter((setting) => setting.label === label);
+  const known = named.find((setting) => setting.kind === kind) ?? (named[0] as (typeof SETTINGS)[number]);
   const how = known.kind === 'service' ? ' (--label, or deploy.labels in a stack file)' : '';
   const place = known.kind === kind ? '' : `a label of the ${known.kind}${how}`;
   if (known.label !== name)

@@ -1,6 +1,13 @@
 import { memoize } from '../../base/memoize.ts';
 import type { LabelMap } from '../specs.ts';
-import { NODE_SETTINGS, SERVICE_SETTINGS, type Setting, SWARM_SETTINGS } from './table.ts';
+import {
+  INHERITED_SETTINGS,
+  NODE_SETTINGS,
+  SERVICE_SETTINGS,
+  type Setting,
+  SWARM_SETTINGS,
+  VOLUME_SETTINGS,
+} from './table.ts';
 
 type Values<Table extends Record<string, Setting>> = {
   readonly [Key in keyof Table]: Exclude<
@@ -18,6 +25,16 @@ export type ServiceSettings = Values<typeof SERVICE_SETTINGS>;
 export const settingsOf = readerOf(SERVICE_SETTINGS);
 export const nodeSettingsOf = readerOf(NODE_SETTINGS);
 export const swarmSettingsOf = readerOf(SWARM_SETTINGS);
+export const volumeSettingsOf = readerOf(VOLUME_SETTINGS);
+
+/** Returns the labels that are settings of a volume: its own, and those of the swarm as defaults. */
+export function withSwarmDefaults(volume: LabelMap = {}, swarm: LabelMap = {}): LabelMap {
+  const pick = (table: Record<string, Setting>, labels: LabelMap): [string, string][] =>
+    Object.values(table).flatMap(({ label }) =>
+      labels[label] === undefined ? [] : [[label, labels[label]]],
+    );
+  return Object.fromEntries([...pick(INHERITED_SETTINGS, swarm), ...pick(VOLUME_SETTINGS, volume)]);
+}
 
 /** Labels are immutable, so each map is parsed once. The cache has no visible effect, so pure code may call a reader. */
 function readerOf<Table extends Record<string, Setting>>(

@@ -1,3 +1,4 @@
+import { parseByteSize } from '../../base/bytes.ts';
 import { parseDuration } from '../../base/duration.ts';
 import type { LabelMap } from '../specs.ts';
 import { fullNamesOf } from '../stacks.ts';
@@ -51,6 +52,15 @@ export function amount(what: string, max: number, unit = ''): ValueType<number> 
     },
   };
 }
+
+/** Bytes per second. rsync limits its rate in steps of 1 KiB. */
+export const BYTE_RATE: ValueType<number> = {
+  expected: 'bytes per second from 1K, such as 50M',
+  parse(text) {
+    const bytes = parseByteSize(text.replace(/\/s$/, ''));
+    return bytes !== undefined && bytes >= 1_024 && Number.isSafeInteger(bytes) ? bytes : undefined;
+  },
+};
 
 /** Returns the number of chosen tasks, given the number of all tasks. */
 export type TaskShare = (tasks: number) => number;

@@ -424,6 +424,8 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
     removeServices: shortList(anyId<'service'>()),
     putEndpoints: shortList(endpointInfo),
     removeEndpoints: shortList(anyId<'task'>()),
+    putVolumes: fc.constant([]),
+    removeVolumes: fc.constant([]),
   },
   { self: nodeSelf },
 );

@@ -1,0 +1,23 @@
+import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import type { OperationStatus, VolumeBackup } from '#proto/types/volumes/volume.ts';
+
+/** One step of an operation on a volume, for the node that does the work. */
+export interface StepJob {
+  readonly volume: AssignedVolume;
+  readonly operation: AssignedOperation;
+  /** The folder that containers on this node get. It may not exist on the target of a move or restore. */
+  readonly dataPath: string;
+  /** The operation's staging folder. It exists, and keeps its files between steps and across restarts of the daemon. */
+  readonly stagingPath: string;
+  /** An existing folder for the runner's own files, which lasts as long as the staging folder. */
+  readonly workPath: string;
+  readonly onProgress: (progress: Pick<OperationStatus, 'copiedBytes' | 'totalBytes'>) => void;
+  /** Aborts when the operation has ended or reached another step, or the daemon stops. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Performs a step. A step may be repeated after a restart. When `copy` of a restore or `finish` of a move resolves, the
+ * staging folder is complete and synced. A rejection fails the operation, and users read its message.
+ */
+export type StepRunner = (job: StepJob) => Promise<{ readonly backup?: VolumeBackup }>;

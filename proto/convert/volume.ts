@@ -1,0 +1,149 @@
+import type * as wire from '../gen/shoal.ts';
+import type { NodeId, ServiceId } from '../types/ids.ts';
+import type * as assigned from '../types/volumes/assigned.ts';
+import type * as types from '../types/volumes/volume.ts';
+import { rowConverter } from './common.ts';
+import { registryAuth } from './container-spec.ts';
+import { flag, id, list, messageConverter, optional, text, textMap, uint32, uint64, word } from './shape.ts';
+
+const nodeId = id<NodeId>();
+const kind = word<types.OperationKind>('operation on a volume', {
+  move: true,
+  backup: true,
+  restore: true,
+  reset: true,
+  remove: true,
+});
+const step = word<types.OperationStep>('step of an operation', {
+  copy: true,
+  stop: true,
+  finish: true,
+  upload: true,
+});
+
+const stamp = messageConverter<types.VolumeStamp, wire.VolumeStamp>('stamp of a volume', {
+  uid: text,
+  generation: uint64,
+});
+
+const backup = messageConverter<types.VolumeBackup, wire.VolumeBackup>('backup of a volume', {
+  id: text,
+  atMs: uint64,
+  sizeBytes: uint64,
+});
+
+const user = messageConverter<types.VolumeUser, wire.VolumeUser>('user of a volume', {
+  serviceId: id<ServiceId>(),
+  isBound: flag,
+  slot: optional(uint64),
+});
+
+const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volume', {
+  stamp,
+  state: word<types.VolumeState>('state of a volume', { new: true, found: true, ready: true }),
+  nodeId: optional(nodeId),
+  isAdopted: optional(flag),
+});
+
+const folder = messageConverter<types.VolumeFolder, wire.VolumeFolder>('folder of a volume', {
+  stamp: optional(stamp),
+  sizeBytes: optional(uint64),
+  labels: optional(textMap),
+});
+
+const aside = messageConverter<types.AsideFolder, wire.AsideFolder>('folder that was set aside', {
+  path: text,
+  generation: uint64,
+  sinceMs: uint64,
+  untilMs: optional(uint64),
+});
+
+const status = messageConverter<types.OperationStatus, wire.OperationStatus>('status of an operation', {
+  operationId: uint64,
+  step,
+  isDone: flag,
+  copiedBytes: uint64,
+  totalBytes: uint64,
+  error: optional(text),
+  backup: optional(backup),
+});
+
+const backupChoice = messageConverter<types.BackupChoice, wire.BackupChoice>('choice of a backup', {
+  volume: text,
+  backupId: optional(text),
+});
+
+const outcome = messageConverter<types.VolumeOutcome, wire.VolumeOutcome>('outcome of an operation', {
+  id: uint64,
+  kind,
+  nodeId,
+  startedAtMs: uint64,
+  endedAtMs: uint64,
+  error: optional(text),
+  failures: uint32,
+});
+
+const taskImage = messageConverter<assigned.TaskImage, wire.TaskImage>('image of a task', {
+  image: text,
+  registryAuth: optional(registryAuth),
+});
+
+const VOLUME_FIELDS = { id: text, users: list(user), labels: optional(textMap), data: optional(data) };
+const COPY_FIELDS = { folder: optional(folder), asides: list(aside) };
+const OPERATION_FIELDS = {
+  id: uint64,
+  kind,
+  step,
+  nodeId,
+  stamp,
+  reason: text,
+  startedAtMs: uint64,
+  stepAtMs: uint64,
+  bytesPerSecondMax: optional(uint64),
+  restoreFrom: optional(backupChoice),
+};
+
+const copy = messageConverter<types.VolumeCopy, wire.VolumeCopy>('copy of a volume', {
+  nodeId,
+  ...COPY_FIELDS,
+});
+
+const operation = messageConverter<types.VolumeOperation, wire.VolumeOperation>('operation on a volume', {
+  ...OPERATION_FIELDS,
+  status: optional(status),
+});
+
+const assignedOperation = messageConverter<assigned.AssignedOperation, wire.AssignedOperation>(
+  'operation on a volume',
+  { ...OPERATION_FIELDS, images: list(taskImage) },
+);
+
+export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
+  ...VOLUME_FIELDS,
+  copies: list(copy),
+  operation: optional(operation),
+  outcomes: list(outcome),
+  lastBackup: optional(backup),
+});
+
+export const assignedVolume = messageConverter<assigned.AssignedVolume, wire.AssignedVolume>('volume', {
+  ...VOLUME_FIELDS,
+  settings: textMap,
+  operation: optional(assignedOperation),
+});
+
+export const reportedVolume = messageConverter<assigned.ReportedVolume, wire.ReportedVolume>('volume', {
+  name: text,
+  ...COPY_FIELDS,
+  status: optional(status),
+  removed: optional(stamp),
+});
+
+export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire.RepositoryAccess>(
+  'repository',
+  {
+    repository: text,
+    password: text,
+    env: textMap,
+  },
+);

@@ -1,0 +1,37 @@
+import type { LabelMap, RegistryAuth } from '../specs.ts';
+import type { OperationStatus, Volume, VolumeCopy, VolumeOperation, VolumeStamp } from './volume.ts';
+
+/* What managers and nodes tell each other about volumes. */
+
+/** A volume as a node gets it, if the node has its data or a copy, or works on its operation. */
+export interface AssignedVolume extends Pick<Volume, 'id' | 'users' | 'labels' | 'data'> {
+  /** The volume's settings, with the swarm's as defaults. Read them with `volumeSettingsOf({ labels: settings })`. */
+  readonly settings: LabelMap;
+  readonly operation?: AssignedOperation;
+}
+
+export interface AssignedOperation extends Omit<VolumeOperation, 'status'> {
+  /** The images of the bound tasks. The node fetches them during `copy`, so that the stop does not wait for them. */
+  readonly images: readonly TaskImage[];
+}
+
+export interface TaskImage {
+  readonly image: string;
+  readonly registryAuth?: RegistryAuth;
+}
+
+/** Everything that a node has under one name. A report lists all names, so a name that it leaves out is gone. */
+export interface ReportedVolume extends Omit<VolumeCopy, 'nodeId'> {
+  readonly name: string;
+  readonly status?: OperationStatus;
+  /** A user has removed the folder with this stamp on the node. Reported until the node's assignments no longer have it. */
+  readonly removed?: VolumeStamp;
+}
+
+/** What restic needs to use a repository. Kept in memory only. */
+export interface RepositoryAccess {
+  readonly repository: string;
+  readonly password: string;
+  /** Keys of the storage, such as AWS_ACCESS_KEY_ID. */
+  readonly env: LabelMap;
+}

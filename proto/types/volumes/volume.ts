@@ -1,0 +1,147 @@
+import type { NodeId, ServiceId } from '../ids.ts';
+import type { Stored } from '../objects.ts';
+import type { LabelMap } from '../specs.ts';
+
+/** A named volume of the driver `local` that a service names or a node has. */
+export interface Volume extends Stored {
+  /** The volume's name. */
+  readonly id: string;
+  /** The services that name the volume in their spec, or in a task that has not ended; sorted. */
+  readonly users: readonly VolumeUser[];
+  /** The labels that the users' mounts give the volume, or else those of its folder. They stay after the last user. */
+  readonly labels?: LabelMap;
+  /** Present if tasks follow the volume's data. Otherwise each node has a volume of its own with this name. */
+  readonly data?: VolumeData;
+  /** What nodes have under this name, as they last reported it; sorted by node. */
+  readonly copies: readonly VolumeCopy[];
+  readonly operation?: VolumeOperation;
+  /** The last operation of each kind that has ended. */
+  readonly outcomes: readonly VolumeOutcome[];
+  /** The last backup that succeeded. */
+  readonly lastBackup?: VolumeBackup;
+}
+
+export interface VolumeUser {
+  readonly serviceId: ServiceId;
+  /** The service's tasks run where the data is. Otherwise they use the folder that their node has. */
+  readonly isBound: boolean;
+  /** Only the tasks of this slot are bound; absent for all slots. */
+  readonly slot?: number;
+}
+
+/** Identifies the contents of a folder. The node writes it beside the folder. */
+export interface VolumeStamp {
+  /** Differs between volumes that had the same name one after the other, also in different clusters. */
+  readonly uid: string;
+  /** From 1. Grows with each move, restore and empty start. */
+  readonly generation: number;
+}
+
+/**
+ * - new: no task has used the volume. Its node creates and stamps the folder; until then the leader may choose another node.
+ * - found: the node had a folder of this name before, and stamps it.
+ * - ready: the node has reported the stamp. From now on, a missing folder is refused and never created again.
+ */
+export type VolumeState = 'new' | 'found' | 'ready';
+
+export interface VolumeData {
+  readonly stamp: VolumeStamp;
+  readonly state: VolumeState;
+  /** The node that has the data. Absent while a new volume has no task with a node. */
+  readonly nodeId?: NodeId;
+  /** A release that did not follow volumes created the service: by default it starts empty if its node is lost. */
+  readonly isAdopted?: boolean;
+}
+
+/** The folders of one name on one node. */
+export interface VolumeCopy {
+  readonly nodeId: NodeId;
+  /** Absent if the node has only folders that were set aside. */
+  readonly folder?: VolumeFolder;
+  readonly asides: readonly AsideFolder[];
+}
+
+/** The folder that containers on the node get. */
+export interface VolumeFolder {
+  readonly stamp?: VolumeStamp;
+  /** Absent until measured. */
+  readonly sizeBytes?: number;
+  readonly labels?: LabelMap;
+}
+
+/** A folder that another generation has replaced. No container gets it. */
+export interface AsideFolder {
+  readonly path: string;
+  /** 0 for a folder without a stamp. */
+  readonly generation: number;
+  readonly sinceMs: number;
+  /** When the node deletes the folder. Set only if a move has copied all of it. */
+  readonly untilMs?: number;
+}
+
+/** `reset` replaces the data by an empty folder. `remove` deletes the data, and then the row. */
+export type OperationKind = 'move' | 'backup' | 'restore' | 'reset' | 'remove';
+
+/**
+ * - copy: while tasks run, the operation's node fills a staging folder.
+ * - stop: the leader stops the volume's tasks. From here until `upload` or the operation's end, no bound task starts.
+ * - finish: the node sends the rest to the staging folder and syncs it, or deletes the data of a removed volume.
+ * - upload: while tasks run, the node writes a backup to the repository.
+ */
+export type OperationStep = 'copy' | 'stop' | 'finish' | 'upload';
+
+/** The leader sets `step`, and the node reports `status`. The change that ends the operation also sets the new `data`. */
+export interface VolumeOperation {
+  /** Differs from the ids of the volume's earlier operations. */
+  readonly id: number;
+  readonly kind: OperationKind;
+  readonly step: OperationStep;
+  /** The node that does the work, and has the data afterwards: the target of a move. */
+  readonly nodeId: NodeId;
+  /** The stamp of the data afterwards. */
+  readonly stamp: VolumeStamp;
+  /** Why it was started, such as `node-2 is drained`. */
+  readonly reason: string;
+  readonly startedAtMs: number;
+  readonly stepAtMs: number;
+  /** Limit for the step `copy` of a move. */
+  readonly bytesPerSecondMax?: number;
+  readonly restoreFrom?: BackupChoice;
+  readonly status?: OperationStatus;
+}
+
+export interface BackupChoice {
+  /** The name of the volume whose backup is restored. */
+  readonly volume: string;
+  /** Absent for the newest one. */
+  readonly backupId?: string;
+}
+
+/** How far a node is with a step. */
+export interface OperationStatus {
+  readonly operationId: number;
+  readonly step: OperationStep;
+  readonly isDone: boolean;
+  readonly copiedBytes: number;
+  /** 0 while unknown. */
+  readonly totalBytes: number;
+  /** The step has failed: the cause and what to do. */
+  readonly error?: string;
+  /** The backup that was written or restored. */
+  readonly backup?: VolumeBackup;
+}
+
+export interface VolumeOutcome extends Pick<VolumeOperation, 'id' | 'kind' | 'nodeId' | 'startedAtMs'> {
+  readonly endedAtMs: number;
+  /** Absent after a success. */
+  readonly error?: string;
+  /** Failures of this kind since its last success. */
+  readonly failures: number;
+}
+
+export interface VolumeBackup {
+  /** The id of restic's snapshot. */
+  readonly id: string;
+  readonly atMs: number;
+  readonly sizeBytes: number;
+}
