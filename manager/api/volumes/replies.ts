@@ -1,0 +1,126 @@
+import type { OperationKind, OperationStep } from '#proto/types/volumes/volume.ts';
+
+/* The replies of the routes below /shoal/volumes. Nodes appear by name, or by id after they have left the swarm. */
+
+/** The reply of GET /shoal/volumes/{name}; GET /shoal/volumes returns a list of them, sorted by name. */
+export interface VolumeView {
+  readonly Name: string;
+  readonly State: VolumeStateWord;
+  /** What the state means for tasks, and the ways out; present if the operator has to know or to act. */
+  readonly Message?: string;
+  /** Tasks run where the data is. Otherwise each node has its own folder, and `Message` says why. */
+  readonly Followed: boolean;
+  /** A release that did not follow volumes created the service. */
+  readonly Adopted: boolean;
+  /** The node that has the data. */
+  readonly Node?: string;
+  readonly NodeID?: string;
+  readonly Generation?: number;
+  /** Absent until the node has measured it. */
+  readonly SizeBytes?: number;
+  /** Why the data cannot be moved now. */
+  readonly CannotMove?: string;
+  /** What happens if the node is lost; present for followed volumes. */
+  readonly OnNodeLoss?: 'wait' | 'restore' | 'empty';
+  readonly Users: readonly VolumeUserView[];
+  readonly Labels: Readonly<Record<string, string>>;
+  /** The `shoal.*` labels that apply, with those of the swarm as defaults. */
+  readonly Settings: Readonly<Record<string, string>>;
+  readonly Operation?: OperationView;
+  /** The last operation of each kind that has ended, the oldest first. */
+  readonly Outcomes: readonly OutcomeView[];
+  readonly LastBackup?: LastBackupView;
+  /** All folders of this name other than the data. */
+  readonly Copies: readonly CopyView[];
+  readonly CreatedAt: string;
+}
+
+/**
+ * - per node: not followed. new: no task has used it yet. found: its node has not confirmed the folder yet.
+ * - missing: its node has no folder of the right generation. node down: its node is down, or has left the swarm.
+ */
+export type VolumeStateWord =
+  | 'per node'
+  | 'new'
+  | 'found'
+  | 'ready'
+  | 'missing'
+  | 'node down'
+  | 'moving'
+  | 'backing up'
+  | 'restoring'
+  | 'resetting'
+  | 'removing';
+
+interface VolumeUserView {
+  readonly Service: string;
+  readonly ServiceID: string;
+  /** The service's tasks run where the data is. */
+  readonly Bound: boolean;
+  /** Only this slot is bound. */
+  readonly Slot?: number;
+}
+
+export interface OperationView {
+  readonly ID: number;
+  readonly Kind: OperationKind;
+  readonly Step: OperationStep;
+  /** The node that does the work: the target of a move. */
+  readonly Node: string;
+  readonly Reason: string;
+  readonly StartedAt: string;
+  readonly StepStartedAt: string;
+  /** Progress of the current step. `TotalBytes` is 0 while unknown. */
+  readonly CopiedBytes: number;
+  readonly TotalBytes: number;
+  readonly BytesPerSecondMax?: number;
+}
+
+export interface OutcomeView {
+  readonly ID: number;
+  readonly Kind: OperationKind;
+  readonly Node: string;
+  readonly StartedAt: string;
+  readonly EndedAt: string;
+  /** Absent after a success. */
+  readonly Error?: string;
+  /** Failures of this kind since its last success. */
+  readonly Failures: number;
+}
+
+interface LastBackupView {
+  readonly ID: string;
+  readonly At: string;
+  readonly SizeBytes: number;
+}
+
+export interface CopyView {
+  /**
+   * - local: the node's own folder of a volume that is not followed, or of a task that is not bound.
+   * - stray: a folder beside the followed data, which no task gets.
+   * - aside: a folder that another generation has replaced.
+   */
+  readonly Kind: 'local' | 'stray' | 'aside';
+  readonly Node: string;
+  readonly Generation?: number;
+  readonly SizeBytes?: number;
+  /** For a folder that was set aside: where it is on its node, since when, and when the node deletes it, if ever. */
+  readonly Path?: string;
+  readonly Since?: string;
+  readonly Until?: string;
+}
+
+/**
+ * The reply to a request that starts or cancels an operation. The operation has ended when the volume's `Outcomes` have its
+ * id; a removal also when the volume is not found, or no longer followed.
+ */
+export interface StartedView {
+  /** The volume that has the operation: the new name, after a restore under another name. */
+  readonly Volume: string;
+  /** Absent after a removal that needed no work of a node. */
+  readonly OperationID?: number;
+  /** The node that does the work. */
+  readonly Node?: string;
+  /** Other volumes that move with it, because they share a task. */
+  readonly Together: readonly string[];
+}
