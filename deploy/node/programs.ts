@@ -18,4 +18,6 @@ export const LINUX_PROGRAMS: readonly LinuxProgram[] = [
   { name: 'conntrack', package: 'conntrack', lost: 'connections to ended tasks are not reset' },
   { name: 'ps', package: 'procps', lost: 'docker top fails' },
   { name: 'unshare', package: 'util-linux', lost: 'the daemon does not start with --userns-remap' },
+  { name: 'rsync', package: 'rsync', lost: 'volumes cannot move to or from this node' },
+  { name: 'restic', package: 'restic', lost: 'volumes on this node cannot be backed up or restored' },
 ];

@@ -5,13 +5,13 @@ import { run } from './architecture.ts';
 /** A package of Debian from which a program or library is distributed. */
 interface DebianPackage {
   readonly name: string;
-  readonly source: string;
-  readonly version: string;
+  /** As `NAME/VERSION`: its own source package, and those that are linked into it, such as the modules of a Go program. */
+  readonly sources: readonly string[];
 }
 
 /** Texts to which the copyright files of Debian's packages refer. */
 const COMMON = '/usr/share/common-licenses';
-const FIELDS = ['Package', 'source:Package', 'source:Version'];
+const FIELDS = ['Package', 'source:Package', 'source:Version', 'Built-Using'];
 const FORMAT = `${FIELDS.map((field) => `\${${field}}`).join('\t')}\n`;
 
 /** Returns the installed packages that contain files with these patterns of dpkg, such as `*bin/crun`. */
@@ -38,8 +38,11 @@ export function packagesIn(files: readonly string[], patterns: readonly string[]
 function parse(text: string): DebianPackage[] {
   const rows = text.split('\n').filter(Boolean);
   return rows.map((row) => {
-    const [name = '', source = '', version = ''] = row.split('\t');
-    return { name, source, version };
+    const [name = '', source = '', version = '', builtUsing = ''] = row.split('\t');
+    const linked = [...builtUsing.matchAll(/([^\s,]+) \(= ([^)]+)\)/g)].map((match) =>
+      match.slice(1).join('/'),
+    );
+    return { name, sources: [`${source}/${version}`, ...linked] };
   });
 }
 
@@ -53,10 +56,10 @@ export function writeLicenses(folder: string, packages: readonly DebianPackage[]
     copyFileSync(join(COMMON, name), join(folder, 'common-licenses', name));
   for (const { name } of packages)
     copyFileSync(join(root, 'usr/share/doc', name, 'copyright'), join(folder, name));
-  const sources = new Set(
-    packages.map(({ source, version }) => `https://snapshot.debian.org/package/${source}/${version}/`),
-  );
-  writeFileSync(join(folder, 'SOURCES'), `${SOURCES_TEXT}\n${[...sources].sort().join('\n')}\n`);
+  const addresses = [...new Set(packages.flatMap(({ sources }) => sources))]
+    .sort()
+    .map((source) => `https://snapshot.debian.org/package/${source}/\n`);
+  writeFileSync(join(folder, 'SOURCES'), `${SOURCES_TEXT}\n${addresses.join('')}`);
 }
 
 const SOURCES_TEXT = `These programs and libraries are builds of Debian. Shoal only changes the path at which they find their libraries.

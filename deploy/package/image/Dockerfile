@@ -2,6 +2,7 @@
 FROM scratch AS installed
 COPY busybox /bin/busybox
 COPY group passwd /etc/
+COPY ca-certificates.crt /etc/ssl/certs/
 COPY licenses /usr/share/doc/busybox
 RUN ["/bin/busybox", "--install", "-s", "/bin"]
 COPY archive /tmp/archive

@@ -3,6 +3,7 @@ import { copyFileSync, createWriteStream, mkdirSync, mkdtempSync, rmSync, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { rootCertificates } from 'node:tls';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
 import { clientOf, removeLocalCluster, startLocalCluster } from '../../local/cluster.ts';
@@ -53,6 +54,8 @@ function writeContext(repo: string, context: string): void {
   copyFileSync(join(import.meta.dirname, 'Dockerfile'), join(context, 'Dockerfile'));
   copyFileSync('/usr/bin/busybox', join(context, 'busybox'));
   writeLicenses(join(context, 'licenses'), installedPackages(['*bin/busybox']));
+  // For restic, which unlike Node has no certificate authorities built in.
+  writeFileSync(join(context, 'ca-certificates.crt'), `${rootCertificates.join('\n')}\n`);
   writeFileSync(join(context, 'passwd'), 'root:x:0:0:root:/root:/bin/sh\n');
   writeFileSync(join(context, 'group'), 'root:x:0:\nshoal:x:999:\n');
 }

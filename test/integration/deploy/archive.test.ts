@@ -60,6 +60,9 @@ test('archive: installs into a root folder without libraries, is upgraded, and r
   t.regex(inside('shoal --version'), /^\d+\.\d+\.\d+\n$/);
   t.is(inside('shoald --validate'), 'configuration OK\n');
   t.regex(inside('/usr/local/bin/nft --version; /usr/local/bin/ip -V'), /^nftables.*\nip utility/);
+  t.regex(inside('rsync --version'), /^rsync +version/);
+  t.regex(inside('restic version'), /^restic \d/);
+  t.regex(inside('cd /opt/shoal/linux/licenses && cat rsync restic SOURCES'), /package\/golang-[\d.]+\//);
   writeFileSync(join(root, 'etc/shoal/daemon.json'), '{"debug": true}');
 
   inside('/tmp/shoal-*/install.sh');
