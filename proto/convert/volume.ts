@@ -30,6 +30,7 @@ const backup = messageConverter<types.VolumeBackup, wire.VolumeBackup>('backup o
   id: text,
   atMs: uint64,
   sizeBytes: uint64,
+  repository: optional(text),
 });
 
 const user = messageConverter<types.VolumeUser, wire.VolumeUser>('user of a volume', {
@@ -145,5 +146,7 @@ export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire
     repository: text,
     password: text,
     env: textMap,
+    clusterId: text,
+    hasBackups: flag,
   },
 );

@@ -1,5 +1,6 @@
 import { LIMITS } from '../../base/limits.ts';
 import type { ServiceMode } from '../specs.ts';
+import { REPOSITORY, RETENTION } from './backup-types.ts';
 import * as types from './value-types.ts';
 
 /* Every `shoal.*` label that users set. Settings are labels because Docker's client drops unknown fields of a spec. */
@@ -232,7 +233,7 @@ export const INHERITED_SETTINGS = {
   },
   backupRepository: {
     label: 'shoal.backup.repository',
-    type: types.plainText('an absolute path, rest:URL or s3:URL'),
+    type: REPOSITORY,
     help: 'Backups are written to this repository of restic.',
     ...VOLUME,
   },
@@ -256,8 +257,9 @@ export const INHERITED_SETTINGS = {
   },
   backupKeep: {
     label: 'shoal.backup.keep',
-    type: types.plainText('numbers of backups, such as last=3,daily=7,weekly=4,monthly=12'),
-    help: 'After a backup, older ones are deleted except for these. Default: all are kept.',
+    type: RETENTION,
+    fallback: 'all',
+    help: 'After a backup, older ones are deleted except for these.',
     ...VOLUME,
   },
   backupMode: {

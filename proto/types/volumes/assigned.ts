@@ -34,4 +34,8 @@ export interface RepositoryAccess {
   readonly password: string;
   /** Keys of the storage, such as AWS_ACCESS_KEY_ID. */
   readonly env: LabelMap;
+  /** Separates this cluster's backups from those of others in the same repository. */
+  readonly clusterId: string;
+  /** The cluster has written backups to the repository. If a node finds none there, it must not create one. */
+  readonly hasBackups: boolean;
 }

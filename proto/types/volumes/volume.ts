@@ -144,4 +144,6 @@ export interface VolumeBackup {
   readonly id: string;
   readonly atMs: number;
   readonly sizeBytes: number;
+  /** The location of the repository that has the backup. */
+  readonly repository?: string;
 }

@@ -1,0 +1,142 @@
+import { ShoalError } from '../../base/errors.ts';
+import type { Cluster, SecretOrConfig } from '../objects.ts';
+import { REPOSITORY, type Repository } from '../settings/backup-types.ts';
+import { volumeSettingsOf, withSwarmDefaults } from '../settings/read.ts';
+import { INHERITED_SETTINGS } from '../settings/table.ts';
+import type { LabelMap } from '../specs.ts';
+import { type ByName, findByNames, fullNamesOf } from '../stacks.ts';
+import type { RepositoryAccess } from './assigned.ts';
+import type { Volume } from './volume.ts';
+
+/* From the labels `shoal.backup.*` and the secrets that they name to what restic needs. */
+
+/** The parts of the store that decide on a repository. */
+export interface RepositoryView {
+  readonly cluster: Cluster | undefined;
+  readonly secrets: ByName<SecretOrConfig>;
+  readonly volumes: { get(name: string): Volume | undefined; all(): Iterable<Volume> };
+}
+
+/** The only variables that a secret may set for restic, which runs as root. */
+const STORAGE_VARIABLES: Readonly<Record<Repository['kind'], readonly string[]>> = {
+  folder: [],
+  rest: ['RESTIC_REST_USERNAME', 'RESTIC_REST_PASSWORD'],
+  s3: ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN', 'AWS_DEFAULT_REGION'],
+};
+
+/** Far below the 128 KiB that Linux allows for one environment variable. */
+const SECRET_BYTES_MAX = 16 * 1024;
+
+const { backupRepository, backupPasswordSecret, backupKeysSecret } = INHERITED_SETTINGS;
+
+/** Returns whether a backup stops the tasks. `settings` are those of `withSwarmDefaults`. */
+export function backupModeOf(settings: LabelMap): 'stop' | 'live' {
+  const { backupMode, backupCommand } = volumeSettingsOf({ labels: settings });
+  return backupMode ?? (backupCommand ? 'live' : 'stop');
+}
+
+/**
+ * Returns the repository of a volume, also for a name without a row. During a restore from another volume, that volume's
+ * repository. Throws like `repositoryAccessOf`.
+ */
+export function repositoryOfVolume(view: RepositoryView, name: string): RepositoryAccess {
+  const volume = view.volumes.get(name);
+  const source = view.volumes.get(volume?.operation?.restoreFrom?.volume ?? name) ?? volume;
+  return repositoryAccessOf(view, source?.labels);
+}
+
+/**
+ * Returns the repository that a volume's labels name, with the swarm's as defaults; without labels, that of the swarm. A
+ * rotated secret counts with its newest version. Throws FAILED_PRECONDITION with the remedy if a label or secret is missing
+ * or invalid; the message contains nothing of a secret.
+ */
+export function repositoryAccessOf(view: RepositoryView, labels: LabelMap = {}): RepositoryAccess {
+  const settings = withSwarmDefaults(labels, view.cluster?.spec.labels);
+  const { kind, location } = repositoryIn(settings);
+  const secretOf = (label: string): SecretText | undefined => {
+    const name = settings[label];
+    // Only a volume's own label may mean a secret of its stack.
+    return name ? readSecret(view, label, label in labels ? fullNamesOf(name, labels) : [name]) : undefined;
+  };
+  const password = secretOf(backupPasswordSecret.label);
+  if (password === undefined) throw missingLabel(backupPasswordSecret.label, 'SECRET', 'password');
+  const keys = secretOf(backupKeysSecret.label);
+  return {
+    repository: location,
+    password: parsePassword(password),
+    env: keys ? parseKeys(keys, kind) : {},
+    clusterId: view.cluster?.id ?? '',
+    hasBackups: hasBackupsIn(view, location),
+  };
+}
+
+function hasBackupsIn({ volumes }: RepositoryView, location: string): boolean {
+  return Iterator.from(volumes.all()).some(({ lastBackup }) => lastBackup?.repository === location);
+}
+
+function repositoryIn(settings: LabelMap): Repository {
+  const { label } = backupRepository;
+  const text = settings[label];
+  if (!text) throw missingLabel(label, 'REPOSITORY', 'repository');
+  const repository = REPOSITORY.parse(text);
+  if (repository === undefined) throw unusable(`invalid label ${label}: expected ${REPOSITORY.expected}`);
+  return repository;
+}
+
+function missingLabel(label: string, value: string, what: string): ShoalError {
+  return unusable(
+    `no ${what} for backups is set: run "shoal swarm update --label-add ${label}=${value}", or give the volume that label`,
+  );
+}
+
+/** The contents of a secret or file, and its name for messages. */
+export interface SecretText {
+  readonly name: string;
+  readonly data: Uint8Array;
+}
+
+function readSecret({ secrets }: RepositoryView, label: string, names: readonly string[]): SecretText {
+  const secret = findByNames(secrets, names);
+  if (secret !== undefined) return { name: `secret ${secret.spec.name}`, data: secret.spec.data };
+  const name = names.at(-1);
+  throw unusable(
+    `secret ${name}, which the label ${label} names, does not exist: run "shoal secret create ${name} FILE"`,
+  );
+}
+
+/** Returns the password without surrounding white space, as restic reads a password file. */
+export function parsePassword(secret: SecretText): string {
+  const password = textOf(secret).trim();
+  if (password === '') throw unusable(`${secret.name} is empty: expected the password of the repository`);
+  return password;
+}
+
+/** Returns the variables for one kind of storage, from lines in the form of a shell's environment file. */
+export function parseKeys(secret: SecretText, kind: Repository['kind']): LabelMap {
+  const known = Object.values(STORAGE_VARIABLES).flat();
+  const entries = textOf(secret)
+    .split('\n')
+    .map((line) => line.trim())
+    .flatMap((line, index): [string, string][] => {
+      if (line === '' || line.startsWith('#')) return [];
+      const [, name = '', value = ''] = /^(?:export\s+)?(\w+)\s*=\s*(.*)$/.exec(line) ?? [];
+      if (known.includes(name)) return [[name, value.replace(/^(["'])(.*)\1$/, '$2')]];
+      throw unusable(
+        `${secret.name}, line ${index + 1}: expected NAME=VALUE with one of the names ${known.join(', ')}`,
+      );
+    });
+  // A volume with a repository of its own may inherit the swarm's keys for another kind of storage.
+  return Object.fromEntries(entries.filter(([name]) => STORAGE_VARIABLES[kind].includes(name)));
+}
+
+function textOf({ name, data }: SecretText): string {
+  const text = data.length > SECRET_BYTES_MAX ? undefined : new TextDecoder().decode(data);
+  if (text !== undefined && !text.includes('\0') && !text.includes('\ufffd')) return text;
+  throw unusable(
+    `${name} is binary or too long: expected text of at most ${SECRET_BYTES_MAX} bytes, such as the output of "openssl rand -base64 32"`,
+  );
+}
+
+function unusable(message: string): ShoalError {
+  return new ShoalError('FAILED_PRECONDITION', message);
+}
