@@ -1,4 +1,4 @@
-import type { Readable, Writable } from 'node:stream';
+import { finished, type Readable, type Writable } from 'node:stream';
 import { messageOf, ShoalError } from '../base/errors.ts';
 
 /** Returns the signal's reason as a ShoalError. */
@@ -69,18 +69,29 @@ function drained(stream: Writable): Promise<void> {
 
 /**
  * Yields the messages of a stream with flow control. Ends when the peer has sent all, throws if the signal aborts. Does
- * not close the stream, because its other direction may still be in use.
+ * not close the stream, because its other direction may still be in use. Node's own iterator destroys a stream at its first
+ * `error` event, with which a server ends a call: if writes were pending, the caller would never get the status.
  */
 export async function* receivedMessages<T>(
   stream: Readable,
   decode: (bytes: Buffer) => T,
   signal: AbortSignal,
 ): AsyncGenerator<T, void, undefined> {
-  const messages = stream.iterator({ destroyOnReturn: false });
+  let wake = (): void => undefined;
+  const end: { isReached: boolean; error?: Error | null | undefined } = { isReached: false };
+  stream.on('readable', () => wake());
+  finished(stream, { writable: false }, (error) => {
+    end.isReached = true;
+    end.error ??= error;
+    wake();
+  });
   using wait = new AbortableWaits(signal);
   for (;;) {
-    const next = await wait.for(messages.next() as Promise<IteratorResult<Buffer>>);
-    if (next.done) return;
-    yield decode(next.value);
+    if (signal.aborted) throw abortReason(signal);
+    const bytes = stream.read() as Buffer | null;
+    if (bytes !== null) yield decode(bytes);
+    else if (end.error) throw end.error;
+    else if (end.isReached) return;
+    else await wait.for(new Promise<void>((resolve) => (wake = resolve)));
   }
 }

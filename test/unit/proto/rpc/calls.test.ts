@@ -7,7 +7,7 @@ import { nullLog } from '#proto/base/log.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { Client, Implementation, RpcServer } from '#proto/rpc/types.ts';
-import { repeatUntil } from '#test/support/wait-for.ts';
+import { PATIENCE_MS, repeatUntil } from '#test/support/wait-for.ts';
 import { type TestNode, testCa } from '../../../support/certificates.ts';
 
 const standby = async () => ({});
@@ -257,6 +257,23 @@ test('bidirectional: a server failure reaches a client that is still sending', a
   const never = Promise.withResolvers<void>();
   const session = Array.fromAsync(net.dispatcher.session(heldOpen(never.promise)));
   await fails(t, session, 'OUT_OF_SEQUENCE', /^too late$/);
+  never.resolve();
+});
+
+test('bidirectional: a server failure arrives after messages that were still being written', async (t) => {
+  await using net = await wire();
+  const refuses: Implementation<'Dispatcher'> = {
+    standby,
+    async *session(requests) {
+      void Array.fromAsync(requests).catch(() => undefined);
+      yield* [{}, {}, {}];
+      throw new ShoalError('FORBIDDEN', 'removed');
+    },
+  };
+  net.server.add('Dispatcher', 'node', refuses);
+  const never = Promise.withResolvers<void>();
+  const session = net.dispatcher.session(heldOpen(never.promise), { timeoutMs: PATIENCE_MS });
+  await fails(t, Array.fromAsync(session), 'FORBIDDEN', /^removed$/);
   never.resolve();
 });
 
