@@ -223,9 +223,10 @@ class Connection<Reply> {
     this.socket = socket;
     this.#purpose = purpose;
     this.#modules = modules;
-    createInterface({ input: socket }).on('line', (line) =>
-      this.#waiting.shift()?.resolve(JSON.parse(line) as Reply),
-    );
+    // readline repeats the socket's errors: a process that is killed before it has read a request resets the connection.
+    createInterface({ input: socket })
+      .on('error', () => socket.destroy())
+      .on('line', (line) => this.#waiting.shift()?.resolve(JSON.parse(line) as Reply));
     socket.once('close', () => {
       for (const { reject } of this.#waiting) reject(this.#unanswered('it has ended'));
     });
