@@ -82,6 +82,12 @@ const outcome = messageConverter<types.VolumeOutcome, wire.VolumeOutcome>('outco
   endedAtMs: uint64,
   error: optional(text),
   failures: uint32,
+  isAutomatic: optional(flag),
+});
+
+const backupSchedule = messageConverter<types.BackupSchedule, wire.BackupSchedule>('schedule of backups', {
+  rule: text,
+  sinceMs: uint64,
 });
 
 const taskImage = messageConverter<assigned.TaskImage, wire.TaskImage>('image of a task', {
@@ -102,6 +108,7 @@ const OPERATION_FIELDS = {
   stepAtMs: uint64,
   bytesPerSecondMax: optional(uint64),
   restoreFrom: optional(backupChoice),
+  sparesData: optional(flag),
 };
 
 const copy = messageConverter<types.VolumeCopy, wire.VolumeCopy>('copy of a volume', {
@@ -112,6 +119,8 @@ const copy = messageConverter<types.VolumeCopy, wire.VolumeCopy>('copy of a volu
 const operation = messageConverter<types.VolumeOperation, wire.VolumeOperation>('operation on a volume', {
   ...OPERATION_FIELDS,
   status: optional(status),
+  isAutomatic: optional(flag),
+  progressAtMs: optional(uint64),
 });
 
 const assignedOperation = messageConverter<assigned.AssignedOperation, wire.AssignedOperation>(
@@ -125,6 +134,8 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   operation: optional(operation),
   outcomes: list(outcome),
   lastBackup: optional(backup),
+  backupSchedule: optional(backupSchedule),
+  wasRemoved: optional(flag),
 });
 
 export const assignedVolume = messageConverter<assigned.AssignedVolume, wire.AssignedVolume>('volume', {

@@ -1,4 +1,5 @@
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
+import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
 import type { Writer } from './writer.ts';
 
@@ -12,6 +13,8 @@ export function shiftTimes(writer: Writer, { byMs, afterMs }: ChangeOf<'shiftTim
     writer.change('service', id, (service) => shiftedService(service, shift));
   for (const { id } of writer.tables.nodes.all())
     writer.change('node', id, (node) => shiftedNode(node, shift));
+  for (const { id } of writer.tables.volumes.all())
+    writer.change('volume', id, (volume) => shiftedVolume(volume, shift));
 }
 
 function shiftedTask(task: Task, shift: Shift): Task {
@@ -47,4 +50,25 @@ function shiftedNode(node: Node, shift: Shift): Node {
   const { status } = node;
   if (status.state === 'ready' || status.sinceMs === undefined) return node;
   return { ...node, status: { ...status, sinceMs: shift(status.sinceMs) } };
+}
+
+/** Shifts the times of operations. The times of backups and of their schedule refer to the wall clock, so they stay. */
+function shiftedVolume(volume: Volume, shift: Shift): Volume {
+  const outcomes = volume.outcomes.map((outcome) => ({
+    ...outcome,
+    startedAtMs: shift(outcome.startedAtMs),
+    endedAtMs: shift(outcome.endedAtMs),
+  }));
+  const { operation } = volume;
+  return { ...volume, outcomes, ...(operation && { operation: shiftedOperation(operation, shift) }) };
+}
+
+function shiftedOperation(operation: VolumeOperation, shift: Shift): VolumeOperation {
+  const { startedAtMs, stepAtMs, progressAtMs } = operation;
+  return {
+    ...operation,
+    startedAtMs: shift(startedAtMs),
+    stepAtMs: shift(stepAtMs),
+    ...(progressAtMs !== undefined && { progressAtMs: shift(progressAtMs) }),
+  };
 }

@@ -10,7 +10,7 @@ export interface AssignedVolume extends Pick<Volume, 'id' | 'users' | 'labels' |
   readonly operation?: AssignedOperation;
 }
 
-export interface AssignedOperation extends Omit<VolumeOperation, 'status'> {
+export interface AssignedOperation extends Omit<VolumeOperation, 'status' | 'isAutomatic' | 'progressAtMs'> {
   /** The images of the bound tasks. The node fetches them during `copy`, so that the stop does not wait for them. */
   readonly images: readonly TaskImage[];
 }

@@ -64,8 +64,8 @@ export function nodesOf({
 }
 
 /** Whether an operation needs the volume's tasks stopped. */
-export function holdsTasks(operation: Pick<VolumeOperation, 'step'> | undefined): boolean {
-  return operation?.step === 'stop' || operation?.step === 'finish';
+export function holdsTasks(operation: Pick<VolumeOperation, 'step' | 'sparesData'> | undefined): boolean {
+  return (operation?.step === 'stop' || operation?.step === 'finish') && !operation.sparesData;
 }
 
 export function isSameStamp(a: VolumeStamp | undefined, b: VolumeStamp | undefined): boolean {

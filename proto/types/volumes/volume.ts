@@ -19,6 +19,16 @@ export interface Volume extends Stored {
   readonly outcomes: readonly VolumeOutcome[];
   /** The last backup that succeeded. */
   readonly lastBackup?: VolumeBackup;
+  readonly backupSchedule?: BackupSchedule;
+  /** A user has removed the data, so the next service starts empty and adopts no copy. Absent while `data` is present. */
+  readonly wasRemoved?: boolean;
+}
+
+export interface BackupSchedule {
+  /** The value of the label `shoal.backup.schedule` that `sinceMs` refers to. */
+  readonly rule: string;
+  /** All scheduled times up to this one have been handled. */
+  readonly sinceMs: number;
 }
 
 export interface VolumeUser {
@@ -92,7 +102,7 @@ export type OperationStep = 'copy' | 'stop' | 'finish' | 'upload';
 
 /** The leader sets `step`, and the node reports `status`. The change that ends the operation also sets the new `data`. */
 export interface VolumeOperation {
-  /** Differs from the ids of the volume's earlier operations. */
+  /** Differs from the ids of earlier operations on this name. Volumes that begin an operation together share it. */
   readonly id: number;
   readonly kind: OperationKind;
   readonly step: OperationStep;
@@ -107,7 +117,13 @@ export interface VolumeOperation {
   /** Limit for the step `copy` of a move. */
   readonly bytesPerSecondMax?: number;
   readonly restoreFrom?: BackupChoice;
+  /** A removal leaves the folder with the volume's data, and deletes the node's other folders. Tasks keep running. */
+  readonly sparesData?: boolean;
   readonly status?: OperationStatus;
+  /** The leader began the operation by itself, and withdraws it when its cause is gone. */
+  readonly isAutomatic?: boolean;
+  /** When `status` last changed in this step. */
+  readonly progressAtMs?: number;
 }
 
 export interface BackupChoice {
@@ -131,11 +147,12 @@ export interface OperationStatus {
   readonly backup?: VolumeBackup;
 }
 
-export interface VolumeOutcome extends Pick<VolumeOperation, 'id' | 'kind' | 'nodeId' | 'startedAtMs'> {
+export interface VolumeOutcome
+  extends Pick<VolumeOperation, 'id' | 'kind' | 'nodeId' | 'startedAtMs' | 'isAutomatic'> {
   readonly endedAtMs: number;
   /** Absent after a success. */
   readonly error?: string;
-  /** Failures of this kind since its last success. */
+  /** Failures of this kind in a row. 0 after a success, and after the leader has withdrawn the operation. */
   readonly failures: number;
 }
 
