@@ -9,7 +9,7 @@ import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { Observations, Scope } from '../orchestrator/controller.ts';
 import type { Store } from '../store/view.ts';
 import type { ClockSteps } from './clock-steps.ts';
-import { commit } from './commit.ts';
+import { commit, type Planned, volumeExpectations } from './commit.ts';
 import { CONTROLLERS } from './controllers.ts';
 import { type Affected, PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, type ReconcileResult, reconcile } from './reconcile.ts';
@@ -110,12 +110,10 @@ export class LeaderLoop {
   /** Reconciles one scope and commits the plan. Returns false if the scope was queued again because of a failure. */
   async #runPass(signal: AbortSignal): Promise<boolean> {
     const { store, log } = this.#modules;
-    // Keeps only the services: a whole view would make the store keep old rows of tasks until the commit ends.
-    const { services } = store.view();
-    const { scope, changes, outcome } = this.#plan();
+    const { scope, outcome, ...planned } = this.#plan();
     if (outcome === 'endless') log.error('controllers do not stop planning changes');
     try {
-      await commit(store, services, changes, signal);
+      await commit(store, planned, signal);
       return outcome !== 'endless';
     } catch (err) {
       this.#work.putBack(scope);
@@ -128,9 +126,11 @@ export class LeaderLoop {
     }
   }
 
-  #plan(): ReconcileResult & { readonly scope: Scope } {
+  #plan(): ReconcileResult & Planned & { readonly scope: Scope } {
     const { store, inputs, clock, log } = this.#modules;
     const startedMs = clock.monotonicMs();
+    // Keeps only two tables: a whole view would make the store keep old rows of tasks until the commit ends.
+    const { services, volumes } = store.view();
     const draft = store.draft();
     assert(this.#usage.version === draft.version, 'the usage counters have followed every entry');
     const nowMs = Math.floor(clock.wallMs());
@@ -142,7 +142,7 @@ export class LeaderLoop {
     );
     this.#work.passEnded(draft, scope, result);
     this.#passSeconds.observe((clock.monotonicMs() - startedMs) / 1_000);
-    return { ...result, scope };
+    return { ...result, scope, services, volumes: volumeExpectations(volumes, draft, result.changes) };
   }
 
   /** Waits for a change, a timer or the next resync. Lets the event loop answer requests between two passes. */

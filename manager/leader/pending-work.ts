@@ -1,12 +1,16 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import type { Service, Task } from '#proto/types/objects.ts';
+import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Scope } from '../orchestrator/controller.ts';
 import { tasksAwaitingRelease } from '../orchestrator/release.ts';
 import { isGone } from '../orchestrator/slots.ts';
 import type { TableName } from '../store/changes.ts';
-import type { EventBatch, StoreEvent, StoreView } from '../store/view.ts';
+import { isAnyManager } from '../store/row-tables.ts';
+import { sameValue } from '../store/same.ts';
+import type { EventBatch, RowEvent, StoreEvent, StoreView } from '../store/view.ts';
 import type { ReconcileResult } from './reconcile.ts';
 import { RequeueTimers } from './requeue-timers.ts';
 import { WorkQueue } from './work-queue.ts';
@@ -32,6 +36,7 @@ export class PendingWork {
   #source = this.#queue;
   readonly #serviceTimers = new RequeueTimers<ServiceId>();
   readonly #nodeTimers = new RequeueTimers<NodeId>();
+  readonly #volumeTimers = new RequeueTimers<string>();
   /**
    * Services with tasks that have no address or node. Any change may free an address or a node, so each change requeues
    * them.
@@ -55,7 +60,7 @@ export class PendingWork {
 
   /** Wall-clock time of the earliest timer; Infinity when none is set. */
   get nextAtMs(): number {
-    return Math.min(this.#serviceTimers.nextAtMs, this.#nodeTimers.nextAtMs);
+    return Math.min(this.#serviceTimers.nextAtMs, this.#nodeTimers.nextAtMs, this.#volumeTimers.nextAtMs);
   }
 
   /** Queues what the events of a log entry affect. */
@@ -74,11 +79,15 @@ export class PendingWork {
 
   /** Takes the scope of the next pass. */
   take(view: StoreView, nowMs: number): Scope {
-    this.#queue.add(this.#serviceTimers.takeExpired(nowMs), this.#nodeTimers.takeExpired(nowMs));
+    this.#queue.add(
+      this.#serviceTimers.takeExpired(nowMs),
+      this.#nodeTimers.takeExpired(nowMs),
+      this.#volumeTimers.takeExpired(nowMs),
+    );
     if (this.#changedNodes.size > 0) this.#queueChangedNodes(view);
     if (this.#isAllChanged) {
-      const { services, nodes } = wholeCluster(view);
-      this.#queue.add(services, nodes);
+      const { services, nodes, volumes } = wholeCluster(view);
+      this.#queue.add(services, nodes, volumes);
     }
     this.#isPassDue = this.#isAllChanged = false;
     this.#source = this.#urgent.isEmpty ? this.#queue : this.#urgent;
@@ -90,12 +99,13 @@ export class PendingWork {
     if (outcome !== 'done') this.putBack(scope);
     this.#serviceTimers.set(scope.services, requeueAtMs);
     this.#nodeTimers.set(scope.nodes, requeueAtMs);
+    this.#volumeTimers.set(scope.volumes, requeueAtMs);
     this.findWaiting(draft, scope.services);
   }
 
   /** Returns the latest scope to the end of its queue. */
-  putBack({ services, nodes }: Scope): void {
-    this.#source.add(services, nodes);
+  putBack({ services, nodes, volumes }: Scope): void {
+    this.#source.add(services, nodes, volumes);
     this.#isPassDue = true;
   }
 
@@ -112,19 +122,32 @@ export class PendingWork {
   #recordEvent(event: StoreEvent): void {
     if (event.table === 'task') this.#queue.add([(event.row ?? (event.previous as Task)).serviceId]);
     else if (event.table === 'service' && event.row !== undefined) this.#queue.add([event.row.id]);
+    else if (event.table === 'volume') this.#recordVolume(event);
     else if (event.table === 'node') {
       this.#changedNodes.add(event.id as NodeId);
       if (isGone(event.row) && !isGone(event.previous)) this.#lostNodes.add(event.id as NodeId);
+      this.#isAllChanged ||= changesManagersReleases(event);
     } else if (event.table !== 'attachment') this.#isAllChanged = true;
+  }
+
+  /** If the data has left a node, that node is queued too: its tasks are no longer kept for its return. */
+  #recordVolume({ id, row, previous }: RowEvent<'volume'>): void {
+    const left = previous?.data?.nodeId;
+    const nodes = left === undefined || left === row?.data?.nodeId ? [] : [left];
+    this.#queue.add([row, previous].flatMap(usersOf), nodes, [id]);
   }
 
   /**
    * Queues each changed node and the services that it affects: services with tasks on it, services that may place tasks on
-   * it, and services whose stopping tasks may wait for it.
+   * it, and services whose stopping tasks may wait for it. Also queues the volumes that the node has, and those that may
+   * move to it.
    */
-  #queueChangedNodes({ services, tasks }: StoreView): void {
-    for (const id of this.#changedNodes)
+  #queueChangedNodes({ services, tasks, volumes }: StoreView): void {
+    for (const id of this.#changedNodes) {
       (this.#lostNodes.has(id) ? this.#urgent : this.#queue).add(tasks.servicesOn(id), [id]);
+      this.#queue.add(volumes.byNode(id).flatMap(usersOf), [], namesOf(volumes.byNode(id)));
+    }
+    this.#queue.add([], [], namesOf([...volumes.all()].filter(({ data }) => data !== undefined)));
     this.#queue.add([...services.all()].filter(usesNewNodes).map(({ id }) => id));
     this.add('stopping');
     this.#changedNodes.clear();
@@ -132,13 +155,30 @@ export class PendingWork {
   }
 }
 
-/** Returns all services and nodes, also removed ones that still have tasks, which controllers must clean up. */
-export function wholeCluster({ services, nodes, tasks }: StoreView): Scope {
+/** Returns all services, nodes and volumes, also removed ones that still have tasks, which controllers must clean up. */
+export function wholeCluster({ services, nodes, tasks, volumes }: StoreView): Scope {
   const withTasks = [...tasks.revisions()].map(({ serviceId }) => serviceId);
   return {
     services: new Set([...[...services.all()].map(({ id }) => id), ...withTasks]),
     nodes: new Set([...[...nodes.all()].map(({ id }) => id), ...tasks.nodeIds()]),
+    volumes: new Set(namesOf([...volumes.all()])),
   };
+}
+
+function namesOf(volumes: readonly Volume[]): string[] {
+  return volumes.map(({ id }) => id);
+}
+
+function usersOf(volume: Volume | undefined): ServiceId[] {
+  return volume?.users.map(({ serviceId }) => serviceId) ?? [];
+}
+
+/** Whether a manager was upgraded, demoted or removed. Rows that it could not read may be written from then on. */
+function changesManagersReleases({ row, previous }: RowEvent<'node'>): boolean {
+  const releaseAsManager = (node: Node | undefined): string | undefined =>
+    node && isAnyManager(node) ? node.description?.engine.version : undefined;
+  const before = releaseAsManager(previous);
+  return before !== undefined && isOlderEngine(before, SHOAL_VERSION) && before !== releaseAsManager(row);
 }
 
 function usesNewNodes(service: Service): boolean {
@@ -146,8 +186,12 @@ function usesNewNodes(service: Service): boolean {
   return kind === 'global' || kind === 'global-job' || isRebalanced(service);
 }
 
-/** Whether an event needs a pass. Controllers read neither the ignored tables nor the status details of a running task. */
+/**
+ * Whether an event needs a pass. The ignored tables, the status details of a running task and the sizes in a volume's row
+ * cause no change.
+ */
 function isRelevant(event: StoreEvent): boolean {
+  if (event.table === 'volume') return !sameValue(withoutSizes(event.row), withoutSizes(event.previous));
   if (event.table !== 'task') return !IGNORED_TABLES.has(event.table);
   const { row, previous } = event;
   return !(
@@ -158,4 +202,17 @@ function isRelevant(event: StoreEvent): boolean {
     row.nodeId === previous.nodeId &&
     row.status.startedAtMs === previous.status.startedAtMs
   );
+}
+
+function withoutSizes(volume: Volume | undefined): object | undefined {
+  if (volume === undefined) return undefined;
+  const { copies, operation } = volume;
+  const status = operation?.status && { ...operation.status, copiedBytes: 0, totalBytes: 0 };
+  return {
+    ...volume,
+    version: 0,
+    updatedAtMs: 0,
+    copies: copies.map((copy) => ({ ...copy, folder: copy.folder && { ...copy.folder, sizeBytes: 0 } })),
+    operation: operation && { ...operation, status },
+  };
 }

@@ -1,5 +1,6 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Controller, ReconcileContext } from '../orchestrator/controller.ts';
+import { truncated } from '../orchestrator/plans.ts';
 import type { Change } from '../store/changes.ts';
 import type { Draft, StoreEvent } from '../store/view.ts';
 
@@ -43,13 +44,19 @@ export function reconcile(
   let { scope } = context;
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const changesBefore = pass.changes.length;
-    const services = pass.runRound({ ...context, scope }).intersection(context.scope.services);
+    const changed = pass.runRound({ ...context, scope });
+    const services = changed.services.intersection(context.scope.services);
     if (pass.isTruncated) return pass.result('truncated');
     const tasks = [...services].reduce((sum, id) => sum + draft.tasks.serviceTaskCount(id), 0);
     if (pass.changes.length === changesBefore || tasks > opts.tasksMax) return pass.result('done');
-    scope = { services, nodes: new Set() };
+    scope = { services, nodes: new Set(), volumes: changed.volumes.intersection(context.scope.volumes) };
   }
   return pass.result('endless');
+}
+
+interface Changed {
+  readonly services: Set<ServiceId>;
+  readonly volumes: Set<string>;
 }
 
 class Pass {
@@ -67,13 +74,13 @@ class Pass {
     this.#onFailure = onFailure;
   }
 
-  /** Runs every controller once. Returns the services that the round has changed. */
-  runRound(context: ReconcileContext): Set<ServiceId> {
-    const changed = new Set<ServiceId>();
+  /** Runs every controller once. Returns the services and volumes that the round has changed. */
+  runRound(context: ReconcileContext): Changed {
+    const changed: Changed = { services: new Set(), volumes: new Set() };
     for (const controller of this.#opts.controllers) {
       try {
         for (const change of this.#plan(controller, context)) {
-          for (const event of this.#draft.apply(change)) addServiceOf(event, changed);
+          for (const event of this.#draft.apply(change)) addChanged(event, changed);
           this.changes.push(change);
         }
       } catch (error) {
@@ -89,16 +96,21 @@ class Pass {
   }
 
   #plan(controller: Controller, context: ReconcileContext): readonly Change[] {
-    const { changes, requeueAtMs = Number.POSITIVE_INFINITY } = controller.plan(this.#draft, context);
+    const plan = controller.plan(this.#draft, context);
+    const { changes, requeueAtMs = Number.POSITIVE_INFINITY } = plan;
     const earlier = this.#changeCounts.get(controller) ?? 0;
     this.#changeCounts.set(controller, earlier + changes.length);
     this.#requeueAtMs = Math.min(this.#requeueAtMs, requeueAtMs);
     this.isTruncated ||= earlier + changes.length > this.#opts.changesMax;
-    return changes.slice(0, this.#opts.changesMax - earlier);
+    return truncated(plan, this.#opts.changesMax - earlier);
   }
 }
 
-function addServiceOf(event: StoreEvent, services: Set<ServiceId>): void {
+function addChanged(event: StoreEvent, { services, volumes }: Changed): void {
+  if (event.table === 'volume') {
+    volumes.add(event.id);
+    for (const { serviceId } of event.row?.users ?? []) services.add(serviceId);
+  }
   if (event.table === 'service') services.add(event.id as ServiceId);
   const task = event.table === 'task' ? (event.row ?? event.previous) : undefined;
   if (task !== undefined) services.add(task.serviceId);

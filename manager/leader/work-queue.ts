@@ -8,18 +8,20 @@ import type { StoreView } from '../store/view.ts';
  */
 const UPDATE_WEIGHT = 5;
 
-/** Services and nodes that wait for a pass, each once, first in, first out. */
+/** Services, nodes and volumes that wait for a pass, each once, first in, first out. */
 export class WorkQueue {
   readonly #services = new Set<ServiceId>();
   readonly #nodes = new Set<NodeId>();
+  readonly #volumes = new Set<string>();
 
   get isEmpty(): boolean {
-    return this.#services.size === 0 && this.#nodes.size === 0;
+    return this.#services.size === 0 && this.#nodes.size === 0 && this.#volumes.size === 0;
   }
 
-  add(services: Iterable<ServiceId>, nodes: Iterable<NodeId> = []): void {
+  add(services: Iterable<ServiceId>, nodes: Iterable<NodeId> = [], volumes: Iterable<string> = []): void {
     for (const id of services) this.#services.add(id);
     for (const id of nodes) this.#nodes.add(id);
+    for (const name of volumes) this.#volumes.add(name);
   }
 
   /**
@@ -43,7 +45,10 @@ export class WorkQueue {
     const nodes = takeFrom(this.#nodes, (id) =>
       isGone(view.nodes.get(id)) ? view.tasks.byNode(id).length : 0,
     );
-    return { nodes, services: takeFrom(this.#services, (id) => expectedTasks(view, id)) };
+    const services = takeFrom(this.#services, (id) => expectedTasks(view, id));
+    // Volumes have a limit of their own, so that services that keep changing cannot hold them back.
+    total = 0;
+    return { nodes, services, volumes: takeFrom(this.#volumes, () => 1) };
   }
 }
 

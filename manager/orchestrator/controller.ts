@@ -6,10 +6,12 @@ import type { Change } from '../store/changes.ts';
 import type { Draft } from '../store/view.ts';
 import type { Recommendation } from './autoscale/recommend.ts';
 
-/** The services and nodes that a pass covers. They may have been removed from the store. */
+/** The services, nodes and volumes that a pass covers. They may have been removed from the store. */
 export interface Scope {
   readonly services: ReadonlySet<ServiceId>;
   readonly nodes: ReadonlySet<NodeId>;
+  /** By name. `volumesInScope` adds the volumes of `services`. */
+  readonly volumes: ReadonlySet<string>;
 }
 
 /** What the leader knows apart from the store. Each field comes from a `LeaderInput`, and may be absent in forecasts. */
@@ -58,6 +60,8 @@ export interface AddressUsage {
 
 export interface Plan {
   readonly changes: readonly Change[];
+  /** Runs of `changes` that must be applied all or not at all, so truncation must not divide them. See `indivisible`. */
+  readonly groups?: readonly (readonly Change[])[];
   /** Wall-clock time at which the controller must run again even if nothing changes before. */
   readonly requeueAtMs?: number;
 }

@@ -1,6 +1,7 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
 import { isJob, type ServiceMode } from '#proto/types/specs.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Scope } from './controller.ts';
 import { ServiceState } from './service-state.ts';
@@ -47,4 +48,11 @@ export function servicesInScope(view: StoreView, scope: Scope): Service[] {
 /** The stored nodes in scope, in order of their ids. */
 export function nodesInScope(view: StoreView, scope: Scope): Node[] {
   return [...scope.nodes].sort().flatMap((id) => view.nodes.get(id) ?? []);
+}
+
+/** The stored volumes in scope and those of the services in scope, in order of their names. */
+export function volumesInScope({ volumes }: StoreView, scope: Scope): Volume[] {
+  if (volumes.size === 0) return [];
+  const used = [...scope.services].flatMap((id) => volumes.byService(id)).map(({ id }) => id);
+  return [...new Set([...scope.volumes, ...used])].sort().flatMap((name) => volumes.get(name) ?? []);
 }

@@ -5,7 +5,7 @@ import type { Node } from '#proto/types/objects.ts';
 import { isOlder, isOlderEngine, type Need, releaseOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { type Change, replacedRow, type Transaction } from './changes.ts';
 import { releaseNeededByChanges } from './log-entry.ts';
-import { ROW_CONVERTERS, SCHEMA, TABLES } from './schema.ts';
+import { ROW_CONVERTERS, SCHEMA, TABLES, type TableName } from './schema.ts';
 import type { ReadonlyTables, StoreView } from './view.ts';
 
 /*
@@ -46,6 +46,17 @@ export function refuseUnreadable(
       isOlderEngine(node.description?.engine.version ?? '', need.release),
   );
   if (old.length > 0) throw unreadable(need, old);
+}
+
+/**
+ * Whether every manager can read the rows of a table. Controllers must plan no such row before, because its refusal would
+ * fail the whole pass.
+ */
+export function mayWriteTable(table: TableName, { nodes }: StoreView, nowMs: number): boolean {
+  const need = SCHEMA[table].since;
+  const isTooOld = (node: Node): boolean =>
+    need !== undefined && isOlderEngine(node.description?.engine.version ?? '', need.release);
+  return ![...nodes.managers.all()].some((node) => isTooOld(node) && mayRead(node, nowMs));
 }
 
 /** Throws FAILED_PRECONDITION if the changes promote a node whose release cannot read the state. */

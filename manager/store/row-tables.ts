@@ -131,13 +131,17 @@ export function isPeer({ description }: Node): boolean {
   return Boolean(description?.dataPathAddr || description?.peerAddr);
 }
 
-const managers: IndexKey<Node> = ({ id, spec, role, manager }) =>
-  spec.role === 'manager' || role === 'manager' || manager ? id : undefined;
+/** Whether a node is a manager in any respect: by spec, certificate or membership in the Raft group. */
+export function isAnyManager({ spec, role, manager }: Node): boolean {
+  return spec.role === 'manager' || role === 'manager' || manager !== undefined;
+}
+
+const managers: IndexKey<Node> = (node) => (isAnyManager(node) ? node.id : undefined);
 const peers: IndexKey<Node> = (node) => (isPeer(node) ? node.id : undefined);
 const withoutMeshIndex: IndexKey<Node> = ({ id, meshIndex }) => (meshIndex === undefined ? id : undefined);
 
 export class NodeRows extends RowTable<Node> {
-  /** The nodes that are managers in any respect: by spec, certificate or membership in the Raft group. */
+  /** See `isAnyManager`. */
   readonly managers: TableView<NodeId, Node> = this.index(managers);
   /** The nodes that other nodes can reach. */
   readonly peers: TableView<NodeId, Node> = this.index(peers);
