@@ -8,6 +8,19 @@ import { preloads } from './detached.ts';
 
 const ERROR_CHARS_MAX = 1000;
 
+/** Starts a program of Shoal with sockets as its first `descriptors` file descriptors. */
+export function spawnHelper(file: string, descriptors = 3): ChildProcess {
+  const { PATH, NODE_COMPILE_CACHE } = process.env;
+  const flags = ['--disable-warning=ExperimentalWarning', '--max-semi-space-size=2', ...preloads()];
+  // A process group of its own, so that Ctrl-C in a terminal reaches only the daemon.
+  return spawn(process.execPath, [...flags, file], {
+    detached: true,
+    cwd: '/',
+    env: { PATH, NODE_COMPILE_CACHE, MALLOC_ARENA_MAX: '1' },
+    stdio: Array.from({ length: descriptors }, () => 'pipe' as const),
+  });
+}
+
 /** A program of Shoal that works for the daemon. The two exchange lines of JSON. */
 export class HelperProcess {
   readonly ended: Promise<void>;
@@ -18,14 +31,7 @@ export class HelperProcess {
   readonly #child: ChildProcess;
 
   constructor(file: string) {
-    const { PATH, NODE_COMPILE_CACHE } = process.env;
-    const flags = ['--disable-warning=ExperimentalWarning', '--max-semi-space-size=2', ...preloads()];
-    // A process group of its own, so that Ctrl-C in a terminal reaches only the daemon.
-    const child: ChildProcess = spawn(process.execPath, [...flags, file], {
-      detached: true,
-      cwd: '/',
-      env: { PATH, NODE_COMPILE_CACHE, MALLOC_ARENA_MAX: '1' },
-    });
+    const child = spawnHelper(file);
     this.#child = child;
     let complaint = '';
     // If the daemon has no free file descriptors, the child has no pipes and an 'error' event follows.

@@ -1,0 +1,41 @@
+import koffi from 'koffi';
+import { SyscallError } from '../../sys.ts';
+
+/* System calls that only a launcher makes: they change its process for good. */
+
+const libc = koffi.load('libc.so.6');
+const native = {
+  unshare: libc.func('int unshare(int)'),
+  pivotRoot: libc.func('int pivot_root(const char*, const char*)'),
+  fcntl: libc.func('int fcntl(int, int, long)'),
+  execve: libc.func('int execve(const char*, const char**, const char**)'),
+};
+
+export const CLONE = { NEWNS: 0x20000, NEWIPC: 0x8000000, NEWPID: 0x20000000, NEWNET: 0x40000000 } as const;
+const F_SETFD = 2;
+
+function check(call: string, result: number, subject: string): void {
+  if (result < 0) throw new SyscallError(call, koffi.errno(), subject);
+}
+
+/** Moves this thread into new namespaces; a new PID namespace is for its later children only. */
+export function unshare(flags: number): void {
+  check('unshare', native.unshare(flags), `0x${flags.toString(16)}`);
+}
+
+/** Makes the working directory the root. The old root is then mounted on top of it (pivot_root(2)). */
+export function pivotRootHere(): void {
+  check('pivot_root', native.pivotRoot('.', '.'), '.');
+}
+
+/** Replaces this process by a program, which inherits `descriptors`. Returns only by throwing. */
+export function execute(
+  argv: readonly [string, ...string[]],
+  env: Readonly<Record<string, string>>,
+  descriptors: readonly number[],
+): void {
+  // Node marks all descriptors as close-on-exec when it starts.
+  for (const fd of descriptors) check('fcntl', native.fcntl(fd, F_SETFD, 0), `descriptor ${fd}`);
+  const pairs = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+  check('execve', native.execve(argv[0], [...argv, null], [...pairs, null]), argv[0]);
+}

@@ -1,0 +1,77 @@
+import type { ChildProcess } from 'node:child_process';
+import type { Duplex, Readable, Writable } from 'node:stream';
+import { fileURLToPath } from 'node:url';
+import { ShoalError } from '#proto/base/errors.ts';
+import { spawnHelper } from '../helper-process.ts';
+import { signalPid } from '../process.ts';
+import { CHANNEL_FD, CONTROL_FD, type ConfinedSpec, LAUNCH_FAILED, type LaunchRequest } from './spec.ts';
+
+const PLAIN_LAUNCHER = fileURLToPath(new URL('main.ts', import.meta.url));
+const ERROR_CHARS_MAX = 4_000;
+const KILLED = 137;
+
+export interface ConfinedEnd {
+  /** The program's exit code, 128 plus the number of a signal, or LAUNCH_FAILED. */
+  readonly code: number;
+  /** The last ERROR_CHARS_MAX characters. */
+  readonly stderr: string;
+}
+
+/**
+ * A program that works on files which containers control, in namespaces of its own (see launch.ts). It and its children
+ * end with the daemon. The constructor starts only the launcher, which waits for `run`.
+ */
+export class ConfinedProcess implements Disposable {
+  readonly stdin: Writable;
+  /** Read it to its end, or call `kill`: `ended` waits for one of the two. */
+  readonly stdout: Readable;
+  /** The daemon's end of the program's CHANNEL_FD. */
+  readonly channel: Duplex;
+  /** Resolves when the program and all its children have ended. Never rejects. */
+  readonly ended: Promise<ConfinedEnd>;
+  readonly #child: ChildProcess;
+  readonly #control: Duplex;
+
+  /** `launcher` is a file that calls `launch`. */
+  constructor(launcher = PLAIN_LAUNCHER) {
+    const child = spawnHelper(launcher, CHANNEL_FD + 1);
+    this.ended = endOf(child);
+    if (child.pid === undefined)
+      throw new ShoalError('UNAVAILABLE', 'cannot start a process: out of memory or file descriptors');
+    // A write fails if the process has ended, which `ended` reports.
+    for (const stream of child.stdio) stream?.on('error', () => undefined);
+    this.#child = child;
+    this.stdin = child.stdin as Writable;
+    this.stdout = child.stdout as Readable;
+    this.#control = child.stdio[CONTROL_FD] as Duplex;
+    this.channel = child.stdio[CHANNEL_FD] as Duplex;
+    child.once('exit', () => this.#control.destroy());
+  }
+
+  /** Starts the program. Call it once. */
+  run(spec: ConfinedSpec, input?: unknown): void {
+    this.#control.write(`${JSON.stringify({ spec, input } satisfies LaunchRequest)}\n`);
+  }
+
+  /** Kills the program and its children, and discards their unread output. */
+  kill(): void {
+    const { pid, exitCode, signalCode } = this.#child;
+    if (pid !== undefined && exitCode === null && signalCode === null) signalPid(-pid, 'SIGKILL');
+    for (const stream of [this.stdin, this.stdout, this.channel, this.#control]) stream.destroy();
+  }
+
+  [Symbol.dispose](): void {
+    this.kill();
+  }
+}
+
+function endOf(child: ChildProcess): Promise<ConfinedEnd> {
+  let stderr = '';
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+    stderr = (stderr + text).slice(-ERROR_CHARS_MAX);
+  });
+  return new Promise((resolve) => {
+    child.on('error', (error) => resolve({ code: LAUNCH_FAILED, stderr: error.message }));
+    child.once('close', (code) => resolve({ code: code ?? KILLED, stderr: stderr.trim() }));
+  });
+}

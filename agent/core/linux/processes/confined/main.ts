@@ -1,0 +1,5 @@
+import { launch } from './launch.ts';
+
+/* Entry point of a launcher that has no work of its own. */
+
+launch();

@@ -1,0 +1,33 @@
+/** A program that sees only the given folders, and the machine's programs and libraries read-only. */
+export interface ConfinedSpec {
+  /** Absolute path of the program. */
+  readonly program: string;
+  readonly args: readonly string[];
+  /** Added to PATH and the locale. It reaches the program through a socket, so it may hold secrets. */
+  readonly env?: Readonly<Record<string, string>>;
+  readonly mounts: readonly ConfinedMount[];
+  /** Shares the machine's network, with its files for name resolution and its root certificates. */
+  readonly hasNetwork?: boolean;
+}
+
+/** A folder or file of the machine. The kernel follows no symbolic link in it, and opens no device. */
+export interface ConfinedMount {
+  readonly source: string;
+  /** Absolute path at which the program sees it. The rest of the root folder is in memory, with an empty /tmp. */
+  readonly target: string;
+  readonly isWritable?: boolean;
+}
+
+/** What the daemon sends to the launcher, as one line of JSON. */
+export interface LaunchRequest {
+  readonly spec: ConfinedSpec;
+  /** For the launcher's own work before it starts the program. */
+  readonly input: unknown;
+}
+
+/** Carries the LaunchRequest. When the daemon's end closes, all confined processes are killed. */
+export const CONTROL_FD = 3;
+/** A socket to the daemon, in addition to the standard streams. */
+export const CHANNEL_FD = 4;
+/** Exit code of a launcher that has not started its program. The reason is on standard error. */
+export const LAUNCH_FAILED = 125;
