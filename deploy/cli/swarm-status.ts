@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { LatencyView, MemberView, RaftView } from '#manager/api/convert/raft-view.ts';
+import type { ManagersBackupView } from '#manager/api/volumes/backup-replies.ts';
 import { clientFor } from './context.ts';
 import { humanAge, humanSize, printJson, printTable } from './output.ts';
 
@@ -22,6 +23,7 @@ writes of its log took in the last minute, half of them and all but one in a hun
       for (const line of headlines(status, Date.now())) console.log(line);
       printMembers(status);
       for (const line of footnotes(status)) console.log(line);
+      if (status.Backup) console.log(`\n${backupLines(status.Backup, Date.now()).join('\n')}`);
     });
 }
 
@@ -51,6 +53,18 @@ export function footnotes({ Spares, AutoLock, Members }: RaftView): string[] {
     ...(AutoLock ? ['Autolock is on: each manager needs the unlock key after a restart.'] : []),
   ];
   return lines.length > 0 ? ['', ...lines] : [];
+}
+
+/** Returns the lines about the managers' backups. */
+function backupLines(backup: ManagersBackupView, nowMs: number): string[] {
+  const { Repository, Schedule, Running, LastAt, LastID, Warning, Error: error } = backup;
+  const last = LastAt ? `${humanAge(Date.parse(LastAt), nowMs).toLowerCase()} ago (${LastID})` : 'none yet';
+  const next = Running ? 'one is running' : Schedule ? `schedule: ${Schedule}` : 'no schedule';
+  return [
+    `Last backup of the managers in ${Repository}: ${last}; ${next}.`,
+    ...(error === undefined ? [] : [`THE LAST ATTEMPT FAILED: ${error}`]),
+    ...(Warning === undefined ? [] : [`Warning: ${Warning}`]),
+  ];
 }
 
 const FULL = 'Until it has free space, such a manager accepts no changes and receives none from others.';

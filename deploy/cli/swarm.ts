@@ -1,6 +1,7 @@
 import { Argument, Command, Option } from 'commander';
+import { labelWarnings } from '#proto/types/settings/check.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
-import { clientFor } from './context.ts';
+import { clientFor, collectValues, parseKeyValues } from './context.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
 import { addBackup, addRestore } from './swarm-backup.ts';
 import { addRecover } from './swarm-recover.ts';
@@ -124,20 +125,44 @@ interface JoinOpts {
   readonly availability: string;
 }
 
+interface UpdateOpts {
+  readonly workerImages?: string;
+  readonly labelAdd: readonly string[];
+  readonly labelRm: readonly string[];
+}
+
 /** `shoal swarm update`: the settings that `docker swarm update` has no option for. */
 function addUpdate(swarm: Command): void {
-  const { label, option, help, type } = SWARM_SETTINGS.workerImages;
+  const { option, help, type } = SWARM_SETTINGS.workerImages;
   swarm
     .command('update')
     .description('Change settings of the cluster')
-    .addOption(new Option(option, help).choices(type.choices).makeOptionMandatory())
-    .action(async (opts: { workerImages: string }, command: Command) => {
-      const client = clientFor(command);
-      const { Version, Spec } = await client.call<Swarm>('GET', '/swarm');
-      const body = { ...Spec, Labels: { ...Spec.Labels, [label]: opts.workerImages } };
-      await client.call('POST', '/swarm/update', { query: { version: String(Version.Index) }, body });
-      console.log('Swarm updated.');
-    });
+    .addOption(new Option(option, help).choices(type.choices))
+    .option(
+      '--label-add <key=value>',
+      'add or change a label, such as a default for volumes',
+      collectValues,
+      [],
+    )
+    .option('--label-rm <key>', 'remove a label', collectValues, [])
+    .action(updateSwarm);
+}
+
+async function updateSwarm({ workerImages, labelAdd, labelRm }: UpdateOpts, command: Command): Promise<void> {
+  const added = {
+    ...parseKeyValues(labelAdd),
+    ...(workerImages !== undefined && { [SWARM_SETTINGS.workerImages.label]: workerImages }),
+  };
+  if (Object.keys(added).length + labelRm.length === 0)
+    throw new Error('nothing to change: give --label-add, --label-rm or --worker-images');
+  const client = clientFor(command);
+  const { Version, Spec } = await client.call<Swarm>('GET', '/swarm');
+  const labels: Record<string, string> = { ...Spec.Labels, ...added };
+  for (const key of labelRm) delete labels[key];
+  const body = { ...Spec, Labels: labels };
+  await client.call('POST', '/swarm/update', { query: { version: String(Version.Index) }, body });
+  for (const warning of labelWarnings('swarm', added)) console.error(warning);
+  console.log('Swarm updated.');
 }
 
 function addToken(swarm: Command): void {

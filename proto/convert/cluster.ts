@@ -3,6 +3,7 @@ import type { ClusterId } from '../types/ids.ts';
 import type { Cluster, RootCa, RootRotation, Stored } from '../types/objects.ts';
 import type { ClusterSpec, ExternalCa } from '../types/specs.ts';
 import type { Need } from '../types/version.ts';
+import { managersBackup } from './backup.ts';
 import { driver, storedObject } from './common.ts';
 import {
   type Converter,
@@ -89,6 +90,9 @@ const flat = messageConverter<Flat, Omit<wire.Cluster, 'stored' | 'workerJoinSec
     rootRotation: optional(since(ROTATION, rootRotation)),
     settingsVersion: optional(uint64),
     keepsRevisions: optional(since(REVISIONS, flag)),
+    backup: optional(
+      since({ release: '0.4.0', what: 'backups of the managers in a repository' }, managersBackup),
+    ),
   },
 );
 

@@ -2,6 +2,7 @@ import type * as wire from '../gen/shoal.ts';
 import type { NodeId, ServiceId } from '../types/ids.ts';
 import type * as assigned from '../types/volumes/assigned.ts';
 import type * as types from '../types/volumes/volume.ts';
+import { backup } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
 import { flag, id, list, messageConverter, optional, text, textMap, uint32, uint64, word } from './shape.ts';
@@ -24,13 +25,6 @@ const step = word<types.OperationStep>('step of an operation', {
 const stamp = messageConverter<types.VolumeStamp, wire.VolumeStamp>('stamp of a volume', {
   uid: text,
   generation: uint64,
-});
-
-const backup = messageConverter<types.VolumeBackup, wire.VolumeBackup>('backup of a volume', {
-  id: text,
-  atMs: uint64,
-  sizeBytes: uint64,
-  repository: optional(text),
 });
 
 const user = messageConverter<types.VolumeUser, wire.VolumeUser>('user of a volume', {
@@ -158,6 +152,8 @@ export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire
     password: text,
     env: textMap,
     clusterId: text,
+    epoch: uint32,
     hasBackups: flag,
+    mayCreate: flag,
   },
 );

@@ -22,6 +22,7 @@ import type {
   TaskSpec,
 } from './specs.ts';
 import type { DesiredState, NodeRole, NodeState, Reachability, TaskState, UpdateState } from './states.ts';
+import type { ManagersBackup } from './volumes/backup-state.ts';
 
 /**
  * Fields of every stored object. `version` is the Raft index of the entry that last changed it; a writer names the
@@ -58,6 +59,7 @@ export interface Cluster extends Stored {
   readonly settingsVersion?: number;
   /** Whether replaced service specs are kept as revisions. Set once every node runs a release that can read them. */
   readonly keepsRevisions?: boolean;
+  readonly backup?: ManagersBackup;
 }
 
 export interface RootCa {

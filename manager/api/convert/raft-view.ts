@@ -4,6 +4,7 @@ import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import { cutFromLeaderText, quorumText } from '../quorum.ts';
 import type { MemberReport, RaftReport } from '../raft-status.ts';
 import { hasQuorumAndLeader } from '../raft-status.ts';
+import { type ManagersBackupView, managersBackupView } from '../volumes/backup-replies.ts';
 import { timestamp } from './time.ts';
 
 /** The response of GET /shoal/raft. Durations are in milliseconds, sizes in bytes. */
@@ -31,6 +32,8 @@ export interface RaftView {
   readonly Spares: readonly SpareView[];
   /** True if managers need the unlock key after a restart. */
   readonly AutoLock: boolean;
+  /** Absent if the swarm has no repository for backups. */
+  readonly Backup?: ManagersBackupView;
 }
 
 interface SpareView {
@@ -76,6 +79,7 @@ export function raftView(report: RaftReport): RaftView {
   const { view, self, quorum, members, leader, leaderlessSinceMs } = report;
   const hasQuorum = hasQuorumAndLeader(report);
   const cutOff = cutOffMessage(report);
+  const Backup = managersBackupView(view.cluster);
   const furthest = Math.max(0, ...members.map(({ standing }) => standing?.commitIndex ?? 0));
   return {
     ClusterID: view.cluster?.id ?? '',
@@ -94,6 +98,7 @@ export function raftView(report: RaftReport): RaftView {
     Members: members.map((member) => memberView(member, leader, furthest)),
     Spares: [...view.nodes.all()].flatMap(spareView),
     AutoLock: view.cluster?.spec.autoLockManagers ?? false,
+    ...(Backup && { Backup }),
   };
 }
 

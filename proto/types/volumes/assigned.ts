@@ -36,6 +36,9 @@ export interface RepositoryAccess {
   readonly env: LabelMap;
   /** Separates this cluster's backups from those of others in the same repository. */
   readonly clusterId: string;
+  readonly epoch: number;
   /** The cluster has written backups to the repository. If a node finds none there, it must not create one. */
   readonly hasBackups: boolean;
+  /** Only one backup at a time may create a missing repository: two runs of `restic init` at once damage it. */
+  readonly mayCreate: boolean;
 }

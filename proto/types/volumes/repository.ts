@@ -27,6 +27,9 @@ const STORAGE_VARIABLES: Readonly<Record<Repository['kind'], readonly string[]>>
 /** Far below the 128 KiB that Linux allows for one environment variable. */
 const SECRET_BYTES_MAX = 16 * 1024;
 
+/** No volume has this name. */
+const MANAGERS = '';
+
 const { backupRepository, backupPasswordSecret, backupKeysSecret } = INHERITED_SETTINGS;
 
 /** Returns whether a backup stops the tasks. `settings` are those of `withSwarmDefaults`. */
@@ -42,7 +45,36 @@ export function backupModeOf(settings: LabelMap): 'stop' | 'live' {
 export function repositoryOfVolume(view: RepositoryView, name: string): RepositoryAccess {
   const volume = view.volumes.get(name);
   const source = view.volumes.get(volume?.operation?.restoreFrom?.volume ?? name) ?? volume;
-  return repositoryAccessOf(view, source?.labels);
+  const access = repositoryAccessOf(view, source?.labels);
+  return { ...access, mayCreate: isFirstWriter(view, access, name) };
+}
+
+/** Returns the repository for the backup of the managers' state. Throws like `repositoryAccessOf`. */
+export function repositoryOfManagers(view: RepositoryView): RepositoryAccess {
+  const access = repositoryAccessOf(view);
+  return { ...access, mayCreate: isFirstWriter(view, access, MANAGERS) };
+}
+
+/** Whether the backup of `name` has started before all others that run with a repository that is still unused. */
+function isFirstWriter(
+  { cluster, volumes }: RepositoryView,
+  access: RepositoryAccess,
+  name: string,
+): boolean {
+  if (access.hasBackups) return false;
+  const writers = [
+    { id: MANAGERS, labels: undefined, startedAtMs: cluster?.backup?.startedAtMs ?? Infinity },
+    ...Array.from(volumes.all(), ({ id, labels, operation }) => {
+      return { id, labels, startedAtMs: operation?.kind === 'backup' ? operation.startedAtMs : Infinity };
+    }),
+  ].filter(({ labels, startedAtMs }) => {
+    if (startedAtMs === Infinity) return false;
+    const { backupRepository } = volumeSettingsOf({
+      labels: withSwarmDefaults(labels, cluster?.spec.labels),
+    });
+    return backupRepository?.location === access.repository;
+  });
+  return writers.sort((a, b) => a.startedAtMs - b.startedAtMs)[0]?.id === name;
 }
 
 /**
@@ -66,11 +98,14 @@ export function repositoryAccessOf(view: RepositoryView, labels: LabelMap = {}):
     password: parsePassword(password),
     env: keys ? parseKeys(keys, kind) : {},
     clusterId: view.cluster?.id ?? '',
+    epoch: view.cluster?.epoch ?? 0,
     hasBackups: hasBackupsIn(view, location),
+    mayCreate: false,
   };
 }
 
-function hasBackupsIn({ volumes }: RepositoryView, location: string): boolean {
+function hasBackupsIn({ cluster, volumes }: RepositoryView, location: string): boolean {
+  if (cluster?.backup?.last?.repository === location) return true;
   return Iterator.from(volumes.all()).some(({ lastBackup }) => lastBackup?.repository === location);
 }
 

@@ -1,6 +1,9 @@
 import type { NodeId, ServiceId } from '../ids.ts';
 import type { Stored } from '../objects.ts';
 import type { LabelMap } from '../specs.ts';
+import type { VolumeBackup } from './backup-state.ts';
+
+export type { VolumeBackup };
 
 /** A named volume of the driver `local` that a service names or a node has. */
 export interface Volume extends Stored {
@@ -154,13 +157,4 @@ export interface VolumeOutcome
   readonly error?: string;
   /** Failures of this kind in a row. 0 after a success, and after the leader has withdrawn the operation. */
   readonly failures: number;
-}
-
-export interface VolumeBackup {
-  /** The id of restic's snapshot. */
-  readonly id: string;
-  readonly atMs: number;
-  readonly sizeBytes: number;
-  /** The location of the repository that has the backup. */
-  readonly repository?: string;
 }

@@ -32,6 +32,7 @@ import type {
 } from '#proto/types/objects.ts';
 import type * as specs from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
+import type { BackupFailure, ManagersBackup, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import fc from '#test/support/fast-check.ts';
 
 import {
@@ -310,6 +311,17 @@ export const anyCluster = object<Cluster>(
     unlockKey: text,
     settingsVersion: count,
     keepsRevisions: flag,
+    backup: object<ManagersBackup>(
+      {},
+      {
+        startedAtMs: count,
+        last: object<VolumeBackup>(
+          { id: text, atMs: count, sizeBytes: count },
+          { repository: text, warning: text },
+        ),
+        failure: object<BackupFailure>({ atMs: count, error: text }, {}),
+      },
+    ),
     rootRotation: object<RootRotation>({ next: rootCa, joinSecrets }, { issuing: flag, replaced: text }),
   },
 );

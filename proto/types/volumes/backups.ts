@@ -1,0 +1,112 @@
+import { ShoalError } from '../../base/errors.ts';
+import type { RepositoryAccess } from './assigned.ts';
+import type { BackupChoice, VolumeBackup, VolumeStamp } from './volume.ts';
+
+/* Which backups in a repository belong together, and which one a restore takes. */
+
+/** What a backup is of. It is stored in the tags of restic's snapshot. */
+export interface BackupSubject extends Pick<RepositoryAccess, 'clusterId' | 'epoch'> {
+  /** Absent for the managers' state. */
+  readonly volume?: VolumeStamp & { readonly name: string };
+}
+
+/** A backup in a repository. */
+export interface StoredBackup extends BackupSubject, Pick<VolumeBackup, 'id' | 'atMs'> {
+  /** restic records it from version 0.17 on. */
+  readonly sizeBytes?: number;
+}
+
+/**
+ * Returns the tags that all backups of one series have. A retention applies to one series. A new epoch begins a new one,
+ * so that a cluster that was restored for a trial deletes no backups of the original.
+ */
+export function seriesTagsOf({ clusterId, epoch, volume }: BackupSubject): string[] {
+  const subject = volume ? [`volume=${volume.name}`, `uid=${volume.uid}`] : ['managers'];
+  return ['shoal', `cluster=${clusterId}`, `epoch=${epoch}`, ...subject];
+}
+
+export function tagsOf(subject: BackupSubject): string[] {
+  return [...seriesTagsOf(subject), ...(subject.volume ? [`generation=${subject.volume.generation}`] : [])];
+}
+
+/** Returns undefined for a snapshot that Shoal has not written. */
+export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
+  const [clusterId, epoch, name, uid, generation] = ['cluster', 'epoch', 'volume', 'uid', 'generation'].map(
+    (key) => tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1),
+  );
+  if (!tags.includes('shoal') || clusterId === undefined || !/^\d+$/.test(epoch ?? '')) return undefined;
+  const cluster = { clusterId, epoch: Number(epoch) };
+  if (tags.includes('managers')) return cluster;
+  if (name === undefined || uid === undefined) return undefined;
+  return { ...cluster, volume: { name, uid, generation: Number(generation) || 0 } };
+}
+
+/** Whether the cluster, or one that it was restored from, has written the backup. */
+export function isOfCluster(backup: BackupSubject, { clusterId, epoch }: BackupSubject): boolean {
+  return backup.clusterId === clusterId && backup.epoch <= epoch;
+}
+
+/** Returns the backup of a volume that a restore takes. `backups` are sorted by time. Throws NOT_FOUND. */
+export function chooseVolumeBackup(
+  backups: readonly StoredBackup[],
+  { volume, backupId }: BackupChoice,
+  access: Pick<RepositoryAccess, 'repository' | 'clusterId' | 'epoch'>,
+): StoredBackup {
+  const named = backups.filter((backup) => backup.volume?.name === volume);
+  const none = `repository ${access.repository} has no backup`;
+  if (backupId !== undefined)
+    return byId(
+      named,
+      backupId,
+      `${none} ${backupId} of volume ${volume}: see "shoal volume backups ${volume}"`,
+    );
+  const newest = named.findLast((backup) => isOfCluster(backup, access));
+  if (newest !== undefined) return newest;
+  const other = named.at(-1);
+  throw notFound(
+    other === undefined
+      ? `${none} of volume ${volume}: check the name and the label shoal.backup.repository, or start empty with "shoal volume reset"`
+      : `${none} of volume ${volume} from this cluster: to take the newest one of another cluster, add --backup ${other.id}`,
+  );
+}
+
+/** Returns the backup of the managers that a restore takes. `backups` are sorted by time. Throws NOT_FOUND. */
+export function chooseManagersBackup(
+  backups: readonly StoredBackup[],
+  backupId: string | undefined,
+  repository: string,
+): StoredBackup {
+  const ofManagers = backups.filter(({ volume }) => volume === undefined);
+  const none = `repository ${repository} has no backup`;
+  if (backupId !== undefined)
+    return byId(
+      ofManagers,
+      backupId,
+      `${none} ${backupId} of managers: without --backup, the newest is taken`,
+    );
+  const newest = [...new Map(ofManagers.map((backup) => [backup.clusterId, backup])).values()];
+  if (newest[0] === undefined) throw notFound(`${none} of managers: check its location`);
+  if (newest.length === 1) return newest[0];
+  const choices = newest.map(
+    ({ id, clusterId, atMs }) => `--backup ${id} for cluster ${clusterId} at ${new Date(atMs).toISOString()}`,
+  );
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    `repository ${repository} has backups of ${newest.length} clusters: add ${choices.join(', or ')}`,
+  );
+}
+
+/** `id` may be a prefix, or restic's long id. */
+function byId(backups: readonly StoredBackup[], id: string, missing: string): StoredBackup {
+  const [found, another] = backups.filter((backup) => backup.id.startsWith(id) || id.startsWith(backup.id));
+  if (found === undefined) throw notFound(missing);
+  if (another === undefined) return found;
+  throw new ShoalError(
+    'INVALID_ARGUMENT',
+    `the ids of several backups begin with "${id}": give the whole id`,
+  );
+}
+
+function notFound(message: string): ShoalError {
+  return new ShoalError('NOT_FOUND', message);
+}
