@@ -13,6 +13,7 @@ import { secretAndConfigRoutes } from './secrets-and-configs.ts';
 import { serviceRoutes } from './services.ts';
 import { swarmRoutes } from './swarm.ts';
 import { taskRoutes } from './tasks.ts';
+import { volumeCallRoutes } from './volumes/node-calls.ts';
 
 /**
  * Returns the cluster routes of the Engine API. Network routes are part of the node's API, which uses
@@ -24,7 +25,7 @@ export function clusterRoutes(modules: ClusterApiModules): Route[] {
 
 /**
  * Returns the routes for requests that other managers forward to the leader: the cluster routes, changes of networks and of
- * attachments.
+ * attachments, and reports of volumes.
  */
 export function leaderRoutes(modules: ClusterApiModules): Route[] {
   const handlers = handlersOf(modules);
@@ -32,6 +33,7 @@ export function leaderRoutes(modules: ClusterApiModules): Route[] {
     ...routesOf(handlers, modules),
     ...networkCallRoutes(handlers, modules),
     ...attachmentCallRoutes(handlers),
+    ...volumeCallRoutes(handlers),
   ];
 }
 

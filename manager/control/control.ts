@@ -12,6 +12,7 @@ import { Nodes, type NodesModules } from './nodes.ts';
 import { Rollouts } from './rollouts.ts';
 import { SecretsAndConfigs } from './secrets-and-configs.ts';
 import { Services, type ServicesOpts } from './services.ts';
+import { Volumes } from './volumes/volumes.ts';
 
 export interface ControlModules {
   readonly store: Pick<Store, 'view' | 'update' | 'draft' | 'subscribe'>;
@@ -34,6 +35,7 @@ export interface Control {
   readonly rollouts: Rollouts;
   readonly networks: Networks;
   readonly attachments: Attachments;
+  readonly volumes: Volumes;
   readonly secrets: SecretsAndConfigs;
   readonly configs: SecretsAndConfigs;
   readonly nodes: Nodes;
@@ -50,6 +52,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
     rollouts: new Rollouts(shared),
     networks: new Networks(shared),
     attachments: new Attachments(shared),
+    volumes: new Volumes(shared),
     secrets: new SecretsAndConfigs('secret', shared),
     configs: new SecretsAndConfigs('config', shared),
     nodes: new Nodes(shared),

@@ -22,12 +22,14 @@ import {
   revisionForNodes,
 } from './rows.ts';
 import type { RowKind } from './touched.ts';
+import { assignedVolume, volumesOfNode } from './volumes.ts';
 
 /*
  * Computes the assignments of a node, and their changes since the last message. Pure.
  *
  * A node receives its own tasks with their revisions, and the secrets and configs that these use; the networks of its
  * containers, with every service and endpoint on them; every service with published ports, with its endpoints; and every other node.
+ * For its volumes see volumes.ts.
  */
 
 /** What a node was last sent, limited to the facts that the next diff needs and the store cannot provide. */
@@ -43,6 +45,7 @@ export class DirtyRows {
   readonly networks = new Set<NetworkId>();
   readonly services = new Set<ServiceId>();
   readonly endpoints = new Set<EndpointId>();
+  readonly volumes = new Set<string>();
   /** Store version of the oldest change; undefined if there is none. */
   since: number | undefined;
 
@@ -70,7 +73,9 @@ export function completeAssignments(source: AssignmentSource, nodeId: NodeId): N
   const { view, dataPlane } = source;
   const all = new DirtyRows();
   all.self = true;
-  for (const task of view.tasks.byNode(nodeId)) if (isAssigned(task)) all.tasks.add(task.id);
+  const tasks = view.tasks.byNode(nodeId);
+  for (const task of tasks) if (isAssigned(task)) all.tasks.add(task.id);
+  for (const name of volumesOfNode(view, nodeId, tasks)) all.volumes.add(name);
   for (const { id } of attachmentsOfNode(view, nodeId)) all.endpoints.add(id);
   for (const topic of ['peers', 'services', 'endpoints'] as const)
     for (const id of dataPlane[topic].idsOn('all')) all.add(topic, id, 1);
@@ -91,6 +96,7 @@ export function changedAssignments(
   const { view, dataPlane } = source;
   assert(dataPlane.version === view.version, 'the rows of the data plane are updated for every log entry');
   const [putTasks, removeTasks] = putOrRemoved(dirty.tasks, (id) => ownTask(view, nodeId, id));
+  const [putVolumes, removeVolumes] = putOrRemoved(dirty.volumes, (id) => assignedVolume(view, nodeId, id));
   const mayNeedLess =
     removeTasks.length > 0 ||
     putTasks.some(({ state }) => isTerminal(state)) ||
@@ -105,8 +111,8 @@ export function changedAssignments(
     version: view.version,
     putTasks,
     removeTasks,
-    putVolumes: [],
-    removeVolumes: [],
+    putVolumes,
+    removeVolumes,
     ...(self && { self: nodeSelfOf(self, view.cluster) }),
     ...specDiff(view, sent, needs),
     ...dataPlaneDiff(source, nodeId, sent.networks, needs.networks, dirty),

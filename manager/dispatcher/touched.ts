@@ -18,6 +18,7 @@ import {
   serviceInfo,
   shortContainerId,
 } from './rows.ts';
+import { changedVolumes } from './volumes.ts';
 
 /*
  * Finds the nodes and rows that a store change affects. Uses only the change itself, so that unaffected nodes cost nothing.
@@ -31,7 +32,7 @@ export type NodeScope =
   | { readonly kind: 'all' };
 
 /** Kinds of rows sent to nodes. */
-export type RowKind = 'self' | 'tasks' | 'peers' | 'networks' | 'services' | 'endpoints';
+export type RowKind = 'self' | 'tasks' | 'peers' | 'networks' | 'services' | 'endpoints' | 'volumes';
 
 /** The row `id` of `topic` may have changed for the nodes in `scope`. */
 export interface ChangedRow {
@@ -48,6 +49,8 @@ const ALL: NodeScope = { kind: 'all' };
 export function changedRows(batch: EventBatch, view: StoreView): ChangedRow[] {
   const rows: ChangedRow[] = [];
   for (const event of batch.events) for (const row of touches(event, view)) rows.push(row);
+  for (const { nodeId, ...row } of changedVolumes(batch.events, view))
+    rows.push({ ...row, scope: { kind: 'node', id: nodeId }, topic: 'volumes' });
   return rows;
 }
 
@@ -66,6 +69,9 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
       return clusterTouches(event);
     case 'attachment':
       return attachmentTouches(event);
+    case 'volume':
+      // `changedVolumes` reads the events of the whole entry.
+      return [];
   }
 }
 

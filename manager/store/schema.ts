@@ -103,7 +103,7 @@ export const SCHEMA = {
     rows: VolumeRows,
     since: { release: '0.4.0', what: 'the records of volumes' },
     waitsFor: 'managers',
-    notifies: [],
+    notifies: ['dispatcher'],
   },
 } as const satisfies { readonly [Table in WireTable]: Declaration<NonNullable<SnapshotRecord[Table]>> };
 

@@ -74,3 +74,6 @@ function finish(word: number): number {
   mixed = Math.imul(mixed, 0xc2b2ae35);
   return (mixed ^ (mixed >>> 16)) >>> 0;
 }
+
+/** The epoch of a cluster that was never restored, or forced to continue alone. */
+export const FIRST_EPOCH = 1;

@@ -6,6 +6,7 @@ import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/a
 import { type ClusterNetworkProvider, clusterNetworkProvider } from '#manager/api/networks.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes, leaderRoutes } from '#manager/api/routes.ts';
+import { volumeService } from '#manager/api/volumes/node-calls.ts';
 import { type Control, type ControlModules, openControl } from '#manager/control/control.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -63,6 +64,7 @@ export class ClusterApi {
     };
     const cluster = this.#cluster();
     server.add('Attachments', 'node', attachmentService(cluster));
+    server.add('Volumes', 'node', volumeService(cluster));
     server.add('Control', 'manager', controlService(manager, { routes: leaderRoutes(cluster), permits }));
   };
 

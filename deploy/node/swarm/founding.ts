@@ -12,7 +12,7 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import { formatAddress, formatSubnet } from '#proto/base/ip.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { TlsIdentity } from '#proto/rpc/types.ts';
-import type { NodeId } from '#proto/types/ids.ts';
+import { FIRST_EPOCH, type NodeId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import type { IpamConfig } from '#proto/types/specs.ts';
 
@@ -49,7 +49,7 @@ export async function newSwarm(
     joinSecrets,
     ...{ addressPools, subnetBits, meshPool },
     dataPathPort: request.dataPathPort,
-    epoch: 1,
+    epoch: FIRST_EPOCH,
     ...unlockKeyFor({ spec }, false, modules.random),
   };
   const node = {

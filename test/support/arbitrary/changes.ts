@@ -32,6 +32,7 @@ import {
   anyUpdateStatus,
 } from './objects.ts';
 import { anyServiceSpec, flag } from './specs.ts';
+import { anyVolume } from './volumes.ts';
 
 /*
  * Random changes and transactions over a few ids and names, so that they affect each other: most find their object,
@@ -112,6 +113,7 @@ const puts: fc.Arbitrary<Change>[] = [
     kind: 'putAttachment',
     attachment: { ...unstored(row), id, nodeId: node },
   })),
+  fc.tuple(anyVolume, name).map(([row, id]) => ({ kind: 'putVolume', volume: { ...unstored(row), id } })),
 ];
 
 const taskChanges: fc.Arbitrary<Change>[] = [
@@ -202,6 +204,7 @@ const otherChanges: fc.Arbitrary<Change>[] = [
       fc.tuple(fc.constant('network'), networkId as fc.Arbitrary<NetworkId>),
       fc.tuple(fc.constantFrom('secret', 'config'), fileId as fc.Arbitrary<SecretOrConfigId>),
       fc.tuple(fc.constant('attachment'), attachmentId as fc.Arbitrary<AttachmentId>),
+      fc.tuple(fc.constant('volume'), name),
     )
     .map(([table, id]) => ({ kind: 'delete', table: table as 'task', id })),
 ];
@@ -215,8 +218,17 @@ export const anyChange: fc.Arbitrary<Change> = fc.oneof(
 
 const anyExpectation: fc.Arbitrary<Expectation> = fc.record(
   {
-    table: fc.constantFrom<TableName>('node', 'service', 'network', 'task', 'secret', 'config', 'attachment'),
-    id: fc.oneof(serviceId, nodeId, networkId, taskId, fileId, attachmentId),
+    table: fc.constantFrom<TableName>(
+      'node',
+      'service',
+      'network',
+      'task',
+      'secret',
+      'config',
+      'attachment',
+      'volume',
+    ),
+    id: fc.oneof(serviceId, nodeId, networkId, taskId, fileId, attachmentId, name),
     version: fc.constantFrom(0, 0, 0, 1, 2, 3),
   },
   { noNullPrototype: true },

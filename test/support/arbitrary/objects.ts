@@ -54,6 +54,7 @@ import {
   texts,
   uint32,
 } from './specs.ts';
+import { anyAssignedVolume } from './volumes.ts';
 
 /** Random values of all stored objects and assignments, for property tests. */
 
@@ -436,8 +437,8 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
     removeServices: shortList(anyId<'service'>()),
     putEndpoints: shortList(endpointInfo),
     removeEndpoints: shortList(anyId<'task'>()),
-    putVolumes: fc.constant([]),
-    removeVolumes: fc.constant([]),
+    putVolumes: shortList(anyAssignedVolume),
+    removeVolumes: texts,
   },
   { self: nodeSelf },
 );

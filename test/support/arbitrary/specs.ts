@@ -60,6 +60,11 @@ export const genericResource: fc.Arbitrary<specs.GenericResource> = fc.oneof(
   fc.record({ kind: text, count }, { noNullPrototype: true }),
 );
 
+export const registryAuth = object<specs.RegistryAuth>(
+  {},
+  { username: text, password: text, identitytoken: text, registrytoken: text, serveraddress: text },
+);
+
 const mount = object<specs.Mount>(
   { type: fc.constantFrom('bind', 'volume', 'tmpfs', 'image', 'cluster', 'npipe'), target: text },
   {
@@ -169,10 +174,7 @@ export const anyContainerSpec = object<specs.ContainerSpec>(
     cgroupnsMode: text,
     secrets: secretOrConfigReferences,
     configs: secretOrConfigReferences,
-    registryAuth: object(
-      {},
-      { username: text, password: text, identitytoken: text, registrytoken: text, serveraddress: text },
-    ),
+    registryAuth,
   },
 );
 

@@ -7,6 +7,7 @@ import { node } from '#proto/convert/node.ts';
 import { secretOrConfig } from '#proto/convert/secret-or-config.ts';
 import { revision, service } from '#proto/convert/service.ts';
 import { task } from '#proto/convert/task.ts';
+import { reportedVolume, volume } from '#proto/convert/volume.ts';
 import {
   anyAssignmentDiff,
   anyAttachment,
@@ -19,6 +20,7 @@ import {
   anyTask,
 } from '../../../support/arbitrary/objects.ts';
 import { assertRoundTrips } from '../../../support/arbitrary/round-trip.ts';
+import { anyReportedVolume, anyVolume } from '../../../support/arbitrary/volumes.ts';
 
 test('service: unchanged after encoding and decoding', (t) => {
   t.notThrows(() => assertRoundTrips('Service', service, anyService));
@@ -42,6 +44,11 @@ test('secret and config: unchanged after encoding and decoding', (t) => {
 
 test('attachment: unchanged after encoding and decoding', (t) => {
   t.notThrows(() => assertRoundTrips('ContainerAttachment', containerAttachment, anyAttachment));
+});
+
+test('volume: unchanged after encoding and decoding, as stored and as reported', (t) => {
+  t.notThrows(() => assertRoundTrips('Volume', volume, anyVolume));
+  t.notThrows(() => assertRoundTrips('ReportedVolume', reportedVolume, anyReportedVolume));
 });
 
 test('network: unchanged after encoding and decoding', (t) => {

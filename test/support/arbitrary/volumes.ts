@@ -1,0 +1,78 @@
+import type * as assigned from '#proto/types/volumes/assigned.ts';
+import type * as types from '#proto/types/volumes/volume.ts';
+import fc from '#test/support/fast-check.ts';
+import { anyId, count, flag, object, registryAuth, shortList, text, textMap, uint32 } from './specs.ts';
+
+/* Random volumes: as they are stored, as nodes get them, and as nodes report them. */
+
+const nodeId = anyId<'node'>();
+const kind = fc.constantFrom('move', 'backup', 'restore', 'reset', 'remove');
+const step = fc.constantFrom('copy', 'stop', 'finish', 'upload');
+const stamp = object<types.VolumeStamp>({ uid: text, generation: count }, {});
+const backup = object<types.VolumeBackup>({ id: text, atMs: count, sizeBytes: count }, { repository: text });
+const users = shortList(
+  object<types.VolumeUser>({ serviceId: anyId<'service'>(), isBound: flag }, { slot: count }),
+);
+const data = object<types.VolumeData>(
+  { stamp, state: fc.constantFrom('new', 'found', 'ready') },
+  { nodeId, isAdopted: flag },
+);
+const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap });
+const asides = shortList(
+  object<types.AsideFolder>({ path: text, generation: count, sinceMs: count }, { untilMs: count }),
+);
+const status = object<types.OperationStatus>(
+  { operationId: count, step, isDone: flag, copiedBytes: count, totalBytes: count },
+  { error: text, backup },
+);
+const operation = { id: count, kind, step, nodeId, stamp, reason: text, startedAtMs: count, stepAtMs: count };
+const operationOptions = {
+  bytesPerSecondMax: count,
+  sparesData: flag,
+  restoreFrom: object<types.BackupChoice>({ volume: text }, { backupId: text }),
+};
+const outcome = object<types.VolumeOutcome>(
+  { id: count, kind, nodeId, startedAtMs: count, endedAtMs: count, failures: uint32 },
+  { error: text, isAutomatic: flag },
+);
+
+export const anyVolume = object<types.Volume>(
+  {
+    id: text,
+    version: count,
+    createdAtMs: count,
+    updatedAtMs: count,
+    users,
+    copies: shortList(object<types.VolumeCopy>({ nodeId, asides }, { folder })),
+    outcomes: shortList(outcome),
+  },
+  {
+    labels: textMap,
+    data,
+    operation: object<types.VolumeOperation>(operation, {
+      ...operationOptions,
+      status,
+      isAutomatic: flag,
+      progressAtMs: count,
+    }),
+    lastBackup: backup,
+    backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
+    wasRemoved: flag,
+  },
+);
+
+const images = shortList(object<assigned.TaskImage>({ image: text }, { registryAuth }));
+
+export const anyAssignedVolume = object<assigned.AssignedVolume>(
+  { id: text, users, settings: textMap },
+  {
+    labels: textMap,
+    data,
+    operation: object<assigned.AssignedOperation>({ ...operation, images }, operationOptions),
+  },
+);
+
+export const anyReportedVolume = object<assigned.ReportedVolume>(
+  { name: text, asides },
+  { folder, status, removed: stamp },
+);
