@@ -1,0 +1,120 @@
+import { messageOf } from '#proto/base/errors.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { groupOf } from './group.ts';
+import { nodeNameOf, whyUnreadable } from './nodes.ts';
+import {
+  begun,
+  isOperating,
+  nextGeneration,
+  nextOperationId,
+  type Operating,
+  type PutVolume,
+  put,
+  settingLabelsOf,
+  settingsOfVolume,
+  type VolumeRow,
+} from './operation.ts';
+
+/* Begins operations on groups of volumes, for users' requests and for the leader's own decisions alike. */
+
+/** A volume whose data is on a node. */
+export type Placed = Volume & { readonly data: VolumeData & { readonly nodeId: NodeId } };
+
+export type Origin = Pick<VolumeOperation, 'reason' | 'isAutomatic'> & { readonly nowMs: number };
+
+export function hasData(volume: Volume): volume is Placed {
+  return volume.data?.nodeId !== undefined && volume.data.state !== 'new';
+}
+
+/** Returns the volumes that go through the steps of an operation together with this one, including itself. */
+export function peersOf(view: StoreView, volume: Operating): Operating[] {
+  const { id, kind, nodeId, isAutomatic } = volume.operation;
+  // An automatic move also takes volumes along that share no task. Each node is the target of one such move at a time.
+  const near = kind === 'move' && isAutomatic ? view.volumes.byNode(nodeId) : groupOf(view, volume);
+  const isPeer = ({ operation: other }: Operating): boolean =>
+    other.id === id && other.kind === kind && other.nodeId === nodeId && other.isAutomatic === isAutomatic;
+  return near.filter(isOperating).filter(isPeer);
+}
+
+/** Returns the operation that keeps these volumes from beginning another, with the remedy; undefined if there is none. */
+export function whyBusy(view: StoreView, volumes: readonly Volume[]): string | undefined {
+  const busy = volumes.find(isOperating);
+  if (busy === undefined) return undefined;
+  const { kind, nodeId } = busy.operation;
+  const cancel = kind === 'remove' ? '' : `, or run "shoal volume cancel ${busy.id}"`;
+  const where = `${kind === 'move' ? 'to' : 'on'} node ${nodeNameOf(view, nodeId)}`;
+  return `a ${kind === 'remove' ? 'removal' : kind} of volume ${busy.id} ${where} is in progress: wait for its end${cancel}`;
+}
+
+/** Returns why the data of one of these volumes cannot be read; undefined if all can. */
+export function whyAnyUnreadable(view: StoreView, volumes: readonly Volume[]): string | undefined {
+  return volumes.map((volume) => whyUnreadable(view, volume)).find((reason) => reason !== undefined);
+}
+
+/** Returns what is wrong with the repository of a volume, with the remedy; undefined if nothing is. */
+export function whyNoRepository(view: StoreView, { labels }: VolumeRow): string | undefined {
+  try {
+    return void repositoryAccessOf(view, labels);
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+export function stopsForBackup(view: StoreView, volume: Volume): boolean {
+  return backupModeOf(settingLabelsOf(view, volume)) === 'stop';
+}
+
+/** Without `rate`, each volume is copied at the rate of its label. */
+export function startMove(
+  view: StoreView,
+  volumes: readonly Placed[],
+  nodeId: NodeId,
+  { nowMs, ...origin }: Origin,
+  rate?: number,
+): PutVolume[] {
+  const common = {
+    id: nextOperationId(view, volumes),
+    kind: 'move',
+    step: 'copy',
+    nodeId,
+    ...origin,
+  } as const;
+  return volumes.map((volume) => {
+    const bytesPerSecondMax = rate ?? settingsOfVolume(view, volume).moveBytesPerSecondMax;
+    const limit = bytesPerSecondMax === undefined ? {} : { bytesPerSecondMax };
+    return put(begun(volume, { ...common, stamp: nextGeneration(volume.data.stamp), ...limit }, nowMs));
+  });
+}
+
+export function startBackup(
+  view: StoreView,
+  volumes: readonly Placed[],
+  { nowMs, ...origin }: Origin,
+): PutVolume[] {
+  const id = nextOperationId(view, volumes);
+  return volumes.map((volume) => {
+    const { nodeId, stamp } = volume.data;
+    const step = stopsForBackup(view, volume) ? 'copy' : 'upload';
+    return put(begun(volume, { id, kind: 'backup', step, nodeId, stamp, ...origin }, nowMs));
+  });
+}
+
+/** Begins to replace the data of each volume: by its last backup, or by an empty folder. */
+export function startReplacement(
+  view: StoreView,
+  volumes: readonly (Volume & { readonly data: VolumeData })[],
+  { kind, nodeId }: { readonly kind: 'restore' | 'reset'; readonly nodeId: NodeId },
+  { nowMs, ...origin }: Origin,
+): PutVolume[] {
+  const common = { id: nextOperationId(view, volumes), kind, nodeId, ...origin };
+  return volumes.map((volume) => {
+    const first =
+      kind === 'reset'
+        ? ({ step: 'stop' } as const)
+        : ({ step: 'copy', restoreFrom: { volume: volume.id } } as const);
+    return put(begun(volume, { ...common, ...first, stamp: nextGeneration(volume.data.stamp) }, nowMs));
+  });
+}

@@ -1,0 +1,45 @@
+import { taskVersionOf } from '#proto/types/job-schedule.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { isAskedToStop } from '#proto/types/states.ts';
+import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { boundTasksOf, boundVolumesOf, type MountingTask, mountsOf } from '../bindings.ts';
+
+/* Finds the volumes that must be on one node, and the tasks that will run there. */
+
+/** Returns a volume and all that share tasks with it, directly or through other volumes; in order of their names. */
+export function groupOf(view: StoreView, volume: Volume): Volume[] {
+  const group = new Map([[volume.id, volume]]);
+  // The loop also visits the entries that it adds.
+  for (const member of group.values())
+    for (const task of [...nextTasksOf(view, [member]), ...boundTasksOf(view, member)])
+      for (const other of boundVolumesOf(view, task)) group.set(other.id, other);
+  return [...group.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+/**
+ * Returns one task with the current spec for each slot that is bound to one of the volumes. A service that is scaled to 0
+ * counts, so that it can run again where the data is; a job counts only while it has a task.
+ */
+export function nextTasksOf(view: StoreView, volumes: readonly Volume[]): MountingTask[] {
+  const tasks = volumes.flatMap((volume) => volume.users.flatMap((user) => nextTaskOf(view, volume, user)));
+  return [...new Map(tasks.map((task) => [`${task.serviceId} ${task.slot}`, task])).values()];
+}
+
+function nextTaskOf(view: StoreView, volume: Volume, user: VolumeUser): MountingTask[] {
+  const service = view.services.get(user.serviceId);
+  if (!user.isBound || service === undefined || service.pendingDelete) return [];
+  const task = slotsOf(view, volume, service, user)
+    .map((slot) => ({ serviceId: service.id, specVersion: taskVersionOf(service), slot }))
+    .find((each) => mountsOf(view, each).some(({ source }) => source === volume.id));
+  return task === undefined ? [] : [task];
+}
+
+/** Returns the slots of a service that may mount the volume. */
+function slotsOf(view: StoreView, volume: Volume, { id, spec }: Service, user: VolumeUser): number[] {
+  const isService = !isJob(spec.mode);
+  if (isService && user.slot !== undefined) return [user.slot];
+  const tasks = boundTasksOf(view, volume).filter((task) => task.serviceId === id && !isAskedToStop(task));
+  return [...tasks.map(({ slot }) => slot), ...(isService ? [1] : [])];
+}

@@ -1,0 +1,49 @@
+import type { NodeId } from '#proto/types/ids.ts';
+import { isOlderEngine, releaseOf } from '#proto/types/version.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../../store/view.ts';
+
+/* Says why a node cannot take part in an operation on a volume. */
+
+/** The first release whose nodes work on volumes. */
+const RELEASE_MIN = '0.4.0';
+
+export function nodeNameOf(view: StoreView, id: NodeId): string {
+  const node = view.nodes.get(id);
+  return node?.spec.name || node?.description?.hostname || id;
+}
+
+/** Returns a sentence such as `node a is down`; undefined if the node is neither down nor removed. */
+export function lossOf(view: StoreView, id: NodeId): string | undefined {
+  const node = view.nodes.get(id);
+  if (node === undefined) return `node ${id} has left the swarm`;
+  return node.status.state === 'down' ? `node ${nodeNameOf(view, id)} is down` : undefined;
+}
+
+/** Returns the remedy for a node whose release ignores volumes; undefined for other nodes. */
+export function upgradeNeededBy(view: StoreView, id: NodeId): string | undefined {
+  const version = view.nodes.get(id)?.description?.engine.version ?? '';
+  if (!isOlderEngine(version, RELEASE_MIN)) return undefined;
+  const name = nodeNameOf(view, id);
+  return `node ${name} runs Shoal ${releaseOf(version)}: upgrade ${name} to ${RELEASE_MIN} or later`;
+}
+
+/** Returns why the data of a volume cannot be read for a move or a backup; undefined if it can. */
+export function whyUnreadable(view: StoreView, { id, data }: Volume): string | undefined {
+  if (data?.nodeId === undefined || data.state === 'new') return `no task has used volume ${id} yet`;
+  const loss = lossOf(view, data.nodeId);
+  if (loss !== undefined)
+    return `${loss}: bring it back, or run "shoal volume restore ${id}" or "shoal volume reset ${id}"`;
+  const unconfirmed = `node ${nodeNameOf(view, data.nodeId)} has not confirmed the folder of volume ${id} yet: try again in a few seconds`;
+  return upgradeNeededBy(view, data.nodeId) ?? (data.state === 'found' ? unconfirmed : undefined);
+}
+
+/** Returns why a node cannot receive the data of a volume, whatever its tasks need; undefined if it can. */
+export function whyNoTarget(view: StoreView, id: NodeId): string | undefined {
+  const loss = lossOf(view, id);
+  if (loss !== undefined) return `${loss}: choose another node`;
+  const name = nodeNameOf(view, id);
+  const availability = view.nodes.get(id)?.spec.availability;
+  if (availability === 'active') return upgradeNeededBy(view, id);
+  return `node ${name} is ${availability === 'drain' ? 'drained' : 'paused'}: choose another node, or run "docker node update --availability active ${name}"`;
+}

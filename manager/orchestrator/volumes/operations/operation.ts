@@ -1,0 +1,126 @@
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Stored } from '#proto/types/objects.ts';
+import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import type {
+  OperationKind,
+  OperationStatus,
+  OperationStep,
+  Volume,
+  VolumeOperation,
+  VolumeOutcome,
+  VolumeStamp,
+} from '#proto/types/volumes/volume.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
+import type { ChangeOf } from '../../../store/changes.ts';
+import { sameValue } from '../../../store/same.ts';
+import type { StoreView } from '../../../store/view.ts';
+
+/* The changes of a volume's row when an operation begins, reaches another step, and ends. */
+
+export type VolumeRow = Omit<Volume, keyof Stored>;
+export type PutVolume = ChangeOf<'putVolume'>;
+export type Operating = Volume & { readonly operation: VolumeOperation };
+
+export interface OperationContext {
+  readonly nowMs: number;
+  readonly usage: CountedNodes;
+}
+
+/** What the one who begins an operation decides. */
+export type NewOperation = Omit<VolumeOperation, 'startedAtMs' | 'stepAtMs' | 'status' | 'progressAtMs'>;
+
+export function isOperating(volume: Volume): volume is Operating {
+  return volume.operation !== undefined;
+}
+
+export function put(volume: VolumeRow): PutVolume {
+  const { version: _, createdAtMs: _created, updatedAtMs: _updated, ...row } = volume as Volume;
+  return { kind: 'putVolume', volume: row };
+}
+
+/**
+ * Returns the id for an operation that these volumes begin together. The store's version also grows while a name has no
+ * row; the outcomes matter if another operation has ended in the same pass.
+ */
+export function nextOperationId(view: StoreView, volumes: readonly VolumeRow[]): number {
+  return 1 + Math.max(view.version, ...volumes.flatMap(({ outcomes }) => outcomes.map(({ id }) => id)));
+}
+
+export function nextGeneration({ uid, generation }: VolumeStamp): VolumeStamp {
+  return { uid, generation: generation + 1 };
+}
+
+export function begun(volume: VolumeRow, operation: NewOperation, nowMs: number): VolumeRow {
+  return { ...volume, operation: { ...operation, startedAtMs: nowMs, stepAtMs: nowMs } };
+}
+
+export function atStep(
+  { status: _, progressAtMs: _progress, ...operation }: VolumeOperation,
+  step: OperationStep,
+  nowMs: number,
+): VolumeOperation {
+  return { ...operation, step, stepAtMs: nowMs };
+}
+
+/** Returns the operation with a node's report. A report that is outdated or repeated returns the same object. */
+export function withStatus(
+  operation: VolumeOperation,
+  status: OperationStatus,
+  nowMs: number,
+): VolumeOperation {
+  const isCurrent = status.operationId === operation.id && status.step === operation.step;
+  if (!isCurrent || sameValue(status, operation.status)) return operation;
+  return { ...operation, status, progressAtMs: nowMs };
+}
+
+export function outcomeOf({ outcomes }: VolumeRow, kind: OperationKind): VolumeOutcome | undefined {
+  return outcomes.find((outcome) => outcome.kind === kind);
+}
+
+export function succeeded(volume: VolumeRow, nowMs: number): VolumeRow {
+  return ended(volume, { endedAtMs: nowMs, failures: 0 });
+}
+
+export function failed(volume: VolumeRow, error: string, nowMs: number): VolumeRow {
+  const last = volume.operation && outcomeOf(volume, volume.operation.kind);
+  return ended(volume, { endedAtMs: nowMs, error, failures: (last?.failures ?? 0) + 1 });
+}
+
+/** Ends an operation that is no longer needed. This is no failure: it delays no later operation and pauses no update. */
+export function withdrawn(volume: VolumeRow, reason: string, nowMs: number): VolumeRow {
+  return ended(volume, { endedAtMs: nowMs, error: `cancelled, because ${reason}`, failures: 0 });
+}
+
+function ended(
+  { operation, ...volume }: VolumeRow,
+  result: Pick<VolumeOutcome, 'endedAtMs' | 'error' | 'failures'>,
+): VolumeRow {
+  if (operation === undefined) return volume;
+  const { id, kind, nodeId, startedAtMs, isAutomatic } = operation;
+  const outcome = { id, kind, nodeId, startedAtMs, ...(isAutomatic && { isAutomatic }), ...result };
+  return { ...volume, outcomes: [...volume.outcomes.filter((each) => each.kind !== kind), outcome] };
+}
+
+const RETRY_MS_MAX = 10 * 60_000;
+
+/** Returns when a failed operation is tried again: after `firstMs`, and twice as late after each further failure. */
+export function retryAtMs(outcome: VolumeOutcome | undefined, firstMs: number): number {
+  if (outcome === undefined || outcome.failures === 0) return 0;
+  return outcome.endedAtMs + Math.min(RETRY_MS_MAX, firstMs * 2 ** (outcome.failures - 1));
+}
+
+/** Returns the nodes on which the last operation of this kind has failed for one of the volumes. */
+export function failedNodesOf(volumes: readonly VolumeRow[], kind: OperationKind): NodeId[] {
+  const outcomes = volumes.flatMap((volume) => outcomeOf(volume, kind) ?? []);
+  return outcomes.filter(({ failures }) => failures > 0).map(({ nodeId }) => nodeId);
+}
+
+/** Returns the labels that are settings of a volume, with the swarm's as defaults. */
+export function settingLabelsOf(view: StoreView, { labels }: VolumeRow): LabelMap {
+  return withSwarmDefaults(labels, view.cluster?.spec.labels);
+}
+
+export function settingsOfVolume(view: StoreView, volume: VolumeRow): ReturnType<typeof volumeSettingsOf> {
+  return volumeSettingsOf({ labels: settingLabelsOf(view, volume) });
+}

@@ -1,0 +1,269 @@
+import { assert } from '#proto/base/assert.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../../store/view.ts';
+import {
+  hasData,
+  type Placed,
+  peersOf,
+  startBackup,
+  startMove,
+  startReplacement,
+  stopsForBackup,
+  whyAnyUnreadable,
+  whyBusy,
+  whyNoRepository,
+} from './begin.ts';
+import { groupOf } from './group.ts';
+import { lossOf, nodeNameOf, upgradeNeededBy, whyUnreadable } from './nodes.ts';
+import {
+  begun,
+  failed,
+  failedNodesOf,
+  isOperating,
+  nextGeneration,
+  nextOperationId,
+  type OperationContext,
+  type PutVolume,
+  put,
+  type VolumeRow,
+} from './operation.ts';
+import { chooseTarget, whyUnsuitable } from './target.ts';
+
+/*
+ * Turns users' requests into changes of rows. The caller writes them in one transaction that expects the versions of these
+ * rows. Refusals are ShoalErrors with the cause and the remedy; an unknown name is NOT_FOUND.
+ */
+
+export interface Started {
+  readonly operationId: number;
+  /** The node that does the work. */
+  readonly nodeId: NodeId;
+  /** One for each volume that takes part. */
+  readonly changes: readonly PutVolume[];
+}
+
+export interface TargetRequest {
+  /** If absent, the leader chooses. */
+  readonly nodeId?: NodeId | undefined;
+}
+
+export interface MoveRequest extends TargetRequest {
+  readonly bytesPerSecondMax?: number | undefined;
+}
+
+export interface RestoreRequest extends TargetRequest {
+  readonly backupId?: string | undefined;
+  /** The name of a new volume that gets the backup. */
+  readonly as?: string | undefined;
+}
+
+export const REQUESTED = 'requested by a user';
+
+/** Throws FAILED_PRECONDITION if it is given a reason. */
+export type Check = (reason: string | undefined) => void;
+
+export function checkFor(verb: string, name: string): Check {
+  return (reason) => {
+    if (reason !== undefined)
+      throw new ShoalError('FAILED_PRECONDITION', `cannot ${verb} volume ${name}: ${reason}`);
+  };
+}
+
+export function findVolume(view: StoreView, name: string): Volume {
+  const volume = view.volumes.get(name);
+  if (volume === undefined) throw new ShoalError('NOT_FOUND', `volume ${name} not found`);
+  return volume;
+}
+
+const NOT_FOLLOWED =
+  'each node has its own folder of this name. Tasks follow a volume only if their service has one replica or the name contains {{.Task.Slot}}, and it has no label shoal.volume.follow=false';
+
+function findFollowed(view: StoreView, name: string, check: Check): Volume & { readonly data: VolumeData } {
+  const volume = findVolume(view, name);
+  check(volume.data === undefined ? NOT_FOLLOWED : undefined);
+  return volume as Volume & { readonly data: VolumeData };
+}
+
+/** Returns what changes that begin an operation have in common. */
+export function started(changes: readonly PutVolume[]): Started {
+  const operation = changes[0]?.volume.operation;
+  assert(operation !== undefined, 'an operation begins on at least one volume');
+  return { operationId: operation.id, nodeId: operation.nodeId, changes };
+}
+
+/** Moves a volume and all that share tasks with it. */
+export function beginMove(
+  view: StoreView,
+  name: string,
+  request: MoveRequest,
+  { nowMs, usage }: OperationContext,
+): Started {
+  const check = checkFor('move', name);
+  const volume = findFollowed(view, name, check);
+  const group = groupOf(view, volume);
+  check(whyBusy(view, group) ?? whyUnreadable(view, volume));
+  const source = volume.data.nodeId as NodeId;
+  const nodeId = request.nodeId ?? chosenNode(view, usage, group, [source], check);
+  const moving = group.filter(hasData).filter(({ data }) => data.nodeId !== nodeId);
+  check(moving.length === 0 ? `its data is on node ${nodeNameOf(view, nodeId)} already` : undefined);
+  check(whyAnyUnreadable(view, moving) ?? whyUnsuitable(view, usage, group, nodeId));
+  return started(startMove(view, moving, nodeId, { reason: REQUESTED, nowMs }, request.bytesPerSecondMax));
+}
+
+function chosenNode(
+  view: StoreView,
+  usage: OperationContext['usage'],
+  group: readonly Volume[],
+  excluded: readonly NodeId[],
+  check: Check,
+): NodeId {
+  const avoided = [...failedNodesOf(group, 'move'), ...failedNodesOf(group, 'restore')];
+  const choice = chooseTarget(view, usage, group, { excluded, avoided });
+  check('reason' in choice ? choice.reason : undefined);
+  return (choice as { readonly nodeId: NodeId }).nodeId;
+}
+
+/** If the backup stops tasks, it includes their other volumes that are backed up this way, so that all show the same moment. */
+export function beginBackup(
+  view: StoreView,
+  name: string,
+  { nowMs }: Pick<OperationContext, 'nowMs'>,
+): Started {
+  const check = checkFor('back up', name);
+  const volume = findFollowed(view, name, check) as Placed;
+  check(whyBusy(view, [volume]) ?? whyUnreadable(view, volume) ?? whyNoRepository(view, volume));
+  const joins = (other: Placed): boolean =>
+    other.id !== name &&
+    other.data.nodeId === volume.data.nodeId &&
+    stopsForBackup(view, other) &&
+    (whyBusy(view, [other]) ?? whyUnreadable(view, other) ?? whyNoRepository(view, other)) === undefined;
+  const others = stopsForBackup(view, volume) ? groupOf(view, volume).filter(hasData).filter(joins) : [];
+  return started(startBackup(view, [volume, ...others], { reason: REQUESTED, nowMs }));
+}
+
+/** Replaces the data of this volume alone by an empty folder. */
+export function beginReset(
+  view: StoreView,
+  name: string,
+  request: TargetRequest,
+  context: OperationContext,
+): Started {
+  const check = checkFor('reset', name);
+  const volume = findFollowed(view, name, check);
+  const nodeId = nodeForNewData(view, volume, request, context, check);
+  const origin = { reason: REQUESTED, nowMs: context.nowMs };
+  return started(startReplacement(view, [volume], { kind: 'reset', nodeId }, origin));
+}
+
+/** Replaces the data of this volume alone by a backup, or creates a volume from it. The name needs no row. */
+export function beginRestore(
+  view: StoreView,
+  name: string,
+  request: RestoreRequest,
+  context: OperationContext,
+): Started {
+  const check = checkFor('restore', name);
+  const volume = volumeToRestore(view, name, request.as ?? name);
+  check(volume.data === undefined && volume.users.length > 0 ? NOT_FOLLOWED : undefined);
+  check(whyNoRepository(view, view.volumes.get(name) ?? volume));
+  const nodeId = nodeForNewData(view, volume, request, context, check);
+  const id = nextOperationId(view, [volume]);
+  const uid = `${view.cluster?.id}-${view.cluster?.epoch}-restored-${id}`;
+  const stamp = volume.data === undefined ? { uid, generation: 1 } : nextGeneration(volume.data.stamp);
+  const restoreFrom = { volume: name, ...(request.backupId && { backupId: request.backupId }) };
+  const operation = { id, kind: 'restore', step: 'copy', nodeId, stamp, restoreFrom } as const;
+  return started([put(begun(volume, { ...operation, reason: REQUESTED }, context.nowMs))]);
+}
+
+/** Docker's rule for the names of volumes, within the length of a file name. */
+const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,199}$/;
+
+function volumeToRestore(view: StoreView, source: string, name: string): Volume {
+  const known = view.volumes.get(name);
+  if (known !== undefined && name === source) return known;
+  if (!VOLUME_NAME.test(name))
+    throw invalid(`invalid volume name "${name}": expected 2 to 200 characters of [a-zA-Z0-9][a-zA-Z0-9_.-]`);
+  if (known?.data !== undefined || known?.copies.some(({ folder }) => folder !== undefined))
+    throw new ShoalError(
+      'CONFLICT',
+      `cannot restore volume ${source} as ${name}: that volume exists. Choose another name, or run "shoal volume rm ${name}"`,
+    );
+  const labels = repositoryLabelsOf(view.volumes.get(source));
+  const empty = { id: name, version: 0, createdAtMs: 0, updatedAtMs: 0, users: [], copies: [], outcomes: [] };
+  return { ...empty, ...known, ...(Object.keys(labels).length > 0 && { labels }) };
+}
+
+/** Returns the labels with which a volume that is restored under another name finds the repository and its secrets. */
+function repositoryLabelsOf(source: Volume | undefined): LabelMap {
+  const { backupRepository, backupPasswordSecret, backupKeysSecret } = INHERITED_SETTINGS;
+  const names: string[] = [
+    backupRepository.label,
+    backupPasswordSecret.label,
+    backupKeysSecret.label,
+    STACK_LABEL,
+  ];
+  return Object.fromEntries(Object.entries(source?.labels ?? {}).filter(([label]) => names.includes(label)));
+}
+
+/**
+ * Returns the node for a restore or reset: that of the volumes that share tasks with this one, else the volume's own. If
+ * these are lost, the scheduler chooses, and the group's other volumes follow when they are restored or reset.
+ */
+function nodeForNewData(
+  view: StoreView,
+  volume: Volume,
+  { nodeId: requested }: TargetRequest,
+  { usage }: OperationContext,
+  check: Check,
+): NodeId {
+  check(whyBusy(view, [volume]));
+  const group = groupOf(view, volume);
+  check(
+    whyBusy(
+      view,
+      group.filter(({ operation }) => operation?.kind === 'move'),
+    ),
+  );
+  const other = group.find((each) => each.id !== volume.id && liveNodeOf(view, each) !== undefined);
+  const groupNode = other && liveNodeOf(view, other);
+  if (groupNode !== undefined && requested !== undefined && requested !== groupNode)
+    check(
+      `it shares a task with volume ${other?.id} on node ${nodeNameOf(view, groupNode)}: omit --node, or first run "shoal volume move ${other?.id} ${nodeNameOf(view, requested)}"`,
+    );
+  const usual = groupNode ?? liveNodeOf(view, volume);
+  const nodeId = requested ?? usual ?? chosenNode(view, usage, group, [], check);
+  check(nodeId === usual ? upgradeNeededBy(view, nodeId) : whyUnsuitable(view, usage, group, nodeId));
+  return nodeId;
+}
+
+/** Returns the node that has a volume's data, or will have it after the operation; undefined if that node is lost. */
+function liveNodeOf(view: StoreView, { operation, data }: Volume): NodeId | undefined {
+  const nodeId =
+    operation?.kind === 'restore' || operation?.kind === 'reset' ? operation.nodeId : data?.nodeId;
+  return nodeId !== undefined && lossOf(view, nodeId) === undefined ? nodeId : undefined;
+}
+
+/** Ends the operation of a volume, and of the volumes that began it together. The data stays as it was. */
+export function cancelOperation(
+  view: StoreView,
+  name: string,
+  { nowMs }: Pick<OperationContext, 'nowMs'>,
+): Started {
+  const volume = findVolume(view, name);
+  if (!isOperating(volume))
+    throw new ShoalError('FAILED_PRECONDITION', `volume ${name} has no operation in progress`);
+  const { id, kind, step, nodeId } = volume.operation;
+  if (kind === 'remove' && step === 'finish')
+    checkFor('cancel the removal of', name)(`node ${nodeNameOf(view, nodeId)} is already deleting it`);
+  const changes = peersOf(view, volume).map(({ operation: { isAutomatic: _, ...operation }, ...peer }) => {
+    // Without `isAutomatic` in its outcome, a scheduled backup is not retried before its next time.
+    const row: VolumeRow = { ...peer, operation };
+    return put(failed(row, 'cancelled by a user', nowMs));
+  });
+  return { operationId: id, nodeId, changes };
+}

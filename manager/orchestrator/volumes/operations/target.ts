@@ -1,0 +1,63 @@
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { chooseNode, type NodeChoice } from '#scheduler/choose-node.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { boundTasksOf } from '../bindings.ts';
+import { nextTasksOf } from './group.ts';
+import { nodeNameOf, upgradeNeededBy, whyNoTarget } from './nodes.ts';
+
+/* Chooses and checks the node to which a group of volumes goes. */
+
+export interface TargetOpts {
+  /** Never chosen. */
+  readonly excluded?: readonly NodeId[];
+  /** Chosen only if no other node fits. */
+  readonly avoided?: readonly NodeId[];
+  /** A node whose release ignores volumes may be chosen if no other node fits. */
+  readonly allowsOldRelease?: boolean;
+}
+
+/** Returns the best node for the volumes and their tasks, or the reason why there is none. */
+export function chooseTarget(
+  view: StoreView,
+  usage: CountedNodes,
+  group: readonly Volume[],
+  { excluded = [], avoided = [], allowsOldRelease = false }: TargetOpts,
+): NodeChoice {
+  const tasks = nextTasksOf(view, group);
+  const chooseAmong = (isCandidate: (id: NodeId) => boolean): NodeChoice =>
+    chooseNode(view, usage, tasks, (id) => !excluded.includes(id) && isCandidate(id));
+  const isCurrent = (id: NodeId): boolean => upgradeNeededBy(view, id) === undefined;
+  const best = chooseAmong((id) => isCurrent(id) && !avoided.includes(id));
+  if ('nodeId' in best) return best;
+  const current = chooseAmong(isCurrent);
+  if ('nodeId' in current) return current;
+  const any = chooseAmong(() => true);
+  if ('reason' in any) return view.nodes.size > excluded.length ? any : { reason: NO_OTHER_NODE };
+  return allowsOldRelease ? any : { reason: `only ${upgradeNeededBy(view, any.nodeId)}` };
+}
+
+const NO_OTHER_NODE = 'no suitable node (the swarm has no other node). Possible changes: add a node';
+
+/** Returns why the volumes and their tasks cannot go to this node; undefined if they can. */
+export function whyUnsuitable(
+  view: StoreView,
+  usage: CountedNodes,
+  group: readonly Volume[],
+  nodeId: NodeId,
+): string | undefined {
+  const refusal = whyNoTarget(view, nodeId);
+  // A node that has yet to report to a new leader fails the scheduler's filters, although it most likely fits.
+  if (refusal !== undefined || view.nodes.get(nodeId)?.status.state !== 'ready') return refusal;
+  const present = group
+    .flatMap((volume) => boundTasksOf(view, volume))
+    .filter((task) => task.nodeId === nodeId);
+  const arriving = nextTasksOf(view, group).filter(
+    ({ serviceId, slot }) => !present.some((task) => task.serviceId === serviceId && task.slot === slot),
+  );
+  const choice = chooseNode(view, usage, arriving, (id) => id === nodeId);
+  if ('nodeId' in choice) return undefined;
+  const names = new Set(arriving.map(({ serviceId }) => view.services.get(serviceId)?.spec.name));
+  return `node ${nodeNameOf(view, nodeId)} cannot run ${[...names].join(', ') || 'tasks'}: ${choice.reason}`;
+}
