@@ -23,7 +23,7 @@ export function clientFor(command: Command): EngineClient {
 
 /** Returns the API path of an object. The name is escaped, so that it cannot select another route. */
 export function pathOf(
-  kind: 'services' | 'networks' | 'nodes' | 'secrets' | 'configs',
+  kind: 'services' | 'networks' | 'nodes' | 'secrets' | 'configs' | 'volumes',
   name: string,
 ): string {
   if (name === '') throw new Error(`an empty name was given: name one of the ${kind}`);

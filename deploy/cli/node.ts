@@ -6,6 +6,7 @@ import type { EngineClient } from './engine-client.ts';
 import { availabilityOption } from './option-values.ts';
 import { printJson, printTable } from './output.ts';
 import { printTasks } from './tasks.ts';
+import { followDrain, volumesOn } from './volume/drain.ts';
 
 interface ApiNode {
   readonly ID: string;
@@ -59,8 +60,14 @@ function addChanges(node: Command): void {
     .addOption(new Option('--role <role>').choices(['worker', 'manager']))
     .option('--label-add <key=value>', 'add or change a label', collectValues, [])
     .option('--label-rm <key>', 'remove a label', collectValues, [])
-    .action(async (name: string, opts: UpdateOpts, command: Command) => {
-      await runForEachName([name], (each) => update(clientFor(command), each, opts));
+    .option('-d, --detach', 'do not wait until the volumes of a drained node have moved', false)
+    .action(async (name: string, opts: UpdateOpts & { detach: boolean }, command: Command) => {
+      const client = clientFor(command);
+      const waits = opts.availability === 'drain' && !opts.detach;
+      const volumes = waits ? await volumesOn(client, (await find(client, name)).ID) : [];
+      await update(client, name, opts);
+      console.log(name);
+      if (volumes.length > 0) await followDrain(client, volumes);
     });
   for (const [verb, role] of [
     ['promote', 'manager'],

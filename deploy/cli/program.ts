@@ -14,6 +14,7 @@ import { secretOrConfigCommand } from './secret-or-config.ts';
 import { serviceCommand } from './service.ts';
 import { swarmCommand } from './swarm.ts';
 import { upgradeCommand } from './upgrade/upgrade.ts';
+import { volumeCommand } from './volume/volume.ts';
 
 /** Returns the command `shoal` with its subcommands. */
 export function clientCommand(): Command {
@@ -32,6 +33,7 @@ export function clientCommand(): Command {
     stackCommand(),
     whatIfCommand(),
     networkCommand(),
+    volumeCommand(),
     secretOrConfigCommand('secret'),
     secretOrConfigCommand('config'),
     raftCommand(),

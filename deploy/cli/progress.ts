@@ -1,8 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EngineClient } from './engine-client.ts';
 import type { ApiService } from './service-spec.ts';
+import { volumeStatusOf } from './volume/service-status.ts';
+import { openLogDisplay } from './volume/status-display.ts';
 
 const POLL_MS = 100;
+/** Volumes are read once in this many polls, because the reply lists those of all services. */
+const VOLUME_POLLS = 5;
 const BAR_CHARS = 40;
 /** The message of the Engine API for a rollback that a user has requested. */
 const REQUESTED_ROLLBACK = 'manually requested rollback';
@@ -10,8 +14,8 @@ const REQUESTED_ROLLBACK = 'manually requested rollback';
 type Client = Pick<EngineClient, 'call'>;
 
 /**
- * Shows the running replicas and the update status of a service until it has converged. Throws if the update is paused, or
- * fails and is rolled back. `before` names the previous spec in the error message.
+ * Shows the running replicas, the update status and the moves of a service until it has converged. Throws if the update is
+ * paused, or fails and is rolled back. `before` names the previous spec in the error message.
  */
 export async function followProgress(
   client: Client,
@@ -22,12 +26,17 @@ export async function followProgress(
   const draw = process.stdout.isTTY ? createLogUpdate(process.stdout, { showCursor: true }) : undefined;
   let service = await statusOf(client, serviceId);
   const isRollbackExpected = isOtherRollback(service);
-  for (;;) {
-    draw?.(lineOf(service));
+  using log = openLogDisplay();
+  let volumes: string[] = [];
+  for (let poll = 1; ; poll++) {
+    if (poll % VOLUME_POLLS === 0) volumes = await volumeStatusOf(client, [service]);
+    if (draw) draw([lineOf(service), ...volumes].join('\n'));
+    else log.show(volumes);
     if (isConverged(service) && (await isUpToDate(client, service))) break;
     await sleep(POLL_MS);
     service = await statusOf(client, serviceId);
   }
+  draw?.(lineOf(service));
   draw?.done();
   const { Spec, UpdateStatus } = service;
   if (UpdateStatus?.State === 'rollback_completed' && !isRollbackExpected)

@@ -21,6 +21,7 @@ export interface ApiServiceSpec {
   readonly Name: string;
   readonly Labels?: Record<string, string>;
   readonly TaskTemplate: { readonly ContainerSpec: Record<string, unknown> & { readonly Image: string } };
+  readonly EndpointSpec?: { readonly Ports?: readonly Partial<ApiPort>[] };
   readonly Mode: {
     readonly Replicated?: { readonly Replicas: number };
     readonly Global?: object;

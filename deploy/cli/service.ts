@@ -14,6 +14,7 @@ import { addCreate } from './service-create.ts';
 import { addRebalance } from './service-rebalance.ts';
 import { type ApiPort, type ApiService, type ApiServiceSpec, NOT_GLOBAL } from './service-spec.ts';
 import { printTasks } from './tasks.ts';
+import { volumeStatusOf } from './volume/service-status.ts';
 
 /** `shoal service …`. */
 export function serviceCommand(): Command {
@@ -41,8 +42,11 @@ function addReads(service: Command): void {
     .action(async (names: string[], _opts: object, command: Command) => {
       const client = clientFor(command);
       // Check that the services exist: for an unknown service the task list is just empty.
-      await Promise.all(names.map((name) => client.call('GET', pathOf('services', name))));
+      const services = await Promise.all(
+        names.map((name) => client.call<ApiService>('GET', pathOf('services', name))),
+      );
       await printTasks(client, { service: names });
+      for (const line of await volumeStatusOf(client, services)) console.error(line);
     });
   service
     .command('inspect <service...>')

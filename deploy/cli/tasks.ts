@@ -1,7 +1,7 @@
 import type { EngineClient } from './engine-client.ts';
 import { humanAge, printTable } from './output.ts';
 
-interface ApiTask {
+export interface ApiTask {
   readonly ID: string;
   readonly ServiceID: string;
   readonly Slot?: number;

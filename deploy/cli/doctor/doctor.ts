@@ -9,18 +9,23 @@ const MARKS = { error: 'ERROR  ', warning: 'WARNING', ok: 'ok     ' } as const;
 /** `shoal doctor`: says what hinders Shoal on this machine, before or after the daemon's first start. */
 export function doctorCommand(): Command {
   return new Command('doctor')
-    .description('Check this machine and its connections to the other nodes')
+    .description('Check this machine, its connections to the other nodes, and the volumes')
     .option('--data-root <folder>', "the daemon's data root", '/var/lib/shoal')
     .option('--json', 'print the findings as JSON', false)
     .action(async (opts: { dataRoot: string; json: boolean }, command: Command) => {
       const { readClusterFacts, readMachineFacts } = await import('./facts.ts');
       const { diagnose } = await import('./checks.ts');
+      const { findVolumeProblems } = await import('./volumes.ts');
       const cluster = await readClusterFacts(clientFor(command));
       const facts = {
         ...(await readMachineFacts(opts.dataRoot)),
         ...(cluster === undefined ? {} : { cluster }),
       };
-      const findings = [...diagnose(facts), ...(await findConditions(clientFor(command)))];
+      const findings = [
+        ...diagnose(facts),
+        ...(await findConditions(clientFor(command))),
+        ...(await findVolumeProblems(clientFor(command))),
+      ];
       if (opts.json) printJson(findings);
       else for (const finding of findings) console.log(lineOf(finding));
       if (findings.some(({ level }) => level === 'error')) process.exitCode = 1;

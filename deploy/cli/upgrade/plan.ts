@@ -7,6 +7,8 @@ export interface UpgradeFacts {
   readonly target: string;
   readonly nodes: readonly UpgradeNode[];
   readonly services: readonly UpgradeService[];
+  /** The volumes that the upgrade adopts. They remain a risk afterwards, until the operator opts in. */
+  readonly volumeRisks: readonly Finding[];
 }
 
 export interface UpgradeNode {
@@ -36,7 +38,7 @@ export interface UpgradePlan {
 const ORDER = { manager: 0, leader: 1, worker: 2 } as const;
 
 /** Returns the order of an upgrade and what can go wrong. */
-export function planUpgrade({ target, nodes, services }: UpgradeFacts): UpgradePlan {
+export function planUpgrade({ target, nodes, services, volumeRisks }: UpgradeFacts): UpgradePlan {
   const steps = nodes
     .map((node) => ({ ...node, isDone: node.release === target }))
     .sort((a, b) => ORDER[a.role] - ORDER[b.role] || (a.name < b.name ? -1 : 1));
@@ -47,7 +49,10 @@ export function planUpgrade({ target, nodes, services }: UpgradeFacts): UpgradeP
   return {
     steps,
     ...(old.length > 0 && { waits }),
-    risks: old.length === 0 ? [] : [...nodeRisks(nodes), ...serviceRisks(services), BACKUP],
+    risks:
+      old.length === 0
+        ? volumeRisks
+        : [...nodeRisks(nodes), ...serviceRisks(services), ...volumeRisks, BACKUP],
   };
 }
 
@@ -73,7 +78,8 @@ function nodeRisks(nodes: readonly UpgradeNode[]): Finding[] {
 function serviceRisks(services: readonly UpgradeService[]): Finding[] {
   const single = services.filter(({ replicas }) => replicas === 1).map(({ name }) => name);
   const onHost = services.filter(({ hasHostPorts }) => hasHostPorts).map(({ name }) => name);
-  const advice = 'containers continue during the upgrade; before a reboot of a node, drain it';
+  const advice =
+    'containers continue during the upgrade; before a reboot of a node, drain it, if it has no volumes or all nodes run 0.4.0: older ones do not move data';
   return [
     ...(single.length > 0 ? [{ what: `services with one replica: ${single.join(', ')}`, advice }] : []),
     ...(onHost.length > 0

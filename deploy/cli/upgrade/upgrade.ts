@@ -3,6 +3,8 @@ import { releaseOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printJson, printTable } from '../output.ts';
+import type { ApiService } from '../service-spec.ts';
+import { readKnownVolumes } from '../volume/requests.ts';
 import { planUpgrade, type UpgradeFacts, type UpgradeNode, type UpgradePlan } from './plan.ts';
 
 /** `shoal upgrade plan`: says in which order to upgrade the nodes of a cluster, and what can go wrong. */
@@ -27,27 +29,22 @@ interface ApiNode {
   readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string };
 }
 
-interface ApiService {
-  readonly Spec: {
-    readonly Name: string;
-    readonly Mode: { readonly Replicated?: { readonly Replicas?: number } };
-    readonly EndpointSpec?: { readonly Ports?: readonly { readonly PublishMode?: string }[] };
-  };
-}
-
 async function readFacts(client: EngineClient): Promise<UpgradeFacts> {
-  const [nodes, services] = await Promise.all([
+  const [nodes, services, volumes] = await Promise.all([
     client.call<ApiNode[]>('GET', '/nodes'),
     client.call<ApiService[]>('GET', '/services'),
+    readKnownVolumes(client),
   ]);
+  const { checkAdoption } = await import('../volume/adoption.ts');
   return {
     target: SHOAL_VERSION,
     nodes: nodes.map(nodeOf),
     services: services.map(({ Spec: { Name, Mode, EndpointSpec } }) => ({
       name: Name,
-      ...(Mode.Replicated && { replicas: Mode.Replicated.Replicas ?? 1 }),
+      ...(Mode.Replicated && { replicas: Mode.Replicated.Replicas }),
       hasHostPorts: EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ?? false,
     })),
+    volumeRisks: checkAdoption(volumes, services),
   };
 }
 

@@ -30,6 +30,8 @@ export interface VolumeView {
   /** The last operation of each kind that has ended, the oldest first. */
   readonly Outcomes: readonly OutcomeView[];
   readonly LastBackup?: LastBackupView;
+  /** When the schedule asks for the next backup; in the past while that has to wait. */
+  readonly NextBackupAt?: string;
   /** All folders of this name other than the data. */
   readonly Copies: readonly CopyView[];
   readonly CreatedAt: string;
@@ -92,6 +94,8 @@ interface LastBackupView {
   readonly ID: string;
   readonly At: string;
   readonly SizeBytes: number;
+  /** Why older backups could not be deleted afterwards. */
+  readonly Warning?: string;
 }
 
 export interface CopyView {

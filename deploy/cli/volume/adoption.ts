@@ -1,0 +1,42 @@
+import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import type { Finding } from '../doctor/finding.ts';
+import type { ApiService } from '../service-spec.ts';
+import { followedVolumesOf } from './service-volumes.ts';
+
+const { label } = INHERITED_SETTINGS.onNodeLoss;
+
+/**
+ * Returns a warning that lists the volumes which start empty if their node is lost, only because their services are older
+ * than 0.4.0. Before the upgrade, managers know no volumes, so these are found in the specs of the services.
+ */
+export function checkAdoption(volumes: readonly VolumeView[], services: readonly ApiService[]): Finding[] {
+  const adopted = volumes
+    .filter(({ Adopted, Settings, Users }) => Adopted && Settings[label] === undefined && Users.length > 0)
+    .map(({ Name, Users }) => `${Name} (${Users.map(({ Service }) => Service).join(', ')})`);
+  const known = new Set(volumes.map(({ Name }) => Name));
+  const upcoming = services.flatMap((service) =>
+    followedVolumesOf(service)
+      .filter((name) => !known.has(name))
+      .map((name) => `${name} (${service.Spec.Name})`),
+  );
+  return [
+    ...warningFor(
+      upcoming,
+      'will be adopted where their tasks run when all managers have 0.4.0',
+      'after the upgrade, ',
+    ),
+    ...warningFor(adopted, 'were adopted at the upgrade', ''),
+  ];
+}
+
+function warningFor(names: readonly string[], what: string, when: string): Finding[] {
+  if (names.length === 0) return [];
+  return [
+    {
+      level: 'warning',
+      what: `these volumes ${what}; they move with a drain, but start empty if their node is lost: ${names.join(', ')}`,
+      advice: `${when}let tasks wait for their data: shoal swarm update --label-add ${label}=wait, or give single volumes this label`,
+    },
+  ];
+}

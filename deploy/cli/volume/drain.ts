@@ -1,0 +1,91 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { POLL_MS } from './follow.ts';
+import { type Client, readKnownVolumes, withRetries } from './requests.ts';
+import { openStatusDisplay } from './status-display.ts';
+import { followTasks } from './tasks.ts';
+import { isLost, statusText } from './text.ts';
+
+/** The leader begins a move in its next pass. If none has begun after this time, the remaining volumes stay. */
+const IDLE_MS_MAX = 5_000;
+
+/** Returns the volumes whose data is on a node. */
+export async function volumesOn(client: Client, nodeId: string): Promise<VolumeView[]> {
+  return (await readKnownVolumes(client)).filter(({ NodeID }) => NodeID === nodeId);
+}
+
+/**
+ * Shows how volumes leave a drained node, and waits for their tasks. `before` are the node's volumes from before the drain.
+ * Throws if one of them could not move.
+ */
+export async function followDrain(client: Client, before: readonly VolumeView[]): Promise<void> {
+  const drain = new DrainWatch(before);
+  const volumes = await waitForMoves(withRetries(client), drain);
+  for (const volume of volumes.filter((each) => drain.hasLeft(each))) {
+    console.log(`Volume ${volume.Name} is now on ${volume.Node}.`);
+    await followTasks(client, volume);
+  }
+  const staying = volumes.filter((each) => !drain.hasLeft(each));
+  for (const { Name, Node } of staying.filter((each) => drain.obstacleOf(each) === undefined))
+    console.log(
+      `Volume ${Name} stays on ${Node}, because no task uses it. To move it: shoal volume move ${Name}`,
+    );
+  const obstacles = staying.flatMap((volume) => {
+    const obstacle = drain.obstacleOf(volume);
+    return obstacle === undefined ? [] : [`volume ${volume.Name} is still on ${volume.Node}: ${obstacle}`];
+  });
+  if (obstacles.length > 0)
+    throw new Error(
+      `${obstacles.join('\n')}\nThe node stays drained, and the managers keep trying: see "shoal volume ls".`,
+    );
+}
+
+async function waitForMoves(client: Client, drain: DrainWatch): Promise<VolumeView[]> {
+  using display = await openStatusDisplay();
+  for (let activeAtMs = performance.now(); ; await sleep(POLL_MS)) {
+    const volumes = (await readKnownVolumes(client)).filter((volume) => drain.concerns(volume));
+    const awaited = volumes.filter((volume) => drain.isAwaited(volume));
+    const active = awaited.filter(({ Operation }) => Operation !== undefined);
+    if (active.length > 0) activeAtMs = performance.now();
+    if (awaited.length === 0 || performance.now() - activeAtMs > IDLE_MS_MAX) return volumes;
+    display.show(active.flatMap((volume) => statusText(volume) ?? []));
+  }
+}
+
+/** Compares volumes with their state before a drain. */
+class DrainWatch {
+  readonly #before: ReadonlyMap<string, VolumeView>;
+
+  constructor(before: readonly VolumeView[]) {
+    this.#before = new Map(before.map((volume) => [volume.Name, volume]));
+  }
+
+  concerns({ Name, Node }: VolumeView): boolean {
+    return this.#before.has(Name) && Node !== undefined;
+  }
+
+  hasLeft({ Name, NodeID }: VolumeView): boolean {
+    return NodeID !== this.#before.get(Name)?.NodeID;
+  }
+
+  isAwaited(volume: VolumeView): boolean {
+    return isUsed(volume) && !this.hasLeft(volume) && this.#failureOf(volume) === undefined;
+  }
+
+  /** Returns why a volume that tasks use has not moved. */
+  obstacleOf(volume: VolumeView): string | undefined {
+    if (!isUsed(volume)) return undefined;
+    return (
+      this.#failureOf(volume) ?? (isLost(volume) ? volume.Message : (volume.CannotMove ?? volume.Message))
+    );
+  }
+
+  #failureOf({ Name, Outcomes }: VolumeView): string | undefined {
+    const earlier = this.#before.get(Name)?.Outcomes ?? [];
+    return Outcomes.find(({ Kind, ID }) => Kind === 'move' && !earlier.some((each) => each.ID === ID))?.Error;
+  }
+}
+
+function isUsed({ Users }: VolumeView): boolean {
+  return Users.some(({ Bound }) => Bound);
+}

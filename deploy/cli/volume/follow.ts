@@ -1,0 +1,52 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { StartedView, VolumeView } from '#manager/api/volumes/replies.ts';
+import type { OperationKind } from '#proto/types/volumes/volume.ts';
+import { type Client, readVolume, unlessNotFound, withRetries } from './requests.ts';
+import { openStatusDisplay } from './status-display.ts';
+import { operationText } from './text.ts';
+
+export const POLL_MS = 200;
+
+/** Shows an operation until it has ended, and returns the volume afterwards. Throws the cause if it has failed. */
+export async function followOperation(
+  client: Client,
+  kind: OperationKind,
+  started: StartedView,
+): Promise<VolumeView> {
+  const volume = await waitForEnd(client, started);
+  if (volume === undefined) throw new Error(`volume ${started.Volume} was removed during its ${kind}`);
+  requireSuccess(volume, kind, started);
+  return volume;
+}
+
+/** Waits until the data of a removed volume is deleted. Throws the cause if that has failed. */
+export async function followRemoval(client: Client, started: StartedView): Promise<void> {
+  if (started.OperationID === undefined) return;
+  const volume = await waitForEnd(client, started);
+  if (volume?.Outcomes.some(({ Kind }) => Kind === 'remove')) requireSuccess(volume, 'remove', started);
+}
+
+/** Returns the volume once it no longer has this operation; undefined if the volume is gone. */
+export async function waitForEnd(client: Client, started: StartedView): Promise<VolumeView | undefined> {
+  using display = await openStatusDisplay();
+  for (;;) {
+    const volume = await unlessNotFound(readVolume(withRetries(client), started.Volume));
+    if (volume?.Operation === undefined || volume.Operation.ID !== started.OperationID) return volume;
+    display.show([operationText(volume.Name, volume.Operation)]);
+    await sleep(POLL_MS);
+  }
+}
+
+function requireSuccess(
+  { Name, Outcomes }: VolumeView,
+  kind: OperationKind,
+  { OperationID }: StartedView,
+): void {
+  const outcome = Outcomes.find(({ ID }) => ID === OperationID);
+  if (outcome === undefined)
+    throw new Error(
+      `volume ${Name}: a later ${kind} has replaced the result of this one: see "shoal volume inspect ${Name}"`,
+    );
+  if (outcome.Error !== undefined)
+    throw new Error(`volume ${Name}: the ${kind} has failed: ${outcome.Error}`);
+}

@@ -1,0 +1,33 @@
+import { decodeBody } from '#manager/api/convert/fields.ts';
+import { serviceSpec } from '#manager/api/convert/service-spec.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
+import type { ApiService } from '../service-spec.ts';
+
+/** Returns a function that tells whether the tasks of a slot mount a volume. */
+export function mountsVolume(service: ApiService, name: string): (slot: number) => boolean {
+  const mountsOf = mountsBySlot(service);
+  return (slot) => mountsOf(slot).some(({ source }) => source === name);
+}
+
+/** Returns the names of the volumes that managers follow for a service: those of its only replica, or with the slot in the name. */
+export function followedVolumesOf(service: ApiService): string[] {
+  const replicas = service.Spec.Mode.Replicated?.Replicas;
+  if (replicas === undefined) return [];
+  const slots = Array.from({ length: Math.max(1, replicas) }, (_, index) => index + 1);
+  const mountsOf = mountsBySlot(service);
+  const isShared = ({ source }: NamedMount, slot: number): boolean =>
+    replicas > 1 && mountsOf(slot + 1).some((other) => other.source === source);
+  return slots.flatMap((slot) =>
+    mountsOf(slot)
+      .filter((mount) => volumeSettingsOf(mount.volume ?? {}).follows && !isShared(mount, slot))
+      .map(({ source }) => source),
+  );
+}
+
+function mountsBySlot({ ID, Spec }: ApiService): (slot: number) => NamedMount[] {
+  const { name, labels = {}, task } = decodeBody(serviceSpec, Spec);
+  return (slot) =>
+    namedMountsOf({ serviceId: ID as ServiceId, serviceName: name, serviceLabels: labels, task }, slot);
+}

@@ -1,0 +1,160 @@
+import { Command, Option } from 'commander';
+import { clientFor, runForEachName } from '../context.ts';
+import { printJson, printTable } from '../output.ts';
+import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
+import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
+import { type RestoreOpts, restore, restoreLost } from './restore.ts';
+import { ageOf, isLost, statusText, VOLUME_HEADINGS, volumeRow } from './text.ts';
+
+const WAITS = `
+The command waits, and exits with 0 when the operation has succeeded and the volume's services run. If it is
+interrupted, the operation continues: "shoal volume cancel" ends it.`;
+
+/** `shoal volume …`: the volumes of the whole cluster. */
+export function volumeCommand(): Command {
+  const volume = new Command('volume').description('Manage the volumes of all nodes');
+  addReads(volume);
+  addMove(volume);
+  addBackups(volume);
+  addRestore(volume);
+  addDeletions(volume);
+  return volume;
+}
+
+function addReads(volume: Command): void {
+  volume
+    .command('ls')
+    .description('List volumes, with their node, users, last backup and other copies')
+    .option('-q, --quiet', 'only names', false)
+    .action((opts: { quiet: boolean }, command: Command) => listVolumes(clientFor(command), opts.quiet));
+  volume
+    .command('inspect <volume...>')
+    .description('Show volumes as JSON')
+    .action(async (names: string[], _opts: object, command: Command) => {
+      printJson(await Promise.all(names.map((name) => readVolume(clientFor(command), name))));
+    });
+}
+
+function addMove(volume: Command): void {
+  volume
+    .command('move <volume> [node]')
+    .description('Move a volume and its tasks to another node; without a node, the managers choose one')
+    .option('--rate <bytes>', 'copy at most this much per second while the tasks run, such as 50M')
+    .addOption(detachOption())
+    .addHelpText('after', WAITS)
+    .action(
+      (name: string, node: string | undefined, opts: { rate?: string; detach: boolean }, command: Command) =>
+        move(clientFor(command), name, { ...opts, node }),
+    );
+  volume
+    .command('cancel <volume>')
+    .description('End the move, backup or restore of a volume; its data stays where it is')
+    .action((name: string, _opts: object, command: Command) => cancel(clientFor(command), name));
+}
+
+function addBackups(volume: Command): void {
+  volume
+    .command('backup <volume>')
+    .description('Write a backup of a volume to its repository now')
+    .addOption(detachOption())
+    .addHelpText('after', WAITS)
+    .action((name: string, opts: { detach: boolean }, command: Command) =>
+      backUp(clientFor(command), name, opts),
+    );
+  volume
+    .command('backups <volume>')
+    .description('List the backups of a volume, the oldest first')
+    .option('--json', 'print the reply of the API', false)
+    .action((name: string, opts: { json: boolean }, command: Command) =>
+      listBackups(clientFor(command), name, opts.json),
+    );
+}
+
+function addRestore(volume: Command): void {
+  volume
+    .command('restore [volume]')
+    .description('Replace the data of a volume by a backup')
+    .option('--backup <id>', 'one that "shoal volume backups" lists (default: the newest)')
+    .addOption(nodeOption())
+    .option('--as <name>', 'restore into a new volume with this name, and change nothing else')
+    .addOption(
+      new Option('--lost', 'restore every volume whose node is down or whose folder is missing').conflicts([
+        'backup',
+        'as',
+        'detach',
+      ]),
+    )
+    .addOption(yesOption())
+    .addOption(detachOption())
+    .addHelpText('after', WAITS)
+    .action((name: string | undefined, opts: RestoreOpts & { lost?: true }, command: Command) => {
+      if ((name === undefined) !== (opts.lost === true))
+        throw new Error('name one volume, or use --lost without a name');
+      return name === undefined
+        ? restoreLost(clientFor(command), opts)
+        : restore(clientFor(command), name, opts);
+    });
+}
+
+function addDeletions(volume: Command): void {
+  volume
+    .command('reset <volume>')
+    .description('Start the tasks of a volume on an empty one, for example after its node is lost')
+    .addOption(nodeOption())
+    .addOption(yesOption())
+    .addOption(detachOption())
+    .addHelpText('after', WAITS)
+    .action((name: string, opts: { node?: string; yes: boolean; detach: boolean }, command: Command) =>
+      reset(clientFor(command), name, opts),
+    );
+  volume
+    .command('rm <volume...>')
+    .description('Delete volumes that no service names, with their data; backups stay')
+    .option('-f, --force', 'even if the node with the data is down', false)
+    .option(
+      '--node <node>',
+      'delete only the stray copy and the folders set aside on this node, never the data',
+    )
+    .addOption(yesOption())
+    .action((names: string[], opts: RemoveOpts, command: Command) =>
+      runForEachName(names, (name) => remove(clientFor(command), name, opts)),
+    );
+}
+
+function detachOption(): Option {
+  return new Option('-d, --detach', 'do not wait for the result').default(false);
+}
+
+function yesOption(): Option {
+  return new Option('-y, --yes', 'do not ask').default(false);
+}
+
+function nodeOption(): Option {
+  return new Option(
+    '--node <node>',
+    'the node that gets the volume (default: its own if that is up, else one that fits)',
+  );
+}
+
+async function listVolumes(client: Client, quiet: boolean): Promise<void> {
+  const volumes = await readVolumes(client);
+  if (quiet) return void process.stdout.write(volumes.map(({ Name }) => `${Name}\n`).join(''));
+  printTable(
+    VOLUME_HEADINGS,
+    volumes.map((volume) => volumeRow(volume, Date.now())),
+  );
+  for (const volume of volumes.filter(isLost)) console.error(`WARNING: ${statusText(volume)}`);
+}
+
+async function listBackups(client: Client, name: string, json: boolean): Promise<void> {
+  const backups = await readBackups(client, name);
+  if (json) return printJson(backups);
+  const rows = backups.map(({ ID, At, Generation, Origin }) => [
+    ID,
+    At.replace(/\.\d+/, ''),
+    ageOf(At, Date.now()),
+    String(Generation),
+    Origin,
+  ]);
+  printTable(['ID', 'CREATED', 'AGE', 'GENERATION', 'OF'], rows);
+}
