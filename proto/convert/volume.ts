@@ -38,11 +38,13 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   state: word<types.VolumeState>('state of a volume', { new: true, found: true, ready: true }),
   nodeId: optional(nodeId),
   isAdopted: optional(flag),
+  movedFrom: optional(nodeId),
 });
 
 const folder = messageConverter<types.VolumeFolder, wire.VolumeFolder>('folder of a volume', {
   stamp: optional(stamp),
   sizeBytes: optional(uint64),
+  hasDriver: optional(flag),
   labels: optional(textMap),
 });
 

@@ -64,6 +64,8 @@ export interface VolumeData {
   readonly nodeId?: NodeId;
   /** A release that did not follow volumes created the service: by default it starts empty if its node is lost. */
   readonly isAdopted?: boolean;
+  /** This generation is a complete copy of the one before, which that node may therefore delete after a day. */
+  readonly movedFrom?: NodeId;
 }
 
 /** The folders of one name on one node. */
@@ -80,10 +82,13 @@ export interface VolumeFolder {
   /** Absent until measured. */
   readonly sizeBytes?: number;
   readonly labels?: LabelMap;
+  /** The node's volume of this name has mount options or a plugin, so its data is not the node's. It gets no stamp. */
+  readonly hasDriver?: boolean;
 }
 
-/** A folder that another generation has replaced. No container gets it. */
+/** A folder that another generation has replaced. Its node keeps it as a volume of another name. */
 export interface AsideFolder {
+  /** Ends with `NAME/_data`, where NAME is the name for `docker volume rm` on the node. */
   readonly path: string;
   /** 0 for a folder without a stamp. */
   readonly generation: number;
