@@ -92,7 +92,7 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
       ['userxattr', 'false'],
     ],
     Plugins: {
-      Volume: ['local'],
+      Volume: ['local', ...modules.volumeDrivers.plugins.names()],
       Network: ['bridge', 'host', 'macvlan', 'null', 'overlay'],
       Authorization: null,
       Log: ['json-file', 'local', 'none'],

@@ -83,6 +83,7 @@ async function info(
   { engine, swarm, images, opts = {} }: SystemModules,
   { version }: ApiRequest,
 ): Promise<Reply> {
+  await engine.modules.volumeDrivers.plugins.scan();
   const Swarm = await swarm?.().info;
   // Docker's client shows only the warnings at the top level, so dockerd repeats those of the swarm there.
   const warnings = [...(opts.warnings ?? []), ...(Swarm?.Warnings ?? [])];
@@ -122,10 +123,10 @@ function containerUsage({ containers, modules }: Engine): Promise<Record<string,
 }
 
 function volumeUsage(engine: Engine): Promise<Record<string, unknown>[]> {
-  const { volumes } = engine.modules;
+  const { volumes, volumeDrivers } = engine.modules;
   return Promise.all(
     volumes.list().map(async (record) => ({
-      ...volumeView(engine, record),
+      ...volumeView(volumeDrivers.localInfo(record)),
       UsageData: { RefCount: volumes.users(record.name).length, Size: await volumes.bytes(record.name) },
     })),
   );

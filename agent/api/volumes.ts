@@ -9,49 +9,53 @@ import {
 } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
-import type { VolumeRecord } from '../core/files/volumes.ts';
 import type { Engine } from '../core/open-engine.ts';
+import type { VolumeInfo } from '../core/volume-plugins/plugin-volumes.ts';
 import { checkedBody } from './body-shape.ts';
 import { VOLUME } from './containers/container-shape.ts';
 
 /** Routes for the volumes of this machine. */
 export function volumeRoutes({ engine }: { engine: Engine }): Route[] {
-  const { volumes } = engine.modules;
+  const { volumeDrivers } = engine.modules;
   return [
     route('GET /volumes', 'view', ({ query }) => list(engine, query)),
     route('POST /volumes/create', 'engine', (request) => create(engine, request)),
     route('POST /volumes/prune', 'engine', (request) => prune(engine, request)),
-    route('GET /volumes/{name}', 'view', ({ ref }) => json(volumeView(engine, volumes.find(ref)))),
+    route('GET /volumes/{name}', 'view', async ({ ref }) =>
+      json(volumeView(await volumeDrivers.inspect(ref))),
+    ),
     route('DELETE /volumes/{name}', 'engine', async ({ ref, query }) => {
-      await volumes.remove(ref, boolQuery(query, 'force'));
+      await volumeDrivers.remove(ref, boolQuery(query, 'force'));
       return emptyReply();
     }),
   ];
 }
 
-export function volumeView({ modules: { volumes } }: Engine, record: VolumeRecord): Record<string, unknown> {
+export function volumeView(volume: VolumeInfo): Record<string, unknown> {
   return {
-    CreatedAt: record.createdAt,
-    Driver: 'local',
-    Labels: record.labels,
-    Mountpoint: volumes.path(record.name),
-    Name: record.name,
-    Options: record.options,
-    Scope: 'local',
+    CreatedAt: volume.createdAt,
+    Driver: volume.driver,
+    Labels: volume.labels,
+    Mountpoint: volume.mountpoint,
+    Name: volume.name,
+    Options: volume.options,
+    Scope: volume.scope,
+    ...(volume.status && { Status: volume.status }),
   };
 }
 
-function list(engine: Engine, query: URLSearchParams): Reply {
+async function list(engine: Engine, query: URLSearchParams): Promise<Reply> {
   const filters = parseFilters(query, ['dangling', 'driver', 'label', 'name']);
-  const chosen = engine.modules.volumes.list().filter((record) => isChosen(engine, record, filters));
-  return json({ Volumes: chosen.map((record) => volumeView(engine, record)), Warnings: null });
+  const { volumes, warnings } = await engine.modules.volumeDrivers.list();
+  const chosen = volumes.filter((volume) => isChosen(engine, volume, filters));
+  return json({ Volumes: chosen.map(volumeView), Warnings: warnings.length > 0 ? warnings : null });
 }
 
-function isChosen({ modules: { volumes } }: Engine, record: VolumeRecord, filters: Filters): boolean {
+function isChosen({ modules: { volumes } }: Engine, record: VolumeInfo, filters: Filters): boolean {
   const dangling = flagFilter(filters, 'dangling');
   return (
     matchesFilter(filters, 'name', (value) => record.name.includes(value)) &&
-    matchesFilter(filters, 'driver', (value) => value === 'local') &&
+    matchesFilter(filters, 'driver', (value) => value === record.driver) &&
     (dangling === undefined || dangling === (volumes.users(record.name).length === 0)) &&
     matchesLabels(filters, record.labels)
   );
@@ -66,16 +70,16 @@ interface CreateBody {
 
 async function create(engine: Engine, request: ApiRequest): Promise<Reply> {
   const body = hasBody(request.headers) ? checkedBody(await request.json<CreateBody>(), VOLUME) : {};
-  const record = engine.modules.volumes.create({
+  const volume = await engine.modules.volumeDrivers.create({
     name: body.Name ?? '',
     driver: body.Driver ?? '',
     options: body.DriverOpts ?? null,
     labels: body.Labels ?? null,
   });
-  return json(volumeView(engine, record), 201);
+  return json(volumeView(volume), 201);
 }
 
-/** Since API 1.42 only anonymous volumes are removed, unless the filter `all` is set. */
+/** As in Docker, volumes of plugins are kept. Since API 1.42 only anonymous volumes are removed, unless the filter `all` is set. */
 async function prune(engine: Engine, { query, version }: ApiRequest): Promise<Reply> {
   const filters = parseFilters(query, ['all', 'label', 'label!']);
   const { volumes } = engine.modules;

@@ -18,6 +18,7 @@ import type { SeccompFilters } from './linux/security/seccomp.ts';
 import type { UserNamespace } from './linux/security/user-namespace.ts';
 import type { LocalNetworks } from './networks/networks.ts';
 import type { EngineState } from './state.ts';
+import type { VolumeDrivers } from './volume-plugins/volume-drivers.ts';
 
 /** The modules that the classes of the container core share. Each class declares the few that it uses. */
 export interface CoreModules {
@@ -34,7 +35,9 @@ export interface CoreModules {
   readonly images: ImageSource;
   readonly rootfs: RootFilesystems;
   readonly helpers: FileHelpers;
+  /** The volumes of the driver `local`. */
   readonly volumes: LocalVolumes;
+  readonly volumeDrivers: VolumeDrivers;
   readonly networks: LocalNetworks;
   /** The cluster's networks. */
   readonly attachable: AttachableNetworks;

@@ -27,6 +27,8 @@ export interface EngineOpts {
   readonly idMaps?: IdMaps;
   /** True if the engine is opened only to stop or remove containers; restart policies are then not applied. */
   readonly isShuttingDown?: boolean;
+  /** Folders with the sockets and spec files of volume plugins; by default none. */
+  readonly pluginFolders?: readonly string[];
   readonly crun?: string;
   readonly conmon?: string;
   /** Number of shell processes in the pool that launches conmon and crun. */

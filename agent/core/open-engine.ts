@@ -49,6 +49,7 @@ import { NetworkMembership } from './networks/network-membership.ts';
 import { LocalNetworks } from './networks/networks.ts';
 import { clearAfterBoot, recover } from './recovery.ts';
 import { EngineState, type EngineStateModules } from './state.ts';
+import { VolumeDrivers } from './volume-plugins/volume-drivers.ts';
 
 export interface EngineModules extends EngineStateModules {
   readonly clock: Clock;
@@ -179,7 +180,7 @@ function makeModules(
     },
     rootfs: new RootFilesystems({ dataRoot: opts.dataRoot }, { images }),
     helpers,
-    volumes: openVolumes(opts, { state, containers, events, clock, random, log, helpers }),
+    ...openVolumes(opts, { state, containers, events, clock, random, log, helpers }),
     networks: new LocalNetworks({
       table: state.networks,
       network: net,
@@ -228,18 +229,21 @@ async function maybeOpenUserNamespace(
 }
 
 function openVolumes(
-  { dataRoot }: EngineOpts,
+  { dataRoot, pluginFolders = [] }: EngineOpts,
   {
     state,
     containers,
     ...modules
   }: Pick<CoreModules, 'state' | 'containers' | 'events' | 'clock' | 'random' | 'log' | 'helpers'>,
-): LocalVolumes {
+): Pick<CoreModules, 'volumes' | 'volumeDrivers'> {
   const usedBy = (name: string): string[] => volumeUsers(containers, name);
-  return new LocalVolumes(
+  const isInPlugin = (name: string): boolean => state.pluginVolumes.get(name) !== undefined;
+  const local = new LocalVolumes(
     { folder: join(dataRoot, 'volumes') },
-    { ...modules, table: state.volumes, usedBy },
+    { ...modules, table: state.volumes, usedBy, isInPlugin },
   );
+  const drivers = new VolumeDrivers({ pluginFolders }, { ...modules, table: state.pluginVolumes, local });
+  return { volumes: local, volumeDrivers: drivers };
 }
 
 function volumeUsers(containers: ContainerSet, volume: string): string[] {
@@ -306,7 +310,9 @@ function watchOom(container: Container, core: CoreModules): void {
 }
 
 /** Stops timers and streams of all containers and waits for their running operations. */
-async function finishOperations({ containers }: CoreModules): Promise<void> {
+async function finishOperations({ containers, volumeDrivers }: CoreModules): Promise<void> {
+  // This comes first, so that no operation waits for a plugin.
+  await volumeDrivers[Symbol.asyncDispose]();
   for (const container of containers.all()) {
     container.stopHealth?.();
     container.stopOomWatch?.[Symbol.dispose]();

@@ -63,6 +63,7 @@ export async function recover(core: CoreModules, modules: Modules): Promise<void
   await each(running, (container) => adopt(container, core, modules));
   await each(containers, (container) => cleanUp(container, core, modules));
   await removeLeftovers(core);
+  core.volumeDrivers.resume();
 }
 
 /**
@@ -96,9 +97,9 @@ async function ensureNetworks(core: CoreModules, running: readonly Container[]):
 }
 
 async function adopt(container: Container, core: CoreModules, modules: Modules): Promise<void> {
-  const { runtime, volumes, clock } = core;
+  const { runtime, volumeDrivers, clock } = core;
   const { init, conmon } = container.run;
-  volumes.adopt(container.spec.mounts, container.id);
+  volumeDrivers.adopt(container.spec.mounts, container.id);
   const exit = readExit(runtime.exitFolder, container.id);
   const lives = init !== undefined && isAlive(init);
   if (exit || !lives || (conmon && !isAlive(conmon)) || isStranded(container, core)) {

@@ -26,15 +26,11 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS containers (id TEXT PRIMARY KEY, spec TEXT NOT NULL, run TEXT NOT NULL) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS networks (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS volumes (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS plugin_volumes (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS tasks (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS facts (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
 `;
-const INVALID_ROWS = [
-  'SELECT id FROM containers WHERE NOT json_valid(spec) OR NOT json_valid(run)',
-  ...['networks', 'volumes', 'tasks', 'facts'].map(
-    (name) => `SELECT id FROM ${name} WHERE NOT json_valid(json)`,
-  ),
-].join(' UNION ALL ');
+const JSON_TABLES = ['networks', 'volumes', 'plugin_volumes', 'tasks', 'facts'];
 
 /** Primary result codes of SQLite (https://sqlite.org/rescode.html). */
 const SQLITE = { error: 1, ioError: 10, corrupt: 11, full: 13, cannotOpen: 14, notADatabase: 26 };
@@ -112,9 +108,19 @@ function checkedSerial(path: string): number | undefined {
   if (verdict !== 'ok') throw new Error(String(verdict).replaceAll('\n', ' '));
   if (database.prepare(`SELECT 1 FROM sqlite_schema WHERE name = 'facts'`).get() === undefined)
     return undefined;
-  const invalid = database.prepare(INVALID_ROWS).get();
+  const invalid = database.prepare(invalidRowsQuery(database)).get();
   if (invalid !== undefined) throw new Error(`row ${String(invalid['id'])} is no JSON`);
   return database.prepare('SELECT 1 FROM facts').get() === undefined ? undefined : storedSerial(database);
+}
+
+function invalidRowsQuery(database: DatabaseSync): string {
+  // Releases before 0.4.0 do not create the table of plugin volumes.
+  const hasPlugins = database.prepare(`SELECT 1 FROM sqlite_schema WHERE name = 'plugin_volumes'`).get();
+  const tables = JSON_TABLES.filter((name) => hasPlugins !== undefined || name !== 'plugin_volumes');
+  return [
+    'SELECT id FROM containers WHERE NOT json_valid(spec) OR NOT json_valid(run)',
+    ...tables.map((name) => `SELECT id FROM ${name} WHERE NOT json_valid(json)`),
+  ].join(' UNION ALL ');
 }
 
 function refusal(folder: string, what: string): ShoalError {

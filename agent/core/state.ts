@@ -34,6 +34,7 @@ export interface EngineStateModules {
 export class EngineState implements Disposable {
   readonly networks: JsonTable<unknown>;
   readonly volumes: JsonTable<unknown>;
+  readonly pluginVolumes: JsonTable<unknown>;
   /** Tasks that managers have assigned to the worker. */
   readonly tasks: JsonTable<unknown>;
   /** Single values, such as the engine's id. */
@@ -59,6 +60,7 @@ export class EngineState implements Disposable {
     this.#commits = stack.use(new GroupCommit({ file: `${this.#file}-wal`, onSync: () => serial.next() }));
     this.networks = this.#table('networks');
     this.volumes = this.#table('volumes');
+    this.pluginVolumes = this.#table('plugin_volumes');
     this.tasks = this.#table('tasks');
     this.facts = this.#table('facts');
     this.#putContainer = this.#database.prepare('INSERT OR REPLACE INTO containers VALUES (?, ?, ?)');
@@ -116,7 +118,7 @@ export class EngineState implements Disposable {
       }
   }
 
-  #table(name: 'networks' | 'volumes' | 'tasks' | 'facts'): JsonTable<unknown> {
+  #table(name: 'networks' | 'volumes' | 'plugin_volumes' | 'tasks' | 'facts'): JsonTable<unknown> {
     const put = this.#database.prepare(`INSERT OR REPLACE INTO ${name} VALUES (?, ?)`);
     const get = this.#database.prepare(`SELECT json FROM ${name} WHERE id = ?`);
     const all = this.#database.prepare(`SELECT json FROM ${name}`);

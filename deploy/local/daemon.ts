@@ -36,7 +36,9 @@ export async function startDaemon(node: LocalNode, program = SHOALD): Promise<vo
   await mkdir(dirname(node.socket), { recursive: true });
   await mkdir(dirname(node.logFile), { recursive: true });
   const log = await open(node.logFile, 'a');
-  const child = spawn('nsenter', inside(node, program, ...flagsOf(node)), {
+  // Releases before 0.4.0 do not have this flag.
+  const plugins = program === SHOALD ? pluginFlagsOf(node) : [];
+  const child = spawn('nsenter', inside(node, program, ...flagsOf(node), ...plugins), {
     stdio: ['ignore', log.fd, log.fd],
     detached: true,
   });
@@ -72,6 +74,11 @@ function flagsOf(node: LocalNode): string[] {
       `${node.address}:${METRICS_PORT}`,
     ],
   ];
+}
+
+/** Each node has a folder of its own for volume plugins: those of the machine belong to the machine's daemon. */
+function pluginFlagsOf({ execRoot }: LocalNode): string[] {
+  return ['--volume-plugin-dir', `${execRoot}.plugins`];
 }
 
 async function answers(node: LocalNode): Promise<void> {
@@ -129,5 +136,6 @@ export async function stopDaemon(node: LocalNode): Promise<void> {
   // After a reboot the namespace is missing, but the stored container state remains. A new namespace keeps the cleanup
   // away from the host's own network.
   if (!existsSync(`/run/netns/${namespace}`)) await runCommand(['ip', 'netns', 'add', namespace]);
-  await runCommand(['nsenter', ...inside(node, SHOALD, '--remove-everything', '--yes', ...flagsOf(node))]);
+  const flags = [...flagsOf(node), ...pluginFlagsOf(node)];
+  await runCommand(['nsenter', ...inside(node, SHOALD, '--remove-everything', '--yes', ...flags)]);
 }

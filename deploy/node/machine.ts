@@ -127,6 +127,7 @@ function engineOptsOf(opts: RemappedOpts & Pick<EngineOpts, 'isShuttingDown'>): 
     execRoot: opts.execRoot,
     instance: instanceOf(opts.dataRoot) || 'default',
     defaults: opts,
+    pluginFolders: opts.pluginFolders,
     ...(opts.idMaps && { idMaps: opts.idMaps }),
     isShuttingDown: opts.isShuttingDown ?? false,
     crun: runtimeProgram('crun') ?? '/usr/bin/crun',

@@ -29,3 +29,24 @@ export class Mutex {
     }
   }
 }
+
+/** One mutex for each key, which exists only while it is in use. */
+export class KeyedMutex {
+  /** For each key, a promise that resolves when its newest call has ended. */
+  readonly #last = new Map<string, Promise<unknown>>();
+
+  /** Runs `step` after all earlier calls with this key have ended. */
+  async run<T>(key: string, step: () => Promise<T>): Promise<T> {
+    const result = (this.#last.get(key) ?? Promise.resolve()).then(step);
+    const ended = result.catch(() => undefined);
+    this.#last.set(key, ended);
+    await ended;
+    if (this.#last.get(key) === ended) this.#last.delete(key);
+    return await result;
+  }
+
+  /** Resolves when all calls that were made so far have ended. */
+  async idle(): Promise<void> {
+    await Promise.all(this.#last.values());
+  }
+}

@@ -1,12 +1,12 @@
 import { lstatSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { storedCgroupParent } from '../defaults.ts';
 import type { TaskExtras } from '../engine.ts';
 import { ContainerIo } from '../execs/io.ts';
-import type { PlannedMount } from '../files/mount-config.ts';
+import { isPluginMount, type PlannedMount } from '../files/mount-config.ts';
 import { planMounts } from '../files/mount-points.ts';
 import { missingSource, subjectOf } from '../files/mount-sources.ts';
 import type { ImageForContainers } from '../files/rootfs.ts';
@@ -52,6 +52,7 @@ type Modules = Pick<
   | 'images'
   | 'rootfs'
   | 'volumes'
+  | 'volumeDrivers'
   | 'networks'
   | 'helpers'
   | 'userNamespace'
@@ -203,18 +204,28 @@ export class Creator {
   }
 
   async #mounts({ config, hostConfig }: ContainerSpec): Promise<PlannedMount[]> {
-    const { volumes, containers, images } = this.#modules;
+    const { containers, images } = this.#modules;
     const ids = new Map<string, string>();
     for (const { Type, Source } of hostConfig.Mounts ?? [])
       if (Type === 'image' && Source) ids.set(Source, (await images.resolve(Source)).id);
-    return planMounts(config, hostConfig, {
-      volume: (name, opts) => {
-        const volume = volumes.create({ ...opts, ...(name === undefined ? {} : { name }) });
-        return { name: volume.name, path: volumes.path(volume.name) };
-      },
+    const planned = planMounts(config, hostConfig, {
       image: (reference) => ids.get(reference) ?? '',
       mountsOf: (name) => containers.find(name).spec.mounts,
     });
+    const mounts: PlannedMount[] = [];
+    for (const one of planned) mounts.push({ ...one, mount: await this.#withVolume(one) });
+    return mounts;
+  }
+
+  /** Finds or creates the volume of a mount. Never throws NOT_FOUND, which clients take for a missing image. */
+  async #withVolume({ mount, volume }: PlannedMount): Promise<MountPoint> {
+    if (volume === undefined) return mount;
+    try {
+      const { name, driver, mountpoint } = await this.#modules.volumeDrivers.create(volume);
+      return { ...mount, name, driver, source: mountpoint };
+    } catch (cause) {
+      throw codeOf(cause) === 'NOT_FOUND' ? invalid(messageOf(cause), { cause }) : cause;
+    }
   }
 
   /** Checks that the sources of bind mounts exist. A missing source is created or refused, according to `ifMissing`. */
@@ -230,17 +241,18 @@ export class Creator {
   /** Fills new volumes with the image's files at their mount points. */
   async #copyUp(spec: ContainerSpec, planned: readonly PlannedMount[]): Promise<void> {
     const mounts = planned.filter(({ copyUp }) => copyUp).map(({ mount }) => mount);
-    const { volumes } = this.#modules;
+    const { volumes, volumeDrivers } = this.#modules;
     try {
-      // A volume with options, such as a bind mount or NFS, shows its content only while it is mounted.
-      await volumes.use(mounts, spec.id);
+      // A volume of a plugin, or with options such as NFS, shows its content only while it is mounted.
+      const mounted = await volumeDrivers.use(mounts, spec.id);
+      for (const mount of mounted.filter(isPluginMount)) await this.#maybeFill(spec, mount);
       for (const { mount, copyUp } of planned)
-        if (mount.name !== undefined)
+        if (mount.name !== undefined && !isPluginMount(mount))
           await volumes.inTurn(mount.name, async () =>
             copyUp ? await this.#maybeFill(spec, mount) : undefined,
           );
     } finally {
-      await volumes.release(mounts, spec.id);
+      await volumeDrivers.release(mounts, spec.id);
     }
   }
 
@@ -255,7 +267,8 @@ export class Creator {
       if (!unlessMissing(() => lstatSync(from))?.isDirectory()) return;
       const copy = (): Promise<void> => helpers.run(subjectOf(mount), 'fill', { from, volume: source });
       // For an empty image folder only owner and mode are copied, which needs no protection against a partial copy.
-      await (isEmptyFolder(from) ? copy() : volumes.fill(name, copy));
+      // A plugin's volume gets no such protection, because another node may write to it.
+      await (isEmptyFolder(from) || isPluginMount(mount) ? copy() : volumes.fill(name, copy));
     });
   }
 }

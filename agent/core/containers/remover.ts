@@ -6,7 +6,10 @@ import { emitContainer } from './container-events.ts';
 import { imagesOf } from './record.ts';
 import type { Starter } from './starter.ts';
 
-type Modules = Pick<CoreModules, 'containers' | 'events' | 'log' | 'rootfs' | 'state' | 'volumes'>;
+type Modules = Pick<
+  CoreModules,
+  'containers' | 'events' | 'log' | 'rootfs' | 'state' | 'volumes' | 'volumeDrivers'
+>;
 
 interface RemoverModules {
   readonly execs: Pick<Execs, 'forget'>;
@@ -71,9 +74,10 @@ export class Remover implements AsyncDisposable {
 
   /** Keeps the volume if another container uses it too (`--volumes-from`). */
   async #removeVolume(name: string): Promise<void> {
-    const { volumes, log } = this.#core;
+    const { volumes, volumeDrivers, log } = this.#core;
     try {
-      if (volumes.users(name).length === 0) await volumes.remove(name, true);
+      // With `force`, the node would forget the volume of a plugin that does not answer.
+      if (volumes.users(name).length === 0) await volumeDrivers.remove(name, !volumeDrivers.isInPlugin(name));
     } catch (error) {
       log.warn('cannot remove an anonymous volume', { volume: name, err: error });
     }

@@ -35,7 +35,7 @@ import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import { writeMemoryFiles } from './memory-files.ts';
 import { needsSandbox, userNamespaceOf } from './namespaces.ts';
-import { type ContainerSpec, timestamp, ZERO_TIME } from './record.ts';
+import { type ContainerSpec, type MountPoint, timestamp, ZERO_TIME } from './record.ts';
 
 const SIGKILL = 9;
 /** Exit code of a failed start that was not caused by the container's command. */
@@ -57,7 +57,7 @@ export type StarterModules = Pick<
   | 'runtime'
   | 'spawner'
   | 'userNamespace'
-  | 'volumes'
+  | 'volumeDrivers'
 > & { readonly rootfs: Pick<CoreModules['rootfs'], 'mount' | 'mountImage' | 'logPath'> };
 
 /** Starts containers, and releases their resources after they have ended. */
@@ -96,7 +96,7 @@ export class Starter implements AsyncDisposable {
   }
 
   async #startOrThrow(container: Container, files: readonly MemoryFile[]): Promise<void> {
-    const { runtime, rootfs, cgroupMoves, networks, helpers, volumes } = this.#core;
+    const { runtime, rootfs, cgroupMoves, networks, helpers, volumeDrivers } = this.#core;
     cgroupMoves.prepareMove();
     const attachments = await this.#resolveSettings(container);
     const { spec } = container;
@@ -105,12 +105,11 @@ export class Starter implements AsyncDisposable {
     mkdirSync(join(bundle, 'rootfs'), { recursive: true, mode: 0o700 });
     const users = userNamespaceOf(spec, this.#core);
     if (users) allowTraversal(bundle, users.root.gid);
-    await volumes.use(spec.mounts, spec.id);
-    const sources = await prepareSources(spec.mounts, runtime.mountsFolder(spec.id), {
+    const sources = await prepareSources(await this.#mountVolumes(container), runtime.mountsFolder(spec.id), {
       rootfs,
       users,
       helpers,
-      volumes,
+      volumes: volumeDrivers,
     });
     if (usesHostGateway(spec.hostConfig)) await networks.ensure(networks.find('bridge'));
     const [sandbox] = await settleBoth(
@@ -123,6 +122,15 @@ export class Starter implements AsyncDisposable {
     if (users && OomScoreAdj < 0) setOomScore(supervised.init.pid, OomScoreAdj);
     if (container.io.hasClients) container.io.connect(runtime.attachPath(spec.id));
     await settleBoth(this.#storeRunning(container, supervised, sandbox), this.#startProcess(container));
+  }
+
+  /** Returns the container's mounts. Stores the folders that plugins have chosen, which `docker inspect` shows. */
+  async #mountVolumes(container: Container): Promise<readonly MountPoint[]> {
+    const { id, mounts: before } = container.spec;
+    const mounts = await this.#core.volumeDrivers.use(before, id);
+    if (mounts.some(({ source }, index) => source !== before[index]?.source))
+      container.updateSpec({ mounts });
+    return mounts;
   }
 
   async #startProcess(container: Container): Promise<void> {
@@ -241,13 +249,13 @@ export class Starter implements AsyncDisposable {
    */
   async releaseResources(container: Container, sandbox = container.run.sandbox): Promise<void> {
     const { spec } = container;
-    const { runtime, volumes, log } = this.#core;
+    const { runtime, volumeDrivers, log } = this.#core;
     const steps: readonly [string, () => Promise<void> | void][] = [
       ['processes', () => this.#killAll(spec)],
       ['control group', () => this.cgroup(spec).remove()],
       ['bundle', () => runtime.forget(spec.id)],
       ['network', () => (needsSandbox(spec) ? this.#closeSandbox(container, sandbox) : undefined)],
-      ['volumes', () => volumes.release(spec.mounts, spec.id)],
+      ['volumes', () => volumeDrivers.release(spec.mounts, spec.id)],
     ];
     for (const [what, act] of steps) {
       try {

@@ -18,7 +18,7 @@ import { wholeSources } from './mount-sources.ts';
 
 type Modules = Pick<
   CoreModules,
-  'opts' | 'containers' | 'events' | 'helpers' | 'random' | 'rootfs' | 'userNamespace' | 'volumes'
+  'opts' | 'containers' | 'events' | 'helpers' | 'random' | 'rootfs' | 'userNamespace' | 'volumeDrivers'
 >;
 
 /** Runs a job on a path of a container. `subject` describes the path and the container for error messages. */
@@ -157,20 +157,20 @@ export class ContainerFiles {
     { spec }: Container,
     work: (files: ContainerView['files']) => Promise<T>,
   ): Promise<T> {
-    const { rootfs, volumes } = this.#modules;
+    const { rootfs, volumeDrivers } = this.#modules;
     const users = userNamespaceOf(spec, this.#modules);
     const folder = this.#view();
     const target = join(folder, 'rootfs');
     mkdirSync(target, { recursive: true });
     try {
-      await volumes.use(spec.mounts, folder);
+      const mounts = await volumeDrivers.use(spec.mounts, folder);
       await rootfs.mount(spec.id, spec.imageId, target, users);
-      const binds = wholeSources(spec.mounts, folder, { rootfs, users }).map(
+      const binds = wholeSources(mounts, folder, { rootfs, users }).map(
         ({ path, point: { subpath, destination } }) => ({ source: path, subpath, destination }),
       );
       return await work({ rootfs: target, binds });
     } finally {
-      await volumes.release(spec.mounts, folder);
+      await volumeDrivers.release(spec.mounts, folder);
       // Unmount asynchronously, because it syncs the whole file system that holds the writable layer.
       await unmountIfMountedAsync(target);
       removeMountFolder(folder);

@@ -8,17 +8,9 @@ import {
 import type { MountConfig } from '../containers/container-types.ts';
 import type { MountPoint } from '../containers/record.ts';
 import { normalizedPath } from '../oci/mounts.ts';
+import type { VolumeRequest } from './volumes.ts';
 
 export interface MountModules {
-  /** Returns the volume of that name, or a new one. */
-  readonly volume: (
-    name: string | undefined,
-    opts: {
-      driver?: string;
-      labels?: Readonly<Record<string, string>>;
-      options?: Readonly<Record<string, string>>;
-    },
-  ) => { name: string; path: string };
   /** Returns the id of an image of this machine. */
   readonly image: (reference: string) => string;
 }
@@ -29,6 +21,8 @@ export interface PlannedMount {
   readonly copyUp: boolean;
   /** For a new bind mount: what to do if its source is missing. */
   readonly ifMissing?: 'create' | 'refuse';
+  /** The volume to find or create. Until then, `mount` has no name, driver and source. */
+  readonly volume?: VolumeRequest;
 }
 
 export const PROPAGATIONS = ['private', 'rprivate', 'slave', 'rslave', 'shared', 'rshared'];
@@ -63,7 +57,7 @@ export function plannedMountOf(mount: MountConfig, modules: MountModules): Plann
         ifMissing: mount.BindOptions?.CreateMountpoint ? 'create' : 'refuse',
       };
     case 'volume':
-      return volumeOf(mount, destination, rw, modules);
+      return volumeOf(mount, destination, rw);
     case 'tmpfs':
       return { mount: tmpfs(destination, tmpfsOptions(mount, rw), rw), copyUp: false };
     case 'image':
@@ -73,16 +67,17 @@ export function plannedMountOf(mount: MountConfig, modules: MountModules): Plann
   }
 }
 
-function volumeOf(mount: MountConfig, destination: string, rw: boolean, modules: MountModules): PlannedMount {
+function volumeOf(mount: MountConfig, destination: string, rw: boolean): PlannedMount {
   const { NoCopy, Labels, Subpath, DriverConfig } = mount.VolumeOptions ?? {};
   if (Subpath) checkSubpath('volume', Subpath);
-  const volume = modules.volume(mount.Source || undefined, {
-    ...(DriverConfig?.Name ? { driver: DriverConfig.Name } : {}),
-    ...(Labels ? { labels: Labels } : {}),
-    ...(DriverConfig?.Options ? { options: DriverConfig.Options } : {}),
-  });
-  const point = volumeMount({ ...volume, destination, mode: 'z', rw, anonymous: !mount.Source });
-  return { mount: Subpath ? { ...point, subpath: Subpath } : point, copyUp: !NoCopy && !Subpath };
+  const volume = {
+    name: mount.Source ?? '',
+    driver: DriverConfig?.Name ?? '',
+    labels: Labels ?? null,
+    options: DriverConfig?.Options ?? null,
+  };
+  const point = volumeMount({ destination, mode: 'z', rw, anonymous: !mount.Source });
+  return { mount: Subpath ? { ...point, subpath: Subpath } : point, copyUp: !NoCopy && !Subpath, volume };
 }
 
 function imageOf(mount: MountConfig, destination: string, modules: MountModules): MountPoint {
@@ -142,26 +137,14 @@ export function tmpfs(
   return { type: 'tmpfs', source: '', destination, mode: '', rw, propagation: '', options };
 }
 
-export function volumeMount(opts: {
-  name: string;
-  path: string;
-  destination: string;
-  mode: string;
-  rw: boolean;
-  anonymous?: boolean;
-}): MountPoint {
-  const { name, path, destination, mode, rw, anonymous } = opts;
-  return {
-    type: 'volume',
-    name,
-    driver: 'local',
-    source: path,
-    destination,
-    mode,
-    rw,
-    propagation: '',
-    ...(anonymous ? { anonymous } : {}),
-  };
+export function volumeMount(opts: Pick<MountPoint, 'destination' | 'mode' | 'rw' | 'anonymous'>): MountPoint {
+  const { anonymous, ...point } = opts;
+  return { type: 'volume', source: '', ...point, propagation: '', ...(anonymous ? { anonymous } : {}) };
+}
+
+/** Whether the mount is of a plugin's volume. Its `source` is valid only while the volume is mounted. */
+export function isPluginMount({ driver = 'local' }: MountPoint): boolean {
+  return driver !== 'local';
 }
 
 export function checkedPlace(path: string): string {

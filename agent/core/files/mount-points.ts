@@ -24,7 +24,7 @@ type HostPart = Pick<HostConfig, 'Binds' | 'Mounts' | 'Tmpfs' | 'VolumesFrom' | 
 
 /**
  * Returns all mounts of a container: those in its configuration, those of `VolumesFrom` containers, and volumes
- * that the image declares. Creates missing volumes. Throws INVALID_ARGUMENT with Docker's messages.
+ * that the image declares. Throws INVALID_ARGUMENT with Docker's messages.
  */
 export function planMounts(
   config: Pick<ContainerConfig, 'Volumes'>,
@@ -44,28 +44,26 @@ export function planMounts(
   for (const bind of hostConfig.Binds ?? [])
     add(
       /^\/[^:]*$/.test(bind)
-        ? anonymous(checkedPlace(bind), hostConfig.VolumeDriver, modules)
-        : fromBind(bind, hostConfig.VolumeDriver, modules),
+        ? anonymous(checkedPlace(bind), hostConfig.VolumeDriver)
+        : fromBind(bind, hostConfig.VolumeDriver),
     );
   for (const mount of hostConfig.Mounts ?? []) add(plannedMountOf(mount, modules));
   for (const [place, options] of Object.entries(hostConfig.Tmpfs ?? {}))
     add({ mount: tmpfs(checkedPlace(place), options.split(',').filter(Boolean)), copyUp: false });
   for (const place of Object.keys(config.Volumes ?? {})) {
     const destination = checkedPlace(place);
-    if (!byPlace.has(destination))
-      byPlace.set(destination, anonymous(destination, hostConfig.VolumeDriver, modules));
+    if (!byPlace.has(destination)) byPlace.set(destination, anonymous(destination, hostConfig.VolumeDriver));
   }
   return [...byPlace.values()];
 }
 
-function anonymous(destination: string, driver: string | undefined, modules: Modules): PlannedMount {
-  const volume = modules.volume(undefined, driver ? { driver } : {});
-  const mount = volumeMount({ ...volume, destination, mode: '', rw: true, anonymous: true });
-  return { mount, copyUp: true };
+function anonymous(destination: string, driver = ''): PlannedMount {
+  const mount = volumeMount({ destination, mode: '', rw: true, anonymous: true });
+  return { mount, copyUp: true, volume: { driver } };
 }
 
 /** Parses `source:destination[:mode]`. A source that begins with a slash is a host path; any other is a volume name. */
-function fromBind(bind: string, driver: string | undefined, modules: Modules): PlannedMount {
+function fromBind(bind: string, driver = ''): PlannedMount {
   const parts = bind.split(':');
   const [source = '', place = '', mode = ''] = parts;
   if (parts.length < 2 || parts.length > 3 || source === '' || place === '')
@@ -73,8 +71,8 @@ function fromBind(bind: string, driver: string | undefined, modules: Modules): P
   const destination = checkedPlace(place);
   const { rw, propagation, noCopy } = parseMode(mode);
   if (!source.startsWith('/')) {
-    const volume = modules.volume(source, driver ? { driver } : {});
-    return { mount: volumeMount({ ...volume, destination, mode: mode || 'z', rw }), copyUp: !noCopy };
+    const mount = volumeMount({ destination, mode: mode || 'z', rw });
+    return { mount, copyUp: !noCopy, volume: { name: source, driver } };
   }
   return {
     mount: {

@@ -4,6 +4,7 @@ import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import type { MountPoint } from '../containers/record.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
 import type { FileHelpers } from './helpers/file-helpers.ts';
+import { isPluginMount } from './mount-config.ts';
 import type { RootFilesystems } from './rootfs.ts';
 import type { LocalVolumes } from './volumes.ts';
 
@@ -61,7 +62,7 @@ const PASSABLE = 0o711;
 
 /**
  * Returns the host path of each bind, volume and image mount, ignoring subpaths. Images are mounted read-only in `folder`.
- * With a user namespace, volumes and images are id-mapped; bind mounts are not.
+ * With a user namespace, local volumes and images are id-mapped; other mounts are not.
  */
 export function wholeSources(
   mounts: readonly MountPoint[],
@@ -72,8 +73,9 @@ export function wholeSources(
     .filter(({ type }) => type !== 'tmpfs')
     .map((point, index) => {
       const { name, source, imageId } = point;
+      const isLocalVolume = name !== undefined && !isPluginMount(point);
       if (imageId === undefined)
-        return { point, path: name !== undefined && users ? users.mappedUnlessMounted(source) : source };
+        return { point, path: isLocalVolume && users ? users.mappedUnlessMounted(source) : source };
       const path = join(folder, String(index));
       mkdirSync(path, { recursive: true, mode: PASSABLE });
       rootfs.mountImage(imageId, path, users);

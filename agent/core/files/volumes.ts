@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import { KeyedMutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { type MountPoint, timestamp } from '../containers/record.ts';
 import type { EventBus } from '../events.ts';
@@ -51,6 +52,8 @@ interface Modules {
   readonly helpers: Pick<FileHelpers, 'probe' | 'run'>;
   /** Returns the ids of the containers that use the volume. */
   readonly usedBy: (name: string) => readonly string[];
+  /** Whether the name is that of a plugin's volume, which a local volume must not hide. */
+  readonly isInPlugin?: (name: string) => boolean;
 }
 
 /** The current use of a volume. */
@@ -64,7 +67,7 @@ interface Use {
 export class LocalVolumes {
   readonly #folder: string;
   readonly #modules: Modules;
-  readonly #turns = new Map<string, Promise<void>>();
+  readonly #turns = new KeyedMutex();
   readonly #byName = new Map<string, VolumeRecord>();
   readonly #uses = new Map<string, Use>();
 
@@ -78,6 +81,10 @@ export class LocalVolumes {
 
   list(): VolumeRecord[] {
     return [...this.#byName.values()].sort((a, b) => a.name.localeCompare(b.name));
+  }
+
+  has(name: string): boolean {
+    return this.#byName.has(name);
   }
 
   /** Throws NOT_FOUND `get X: no such volume`. */
@@ -101,20 +108,17 @@ export class LocalVolumes {
   }
 
   /** Returns the volume of that name and creates it if it does not exist. */
-  create(request: VolumeRequest): VolumeRecord {
-    const driver = request.driver || 'local';
-    if (driver !== 'local')
-      throw new ShoalError(
-        'NOT_FOUND',
-        `create ${request.name}: error looking up volume plugin ${driver}: plugin "${driver}" not found`,
-      );
+  create(request: Omit<VolumeRequest, 'driver'>): VolumeRecord {
+    if (request.name && this.#modules.isInPlugin?.(request.name))
+      throw new ShoalError('CONFLICT', `create ${request.name}: a plugin has a volume of this name`);
     const odd = Object.keys(request.options ?? {}).find((option) => !OPTIONS.includes(option));
     if (request.options?.['size'])
       throw invalid(`create ${request.name}: quota size requested but no quota support`);
     if (odd !== undefined) throw invalid(`create ${request.name}: invalid option: "${odd}"`);
     const existing = request.name ? this.#byName.get(request.name) : undefined;
     if (existing) return existing;
-    const record = this.#recordOf(request);
+    const record = newVolumeRecord(request, this.#modules);
+    checkName(record.name);
     this.#make(record);
     this.#byName.set(record.name, record);
     this.#emit('create', record.name);
@@ -134,16 +138,6 @@ export class LocalVolumes {
       this.#modules.table.delete(record.name);
       throw error;
     }
-  }
-
-  #recordOf({ name, labels, options }: VolumeRequest): VolumeRecord {
-    const named = name !== undefined && name !== '';
-    return {
-      name: named ? checkedName(name) : randomId(this.#modules.random),
-      createdAt: timestamp(this.#modules.clock.wallMs()),
-      labels: named ? (labels ?? null) : { ...labels, [ANONYMOUS]: '' },
-      options: options && Object.keys(options).length > 0 ? options : null,
-    };
   }
 
   /** Throws CONFLICT if a container uses the volume. */
@@ -245,12 +239,10 @@ export class LocalVolumes {
 
   /** Runs `work` exclusively for this volume, so that two container creations do not fill it at the same time. */
   async inTurn(name: string, work: () => Promise<void>): Promise<void> {
-    const turn = (this.#turns.get(name) ?? Promise.resolve()).then(() => this.#undoFill(name)).then(work);
-    const ended = turn.catch(() => undefined);
-    this.#turns.set(name, ended);
-    await ended;
-    if (this.#turns.get(name) === ended) this.#turns.delete(name);
-    await turn;
+    await this.#turns.run(name, () => {
+      this.#undoFill(name);
+      return work();
+    });
   }
 
   /**
@@ -302,8 +294,7 @@ export class LocalVolumes {
 
   /** Returns the restricting mount flags of a mounted volume, such as `noexec`. */
   restrictions(name: string): string[] {
-    if (!this.find(name).options) return [];
-    return (mountOf(this.#mountPoint(name))?.options ?? []).filter((word) => RESTRICTIONS.includes(word));
+    return this.find(name).options ? restrictionsAt(this.#mountPoint(name)) : [];
   }
 
   /** Ends `holder`'s use and unmounts unused volumes. Never fails: a leftover mount is replaced at the next use. */
@@ -366,12 +357,30 @@ export class LocalVolumes {
   }
 }
 
+/** Returns the record of a new volume, with a random name if the request has none. */
+export function newVolumeRecord(
+  { name, labels, options }: VolumeRequest,
+  { clock, random }: Pick<Modules, 'clock' | 'random'>,
+): VolumeRecord {
+  return {
+    name: name || randomId(random),
+    createdAt: timestamp(clock.wallMs()),
+    labels: name ? (labels ?? null) : { ...labels, [ANONYMOUS]: '' },
+    options: options && Object.keys(options).length > 0 ? options : null,
+  };
+}
+
+/** Returns the restricting flags, such as `noexec`, of the mount that a path is on. */
+export function restrictionsAt(path: string): string[] {
+  return (mountOf(path)?.options ?? []).filter((word) => RESTRICTIONS.includes(word));
+}
+
 function namesOf(mounts: readonly MountPoint[]): string[] {
   return mounts.flatMap(({ name }) => name ?? []);
 }
 
-function checkedName(name: string): string {
-  if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/.test(name)) return name;
+function checkName(name: string): void {
+  if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]+$/.test(name)) return;
   throw invalid(
     `create ${name}: "${name}" includes invalid characters for a local volume name, only "[a-zA-Z0-9][a-zA-Z0-9_.-]" are allowed. If you intended to pass a host directory, use absolute path`,
   );

@@ -53,6 +53,8 @@ export interface DaemonOpts extends HostOpts {
   readonly swarmDefaultAdvertiseAddr?: string;
   /** `default` or `user[:group]`: containers run with the subordinate ids of that user. */
   readonly usernsRemap?: string;
+  /** Folders with the sockets and spec files of volume plugins. */
+  readonly pluginFolders: readonly string[];
   /** Makes the node act as another release of Shoal, in what it reports and which state it can read. Only tests set it. */
   readonly release?: string;
 }
@@ -76,6 +78,7 @@ const DEFAULTS = {
   execRoot: '/run/shoal',
   pidFile: '/run/shoal.pid',
   host: 'unix:///run/shoal/docker.sock',
+  pluginFolders: ['/run/docker/plugins', '/etc/docker/plugins', '/usr/lib/docker/plugins'],
 } as const;
 
 /** The daemon's configuration, and the settings that have no effect. */
@@ -149,6 +152,7 @@ interface Values {
   readonly mtu?: number;
   readonly 'cgroup-parent'?: string;
   readonly 'userns-remap'?: string;
+  readonly 'volume-plugin-dirs'?: readonly string[];
 }
 
 function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
@@ -178,6 +182,7 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
     hostname: values.hostname ?? hostname(),
     executor: values.executor ?? 'container',
     genericResources: values['node-generic-resources'] ?? [],
+    pluginFolders: values['volume-plugin-dirs'] ?? DEFAULTS.pluginFolders,
     ...present('metricsAddr', values['metrics-addr']),
     ...present('mtu', values.mtu || undefined),
     ...present('cgroupParent', values['cgroup-parent'] || undefined),

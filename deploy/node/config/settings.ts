@@ -244,6 +244,13 @@ const CONTAINERS: readonly Row[] = [
     'system calls of containers: a file, "builtin" or "unconfined"',
   ],
   ['userns-remap', '--userns-remap <user>', TEXT, 'run containers as other users: default, or user[:group]'],
+  [
+    'volume-plugin-dirs',
+    '--volume-plugin-dir <dir>',
+    LIST,
+    'folder with sockets and spec files of volume plugins',
+    '/run/docker/plugins, /etc/docker/plugins, /usr/lib/docker/plugins',
+  ],
 ];
 
 const groupOf = (title: string, rows: readonly Row[]): SettingGroup => ({

@@ -52,6 +52,7 @@ export interface RunningAgent extends AsyncDisposable {
 
 /** Swarm's interval for checking whether the node's description changed. */
 const DESCRIBE_EVERY_MS = 20_000;
+const SCAN_PLUGINS_EVERY_MS = 5_000;
 const MEASURE_EVERY_MS = 10_000;
 
 /** Continues the tasks of the previous daemon and opens the session with the managers. */
@@ -102,6 +103,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   stack.defer(reportLoads(executor, session, modules));
   stack.defer(identity.onChange(describeAgain));
   stack.defer(conditions.onChange(describeAgain));
+  stack.use(watchPlugins(modules, describeAgain));
   // Conditions may have changed while the membership was opened.
   describeAgain();
   const running = stack.move();
@@ -145,6 +147,16 @@ function offerAttachments(
   attachable.set(attachments);
   stack.defer(() => attachable.set(undefined));
   return attachments;
+}
+
+/** Looks for new volume plugins, and calls `onFound` when one has answered. */
+function watchPlugins({ machine, clock }: AgentModules, onFound: () => void): Disposable {
+  const { plugins } = machine.engine.modules.volumeDrivers;
+  const stack = new DisposableStack();
+  stack.defer(plugins.onActivated(onFound));
+  stack.defer(repeat(clock, SCAN_PLUGINS_EVERY_MS, () => void plugins.scan()));
+  void plugins.scan();
+  return stack;
 }
 
 /** Returns the executor that runs tasks on this machine. */

@@ -20,6 +20,7 @@ export function describeNode(
   opts: Pick<DaemonOpts, 'hostname' | 'labels' | 'genericResources' | 'release'>,
   reached: { readonly peer: HostPort; readonly dataPathAddr: string },
   encryption: Pick<NodeDescription, 'encryptionModes' | 'espSession'>,
+  volumePlugins: readonly string[] = [],
 ): NodeDescription {
   const labels = labelsOf(opts.labels);
   const generic = opts.genericResources.map(genericOf);
@@ -34,7 +35,7 @@ export function describeNode(
     engine: {
       version: engineVersionOf(opts.release ?? SHOAL_VERSION),
       ...(opts.labels.length === 0 ? {} : { labels }),
-      plugins: PLUGINS,
+      plugins: [...PLUGINS, ...volumePlugins.map((name) => ({ type: 'Volume', name }))],
     },
     peerAddr: formatHostPort(reached.peer),
     dataPathAddr: reached.dataPathAddr,

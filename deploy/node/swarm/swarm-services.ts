@@ -136,7 +136,9 @@ async function describer(
   };
   // ESP does not work behind NAT: both ends must see the same addresses.
   const modes = (await encryptionModes(modules)).filter((mode) => mode !== 'esp' || !isBehindNat(settings));
-  return () => describeNode(daemon, reached, encryptionOf(modes, modules.machine.network));
+  const { network, engine } = modules.machine;
+  const { plugins } = engine.modules.volumeDrivers;
+  return () => describeNode(daemon, reached, encryptionOf(modes, network), plugins.names());
 }
 
 /** Offers the other nodes as a source of images until disposed of. */

@@ -67,6 +67,7 @@ export class EngineLab implements AsyncDisposable {
         execRoot: join(this.folder, 'run'),
         instance: this.instance,
         spawnWorkers: 2,
+        pluginFolders: [join(this.folder, 'plugins')],
         ...this.#opts,
       },
       { clock: systemClock, random: systemRandom, log: nullLog, images: this.images, net: this.network },

@@ -74,10 +74,6 @@ test('health: failures count only after the start period, and make the container
 });
 
 const modules = {
-  volume: (name: string | undefined) => ({
-    name: name ?? 'anonymous',
-    path: `/volumes/${name ?? 'anonymous'}`,
-  }),
   image: (reference: string) => `id of ${reference}`,
   mountsOf: (): MountPoint[] => [
     {
@@ -92,9 +88,9 @@ const modules = {
   ],
 };
 const points = (hostConfig: object, Volumes: Record<string, object> = {}) =>
-  planMounts({ Volumes }, hostConfig, modules).map(({ mount, copyUp }) => [
+  planMounts({ Volumes }, hostConfig, modules).map(({ mount, copyUp, volume }) => [
     mount.type,
-    mount.source,
+    volume ? `/volumes/${volume.name ?? 'anonymous'}` : mount.source,
     mount.destination,
     mount.rw,
     copyUp,

@@ -319,7 +319,6 @@ test.serial('volumes: created once, kept while in use, removed with their data',
   t.false(existsSync(volumes.path('v1')));
   await t.throwsAsync(volumes.remove('v1'), { message: 'get v1: no such volume' });
   await t.notThrowsAsync(volumes.remove('v1', true));
-  t.throws(() => volumes.create({ name: 'v', driver: 'nosuch' }), { message: /plugin "nosuch" not found/ });
   t.throws(() => volumes.create({ name: 'v', options: { odd: '1' } }), {
     message: 'create v: invalid option: "odd"',
   });

@@ -1,0 +1,117 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
+import { addressOf, type PluginFile, textField } from './discovery.ts';
+import { isConnectError, type PluginReply, postToPlugin } from './plugin-http.ts';
+
+/** How long an operation waits for a plugin that does not listen, and for its answers. */
+interface Patience {
+  readonly connectMs: number;
+  readonly answerMs: number;
+}
+
+export const PATIENCE = {
+  /** For Create, Remove, Mount and Unmount, which may attach a disk; Docker waits as long for the answer. */
+  change: { connectMs: 10_000, answerMs: 120_000 },
+  /** For a question about a volume that the plugin is known to have. */
+  query: { connectMs: 0, answerMs: 30_000 },
+  /** For a question to all plugins, which must not hold up the volumes of other drivers. */
+  survey: { connectMs: 0, answerMs: 5_000 },
+} as const satisfies Record<string, Patience>;
+
+/** The time limits of one operation. All its calls, and its waits for other operations, count from `startMs`. */
+export interface Deadline extends Patience {
+  readonly startMs: number;
+}
+
+export function deadlineOf(patience: Patience, clock: Clock): Deadline {
+  return { ...patience, startMs: clock.monotonicMs() };
+}
+
+/** The plugin has answered with an error. After any other failure, it is unknown whether the call took effect. */
+export class PluginRefusal extends ShoalError {
+  constructor(message: string) {
+    super('INTERNAL', message);
+  }
+}
+
+export interface PluginClientModules {
+  readonly clock: Clock;
+  /** Returns the plugin's file as it is now. */
+  readonly findFile: () => PluginFile | undefined;
+  /** Aborts when the engine stops. */
+  readonly stopping: AbortSignal;
+}
+
+const RETRY_MS = 250;
+const QUOTED_CHARS_MAX = 500;
+
+/** Calls the methods of one plugin (https://docs.docker.com/engine/extend/plugin_api/#api-design). */
+export class PluginClient {
+  readonly #name: string;
+  readonly #modules: PluginClientModules;
+
+  constructor({ name }: { readonly name: string }, modules: PluginClientModules) {
+    this.#name = name;
+    this.#modules = modules;
+  }
+
+  /** Returns the plugin's answer. Throws PluginRefusal, or UNAVAILABLE if there is no answer in time. */
+  async call(method: string, body: object, deadline: Deadline): Promise<Record<string, unknown>> {
+    const { status, text } = await this.#post(method, body, deadline);
+    const answer = text.trim() === '' ? null : maybeParseJson(text);
+    const error = textField(answer, 'Err') ?? (status === 200 ? undefined : `HTTP ${status} ${text.trim()}`);
+    if (error !== undefined)
+      throw new PluginRefusal(`plugin ${this.#name}: ${method}: ${error.slice(0, QUOTED_CHARS_MAX)}`);
+    if (answer !== null && !isJsonObject(answer)) throw this.unexpected(method, text, 'a JSON object');
+    return answer ?? {};
+  }
+
+  /** Returns the error for an answer that the protocol does not allow. */
+  unexpected(method: string, found: unknown, expected: string): ShoalError {
+    const quoted = JSON.stringify(found).slice(0, QUOTED_CHARS_MAX);
+    return new ShoalError(
+      'INTERNAL',
+      `plugin ${this.#name}: ${method} answered ${quoted}, expected ${expected}: see the plugin's log`,
+    );
+  }
+
+  /** Waits for a plugin that is restarting: its file may be missing, or its socket closed. */
+  async #post(method: string, body: object, deadline: Deadline): Promise<PluginReply> {
+    const { clock, findFile, stopping } = this.#modules;
+    for (;;) {
+      const file = findFile();
+      const isLast = stopping.aborted || clock.monotonicMs() >= deadline.startMs + deadline.connectMs;
+      try {
+        if (file) return await this.#postOnce(file, method, body, deadline);
+      } catch (cause) {
+        if (cause instanceof ShoalError) throw cause;
+        if (isLast || !isConnectError(cause))
+          throw this.#unavailable(`at ${file?.path} failed in ${method} (${messageOf(cause)})`);
+      }
+      if (isLast) throw this.#unavailable('has no socket or spec file on this node');
+      await clock.sleep(RETRY_MS);
+    }
+  }
+
+  async #postOnce(file: PluginFile, method: string, body: object, deadline: Deadline): Promise<PluginReply> {
+    const { clock, stopping } = this.#modules;
+    const leftMs = deadline.startMs + deadline.answerMs - clock.monotonicMs();
+    const late = new AbortController();
+    const cancel = clock.timer(Math.max(leftMs, 0), () => late.abort());
+    try {
+      const signal = AbortSignal.any([late.signal, stopping]);
+      return await postToPlugin(addressOf(file), `/${method}`, body, signal);
+    } catch (error) {
+      if (stopping.aborted) throw new ShoalError('UNAVAILABLE', 'the engine is stopping');
+      if (!late.signal.aborted) throw error;
+      throw this.#unavailable(`did not answer ${method} within ${deadline.answerMs / 1000} s`);
+    } finally {
+      cancel();
+    }
+  }
+
+  #unavailable(what: string): ShoalError {
+    return new ShoalError('UNAVAILABLE', `plugin ${this.#name} ${what}: check that it runs, and see its log`);
+  }
+}
