@@ -87,7 +87,9 @@ function imagesOf(
 
 function isLocal({ Name, Driver }: ApiVolume, lost: string[]): boolean {
   if (Driver !== 'local')
-    lost.push(`volume ${Name}: its driver ${Driver} is a plugin, which Shoal does not run`);
+    lost.push(
+      `volume ${Name}: its driver ${Driver} is a plugin, so it is not copied; create it with that driver first`,
+    );
   return Driver === 'local';
 }
 

@@ -28,10 +28,9 @@ function driverOf(
   report: Report,
 ): Compose | undefined {
   if (driver === undefined) return undefined;
-  if (!driver.name || driver.name === 'local')
-    return given({ driver: driver.name, driver_opts: driver.options });
-  report(
-    `volume ${name}: its driver ${driver.name} is a plugin; it becomes a local volume, which each node has for itself`,
-  );
-  return undefined;
+  if (driver.name && driver.name !== 'local')
+    report(
+      `volume ${name}: its driver ${driver.name} is a plugin; run it on each node yourself, because Shoal has no "docker plugin install"`,
+    );
+  return given({ driver: driver.name, driver_opts: driver.options });
 }

@@ -13,9 +13,8 @@ export function mountsVolume(service: ApiService, name: string): (slot: number) 
 
 /** Returns the names of the volumes that managers follow for a service: those of its only replica, or with the slot in the name. */
 export function followedVolumesOf(service: ApiService): string[] {
-  const replicas = service.Spec.Mode.Replicated?.Replicas;
-  if (replicas === undefined) return [];
-  const slots = Array.from({ length: Math.max(1, replicas) }, (_, index) => index + 1);
+  const replicas = service.Spec.Mode.Replicated?.Replicas ?? 0;
+  const slots = Array.from({ length: replicas }, (_, index) => index + 1);
   const mountsOf = mountsBySlot(service);
   const isShared = ({ source }: NamedMount, slot: number): boolean =>
     replicas > 1 && mountsOf(slot + 1).some((other) => other.source === source);

@@ -113,7 +113,7 @@ test('what Shoal lacks is left out of the file and reported with the reason', (t
   });
   t.deepEqual(Object.keys(content.services ?? {}), ['web']);
   t.deepEqual(content.networks, { safe: { driver_opts: { encrypted: '' } }, weave: null });
-  t.deepEqual(content.volumes, { nfs: null });
+  t.deepEqual(content.volumes, { nfs: { driver: 'rexray' } });
   const expected = [
     /^service shop_loop: it is left out, because Shoal refuses it: .*Nothing/,
     /^service shop_plugin: it is left out, because Shoal refuses it: .*"plugin" is not supported/,
