@@ -119,6 +119,16 @@ export async function syncFileSystem(path: string): Promise<void> {
   }
 }
 
+/** Like `syncFileSystem`, but blocks the thread. */
+export function syncFileSystemNow(path: string): void {
+  const folder = openSync(path, 'r');
+  try {
+    checked('syncfs', native.syncfs(folder), path);
+  } finally {
+    closeSync(folder);
+  }
+}
+
 /** A path as text, or as bytes if it may be invalid UTF-8. */
 export type SysPath = string | Buffer;
 

@@ -7,13 +7,13 @@ import { signalPid } from '../process.ts';
 import { CHANNEL_FD, CONTROL_FD, type ConfinedSpec, LAUNCH_FAILED, type LaunchRequest } from './spec.ts';
 
 const PLAIN_LAUNCHER = fileURLToPath(new URL('main.ts', import.meta.url));
-const ERROR_CHARS_MAX = 4_000;
+const ERROR_CHARS_MAX = 16_000;
 const KILLED = 137;
 
 export interface ConfinedEnd {
   /** The program's exit code, 128 plus the number of a signal, or LAUNCH_FAILED. */
   readonly code: number;
-  /** The last ERROR_CHARS_MAX characters. */
+  /** If it is longer than ERROR_CHARS_MAX, an ellipsis replaces its beginning. */
   readonly stderr: string;
 }
 
@@ -68,7 +68,8 @@ export class ConfinedProcess implements Disposable {
 function endOf(child: ChildProcess): Promise<ConfinedEnd> {
   let stderr = '';
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    stderr = (stderr + text).slice(-ERROR_CHARS_MAX);
+    stderr += text;
+    if (stderr.length > ERROR_CHARS_MAX) stderr = `…${stderr.slice(-ERROR_CHARS_MAX)}`;
   });
   return new Promise((resolve) => {
     child.on('error', (error) => resolve({ code: LAUNCH_FAILED, stderr: error.message }));

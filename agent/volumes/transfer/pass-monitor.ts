@@ -1,0 +1,110 @@
+import type { Readable } from 'node:stream';
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { StepJob } from '../step-runner.ts';
+import type { PassPlan } from './helper/protocol.ts';
+import type { PassReport } from './pacing.ts';
+import { parseProgress } from './rsync.ts';
+import { chunksOf } from './streams.ts';
+
+/** Long enough for the source to sync a busy disk. */
+const STALL_MS = 120_000;
+const LINE_CHARS_MAX = 1_000;
+
+interface Modules extends Pick<StepJob, 'onProgress'> {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'timer'>;
+  readonly onStall: (error: ShoalError) => void;
+}
+
+/** Watches a pass on the target: reports its progress, and notices when nothing has happened for STALL_MS. */
+export class PassMonitor implements Disposable {
+  readonly #names: { readonly volume: string; readonly hostname: string };
+  readonly #modules: Modules;
+  #plan: PassPlan | undefined;
+  #activeAtMs: number;
+  /** When rsync began to write files. */
+  #sendingSinceMs: number | undefined;
+  #receivedBytes = 0;
+  #cancelTimer: () => void;
+
+  constructor(names: { readonly volume: string; readonly hostname: string }, modules: Modules) {
+    this.#names = names;
+    this.#modules = modules;
+    this.#activeAtMs = modules.clock.monotonicMs();
+    this.#cancelTimer = modules.clock.timer(STALL_MS, () => this.#checkStall());
+  }
+
+  /** Reads the helper's standard output to its end. */
+  async follow(stdout: Readable): Promise<void> {
+    let rest = '';
+    for await (const chunk of chunksOf(stdout)) {
+      this.#noteActivity();
+      const lines = (rest + chunk.toString('latin1')).split(/[\r\n]/);
+      rest = (lines.pop() ?? '').slice(0, LINE_CHARS_MAX);
+      if (this.#plan === undefined && lines[0] !== undefined) this.#begin(JSON.parse(lines[0]) as PassPlan);
+      // rsync ends a line of progress only when it begins the next one.
+      const bytes = parseProgress(rest) ?? parseProgress(lines.findLast(Boolean) ?? '');
+      if (bytes !== undefined) this.#wrote(bytes);
+    }
+  }
+
+  received(bytes: number): void {
+    this.#noteActivity();
+    if (this.#plan) this.#receivedBytes += bytes;
+  }
+
+  sent(): void {
+    this.#noteActivity();
+  }
+
+  /** Reports that all is copied, and returns the figures of the pass. */
+  complete(): Omit<PassReport, 'durationMs'> {
+    const nowMs = this.#modules.clock.monotonicMs();
+    const changedBytes = this.#plan?.changedBytes ?? 0;
+    this.#report(changedBytes);
+    return {
+      changedBytes,
+      receivedBytes: this.#receivedBytes,
+      sendMs: nowMs - (this.#sendingSinceMs ?? nowMs),
+    };
+  }
+
+  [Symbol.dispose](): void {
+    this.#cancelTimer();
+  }
+
+  #begin(plan: PassPlan): void {
+    this.#plan = plan;
+    this.#report(0);
+  }
+
+  #wrote(bytes: number): void {
+    this.#sendingSinceMs ??= this.#activeAtMs;
+    this.#report(bytes);
+  }
+
+  #report(writtenBytes: number): void {
+    if (this.#plan === undefined) return;
+    const { totalBytes, changedBytes } = this.#plan;
+    this.#modules.onProgress({
+      totalBytes,
+      copiedBytes: totalBytes - Math.max(0, changedBytes - writtenBytes),
+    });
+  }
+
+  #noteActivity(): void {
+    this.#activeAtMs = this.#modules.clock.monotonicMs();
+  }
+
+  #checkStall(): void {
+    const { clock, onStall } = this.#modules;
+    const leftMs = this.#activeAtMs + STALL_MS - clock.monotonicMs();
+    if (leftMs > 0) {
+      this.#cancelTimer = clock.timer(leftMs, () => this.#checkStall());
+      return;
+    }
+    const { volume, hostname } = this.#names;
+    const stalled = `the copy of volume ${volume} to node ${hostname} has made no progress for ${STALL_MS / 1000} seconds`;
+    onStall(new ShoalError('DEADLINE_EXCEEDED', `${stalled}: check the disks and the network of both sides`));
+  }
+}
