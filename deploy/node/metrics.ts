@@ -56,7 +56,7 @@ function counterOver(counter: prom.Counter<string>): Counter {
 }
 
 function gaugeOver(gauge: prom.Gauge<string>): Gauge {
-  return { set: (value, labels = {}) => gauge.set(labels, value) };
+  return { set: (value, labels = {}) => gauge.set(labels, value), reset: () => gauge.reset() };
 }
 
 function histogramOver(histogram: prom.Histogram<string>): Histogram {

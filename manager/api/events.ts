@@ -4,9 +4,12 @@ import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '../leader/bootstrap.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
 import { type EventBatch, notifies, type Store, type StoreEvent } from '../store/view.ts';
+import { type VolumeEvent, volumeEvents } from './volumes/events.ts';
 
 /** An event of the cluster in GET /events (scope `swarm`). */
-export interface ClusterEvent {
+export type ClusterEvent = ObjectEvent | VolumeEvent;
+
+interface ObjectEvent {
   readonly type: 'service' | 'node' | 'network' | 'secret' | 'config';
   readonly action: 'create' | 'update' | 'remove';
   readonly id: string;
@@ -14,7 +17,7 @@ export interface ClusterEvent {
 }
 
 export interface ClusterEventsModules {
-  readonly store: Pick<Store, 'subscribe' | 'readBarrier'>;
+  readonly store: Pick<Store, 'view' | 'subscribe' | 'readBarrier'>;
   readonly clock: Pick<Clock, 'sleep'>;
   readonly tell: (event: ClusterEvent) => void;
 }
@@ -61,14 +64,16 @@ export class ClusterEvents implements AsyncDisposable {
   }
 
   #take({ events }: EventBatch): void {
+    const { store, tell } = this.#modules;
     for (const event of events) {
-      const clusterEvent = clusterEventOf(event);
-      if (clusterEvent !== undefined) this.#modules.tell(clusterEvent);
+      if (event.table === 'volume') for (const each of volumeEvents(event, store.view())) tell(each);
+      const objectEvent = objectEventOf(event);
+      if (objectEvent !== undefined) tell(objectEvent);
     }
   }
 }
 
-function clusterEventOf(event: StoreEvent): ClusterEvent | undefined {
+function objectEventOf(event: StoreEvent): ObjectEvent | undefined {
   if (!notifies('clients', event)) return undefined;
   switch (event.table) {
     case 'service':
@@ -102,10 +107,10 @@ function isPredefined({ row, previous }: Rows<Network>): boolean {
  * emits no event.
  */
 function eventOfRow<Row extends { readonly pendingDelete?: boolean } | Node | SecretOrConfig>(
-  type: ClusterEvent['type'],
+  type: ObjectEvent['type'],
   { id, row, previous }: Rows<Row>,
   attributes: Readonly<Record<string, string>>,
-): ClusterEvent | undefined {
+): ObjectEvent | undefined {
   const existsNow = isVisible(row);
   const existedBefore = isVisible(previous);
   if (!existsNow && !existedBefore) return undefined;

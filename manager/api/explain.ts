@@ -1,11 +1,9 @@
-import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
 import { findService } from '../control/lookup.ts';
-import { UsageCounters } from '../leader/usage-counters.ts';
+import { countedUsage } from '../leader/usage-counters.ts';
 import { explainService } from '../orchestrator/explain/service.ts';
 import { scheduleView } from '../orchestrator/schedules/view.ts';
-import type { StoreView } from '../store/view.ts';
 import type { Handlers } from './handlers.ts';
 import type { ClusterApiModules } from './manager.ts';
 
@@ -28,11 +26,4 @@ export function explainRoutes({ reads }: Handlers, { clock }: Pick<ClusterApiMod
       'Returns the next time and the last runs of a scheduled job.',
     ),
   ];
-}
-
-/** Counts the resource usage of all tasks in a view. A million tasks take seconds, so it yields every few milliseconds. */
-async function countedUsage(view: StoreView): Promise<UsageCounters> {
-  const usage = new UsageCounters((id, version) => view.revision(id, version));
-  while (usage.countSome(view)) await yieldToEventLoop();
-  return usage;
 }

@@ -14,6 +14,7 @@ import { serviceRoutes } from './services.ts';
 import { swarmRoutes } from './swarm.ts';
 import { taskRoutes } from './tasks.ts';
 import { volumeCallRoutes } from './volumes/node-calls.ts';
+import { volumeRoutes } from './volumes/routes.ts';
 
 /**
  * Returns the cluster routes of the Engine API. Network routes are part of the node's API, which uses
@@ -60,6 +61,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),
     ...revisionRoutes(handlers),
+    ...volumeRoutes(handlers),
     ...planRoutes(handlers, modules, plannedRoutes),
   ];
 }

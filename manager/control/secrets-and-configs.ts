@@ -19,6 +19,7 @@ import {
   putSecretOrConfig,
   type SecretOrConfigKind,
 } from './secret-rotation.ts';
+import { whyBackupsNeed } from './volumes/backup-secrets.ts';
 
 /** Exclusive size limits of the data, as in Docker Swarm. Data below them fits in one log entry. */
 const BYTES_END: Readonly<Record<SecretOrConfigKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 };
@@ -71,17 +72,20 @@ export class SecretsAndConfigs {
     });
   }
 
-  /** Throws INVALID_ARGUMENT if services use it, as in Docker. */
+  /** Throws INVALID_ARGUMENT if services use it, as in Docker, or backups need it. */
   remove(ref: string): Promise<void> {
     const { store, mutex } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
-      const { id, spec } = findSecretOrConfig(view, this.#kind, ref);
+      const object = findSecretOrConfig(view, this.#kind, ref);
+      const { id, spec } = object;
       const users = usersOf(view, id);
       if (users.length > 0)
         throw invalid(
           `${this.#kind} '${spec.name}' is in use by the following service${users.length > 1 ? 's' : ''}: ${users.join(', ')}`,
         );
+      const backups = this.#kind === 'secret' ? whyBackupsNeed(view, object) : undefined;
+      if (backups !== undefined) throw invalid(`secret '${spec.name}' is in use by ${backups}`);
       await store.update({ changes: [{ kind: 'delete', table: this.#kind, id }] });
     });
   }

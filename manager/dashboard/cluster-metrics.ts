@@ -1,11 +1,13 @@
+import type { Clock } from '#proto/base/clock.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import { ConditionKind, conditionsOf } from '#proto/types/conditions.ts';
 import { TaskState, taskStateName } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Store } from '../store/view.ts';
+import { observeVolumes } from './volume-metrics.ts';
 
 export interface ClusterMetricsModules {
-  readonly store: Pick<Store, 'view'>;
+  readonly store: Pick<Store, 'view'> & { readonly clock: Pick<Clock, 'wallMs'> };
   readonly consensus: Pick<Consensus, 'leadership'>;
   readonly metrics: Metrics;
 }
@@ -34,6 +36,7 @@ export function observeCluster({ store, consensus, metrics }: ClusterMetricsModu
     'The number of networks in the cluster object store',
   );
   const setConditions = conditionsGauge(metrics);
+  const volumes = observeVolumes({ store, clock: store.clock, metrics });
   const end = metrics.onScrape(() => {
     const view = store.view();
     setConditions([...view.nodes.all()].flatMap(conditionsOf).map(({ kind }) => kind));
@@ -51,6 +54,7 @@ export function observeCluster({ store, consensus, metrics }: ClusterMetricsModu
   return {
     [Symbol.dispose]() {
       end();
+      volumes[Symbol.dispose]();
       setConditions([]);
       leader.set(0);
       manager.set(0);

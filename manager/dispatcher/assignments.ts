@@ -22,14 +22,14 @@ import {
   revisionForNodes,
 } from './rows.ts';
 import type { RowKind } from './touched.ts';
-import { assignedVolume, volumesOfNode } from './volumes.ts';
+import { assignedVolume, volumesOfNode } from './volumes/assigned.ts';
 
 /*
  * Computes the assignments of a node, and their changes since the last message. Pure.
  *
  * A node receives its own tasks with their revisions, and the secrets and configs that these use; the networks of its
  * containers, with every service and endpoint on them; every service with published ports, with its endpoints; and every other node.
- * For its volumes see volumes.ts.
+ * For its volumes see volumes/assigned.ts.
  */
 
 /** What a node was last sent, limited to the facts that the next diff needs and the store cannot provide. */

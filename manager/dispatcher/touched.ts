@@ -18,7 +18,7 @@ import {
   serviceInfo,
   shortContainerId,
 } from './rows.ts';
-import { changedVolumes } from './volumes.ts';
+import { changedVolumes } from './volumes/changed.ts';
 
 /*
  * Finds the nodes and rows that a store change affects. Uses only the change itself, so that unaffected nodes cost nothing.

@@ -8,6 +8,7 @@ import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { mergedSpec } from '../control/cluster.ts';
 import { CLUSTER_DEFAULTS } from '../control/cluster-defaults.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
+import { isOperating, put, withdrawn } from '../orchestrator/volumes/operations/operation.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 
@@ -62,7 +63,7 @@ function refuseChange(name: string, named: Value, stored: Value): void {
  * all other managers into workers. They can be promoted again. The state of all other nodes is unknown until they report.
  */
 export function forceNewClusterChanges(
-  view: Pick<StoreView, 'cluster' | 'nodes'>,
+  view: Pick<StoreView, 'cluster' | 'nodes' | 'volumes'>,
   self: NodeId,
   nowMs: number,
 ): Change[] {
@@ -74,12 +75,13 @@ export function forceNewClusterChanges(
     { kind: 'putCluster', cluster: { ...withoutStoredFields(cluster), epoch } },
     ...others.flatMap(demote),
     ...others.flatMap((node) => doubt(node, nowMs)),
+    ...endOperations(view, Math.floor(nowMs)),
   ];
 }
 
 /** Like `forceNewClusterChanges`, with settings that have passed `checkForcedClusterSettings`. */
 export function forceNewClusterWithSettings(
-  view: Pick<StoreView, 'cluster' | 'nodes'>,
+  view: Pick<StoreView, 'cluster' | 'nodes' | 'volumes'>,
   {
     self,
     nowMs,
@@ -88,7 +90,7 @@ export function forceNewClusterWithSettings(
   random: Pick<Random, 'bytes'>,
 ): Change[] {
   const cluster = view.cluster && withSpec(view.cluster, settings.spec, random);
-  const changes = forceNewClusterChanges({ nodes: view.nodes, cluster }, self, nowMs);
+  const changes = forceNewClusterChanges({ nodes: view.nodes, volumes: view.volumes, cluster }, self, nowMs);
   const { availability } = settings;
   const node = view.nodes.get(self);
   if (node === undefined || availability === undefined) return changes;
@@ -113,6 +115,15 @@ function doubt({ id, status }: Node, nowMs: number): Change[] {
   const message = 'has not reported since the swarm was restored or recovered';
   const sinceMs = Math.floor(nowMs);
   return [{ kind: 'setNodeStatus', nodeId: id, status: { ...status, state: 'unknown', message, sinceMs } }];
+}
+
+/**
+ * In the lost history an operation may have been cancelled, and tasks may have written since. Continuing it would then commit
+ * an outdated copy, or delete data. If it was committed, its node reports the newer generation.
+ */
+function endOperations({ volumes }: Pick<StoreView, 'volumes'>, nowMs: number): Change[] {
+  const operating = [...volumes.all()].filter(isOperating);
+  return operating.map((volume) => put(withdrawn(volume, 'the swarm was restored or recovered', nowMs)));
 }
 
 function demote(node: Node): Change[] {

@@ -1,4 +1,5 @@
 import { assert } from '#proto/base/assert.ts';
+import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { type CountedTask, type FindRevision, NodeCounters } from '#scheduler/node-counters.ts';
@@ -67,6 +68,13 @@ export class UsageCounters implements Usage {
     this.nodes.update(before && countedTask(before), after && countedTask(after));
     this.addresses.update(before, after);
   }
+}
+
+/** Counts the resource usage of all tasks in a view. A million tasks take seconds, so it yields every few milliseconds. */
+export async function countedUsage(view: StoreView): Promise<UsageCounters> {
+  const usage = new UsageCounters((id, version) => view.revision(id, version));
+  while (usage.countSome(view)) await yieldToEventLoop();
+  return usage;
 }
 
 function countedTask({ serviceId, specVersion, nodeId, status, desired }: Task): CountedTask {

@@ -7,6 +7,8 @@ export interface Counter {
 
 export interface Gauge {
   set(value: number, labels?: Labels): void;
+  /** Forgets all samples, such as those of objects that were removed. Absent in the Raft thread. */
+  reset?(): void;
 }
 
 export interface Histogram {

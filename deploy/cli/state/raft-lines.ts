@@ -86,8 +86,17 @@ function changeText({ kind, ...body }: Change): string {
 }
 
 /** Fields removed from dumps, so that a dump does not give access to the cluster. */
-const SECRET_FIELDS: readonly string[] = ['key', 'joinSecrets', 'data', 'unlockKey', 'secret'];
+const SECRET_FIELDS: readonly string[] = [
+  'key',
+  'joinSecrets',
+  'data',
+  'unlockKey',
+  'secret',
+  'registryAuth',
+];
 
 function withoutSecrets(field: string, value: unknown): unknown {
-  return SECRET_FIELDS.includes(field) ? '(left out)' : value;
+  // The field `data` of a volume only says where its data is.
+  const isPlace = typeof value === 'object' && value !== null && 'stamp' in value;
+  return SECRET_FIELDS.includes(field) && !isPlace ? '(left out)' : value;
 }

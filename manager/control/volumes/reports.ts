@@ -3,16 +3,21 @@ import { LIMITS } from '#proto/base/limits.ts';
 import { FIRST_EPOCH, type NodeId } from '#proto/types/ids.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
-import type { OperationStatus, VolumeCopy, VolumeFolder } from '#proto/types/volumes/volume.ts';
-import type { Change, Update } from '../../store/changes.ts';
+import type { OperationStatus, VolumeBackup, VolumeCopy, VolumeFolder } from '#proto/types/volumes/volume.ts';
+import {
+  put,
+  type VolumeRow,
+  withdrawn,
+  withStatus,
+} from '../../orchestrator/volumes/operations/operation.ts';
+import { withoutData } from '../../orchestrator/volumes/operations/remove.ts';
+import type { Update } from '../../store/changes.ts';
 import { sameValue } from '../../store/same.ts';
 import { compareTexts } from '../../store/tree.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withoutStoredFields } from '../unstored.ts';
 
 /* Turns a node's report of its volumes into a transaction. Pure. */
-
-type Row = Extract<Change, { kind: 'putVolume' }>['volume'];
 
 /** The names that nodes accept for a volume, up to the length of a file name. */
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/;
@@ -55,11 +60,19 @@ function boundedFolder({ stamp, labels, ...rest }: VolumeFolder): VolumeFolder {
 }
 
 function boundedStatus({ error, backup, ...rest }: OperationStatus): OperationStatus {
-  const repository = backup?.repository === undefined ? {} : { repository: cut(backup.repository) };
   return {
     ...rest,
     ...(error !== undefined && { error: cut(error) }),
-    ...(backup && { backup: { ...backup, id: cut(backup.id), ...repository } }),
+    ...(backup && { backup: boundedBackup(backup) }),
+  };
+}
+
+function boundedBackup({ id, repository, warning, ...rest }: VolumeBackup): VolumeBackup {
+  return {
+    ...rest,
+    id: cut(id),
+    ...(repository !== undefined && { repository: cut(repository) }),
+    ...(warning !== undefined && { warning: cut(warning) }),
   };
 }
 
@@ -86,7 +99,7 @@ export function planReport(view: StoreView, { nodeId, volumes }: NodeReport, now
   });
   return {
     expects: changed.map(({ row, version }) => ({ table: 'volume', id: row.id, version })),
-    changes: changed.map(({ row }) => putOrDelete(row)),
+    changes: changed.map(({ row }) => put(row)),
   };
 }
 
@@ -94,14 +107,8 @@ function nothingUnder(name: string): ReportedVolume {
   return { name, asides: [] };
 }
 
-function emptyRow(id: string): Row {
+function emptyRow(id: string): VolumeRow {
   return { id, users: [], copies: [], outcomes: [] };
-}
-
-function putOrDelete(volume: Row): Change {
-  const { id, users, copies, data, operation } = volume;
-  const isEmpty = users.length + copies.length === 0 && data === undefined && operation === undefined;
-  return isEmpty ? { kind: 'delete', table: 'volume', id } : { kind: 'putVolume', volume };
 }
 
 interface Received extends ReportedVolume {
@@ -111,13 +118,13 @@ interface Received extends ReportedVolume {
   readonly wasRestored: boolean;
 }
 
-function reportedRow(row: Row, report: Received): Row {
+function reportedRow(row: VolumeRow, report: Received): VolumeRow {
   const others = row.copies.filter(({ nodeId }) => nodeId !== report.nodeId);
   const copies = [...others, ...copyOf(row, report)].sort((a, b) => compareTexts(a.nodeId, b.nodeId));
-  return withoutRemovedData(withStatus({ ...row, copies }, report), report);
+  return withoutRemovedData(withOwnStatus({ ...row, copies }, report), report);
 }
 
-function copyOf(row: Row, { nodeId, folder, asides, wasRestored }: Received): VolumeCopy[] {
+function copyOf(row: VolumeRow, { nodeId, folder, asides, wasRestored }: Received): VolumeCopy[] {
   if (folder === undefined) return asides.length === 0 ? [] : [{ nodeId, asides }];
   const stored = row.copies.find((copy) => copy.nodeId === nodeId)?.folder;
   const { stamp, labels, sizeBytes: _measured, ...rest } = folder;
@@ -136,7 +143,7 @@ function copyOf(row: Row, { nodeId, folder, asides, wasRestored }: Received): Vo
  * Whether a node reports a generation that the managers have not given to it. The leader would follow that folder. Only managers
  * that have lost their last writes, by a restore or a forced new cluster, can have forgotten a generation.
  */
-function claimsData({ data, operation }: Row, nodeId: NodeId, { stamp }: VolumeFolder): boolean {
+function claimsData({ data, operation }: VolumeRow, nodeId: NodeId, { stamp }: VolumeFolder): boolean {
   if (data === undefined || stamp?.uid !== data.stamp.uid) return false;
   return stamp.generation > data.stamp.generation && nodeId !== data.nodeId && nodeId !== operation?.nodeId;
 }
@@ -152,16 +159,15 @@ function settledSize(
   return isChanged ? sizeBytes : stored.sizeBytes;
 }
 
-/** A status of an earlier step or operation, or from another node, must not end the current step. */
-function withStatus(row: Row, { nodeId, status, nowMs }: Received): Row {
+function withOwnStatus(row: VolumeRow, { nodeId, status, nowMs }: Received): VolumeRow {
   const { operation } = row;
-  const isCurrent =
-    operation?.nodeId === nodeId && operation.id === status?.operationId && operation.step === status.step;
-  if (!isCurrent || sameValue(operation.status, status)) return row;
-  return { ...row, operation: { ...operation, status, progressAtMs: nowMs } };
+  if (status === undefined || operation?.nodeId !== nodeId) return row;
+  return { ...row, operation: withStatus(operation, status, nowMs) };
 }
 
-function withoutRemovedData(row: Row, { nodeId, removed }: Received): Row {
-  const { data, ...rest } = row;
-  return data?.nodeId === nodeId && isSameStamp(data.stamp, removed) ? { ...rest, wasRemoved: true } : row;
+function withoutRemovedData(row: VolumeRow, { nodeId, removed, nowMs }: Received): VolumeRow {
+  const { data, operation } = row;
+  if (data?.nodeId !== nodeId || !isSameStamp(data.stamp, removed)) return row;
+  const needsData = operation?.kind === 'move' || operation?.kind === 'backup';
+  return withoutData(needsData ? withdrawn(row, 'the volume was removed on its node', nowMs) : row);
 }

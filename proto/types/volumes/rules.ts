@@ -2,7 +2,7 @@ import type { NodeId, ServiceId } from '../ids.ts';
 import type { Revision } from '../objects.ts';
 import type { Mount } from '../specs.ts';
 import { expandTemplates } from '../task-template.ts';
-import type { Volume, VolumeOperation, VolumeStamp } from './volume.ts';
+import type { Volume, VolumeFolder, VolumeOperation, VolumeStamp } from './volume.ts';
 
 /* The rules about volumes that managers and nodes must apply alike. */
 
@@ -70,4 +70,10 @@ export function holdsTasks(operation: Pick<VolumeOperation, 'step' | 'sparesData
 
 export function isSameStamp(a: VolumeStamp | undefined, b: VolumeStamp | undefined): boolean {
   return a !== undefined && a.uid === b?.uid && a.generation === b.generation;
+}
+
+/** Returns the folder with a volume's data as its node has reported it; undefined if the node has reported none. */
+export function dataFolderOf({ data, copies }: Pick<Volume, 'data' | 'copies'>): VolumeFolder | undefined {
+  const folder = copies.find(({ nodeId }) => nodeId === data?.nodeId)?.folder;
+  return isSameStamp(data?.stamp, folder?.stamp) ? folder : undefined;
 }

@@ -9,15 +9,18 @@ const nodeId = anyId<'node'>();
 const kind = fc.constantFrom('move', 'backup', 'restore', 'reset', 'remove');
 const step = fc.constantFrom('copy', 'stop', 'finish', 'upload');
 const stamp = object<types.VolumeStamp>({ uid: text, generation: count }, {});
-const backup = object<types.VolumeBackup>({ id: text, atMs: count, sizeBytes: count }, { repository: text });
+const backup = object<types.VolumeBackup>(
+  { id: text, atMs: count, sizeBytes: count },
+  { repository: text, warning: text },
+);
 const users = shortList(
   object<types.VolumeUser>({ serviceId: anyId<'service'>(), isBound: flag }, { slot: count }),
 );
 const data = object<types.VolumeData>(
   { stamp, state: fc.constantFrom('new', 'found', 'ready') },
-  { nodeId, isAdopted: flag },
+  { nodeId, isAdopted: flag, movedFrom: nodeId },
 );
-const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap });
+const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap, hasDriver: flag });
 const asides = shortList(
   object<types.AsideFolder>({ path: text, generation: count, sinceMs: count }, { untilMs: count }),
 );

@@ -105,7 +105,12 @@ function nodeToClear(
   return nodeId;
 }
 
-function withoutData({ data, lastBackup: _, backupSchedule: _schedule, ...volume }: VolumeRow): VolumeRow {
+export function withoutData({
+  data,
+  lastBackup: _,
+  backupSchedule: _schedule,
+  ...volume
+}: VolumeRow): VolumeRow {
   return data === undefined ? volume : { ...volume, wasRemoved: true };
 }
 

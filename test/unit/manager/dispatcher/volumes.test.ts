@@ -1,7 +1,6 @@
 import test from 'ava';
 import { changedRows } from '#manager/dispatcher/touched.ts';
 import type { Change } from '#manager/store/changes.ts';
-import type { ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { clusterRow } from '#test/support/certificates.ts';
 import type { TestStore } from '#test/support/local-log.ts';
@@ -11,8 +10,14 @@ import { ca, cluster, Listener } from './listener.ts';
 
 const NODES = ['n1', 'n2', 'n3'];
 
+function dbWith(source: string): Change {
+  const { service: db } = service('db') as Change & { kind: 'putService' };
+  const container = { image: 'db:1', mounts: [{ type: 'volume', source, target: '/data' } as const] };
+  return { kind: 'putService', service: { ...db, spec: { ...db.spec, task: { container } } } };
+}
+
 function clusterWith(...changes: Change[]): Promise<TestStore> {
-  return cluster(...NODES.map((name) => nodeReady(name)), service('db'), ...changes);
+  return cluster(...NODES.map((name) => nodeReady(name)), dbWith('data'), ...changes);
 }
 
 function listeners(at: TestStore): [Listener, Listener, Listener] {
@@ -44,8 +49,8 @@ test('volume: arrives in the same message as a bound task, and leaves when the t
 });
 
 test('volume of one slot: does not go to the nodes of other slots', async (t) => {
-  const users = [{ serviceId: 'db' as ServiceId, isBound: true, slot: 1 }];
-  await using at = await clusterWith(volumeOn('n1', { users }));
+  await using at = await clusterWith(volumeOn('n1', { id: 'data-1' }));
+  await at.store.update({ changes: [dbWith('data-{{.Task.Slot}}')] });
   const [, n2] = listeners(at);
   await placeTask(at, { service: 'db', slot: 2, node: 'n2' });
   t.deepEqual(n2.next()?.putVolumes, []);

@@ -30,14 +30,14 @@ async function report(lab: ApiLab, by: string, ...volumes: Partial<ReportedVolum
   await volumeService(lab.modules).report({ volumes: wire } as VolumeReport, callBy(by));
 }
 
-test("report: replaces the node's own copies, and a row goes with its last copy", async (t) => {
+test("report: replaces the node's own copies", async (t) => {
   await using lab = await labWith();
   await report(lab, 'w2', { folder: {} });
   await report(lab, 'w1', { folder: {} }, { name: 'logs', folder: {} });
   t.deepEqual(lab.view.volumes.get('data')?.copies, [copyOn('w1', {}), copyOn('w2', {})]);
   await report(lab, 'w1');
   t.deepEqual(lab.view.volumes.get('data')?.copies, [copyOn('w2', {})]);
-  t.is(lab.view.volumes.get('logs'), undefined);
+  t.deepEqual(lab.view.volumes.get('logs')?.copies, []);
 });
 
 test('report: writes nothing if a size has changed little, or is not measured yet', async (t) => {

@@ -1,0 +1,129 @@
+import { invalid } from '#proto/base/errors.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiHandler, type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
+import { BYTE_RATE } from '#proto/types/settings/value-types.ts';
+import type { Volumes } from '../../control/volumes/volumes.ts';
+import { nodeNameOf } from '../../orchestrator/volumes/operations/nodes.ts';
+import { findVolume, type Started } from '../../orchestrator/volumes/operations/requests.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { Handlers } from '../handlers.ts';
+import type { StartedView } from './replies.ts';
+import { volumeViews } from './view.ts';
+
+/** Returns the routes for the volumes of the whole cluster. */
+export function volumeRoutes(handlers: Handlers): Route[] {
+  const { reads } = handlers;
+  return [
+    route(
+      'GET /shoal/volumes',
+      'view',
+      reads((view) => json(volumeViews(view, [...view.volumes.all()]))),
+      'Returns the named local volumes of all nodes, with their nodes, states, users and copies.',
+    ),
+    route(
+      'GET /shoal/volumes/{name}',
+      'view',
+      reads((view, { ref }) => {
+        const [only] = volumeViews(view, [findVolume(view, ref)]);
+        return json(only);
+      }),
+      'Returns a volume, with the progress of its operation and the outcomes of earlier ones.',
+    ),
+    ...operationRoutes(handlers),
+  ];
+}
+
+type Begin = (volumes: Volumes, request: ApiRequest) => Promise<Started>;
+
+function operationRoutes({ writes }: Handlers): Route[] {
+  const begins = (begin: Begin): ApiHandler =>
+    writes(async ({ control, store }, request) => {
+      const started = await begin(control.volumes, request);
+      return json(startedView(store.view(), started, request.ref));
+    });
+  return [
+    route(
+      'POST /shoal/volumes/{name}/move',
+      'deploy',
+      begins(move),
+      'Begins to move a volume to `?node=`, at most at `?rate=` bytes a second.',
+    ),
+    route(
+      'POST /shoal/volumes/{name}/backup',
+      'deploy',
+      begins((volumes, { ref }) => volumes.backUp(ref)),
+      'Begins a backup of a volume.',
+    ),
+    route(
+      'POST /shoal/volumes/{name}/restore',
+      'deploy',
+      begins(restore),
+      'Begins to restore the newest backup or `?backup=ID`, on `?node=`; with `?as=NAME` into a new volume.',
+    ),
+    route(
+      'POST /shoal/volumes/{name}/reset',
+      'deploy',
+      begins((volumes, request) => volumes.reset(request.ref, nodeQuery(request))),
+      "Begins to replace a volume's data by an empty folder, on `?node=`.",
+    ),
+    route(
+      'POST /shoal/volumes/{name}/cancel',
+      'deploy',
+      begins((volumes, { ref }) => volumes.cancel(ref)),
+      'Ends the operation of a volume; the data stays as it was.',
+    ),
+    route(
+      'DELETE /shoal/volumes/{name}',
+      'deploy',
+      begins(remove),
+      "Begins to delete a volume's data, or the copies on `?node=`. With `?force=1`, forgets them if their node is down.",
+    ),
+  ];
+}
+
+function move(volumes: Volumes, request: ApiRequest): Promise<Started> {
+  const rate = textQuery(request, 'rate');
+  const bytesPerSecondMax = rate === undefined ? undefined : BYTE_RATE.parse(rate);
+  if (rate !== undefined && bytesPerSecondMax === undefined)
+    throw invalid(`invalid rate ${JSON.stringify(rate)}: expected ${BYTE_RATE.expected}`);
+  return volumes.move(request.ref, { ...nodeQuery(request), bytesPerSecondMax });
+}
+
+/** restic accepts any start of a snapshot's id. */
+const BACKUP_ID = /^[0-9a-f]{4,64}$/;
+
+function restore(volumes: Volumes, request: ApiRequest): Promise<Started> {
+  const backupId = textQuery(request, 'backup');
+  if (backupId !== undefined && !BACKUP_ID.test(backupId))
+    throw invalid(
+      `invalid backup ${JSON.stringify(backupId)}: expected an id that "shoal volume backups ${request.ref}" lists`,
+    );
+  return volumes.restore(request.ref, { ...nodeQuery(request), backupId, as: textQuery(request, 'as') });
+}
+
+function remove(volumes: Volumes, request: ApiRequest): Promise<Started> {
+  return volumes.remove(request.ref, { ...nodeQuery(request), force: boolQuery(request.query, 'force') });
+}
+
+function nodeQuery(request: ApiRequest): { readonly node: string | undefined } {
+  return { node: textQuery(request, 'node') };
+}
+
+/** An empty value is refused: an unset variable in a script must not turn `?as=` into a restore over the live data. */
+function textQuery({ query }: ApiRequest, name: string): string | undefined {
+  const text = query.get(name) ?? undefined;
+  if (text === '') throw invalid(`${name} is empty: give it a value, or leave it out`);
+  return text;
+}
+
+function startedView(view: StoreView, { operationId, nodeId, changes }: Started, name: string): StartedView {
+  const rows = changes.map(({ volume }) => volume);
+  // The named volume takes no part in a restore under another name, or in a move of others to its node.
+  const own = rows.find(({ id }) => id === name) ?? rows[0];
+  const isDone = own?.operation === undefined && own?.outcomes.at(-1)?.kind === 'remove';
+  return {
+    Volume: own?.id ?? name,
+    ...(!isDone && { OperationID: operationId, Node: nodeNameOf(view, nodeId) }),
+    Together: rows.filter((row) => row !== own).map(({ id }) => id),
+  };
+}

@@ -1,0 +1,129 @@
+import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
+import { dataFolderOf, isSameStamp } from '#proto/types/volumes/rules.ts';
+import type {
+  AsideFolder,
+  Volume,
+  VolumeBackup,
+  VolumeCopy,
+  VolumeData,
+  VolumeOperation,
+  VolumeOutcome,
+} from '#proto/types/volumes/volume.ts';
+import { nodeNameOf } from '../../orchestrator/volumes/operations/nodes.ts';
+import type { StoreView } from '../../store/view.ts';
+import { timestamp } from '../convert/time.ts';
+import type { CopyView, OperationView, OutcomeView, VolumeView } from './replies.ts';
+import { stateOf } from './state.ts';
+
+/** Returns volumes as the API shows them. */
+export function volumeViews(view: StoreView, volumes: readonly Volume[]): VolumeView[] {
+  return volumes.map((volume) => volumeView(view, volume));
+}
+
+function volumeView(view: StoreView, volume: Volume): VolumeView {
+  const { id, labels = {}, data, users, operation, outcomes, lastBackup, copies } = volume;
+  return {
+    Name: id,
+    ...stateOf(view, volume),
+    Followed: data !== undefined,
+    Adopted: data?.isAdopted ?? false,
+    ...(data && dataView(view, volume, data)),
+    Users: users.map(({ serviceId, isBound, slot }) => ({
+      Service: view.services.get(serviceId)?.spec.name ?? serviceId,
+      ServiceID: serviceId,
+      Bound: isBound && data !== undefined,
+      ...(slot !== undefined && { Slot: slot }),
+    })),
+    Labels: labels,
+    Settings: withSwarmDefaults(labels, view.cluster?.spec.labels),
+    ...(operation && { Operation: operationView(view, operation) }),
+    Outcomes: outcomes.map((outcome) => outcomeView(view, outcome)),
+    ...(lastBackup && { LastBackup: backupView(lastBackup) }),
+    Copies: copies.flatMap((copy) => copyViews(view, volume, copy)),
+    CreatedAt: timestamp(volume.createdAtMs),
+  };
+}
+
+function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<VolumeView> {
+  const { nodeId, stamp, isAdopted } = data;
+  const sizeBytes = dataFolderOf(volume)?.sizeBytes;
+  const { onNodeLoss } = volumeSettingsOf({
+    labels: withSwarmDefaults(volume.labels, view.cluster?.spec.labels),
+  });
+  return {
+    ...(nodeId && { Node: nodeNameOf(view, nodeId), NodeID: nodeId }),
+    Generation: stamp.generation,
+    ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
+    OnNodeLoss: onNodeLoss ?? (isAdopted ? 'empty' : 'wait'),
+  };
+}
+
+function operationView(view: StoreView, operation: VolumeOperation): OperationView {
+  const { status, bytesPerSecondMax } = operation;
+  return {
+    ID: operation.id,
+    Kind: operation.kind,
+    Step: operation.step,
+    Node: nodeNameOf(view, operation.nodeId),
+    Reason: operation.reason,
+    StartedAt: timestamp(operation.startedAtMs),
+    StepStartedAt: timestamp(operation.stepAtMs),
+    CopiedBytes: status?.copiedBytes ?? 0,
+    TotalBytes: status?.totalBytes ?? 0,
+    ...(bytesPerSecondMax !== undefined && { BytesPerSecondMax: bytesPerSecondMax }),
+  };
+}
+
+function outcomeView(view: StoreView, outcome: VolumeOutcome): OutcomeView {
+  return {
+    ID: outcome.id,
+    Kind: outcome.kind,
+    Node: nodeNameOf(view, outcome.nodeId),
+    StartedAt: timestamp(outcome.startedAtMs),
+    EndedAt: timestamp(outcome.endedAtMs),
+    ...(outcome.error !== undefined && { Error: outcome.error }),
+    Failures: outcome.failures,
+  };
+}
+
+function backupView({ id, atMs, sizeBytes, warning }: VolumeBackup): NonNullable<VolumeView['LastBackup']> {
+  return {
+    ID: id,
+    At: timestamp(atMs),
+    SizeBytes: sizeBytes,
+    ...(warning !== undefined && { Warning: warning }),
+  };
+}
+
+function copyViews(
+  view: StoreView,
+  { data, users }: Volume,
+  { nodeId, folder, asides }: VolumeCopy,
+): CopyView[] {
+  const Node = nodeNameOf(view, nodeId);
+  const others = asides.map((aside) => asideView(Node, aside));
+  const isData =
+    data?.nodeId === nodeId && (data.state === 'found' || isSameStamp(data.stamp, folder?.stamp));
+  if (folder === undefined || isData) return others;
+  const services = view.tasks.servicesOn(nodeId);
+  const isUsed =
+    data?.nodeId !== nodeId && users.some((user) => !user.isBound && services.has(user.serviceId));
+  const own: CopyView = {
+    Kind: data === undefined || isUsed ? 'local' : 'stray',
+    Node,
+    ...(folder.stamp && { Generation: folder.stamp.generation }),
+    ...(folder.sizeBytes !== undefined && { SizeBytes: folder.sizeBytes }),
+  };
+  return [own, ...others];
+}
+
+function asideView(Node: string, { path, generation, sinceMs, untilMs }: AsideFolder): CopyView {
+  return {
+    Kind: 'aside',
+    Node,
+    ...(generation > 0 && { Generation: generation }),
+    Path: path,
+    Since: timestamp(sinceMs),
+    ...(untilMs !== undefined && { Until: timestamp(untilMs) }),
+  };
+}
