@@ -7,7 +7,7 @@ import type { ApiRequest } from '#proto/http/types.ts';
  */
 
 /**
- * Refuses checkpoints, plugins, changes of cluster volumes and searches. Must precede the routes of containers and images.
+ * Refuses checkpoints, managed plugins, changes of cluster volumes and searches. Must precede the routes of containers and images.
  */
 export function missingFeatureRoutes(): Route[] {
   const checkpoints = notImplemented('checkpoints of containers');
