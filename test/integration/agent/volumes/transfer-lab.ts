@@ -18,7 +18,10 @@ import { type TestCa, type TestNode, testCa } from '#test/support/certificates.t
 import { LosingDisk } from '#test/support/power-loss.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
-export interface StepOpts extends Partial<Pick<StepJob, 'onProgress' | 'signal' | 'dataPath'>> {
+// Helpers inherit this flag. It loads their modules from a cache, as in a daemon, which saves most of their time.
+process.execArgv.push('--import', join(import.meta.dirname, '../../../../deploy/bin/plain-modules.mjs'));
+
+interface StepOpts extends Partial<Pick<StepJob, 'onProgress' | 'signal' | 'dataPath'>> {
   readonly bytesPerSecondMax?: number;
   readonly modules?: Partial<TransferModules>;
   /** The node that asks for the volume; by default the move's target. */

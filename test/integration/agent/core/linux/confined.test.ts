@@ -1,0 +1,59 @@
+import { spawn } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import test, { type ExecutionContext } from 'ava';
+import { ConfinedProcess } from '#agent/core/linux/processes/confined/confined-process.ts';
+import { LAUNCH_FAILED } from '#agent/core/linux/processes/confined/spec.ts';
+import { runningProcesses } from '#test/support/processes.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+function newFolder(t: ExecutionContext): string {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-test-confined-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+test('confined program: reaches only its mounts, and follows no link in them', async (t) => {
+  const folder = newFolder(t);
+  for (const name of ['in', 'out']) mkdirSync(join(folder, name));
+  for (const name of ['in/file', 'outside']) writeFileSync(join(folder, name), `${name}\n`);
+  symlinkSync('file', join(folder, 'in/link'));
+  using confined = new ConfinedProcess();
+  const script = `cat /in/file /in/link /in/../outside ${folder}/outside; touch /in/new; echo "$WORD" >/out/new; exit 3`;
+  const mounts = [
+    { source: join(folder, 'in'), target: '/in' },
+    { source: join(folder, 'out'), target: '/out', isWritable: true },
+  ];
+  confined.run({ program: '/bin/sh', args: ['-c', script], env: { WORD: 'a b' }, mounts });
+  t.is(await text(confined.stdout), 'in/file\n');
+  const { code, stderr } = await confined.ended;
+  t.is(code, 3);
+  t.regex(stderr, /\/in\/new.*Read-only file system/);
+  t.is(readFileSync(join(folder, 'out/new'), 'utf8'), 'a b\n');
+});
+
+test('confined program: one that is missing ends with the reason', async (t) => {
+  using confined = new ConfinedProcess();
+  confined.run({ program: join(newFolder(t), 'missing'), args: [], mounts: [] });
+  const { code, stderr } = await confined.ended;
+  t.is(code, LAUNCH_FAILED);
+  t.regex(stderr, /ENOENT.*missing/);
+});
+
+test('confined program: it and its children end when the daemon is killed', async (t) => {
+  const mark = basename(newFolder(t));
+  const spec = { program: '/bin/sh', args: ['-c', '(sleep 600; :) & sleep 600; :', mark], mounts: [] };
+  const module = import.meta.resolve('#agent/core/linux/processes/confined/confined-process.ts');
+  const script = `const { ConfinedProcess } = await import('${module}');
+    new ConfinedProcess().run(JSON.parse(process.env.SPEC));`;
+  const env = { ...process.env, SPEC: JSON.stringify(spec) };
+  const daemon = spawn(process.execPath, ['--input-type=module', '-e', script], { env, stdio: 'ignore' });
+  t.teardown(() => daemon.kill('SIGKILL'));
+  const shells = (): number => runningProcesses().filter(({ command }) => command.endsWith(mark)).length;
+  // Two shells supervise, and two are the program's.
+  await waitFor('the program has a child', () => shells() >= 4);
+  daemon.kill('SIGKILL');
+  await t.notThrowsAsync(waitFor('no process is left', () => shells() === 0));
+});
