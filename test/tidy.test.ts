@@ -102,6 +102,11 @@ const MODULES: Readonly<Record<string, Module>> = {
   'manager/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'htm', 'preact/hooks'] },
   manager: { sees: ['proto', 'scheduler', 'manager'], packages: [] },
   'agent/task': { sees: ['agent/task', 'proto/types', 'proto/base'], packages: [], pure: true },
+  'agent/volumes/plan': {
+    sees: ['agent/volumes/plan', 'agent/volumes/disk.ts', 'agent/core/files/volume-claims.ts', 'proto/types'],
+    packages: [],
+    pure: true,
+  },
   'agent/net/plan': {
     sees: ['agent/net/plan', 'agent/net/node-network.ts', 'proto/types', 'proto/base'],
     packages: [],

@@ -26,6 +26,7 @@ import { cgroupOf } from './execs/usage.ts';
 import { ContainerFiles } from './files/container-files.ts';
 import { FileHelpers } from './files/helpers/file-helpers.ts';
 import { type ImageSource, RootFilesystems } from './files/rootfs.ts';
+import { VolumeClaims } from './files/volume-claims.ts';
 import { LocalVolumes } from './files/volumes.ts';
 import { removeGroupIfEmpty } from './linux/cgroups/cgroup.ts';
 import { type CgroupLayout, holdHybridCgroups, readCgroupLayout } from './linux/cgroups/cgroup-layout.ts';
@@ -240,7 +241,7 @@ function openVolumes(
   const isInPlugin = (name: string): boolean => state.pluginVolumes.get(name) !== undefined;
   const local = new LocalVolumes(
     { folder: join(dataRoot, 'volumes') },
-    { ...modules, table: state.volumes, usedBy, isInPlugin },
+    { ...modules, table: state.volumes, claims: new VolumeClaims(state.facts), usedBy, isInPlugin },
   );
   const drivers = new VolumeDrivers({ pluginFolders }, { ...modules, table: state.pluginVolumes, local });
   return { volumes: local, volumeDrivers: drivers };

@@ -41,7 +41,7 @@ export interface TaskController {
    * throws if it fails before. While it does not listen, `explain` is called with the reason. If it still does not
    * listen at the end of the waiting time, resolves with that reason.
    */
-  start(signal: AbortSignal, explain?: (reason: string) => void): Promise<string | undefined>;
+  start(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<string | undefined>;
   /** Resolves when the process has exited. Stops a container that becomes unhealthy. */
   wait(signal: AbortSignal): Promise<TaskExit>;
   /**
@@ -53,8 +53,12 @@ export interface TaskController {
   shutdown(signal: AbortSignal): Promise<void>;
   /** Removes the container with its networks and anonymous volumes. */
   remove(signal: AbortSignal): Promise<void>;
+  phase(): TaskPhase;
   info(): RunInfo;
 }
+
+/** The state of a task's process. */
+export type TaskPhase = 'unstarted' | 'running' | 'ended';
 
 /** Resource usage of a running task since its start. */
 export interface TaskUsage {

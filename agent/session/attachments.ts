@@ -5,24 +5,19 @@ import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { Log } from '#proto/base/log.ts';
 import { assignedNetwork } from '#proto/convert/assignments.ts';
 import type { AttachReply } from '#proto/gen/shoal.ts';
-import type { Client, RpcDialer } from '#proto/rpc/types.ts';
 import type { NetworkInfo, NodeAssignments } from '#proto/types/assignments.ts';
 import { type AttachmentId, attachmentId, parseAttachmentId } from '#proto/types/ids.ts';
 import type { AttachableNetworks, ClusterAttachment, ClusterNetworkRequest } from '../core/engine.ts';
 import type { AttachedContainer } from '../core/networks/network-membership.ts';
 import { ipv4For } from '../net/plan/ipv6.ts';
 import { NOTHING_ASSIGNED, ownAttachments } from './assigned.ts';
+import { type ManagerCall, type ManagerCallsModules, managerCalls } from './manager-calls.ts';
 
-export interface ContainerAttachmentsModules {
-  readonly dialer: Pick<RpcDialer, 'client'>;
-  /** Returns the address of a manager to ask, if possible not `avoid`; undefined if none is known. */
-  readonly manager: (avoid: string | undefined) => string | undefined;
+export interface ContainerAttachmentsModules extends ManagerCallsModules {
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** A manager waits up to 5 s for a leader, and up to 5 s more for the address. */
-const CALL_MS_MAX = 12_000;
 /** Other managers are asked until this time has passed. */
 const ASK_AGAIN_MS_MAX = 3_000;
 const ASK_AGAIN_AFTER_MS = 100;
@@ -42,6 +37,7 @@ const TEMPORARY: readonly FailureCode[] = ['UNAVAILABLE', 'DEADLINE_EXCEEDED', '
  */
 export class ContainerAttachments implements AttachableNetworks, Disposable {
   readonly #modules: ContainerAttachmentsModules;
+  readonly #call: ManagerCall<'Attachments'>;
   /** The attachments in use. */
   readonly #used: Map<AttachmentId, AttachedContainer>;
   /** Containers for which a request is under way; their attachments may appear at any time. */
@@ -51,12 +47,11 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
   readonly #stopping = new AbortController();
   #assigned: NodeAssignments = NOTHING_ASSIGNED;
   #cancelRetry: () => void = () => undefined;
-  /** The manager that did not answer the last call. */
-  #failed: string | undefined;
 
   /** `running`: the containers that an earlier daemon has attached. */
   constructor(running: readonly AttachedContainer[], modules: ContainerAttachmentsModules) {
     this.#modules = { ...modules, log: modules.log.child('attachments') };
+    this.#call = managerCalls('Attachments', modules);
     this.#used = new Map(running.map((container) => [idOf(container), container]));
   }
 
@@ -100,7 +95,7 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
 
   /** Returns an attachable network; undefined if there is none, or no manager answers soon. */
   async find(network: string): Promise<NetworkInfo | undefined> {
-    const call = this.#call(async (managers, { signal }) => {
+    const call = this.#call(this.#stopping.signal, async (managers, { signal }) => {
       const reply = await managers.find({ network }, { signal, timeoutMs: FIND_MS_MAX });
       return reply.network ? assignedNetwork.fromWire(reply.network) : undefined;
     });
@@ -157,7 +152,7 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
     const untilMs = clock.monotonicMs() + ASK_AGAIN_MS_MAX;
     for (;;) {
       try {
-        return await this.#call((managers, opts) =>
+        return await this.#call(this.#stopping.signal, (managers, opts) =>
           managers.attach({ network, containerId, names: allNames(named), address }, opts),
         );
       } catch (error) {
@@ -167,22 +162,6 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
         await clock.sleep(ASK_AGAIN_AFTER_MS);
       }
     }
-  }
-
-  async #call<T>(
-    run: (
-      managers: Client<'Attachments'>,
-      opts: { readonly signal: AbortSignal; readonly timeoutMs: number },
-    ) => Promise<T>,
-  ): Promise<T> {
-    const { manager, dialer } = this.#modules;
-    const addr = manager(this.#failed);
-    if (addr === undefined) throw new ShoalError('UNAVAILABLE', 'no manager is known');
-    this.#failed = addr;
-    const managers = dialer.client('Attachments', addr, 'manager');
-    const result = await run(managers, { signal: this.#stopping.signal, timeoutMs: CALL_MS_MAX });
-    this.#failed = undefined;
-    return result;
   }
 
   #maybeReconcile(): void {
@@ -210,7 +189,7 @@ export class ContainerAttachments implements AttachableNetworks, Disposable {
     const unused = this.#unused();
     try {
       if (unused.length > 0) {
-        await this.#call((managers, opts) => managers.detach({ ids: unused }, opts));
+        await this.#call(this.#stopping.signal, (managers, opts) => managers.detach({ ids: unused }, opts));
         await this.#until(() => unused.every((id) => !this.#assigned.endpoints.has(id)), RELEASE_MS_MAX);
       }
       for (const container of this.#missing()) await this.#restore(container);

@@ -8,6 +8,7 @@ import { isTerminal, TaskState } from '#proto/types/states.ts';
 import type { Executor, TaskContext, TaskController } from '../exec/executor.ts';
 import { failedStatus } from '../task/status.ts';
 import { TaskManager } from './task-manager.ts';
+import type { VolumeGate } from './volume-gate.ts';
 
 /** The stored state of a task, with which a restarted daemon continues without a manager. */
 export interface TaskRecord {
@@ -32,6 +33,8 @@ export interface WorkerModules {
   readonly report: (taskId: TaskId, status: TaskStatus) => void;
   /** Returns why this node cannot start tasks now, if so. Managers may assign some before they learn of it. */
   readonly refusal?: () => string | undefined;
+  /** Without a gate, tasks use whatever volumes the node has. */
+  readonly gate?: Pick<VolumeGate, 'guard'>;
   readonly hostname: string;
 }
 
@@ -132,8 +135,9 @@ export class Worker implements AsyncDisposable {
   }
 
   #start(record: TaskRecord): void {
-    const { executor, clock, log } = this.#modules;
-    const controller: TaskController = executor.controller(record.context);
+    const { executor, gate, clock, log } = this.#modules;
+    const unguarded = executor.controller(record.context);
+    const controller: TaskController = gate?.guard(record.context, unguarded) ?? unguarded;
     const saved = (status: TaskStatus): void => {
       this.#save(entry, { ...entry.record, status });
       this.#modules.report(record.task.id, status);

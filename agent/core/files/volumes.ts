@@ -6,16 +6,20 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { KeyedMutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { AsideFolder } from '#proto/types/volumes/volume.ts';
 import { type MountPoint, timestamp } from '../containers/record.ts';
 import type { EventBus } from '../events.ts';
 import { removeFile, replaceFile, syncToDiskNow } from '../linux/files/durable.ts';
 import { folderBytes } from '../linux/files/folder.ts';
+import { unlessMissing } from '../linux/files/handle.ts';
 import { isLocalPath } from '../linux/files/local-paths.ts';
 import { isWithin, mountOf, readMounts } from '../linux/files/mounts.ts';
 import { syncFileSystem } from '../linux/sys.ts';
 import { randomId } from '../names.ts';
 import type { JsonTable } from '../state.ts';
 import type { FileHelpers } from './helpers/file-helpers.ts';
+import type { VolumeClaims } from './volume-claims.ts';
+import { DATA, FILLING, type FolderState } from './volume-folder.ts';
 
 /** A volume of the `local` driver. */
 export interface VolumeRecord {
@@ -24,6 +28,8 @@ export interface VolumeRecord {
   readonly labels: Readonly<Record<string, string>> | null;
   /** The mount(8) settings `type`, `device` and `o`; null for a plain folder. */
   readonly options: Readonly<Record<string, string>> | null;
+  /** Present if the volume is a former folder of the volume `of`. */
+  readonly aside?: Omit<AsideFolder, 'path'> & { readonly of: string };
 }
 
 export interface VolumeRequest {
@@ -40,8 +46,6 @@ const RESTRICTIONS = ['ro', 'nosuid', 'nodev', 'noexec'];
 const ANONYMOUS = 'com.docker.volume.anonymous';
 /** Prefix of a volume's folder during removal; no volume name can begin with a dot. */
 const REMOVED = '.removed-';
-/** Marker file beside a volume's `_data`; it exists while an image's files are being copied into the volume. */
-const FILLING = '.filling';
 
 interface Modules {
   readonly table: JsonTable<unknown>;
@@ -49,7 +53,8 @@ interface Modules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  readonly helpers: Pick<FileHelpers, 'probe' | 'run'>;
+  readonly helpers: Pick<FileHelpers, 'probe' | 'inspectVolume' | 'run'>;
+  readonly claims: VolumeClaims;
   /** Returns the ids of the containers that use the volume. */
   readonly usedBy: (name: string) => readonly string[];
   /** Whether the name is that of a plugin's volume, which a local volume must not hide. */
@@ -61,6 +66,9 @@ interface Use {
   /** The running containers and file operations that use the volume. It is unmounted when the last one releases it. */
   readonly holders: Set<string>;
   mounted?: Promise<void> | undefined;
+  /** A holder has got the files, so it may have deleted them. */
+  isOpen?: boolean;
+  isStamped?: boolean;
 }
 
 /** Manages the volumes of the `local` driver. */
@@ -79,8 +87,16 @@ export class LocalVolumes {
     this.#undoFills();
   }
 
-  list(): VolumeRecord[] {
-    return [...this.#byName.values()].sort((a, b) => a.name.localeCompare(b.name));
+  list(chosen: (record: VolumeRecord) => boolean = () => true): VolumeRecord[] {
+    return [...this.#byName.values()].filter(chosen).sort((a, b) => a.name.localeCompare(b.name));
+  }
+
+  get claims(): VolumeClaims {
+    return this.#modules.claims;
+  }
+
+  get(name: string): VolumeRecord | undefined {
+    return this.#byName.get(name);
   }
 
   has(name: string): boolean {
@@ -96,7 +112,38 @@ export class LocalVolumes {
 
   /** Returns the folder with the volume's data. */
   path(name: string): string {
-    return join(this.#folder, name, '_data');
+    return join(this.folderOf(name), DATA);
+  }
+
+  /** Returns the folder that contains the volume's data folder. */
+  folderOf(name: string): string {
+    return join(this.#folder, name);
+  }
+
+  /** Returns the state of a volume's folder, also without a record; null if there is no folder. */
+  inspect(name: string): Promise<FolderState | null> {
+    const args = { folder: this.folderOf(name), isInUse: this.#uses.get(name)?.isOpen === true };
+    return this.#modules.helpers.inspectVolume(`volume ${name}`, args);
+  }
+
+  isHeldBy(name: string, holder: string): boolean {
+    return this.#uses.get(name)?.holders.has(holder) === true;
+  }
+
+  /** Adds or replaces a record. The caller provides the folder. */
+  putRecord(record: VolumeRecord): void {
+    const isNew = !this.has(record.name);
+    this.#modules.table.put(record.name, record);
+    this.#byName.set(record.name, record);
+    if (isNew) this.#emit('create', record.name);
+  }
+
+  /** Deletes a record, if there is one. Listeners of the event can still read it. */
+  deleteRecord(name: string): void {
+    if (!this.has(name)) return;
+    this.#modules.table.delete(name);
+    this.#emit('destroy', name);
+    this.#byName.delete(name);
   }
 
   isAnonymous({ labels }: VolumeRecord): boolean {
@@ -140,7 +187,7 @@ export class LocalVolumes {
     }
   }
 
-  /** Throws CONFLICT if a container uses the volume. */
+  /** Removes a volume for a user. Throws CONFLICT if a container or an operation of the swarm uses it. */
   async remove(name: string, force = false): Promise<void> {
     if (force && !this.#byName.has(name)) return;
     this.#requireUnused(name);
@@ -148,21 +195,41 @@ export class LocalVolumes {
       await this.#unmount(name);
       this.#requireUnused(name);
     }
-    const mounted = this.#mountIn(name);
+    const record = this.find(name);
+    this.#requireUnmounted(name);
+    this.claims.noteRemoval(name);
+    await this.#erase(name);
+    if (!this.isAnonymous(record)) await this.claims.announceRemoval(record.aside?.of ?? name);
+  }
+
+  /** Removes a volume for the swarm, even if containers that have ended mount it. */
+  async erase(name: string): Promise<void> {
+    if (this.#uses.has(name)) this.#requireUnused(name);
+    this.#requireUnmounted(name);
+    await this.#erase(name);
+  }
+
+  #erase(name: string): Promise<void> {
+    const [folder, removed] = [this.folderOf(name), join(this.#folder, `${REMOVED}${name}`)];
+    unlessMissing(() => renameSync(folder, removed));
+    this.deleteRecord(name);
+    return this.discard(removed);
+  }
+
+  /** Deletes a folder beside the volumes. Its path is free at once, and the next daemon finishes the deletion. */
+  async discard(path: string): Promise<void> {
+    const trash = join(this.#folder, `${REMOVED}.${randomId(this.#modules.random)}`);
+    unlessMissing(() => renameSync(path, trash));
+    await rm(trash, { recursive: true, force: true });
+  }
+
+  #requireUnmounted(name: string): void {
+    const mounted = this.mountIn(name);
     if (mounted)
       throw new ShoalError(
         'CONFLICT',
         `remove ${name}: a file system is mounted at ${mounted}, and its files would be deleted: unmount it first`,
       );
-    const [folder, aside] = [join(this.#folder, name), join(this.#folder, `${REMOVED}${name}`)];
-    if (existsSync(folder)) renameSync(folder, aside);
-    this.#modules.table.delete(name);
-    this.#byName.delete(name);
-    this.#emit('destroy', name);
-    // Rename to a unique name: a new volume with the same name could be removed while these files are being deleted.
-    const trash = join(this.#folder, `${REMOVED}.${randomId(this.#modules.random)}`);
-    if (existsSync(aside)) renameSync(aside, trash);
-    await rm(trash, { recursive: true, force: true });
   }
 
   #requireUnused(name: string): void {
@@ -175,11 +242,11 @@ export class LocalVolumes {
 
   /** Returns true if the volume has mount options (`type`, `device`, `o`) and is currently mounted. */
   #isMounted(name: string): boolean {
-    return Boolean(this.#byName.get(name)?.options) && this.#mountIn(name) !== undefined;
+    return Boolean(this.#byName.get(name)?.options) && this.mountIn(name) !== undefined;
   }
 
   /** Returns a mount point in the volume's folder; undefined if there is none. */
-  #mountIn(name: string): string | undefined {
+  mountIn(name: string): string | undefined {
     if (!existsSync(join(this.#folder, name))) return undefined;
     const folder = realpathSync(join(this.#folder, name));
     return readMounts().find(({ target }) => isWithin(target, folder))?.target;
@@ -215,9 +282,10 @@ export class LocalVolumes {
     return { names, bytes };
   }
 
-  #isPrunable({ name, options }: VolumeRecord): boolean {
+  #isPrunable({ name, options, aside }: VolumeRecord): boolean {
+    if (aside !== undefined || this.claims.keeps(name)) return false;
     const isUnused = this.#byName.has(name) && this.users(name).length === 0 && !this.#uses.has(name);
-    return isUnused && (options !== null || this.#mountIn(name) === undefined);
+    return isUnused && (options !== null || this.mountIn(name) === undefined);
   }
 
   /** Returns the size of a volume's files; -1, as in Docker, if they may be on a network file system. */
@@ -229,12 +297,23 @@ export class LocalVolumes {
   /** Mounts the volumes among these mounts if necessary. The caller must call `release` later, also after a failure. */
   async use(mounts: readonly MountPoint[], holder: string): Promise<void> {
     for (const name of namesOf(mounts)) {
-      const { options } = this.find(name);
+      const record = this.find(name);
+      if (mounts.some((mount) => mount.name === name && mount.rw)) this.claims.requireWritable(name);
       const use = this.#hold(name, holder);
-      if (options === null)
-        await this.#modules.helpers.probe(`volume ${name}`, { path: this.path(name), create: true });
-      else await this.#mountOnce(use, name, options);
+      if (record.options === null) await this.#openFolder(use, record);
+      else await this.#mountOnce(use, name, record.options);
     }
+  }
+
+  /** Creates a missing data folder, unless tasks follow the volume's data: they would start empty. */
+  async #openFolder(use: Use, record: VolumeRecord): Promise<void> {
+    const { name } = record;
+    const state = this.isAnonymous(record) ? null : await this.inspect(name);
+    use.isStamped = state?.stamp !== undefined || this.claims.hasData(name);
+    if (use.isStamped && (state?.content ?? 'missing') === 'missing')
+      throw missingData(name, this.path(name));
+    use.isOpen = true;
+    await this.#modules.helpers.probe(`volume ${name}`, { path: this.path(name), create: true });
   }
 
   /** Runs `work` exclusively for this volume, so that two container creations do not fill it at the same time. */
@@ -300,6 +379,7 @@ export class LocalVolumes {
   /** Ends `holder`'s use and unmounts unused volumes. Never fails: a leftover mount is replaced at the next use. */
   async release(mounts: readonly MountPoint[], holder: string): Promise<void> {
     for (const name of namesOf(mounts)) {
+      await this.#maybeNoteContent(name, holder);
       const use = this.#uses.get(name);
       if (!use?.holders.delete(holder) || use.holders.size > 0) continue;
       this.#uses.delete(name);
@@ -310,10 +390,20 @@ export class LocalVolumes {
     }
   }
 
+  /** Inspects a stamped volume while it is still in use, so that it may be empty if the holder has emptied it. */
+  async #maybeNoteContent(name: string, holder: string): Promise<void> {
+    const use = this.#uses.get(name);
+    if (!use?.isOpen || !use.holders.has(holder) || !(use.isStamped || this.claims.hasData(name))) return;
+    await this.inspect(name).catch((err: unknown) =>
+      this.#modules.log.warn('cannot inspect a volume', { volume: name, err }),
+    );
+  }
+
   /** Records the use of volumes by a container that kept running during a restart of the engine. */
   adopt(mounts: readonly MountPoint[], containerId: string): void {
     for (const name of namesOf(mounts)) {
       const use = this.#hold(name, containerId);
+      use.isOpen = !this.get(name)?.options;
       // Check the mount: after a reboot it is gone, and another container may start before this one's exit is noticed.
       if (this.#isMounted(name)) use.mounted = Promise.resolve();
     }
@@ -349,7 +439,7 @@ export class LocalVolumes {
   /** Returns the volume's data folder with symbolic links resolved, as it appears in the mount table. */
   #mountPoint(name: string): string {
     mkdirSync(join(this.#folder, name), { recursive: true });
-    return join(realpathSync(join(this.#folder, name)), '_data');
+    return join(realpathSync(join(this.#folder, name)), DATA);
   }
 
   #emit(action: string, name: string): void {
@@ -373,6 +463,14 @@ export function newVolumeRecord(
 /** Returns the restricting flags, such as `noexec`, of the mount that a path is on. */
 export function restrictionsAt(path: string): string[] {
   return (mountOf(path)?.options ?? []).filter((word) => RESTRICTIONS.includes(word));
+}
+
+function missingData(name: string, path: string): ShoalError {
+  const waysOut = `put the files back or mount their disk, or start empty after "docker volume rm ${name}"`;
+  return new ShoalError(
+    'FAILED_PRECONDITION',
+    `volume ${name}: its data is missing from ${path}: ${waysOut}`,
+  );
 }
 
 function namesOf(mounts: readonly MountPoint[]): string[] {

@@ -12,6 +12,7 @@ import {
   type TaskContext,
   type TaskController,
   type TaskExit,
+  type TaskPhase,
   TemporaryError,
 } from '../executor.ts';
 import { DrainWait } from './drain-wait.ts';
@@ -164,6 +165,12 @@ export class ContainerController implements TaskController {
       'NOT_FOUND',
       this.#modules.containers.remove(container.id, { force: true, volumes: true }),
     );
+  }
+
+  phase(): TaskPhase {
+    const state = this.#container()?.state;
+    if (state === undefined || state.Status === 'created') return 'unstarted';
+    return state.Running ? 'running' : 'ended';
   }
 
   info(): RunInfo {

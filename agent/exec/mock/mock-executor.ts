@@ -10,6 +10,7 @@ import type {
   TaskController,
   TaskExit,
   TaskKey,
+  TaskPhase,
   TaskUsage,
 } from '../executor.ts';
 
@@ -140,6 +141,11 @@ class MockTask implements TaskController {
 
   get isRunning(): boolean {
     return this.#started && this.#exit === undefined;
+  }
+
+  phase(): TaskPhase {
+    if (!this.#started) return 'unstarted';
+    return this.isRunning ? 'running' : 'ended';
   }
 
   info(): RunInfo {

@@ -20,7 +20,10 @@ export function missingFolders(
 ): string[] {
   const swarm = join(dataRoot, 'swarm');
   const hasLostSwarm = !existsSync(swarm) && state.facts.get(IN_SWARM) !== undefined;
-  if (hasLostSwarm) state.facts.delete(IN_SWARM);
+  if (hasLostSwarm) {
+    volumes.claims.replace(new Map());
+    state.facts.delete(IN_SWARM);
+  }
   return [
     ...containers
       .all()

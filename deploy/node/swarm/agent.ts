@@ -6,6 +6,8 @@ import { ContainerAttachments } from '#agent/session/attachments.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
 import { type Membership, type MembershipModules, openMembership } from '#agent/session/open.ts';
 import { openClockWatch } from '#agent/session/open-clock-watch.ts';
+import { EngineDisk } from '#agent/volumes/engine-disk.ts';
+import { leaveVolumes } from '#agent/volumes/leave.ts';
 import { LoadMeter } from '#agent/worker/load-meter.ts';
 import { type TaskRecord, type TaskRecords, Worker } from '#agent/worker/worker.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -19,6 +21,7 @@ import { isBarring } from '#scheduler/conditions.ts';
 import { IN_SWARM } from '../data-root/missing-folders.ts';
 import type { Machine } from '../machine.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
+import { openVolumes, type VolumesModules } from './volumes/open.ts';
 
 export interface AgentOpts {
   /** Folder that stores the list of managers. */
@@ -28,7 +31,9 @@ export interface AgentOpts {
   readonly managers: readonly KnownManager[];
 }
 
-export interface AgentModules extends Pick<MembershipModules, 'identity' | 'localAddr' | 'ownCa'> {
+export interface AgentModules
+  extends Pick<MembershipModules, 'identity' | 'localAddr' | 'ownCa'>,
+    Pick<VolumesModules, 'peerServer'> {
   readonly machine: Machine;
   /** See ClockWatchModules. */
   readonly areOthersOff: () => boolean;
@@ -64,11 +69,13 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     withConditions({ ...modules.describe(), tls: identity.tls() }, conditions.list());
   const executor = executorOf(opts, modules);
   let membership: Membership | undefined;
+  const manager = (avoid: string | undefined): string | undefined => managerToAsk(membership, avoid);
+  const isConnected = (): boolean => membership?.session.status().manager !== undefined;
+  const { volumes, gate } = stack.use(openVolumes(opts, { ...modules, manager, isConnected }));
   const worker = stack.use(
     new Worker({
-      clock,
+      ...{ clock, executor, gate },
       log: log.child('worker'),
-      executor,
       hostname: opts.hostname,
       records: recordsIn(modules.machine),
       refusal: () => refusalOf(modules.machine),
@@ -77,10 +84,11 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   );
   worker.resume();
   const dataPlane = stack.use(new DataPlaneUpdater(executor, clock, log));
-  const attachments = offerAttachments(() => membership, modules, stack);
+  const attachments = offerAttachments(manager, modules, stack);
   const onAssigned = (assigned: NodeAssignments): void => {
     dataPlane.update(assigned, (version) => membership?.session.setAppliedVersion(version));
     attachments.update(assigned);
+    volumes.assign(assigned);
     worker.assign(assigned);
   };
   membership = stack.use(
@@ -92,20 +100,8 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const { session } = membership;
   void session.begun.then(() => session.status().manager && noteMembership(modules));
   stack.use(openClockWatch(membership, { ...modules, conditions }));
-  const describeAgain = (): void => {
-    try {
-      session.describe(describe());
-    } catch (err) {
-      modules.log.warn('cannot read this machine’s resources, retrying', { err });
-    }
-  };
-  stack.defer(repeat(clock, DESCRIBE_EVERY_MS, describeAgain));
   stack.defer(reportLoads(executor, session, modules));
-  stack.defer(identity.onChange(describeAgain));
-  stack.defer(conditions.onChange(describeAgain));
-  stack.use(watchPlugins(modules, describeAgain));
-  // Conditions may have changed while the membership was opened.
-  describeAgain();
+  stack.use(keepDescribing(() => session.describe(describe()), modules));
   const running = stack.move();
   return {
     membership,
@@ -114,6 +110,32 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     assigned: () => session.assigned(),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+/** Sends the node's description again whenever it may have changed. */
+function keepDescribing(send: () => void, modules: AgentModules): Disposable {
+  const { clock, log, identity, machine } = modules;
+  const describeAgain = (): void => {
+    try {
+      send();
+    } catch (err) {
+      log.warn('cannot read this machine’s resources, retrying', { err });
+    }
+  };
+  const stack = new DisposableStack();
+  stack.defer(repeat(clock, DESCRIBE_EVERY_MS, describeAgain));
+  stack.defer(identity.onChange(describeAgain));
+  stack.defer(machine.conditions.onChange(describeAgain));
+  stack.use(watchPlugins(modules, describeAgain));
+  // Conditions may have changed while the membership was opened.
+  describeAgain();
+  return stack;
+}
+
+/** Returns the manager of the session, unless that is `avoid`. */
+function managerToAsk(membership: Membership | undefined, avoid: string | undefined): string | undefined {
+  const current = membership?.session.status().manager;
+  return current !== undefined && current !== avoid ? current : membership?.managers.pick(avoid);
 }
 
 /** Measures what tasks use at regular intervals; the returned function stops it. */
@@ -133,15 +155,10 @@ function reportLoads(
 
 /** Lets containers outside services join the cluster's networks until the stack is disposed of. */
 function offerAttachments(
-  membership: () => Membership | undefined,
+  manager: VolumesModules['manager'],
   { machine, attachable, dialer, clock, log }: AgentModules,
   stack: AsyncDisposableStack,
 ): ContainerAttachments {
-  const manager = (avoid: string | undefined): string | undefined => {
-    const { session, managers } = membership() ?? {};
-    const current = session?.status().manager;
-    return current !== undefined && current !== avoid ? current : managers?.pick(avoid);
-  };
   const running = machine.engine.membership.attachedToCluster();
   const attachments = stack.use(new ContainerAttachments(running, { dialer, manager, clock, log }));
   attachable.set(attachments);
@@ -189,6 +206,11 @@ export async function clearTasks(
   await executor.sweep(new Set(), signal).catch((error: unknown) => {
     log.warn('cannot remove every container of the swarm, leaving it anyway', { err: error });
   });
+  try {
+    await leaveVolumes(new EngineDisk(machine.engine.modules), machine.engine.modules.clock);
+  } catch (err) {
+    log.warn('cannot release every volume of the swarm, leaving it anyway', { err });
+  }
   machine.engine.modules.state.facts.delete(IN_SWARM);
   await disconnectContainers({ machine, log });
   await machine.network.applyCluster(undefined);

@@ -109,8 +109,7 @@ export async function startSwarmServices(
       { dir: folder.path, hostname, executor, managers },
       {
         ...modules,
-        dialer,
-        describe,
+        ...{ dialer, describe, peerServer: peers },
         localAddr: () => localManager(manager.current),
         ownCa: () => leadingCa(manager.current),
         areOthersOff: () => areOthersOff(manager.current),

@@ -1,9 +1,11 @@
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '#proto/base/clock.ts';
 import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
 import { Limiter } from '../../image/transfer/limiter.ts';
 import { isLocalPath } from '../../linux/files/local-paths.ts';
 import { HelperProcess } from '../../linux/processes/helper-process.ts';
+import { DATA, type FolderState, inspectVolume } from '../volume-folder.ts';
 import type { JobAnswer, JobArgs, JobKind, JobMessage, JobRequest, JobResult } from './jobs.ts';
 import { mountPart, type PathKind, probePath } from './path-jobs.ts';
 
@@ -54,6 +56,12 @@ export class FileHelpers implements Disposable {
   /** Like `probePath`. A local path needs no helper. */
   async probe(subject: string, args: JobArgs<'probe'>): Promise<PathKind> {
     return isLocalPath(args.path) ? probePath(args) : await this.run(subject, 'probe', args);
+  }
+
+  /** Like `inspectVolume`. A local path needs no helper. */
+  async inspectVolume(subject: string, args: JobArgs<'inspectVolume'>): Promise<FolderState | null> {
+    const isLocal = isLocalPath(join(args.folder, DATA));
+    return isLocal ? inspectVolume(args) : await this.run(subject, 'inspectVolume', args);
   }
 
   /** Like `mountPart`. A local path needs no helper. */

@@ -1,12 +1,15 @@
 import { mountVolume, unmountVolume } from '../../linux/files/volume-mount.ts';
 import { accountsIn } from '../accounts.ts';
+import { inspectVolume } from '../volume-folder.ts';
 import { changesOf, exportRoot, fillVolume, readPath, statPath, writeArchive } from './copy-jobs.ts';
-import { mountPart, probePath } from './path-jobs.ts';
+import { measureFolder, mountPart, probePath } from './path-jobs.ts';
 
 /** The jobs of helper processes. Arguments and results must survive JSON. */
 export const JOBS = {
   probe: probePath,
   mountPart,
+  inspectVolume,
+  measure: measureFolder,
   mountVolume,
   unmountVolume,
   accounts: (root: string) => accountsIn(root),

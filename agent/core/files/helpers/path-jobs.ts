@@ -1,4 +1,5 @@
 import { mkdirSync, statfsSync, statSync, writeFileSync } from 'node:fs';
+import { folderBytesSync } from '../../linux/files/folder.ts';
 import { Handle, unlessMissing } from '../../linux/files/handle.ts';
 import { makeSlave } from '../../linux/files/mounts.ts';
 import { MS, mount } from '../../linux/sys.ts';
@@ -21,6 +22,11 @@ function askServer(path: string): void {
   } catch {
     // An error also shows that the server responds.
   }
+}
+
+/** Returns the size of the files below a folder. */
+export function measureFolder(path: string, { progress }: { progress(bytes: number): void }): number {
+  return folderBytesSync(path, { check: () => progress(0), filesOnly: true });
 }
 
 /** Opens a volume or image, or a subpath of it. Symbolic links, which containers can create, cannot escape `source`. */

@@ -86,6 +86,7 @@ function controllerFor(task: TaskController, owner: Owner): TaskController {
     drain: (signal) => whileAlive(owner, task.drain(signal)),
     shutdown: (signal) => whileAlive(owner, task.shutdown(signal)),
     remove: (signal) => whileAlive(owner, task.remove(signal)),
+    phase: () => task.phase(),
     info: () => task.info(),
   };
 }

@@ -10,6 +10,7 @@ import type { EngineDefaults } from '#agent/core/defaults.ts';
 import { EventBus } from '#agent/core/events.ts';
 import { ContainerIo } from '#agent/core/execs/io.ts';
 import { FileHelpers } from '#agent/core/files/helpers/file-helpers.ts';
+import { VolumeClaims } from '#agent/core/files/volume-claims.ts';
 import { LocalVolumes } from '#agent/core/files/volumes.ts';
 import { LocalNetworks } from '#agent/core/networks/networks.ts';
 import { EngineState } from '#agent/core/state.ts';
@@ -302,6 +303,7 @@ test.serial('volumes: created once, kept while in use, removed with their data',
       random: seededRandom(1),
       log: nullLog,
       helpers: new FileHelpers({}, { clock: new VirtualClock() }),
+      claims: new VolumeClaims(state.facts),
       usedBy: () => users,
     },
   );

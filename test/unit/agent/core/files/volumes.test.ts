@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { EventBus } from '#agent/core/events.ts';
 import { FileHelpers } from '#agent/core/files/helpers/file-helpers.ts';
+import { VolumeClaims } from '#agent/core/files/volume-claims.ts';
 import { LocalVolumes } from '#agent/core/files/volumes.ts';
 import type { JsonTable } from '#agent/core/state.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -47,6 +48,7 @@ function open(folder: string, table: JsonTable<unknown>): LocalVolumes {
       random,
       log: nullLog,
       helpers: new FileHelpers({}, { clock }),
+      claims: new VolumeClaims(notes()),
       usedBy: () => [],
     },
   );

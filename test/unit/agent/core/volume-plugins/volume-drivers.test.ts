@@ -10,6 +10,7 @@ import type { MountPoint } from '#agent/core/containers/record.ts';
 import { EventBus } from '#agent/core/events.ts';
 import { FileHelpers } from '#agent/core/files/helpers/file-helpers.ts';
 import { volumeMount } from '#agent/core/files/mount-config.ts';
+import { VolumeClaims } from '#agent/core/files/volume-claims.ts';
 import { LocalVolumes } from '#agent/core/files/volumes.ts';
 import { EngineState } from '#agent/core/state.ts';
 import { VolumeDrivers } from '#agent/core/volume-plugins/volume-drivers.ts';
@@ -67,7 +68,8 @@ class Lab {
     const { clock, folder } = this;
     const [events, helpers] = [new EventBus({ clock }), new FileHelpers({}, { clock })];
     const modules = { clock, events, helpers, random: systemRandom, log: nullLog };
-    const ofLocal = { ...modules, table: this.#state.volumes, usedBy: () => [] };
+    const claims = new VolumeClaims(this.#state.facts);
+    const ofLocal = { ...modules, claims, table: this.#state.volumes, usedBy: () => [] };
     const local = new LocalVolumes({ folder: join(folder, 'volumes') }, ofLocal);
     const table = this.#state.pluginVolumes;
     return new VolumeDrivers({ pluginFolders: [join(folder, 'plugins')] }, { ...modules, local, table });

@@ -1,0 +1,76 @@
+import { existsSync, lstatSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
+import type { VolumeStamp } from '#proto/types/volumes/volume.ts';
+import { replaceFile, syncToDiskNow } from '../linux/files/durable.ts';
+import { isEmptyFolder } from '../linux/files/folder.ts';
+import { unlessMissing } from '../linux/files/handle.ts';
+import { maybeReadText } from '../linux/files/maybe-read.ts';
+
+/*
+ * The folder of a volume has the containers' files in `_data`, and the daemon's files beside it. So one rename moves the
+ * data together with its stamp.
+ */
+
+export const DATA = '_data';
+/** Exists while an image's files are being copied into the volume. */
+export const FILLING = '.filling';
+const STAMP = 'stamp.json';
+/** Exists if a stamped volume had files when it was last seen. Contains the identity of its `_data`. */
+const HAS_FILES = '.has-files';
+
+export interface FolderState {
+  readonly stamp?: VolumeStamp;
+  /** `missing`: `_data` is gone, or it is stamped and has lost all files while no container used it. */
+  readonly content: 'files' | 'empty' | 'missing';
+}
+
+/**
+ * Returns the state of a volume's folder, or null if there is none. Notes whether a stamped volume has files. With
+ * `isInUse`, a container may have deleted them.
+ */
+export function inspectVolume({ folder, isInUse }: { folder: string; isInUse: boolean }): FolderState | null {
+  if (unlessMissing(() => lstatSync(folder)) === undefined) return null;
+  const stamp = parseStamp(maybeReadText(join(folder, STAMP)) ?? '');
+  const stats = unlessMissing(() => statSync(join(folder, DATA), { bigint: true }));
+  if (!stats?.isDirectory()) return { ...(stamp && { stamp }), content: 'missing' };
+  const isEmpty = isEmptyFolder(join(folder, DATA));
+  if (stamp === undefined) return { content: isEmpty ? 'empty' : 'files' };
+  const identity = `${stats.ino} ${stats.birthtimeNs}`;
+  if (isEmpty) return { stamp, content: isMeantEmpty(folder, identity, isInUse) ? 'empty' : 'missing' };
+  noteFiles(folder, identity);
+  return { stamp, content: 'files' };
+}
+
+/** A container cannot replace `_data` itself. Another identity means that a disk is not mounted, or a folder was deleted. */
+function isMeantEmpty(folder: string, identity: string, isInUse: boolean): boolean {
+  const noted = maybeReadText(join(folder, HAS_FILES));
+  if (noted === undefined) return true;
+  if (!isInUse || noted !== identity) return false;
+  rmSync(join(folder, HAS_FILES));
+  syncToDiskNow(folder);
+  return true;
+}
+
+function noteFiles(folder: string, identity: string): void {
+  if (maybeReadText(join(folder, HAS_FILES)) === identity || existsSync(join(folder, FILLING))) return;
+  try {
+    writeFileSync(join(folder, HAS_FILES), identity, { mode: 0o600 });
+  } catch {
+    // A full or read-only disk must not keep a container from its data. The next inspection tries again.
+  }
+}
+
+/** Stamps a folder whose `_data` is synced. */
+export async function writeStamp(folder: string, { uid, generation }: VolumeStamp): Promise<void> {
+  rmSync(join(folder, HAS_FILES), { force: true });
+  await replaceFile(join(folder, STAMP), `${JSON.stringify({ uid, generation })}\n`);
+}
+
+function parseStamp(text: string): VolumeStamp | undefined {
+  const value = maybeParseJson(text);
+  if (!isJsonObject(value)) return undefined;
+  const { uid, generation } = value;
+  const isGeneration = typeof generation === 'number' && Number.isSafeInteger(generation) && generation > 0;
+  return typeof uid === 'string' && isGeneration ? { uid, generation } : undefined;
+}

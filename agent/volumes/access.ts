@@ -1,0 +1,37 @@
+import { ShoalError } from '#proto/base/errors.ts';
+import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import type { OperationStep } from '#proto/types/volumes/volume.ts';
+import type { VolumeContainer, VolumeDisk } from './disk.ts';
+import { lostData } from './plan/admission.ts';
+import { hasData } from './plan/next-change.ts';
+
+const NAMES_SHOWN_MAX = 5;
+
+/**
+ * Returns the folder that a step of a move or backup reads. Throws FAILED_PRECONDITION if it does not have the volume's data,
+ * or if a container writes to it during `finish`.
+ */
+export async function readableData(
+  { id: name, data }: AssignedVolume,
+  step: OperationStep,
+  disk: Pick<VolumeDisk, 'read' | 'dataPath' | 'containers'>,
+): Promise<string> {
+  if (data === undefined)
+    throw new ShoalError('FAILED_PRECONDITION', `volume ${name} has no data that tasks follow`);
+  const [local, path] = [await disk.read(name), disk.dataPath(name)];
+  if (!hasData(local, data.stamp))
+    throw new ShoalError('FAILED_PRECONDITION', lostData(name, data, local, path));
+  const writers =
+    step === 'finish' ? disk.containers(name).filter((each) => each.isRunning && each.writes) : [];
+  if (writers.length === 0) return path;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    `volume ${name} cannot be copied completely while these containers write to it: ${namesOf(writers)}: stop them, and try again`,
+  );
+}
+
+export function namesOf(containers: readonly VolumeContainer[]): string {
+  const names = containers.slice(0, NAMES_SHOWN_MAX).map(({ name }) => name);
+  const more = containers.length - names.length;
+  return `${names.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}

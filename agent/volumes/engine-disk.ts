@@ -1,0 +1,201 @@
+import { lstatSync, renameSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { TaskId } from '#proto/types/ids.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import type { AsideFolder, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type { CoreModules } from '../core/core-modules.ts';
+import type { EngineEvent } from '../core/events.ts';
+import type { VolumeClaim } from '../core/files/volume-claims.ts';
+import { writeStamp } from '../core/files/volume-folder.ts';
+import { newVolumeRecord, type VolumeRecord } from '../core/files/volumes.ts';
+import { syncToDisk } from '../core/linux/files/durable.ts';
+import { TASK_LABEL } from '../exec/container/spec.ts';
+import type { LocalVolume, Staging, StagingPaths, VolumeContainer, VolumeDisk } from './disk.ts';
+import { StagingFolders } from './staging-folders.ts';
+
+export interface EngineDiskModules
+  extends Pick<
+    CoreModules,
+    'volumes' | 'containers' | 'volumeDrivers' | 'events' | 'helpers' | 'clock' | 'random'
+  > {}
+
+/** Leaves room for the suffix of an aside within the 255 bytes of a file name. */
+const ASIDE_STEM_LENGTH_MAX = 230;
+
+/** The folders of the engine's volumes. An aside is a volume of its own, so users can read and remove it. */
+export class EngineDisk implements VolumeDisk {
+  readonly #modules: EngineDiskModules;
+  readonly #volumes: EngineDiskModules['volumes'];
+  readonly #stagings: StagingFolders;
+
+  constructor(modules: EngineDiskModules) {
+    this.#modules = modules;
+    this.#volumes = modules.volumes;
+    this.#stagings = new StagingFolders(modules.volumes.folderOf(''));
+  }
+
+  names(): string[] {
+    const named = this.#volumes.list().flatMap((record) => this.#nameOf(record) ?? []);
+    return [...new Set([...named, ...this.#stagings.names(), ...this.#volumes.claims.removals.keys()])];
+  }
+
+  async read(name: string): Promise<LocalVolume> {
+    const staging = await this.#stagings.read(name);
+    const own = this.#hasDriver(name) ? { hasDriver: true } : await this.#readFolder(name);
+    const removed = this.#volumes.claims.removals.get(name);
+    return { ...own, asides: this.#asides(name), ...(staging && { staging }), ...(removed && { removed }) };
+  }
+
+  dataPath(name: string): string {
+    return this.#volumes.path(name);
+  }
+
+  containers(name: string): VolumeContainer[] {
+    return this.#modules.containers.all().flatMap(({ id, name: containerName, spec, isRunning }) => {
+      const mounts = spec.mounts.filter((mount) => mount.name === name);
+      if (mounts.length === 0) return [];
+      const taskId = spec.config.Labels?.[TASK_LABEL] as TaskId | undefined;
+      // A container holds its volumes from the beginning of its start.
+      const isActive = isRunning || this.#volumes.isHeldBy(name, id);
+      const writes = mounts.some(({ rw }) => rw);
+      return [{ id, name: containerName, ...(taskId && { taskId }), isRunning: isActive, writes }];
+    });
+  }
+
+  measure(name: string): Promise<number> {
+    return this.#modules.helpers.run(`size of volume ${name}`, 'measure', this.dataPath(name));
+  }
+
+  watch(listener: (name: string) => void): Disposable {
+    const stop = this.#modules.events.on((event) => {
+      for (const name of this.#namesIn(event)) listener(name);
+    });
+    return { [Symbol.dispose]: stop };
+  }
+
+  claim(claims: ReadonlyMap<string, VolumeClaim>): void {
+    this.#volumes.claims.replace(claims);
+  }
+
+  forgetRemoval(name: string): void {
+    this.#volumes.claims.forgetRemoval(name);
+  }
+
+  async stamp(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void> {
+    const { aside, ...record } = this.#volumes.create({ name, labels: labels ?? null });
+    const folder = this.#volumes.folderOf(name);
+    await mkdir(this.dataPath(name), { recursive: true });
+    await syncToDisk(dirname(folder));
+    await writeStamp(folder, stamp);
+    if (aside !== undefined) this.#volumes.putRecord(record);
+  }
+
+  async setAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
+    const folder = this.#renameToAside(name, this.#volumes.folderOf(name), aside);
+    await syncToDisk(dirname(folder));
+    // A container may have created the volume again meanwhile.
+    if (!exists(this.#volumes.folderOf(name))) this.#volumes.deleteRecord(name);
+  }
+
+  remove(name: string): Promise<void> {
+    return this.#volumes.erase(name);
+  }
+
+  async removeAside(_name: string, { path }: AsideFolder): Promise<void> {
+    const name = basename(dirname(path));
+    if (this.#volumes.users(name).length > 0)
+      throw new ShoalError('CONFLICT', `volume ${name} is in use by a container: remove that first`);
+    await this.#volumes.erase(name);
+  }
+
+  openStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<StagingPaths> {
+    return this.#stagings.open(name, staging);
+  }
+
+  completeStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<void> {
+    return this.#stagings.complete(name, staging);
+  }
+
+  async promoteStaging(name: string, labels: LabelMap | undefined): Promise<void> {
+    const folder = this.#volumes.folderOf(name);
+    this.#volumes.putRecord(newVolumeRecord({ name, labels: labels ?? null }, this.#modules));
+    renameSync(this.#stagings.folderOf(name), folder);
+    await syncToDisk(dirname(folder));
+    await this.#stagings.tidy(folder);
+  }
+
+  async setStagingAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
+    const folder = this.#renameToAside(name, this.#stagings.folderOf(name), aside);
+    await syncToDisk(dirname(folder));
+    await this.#stagings.tidy(folder);
+  }
+
+  removeStaging(name: string): Promise<void> {
+    return this.#volumes.discard(this.#stagings.folderOf(name));
+  }
+
+  #hasDriver(name: string): boolean {
+    return Boolean(this.#volumes.get(name)?.options) || this.#modules.volumeDrivers.isInPlugin(name);
+  }
+
+  async #readFolder(name: string): Promise<Pick<LocalVolume, 'folder'>> {
+    const found = await this.#volumes.inspect(name);
+    if (found === null) return {};
+    const { labels, aside } = this.#volumes.get(name) ?? {};
+    const mountPoint = this.#volumes.mountIn(name);
+    // A service may mount an aside by its own name. The stamp in it belongs to the former name.
+    const state = aside === undefined ? found : { content: found.content };
+    return { folder: { ...state, ...(labels && { labels }), ...(mountPoint && { mountPoint }) } };
+  }
+
+  #asides(name: string): AsideFolder[] {
+    return this.#volumes
+      .list((record) => record.aside?.of === name)
+      .flatMap(({ name: own, aside }) => {
+        if (aside === undefined || !exists(this.#volumes.folderOf(own))) return [];
+        const { of: _of, ...times } = aside;
+        return [{ ...times, path: this.dataPath(own) }];
+      });
+  }
+
+  /** Writes the record first, so that no crash leaves a folder without one. A record without a folder is used again. */
+  #renameToAside(name: string, from: string, aside: Omit<AsideFolder, 'path'>): string {
+    for (let number = 1; ; number++) {
+      const own = `${name.slice(0, ASIDE_STEM_LENGTH_MAX)}.aside-${number}`;
+      const [record, folder] = [this.#volumes.get(own), this.#volumes.folderOf(own)];
+      if (exists(folder) || (record !== undefined && record.aside?.of !== name)) continue;
+      this.#volumes.putRecord({
+        ...newVolumeRecord({ name: own }, this.#modules),
+        aside: { ...aside, of: name },
+      });
+      renameSync(from, folder);
+      return folder;
+    }
+  }
+
+  /** Returns the name under which the managers know the record; undefined for an anonymous volume. */
+  #nameOf(record: VolumeRecord): string | undefined {
+    return this.#volumes.isAnonymous(record) ? undefined : (record.aside?.of ?? record.name);
+  }
+
+  #namesIn({ type, action, id }: EngineEvent): string[] {
+    if (type === 'volume') return this.#namesOf([id]);
+    if (type !== 'container' || (action !== 'start' && action !== 'die')) return [];
+    const mounts = this.#modules.containers.get(id)?.spec.mounts ?? [];
+    return this.#namesOf(mounts.flatMap(({ name }) => name ?? []));
+  }
+
+  #namesOf(names: readonly string[]): string[] {
+    return names.flatMap((name) => {
+      const record = this.#volumes.get(name);
+      return (record && this.#nameOf(record)) ?? [];
+    });
+  }
+}
+
+/** True also for a symbolic link whose target is missing. */
+function exists(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+}

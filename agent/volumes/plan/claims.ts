@@ -1,0 +1,23 @@
+import type { NodeAssignments } from '#proto/types/assignments.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import type { VolumeClaim } from '../../core/files/volume-claims.ts';
+
+/** Returns what the assignments need of this node's volumes, by name. */
+export function claimsOf({
+  self,
+  volumes,
+}: Pick<NodeAssignments, 'self' | 'volumes'>): Map<string, VolumeClaim> {
+  return new Map([...volumes].map(([name, volume]) => [name, claimOf(volume, self.nodeId)]));
+}
+
+function claimOf({ users, data, operation }: AssignedVolume, self: NodeId): VolumeClaim {
+  const isHere = data?.nodeId === self;
+  const isInvolved = operation !== undefined && (isHere || operation.nodeId === self);
+  return {
+    isNamed: users.length > 0,
+    ...(isHere && { stamp: data.stamp }),
+    ...(isInvolved && { operation: operation.kind }),
+    ...(isHere && operation?.step === 'finish' && !operation.sparesData && { isFrozen: true }),
+  };
+}

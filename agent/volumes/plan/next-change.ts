@@ -1,0 +1,127 @@
+import type { NodeId } from '#proto/types/ids.ts';
+import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import type { AsideFolder, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type { LocalFolder, LocalVolume, Staging } from '../disk.ts';
+
+/** One volume as the managers want it and as this node has it. */
+export interface VolumeFacts {
+  readonly self: NodeId;
+  /** Absent if the node's assignments lack the name. That alone is never a reason to delete data. */
+  readonly volume: AssignedVolume | undefined;
+  readonly local: LocalVolume;
+}
+
+export type FolderChange =
+  | { readonly kind: 'stamp'; readonly stamp: VolumeStamp }
+  /** `isCopied`: a move has copied all of the folder. */
+  | { readonly kind: 'setAside'; readonly generation: number; readonly isCopied: boolean }
+  | { readonly kind: 'promoteStaging' }
+  | { readonly kind: 'setStagingAside'; readonly generation: number }
+  /** The folder has no files. */
+  | { readonly kind: 'remove'; readonly generation: number }
+  | { readonly kind: 'removeStaging' | 'forgetRemoval' };
+
+/** Returns the next change of a volume's folders; undefined if they are as the managers want them. */
+export function nextChange(facts: VolumeFacts): FolderChange | undefined {
+  const { volume, local } = facts;
+  if (local.removed !== undefined) {
+    const isPending = isSameStamp(local.removed, volume?.data?.stamp);
+    return isPending && !hasData(local, local.removed) ? undefined : { kind: 'forgetRemoval' };
+  }
+  return stagingChange(facts) ?? folderChange(facts);
+}
+
+/** Whether the node has the data of this generation. */
+export function hasData({ folder }: LocalVolume, stamp: VolumeStamp | undefined): boolean {
+  return isSameStamp(folder?.stamp, stamp) && folder?.content !== 'missing';
+}
+
+/** Returns the operation that this node works on. */
+export function ownOperation({ self, volume }: Omit<VolumeFacts, 'local'>): AssignedOperation | undefined {
+  return volume?.operation?.nodeId === self ? volume.operation : undefined;
+}
+
+/** Compares the ids, too: after a failed operation, the next one has the same stamp. */
+export function isStagingOf(staging: Staging, operation: AssignedOperation | undefined): boolean {
+  return (
+    staging.id === operation?.id &&
+    staging.kind === operation.kind &&
+    isSameStamp(staging.stamp, operation.stamp)
+  );
+}
+
+/**
+ * Whether the node has a complete staging folder that the assignments do not explain. The operation may have failed, or the
+ * manager may not know of the commit.
+ */
+export function hasUnexplainedStaging(facts: VolumeFacts): boolean {
+  const { staging } = facts.local;
+  return staging?.isComplete === true && !isStagingOf(staging, ownOperation(facts)) && !isCommitted(facts);
+}
+
+/** Returns the asides that may be deleted from their `untilMs` on: those that the managers do not take for the data. */
+export function expiringAsides({ volume, local }: VolumeFacts): AsideFolder[] {
+  if (volume === undefined) return [];
+  const current = volume.data?.stamp.generation;
+  return local.asides.filter(({ generation, untilMs }) => untilMs !== undefined && generation !== current);
+}
+
+function isCommitted({ self, volume, local }: VolumeFacts): boolean {
+  const { data } = volume ?? {};
+  if (data?.nodeId !== self || data.state === 'new' || local.staging?.isComplete !== true) return false;
+  return isSameStamp(local.staging.stamp, data.stamp) && !isSameStamp(local.folder?.stamp, data.stamp);
+}
+
+function stagingChange(facts: VolumeFacts): FolderChange | undefined {
+  const { volume, local } = facts;
+  const { staging, folder } = local;
+  if (staging === undefined) return undefined;
+  if (isCommitted(facts) && local.hasDriver) return undefined;
+  if (isCommitted(facts)) return folder === undefined ? { kind: 'promoteStaging' } : clearing(folder, false);
+  const operation = ownOperation(facts);
+  if (isStagingOf(staging, operation)) return undefined;
+  if (!staging.isComplete) return { kind: 'removeStaging' };
+  const current = volume?.data?.stamp;
+  const isOvertaken = isSameStamp(staging.stamp, current) || isOlder(staging.stamp, current);
+  const { generation } = staging.stamp;
+  return isOvertaken || operation !== undefined ? { kind: 'setStagingAside', generation } : undefined;
+}
+
+function folderChange({ self, volume, local }: VolumeFacts): FolderChange | undefined {
+  const { folder, hasDriver } = local;
+  const data = volume?.data;
+  if (data === undefined || hasDriver) return undefined;
+  if (data.nodeId === self) return ownFolderChange(folder, data);
+  if (folder?.stamp === undefined || !isOlder(folder.stamp, data.stamp)) return undefined;
+  const isCopied = data.movedFrom === self && folder.stamp.generation + 1 === data.stamp.generation;
+  return clearing(folder, isCopied);
+}
+
+/** Returns the change on the node that has the data. Once the data is `ready`, nothing replaces it but a staging folder. */
+function ownFolderChange(
+  folder: LocalFolder | undefined,
+  { state, stamp }: VolumeData,
+): FolderChange | undefined {
+  if (state === 'ready' || isSameStamp(folder?.stamp, stamp) || isOlder(stamp, folder?.stamp))
+    return undefined;
+  if (state === 'found') {
+    const isUsable = folder !== undefined && folder.content !== 'missing' && !isOlder(folder.stamp, stamp);
+    return isUsable ? { kind: 'stamp', stamp } : undefined;
+  }
+  // A user may create and fill a volume, and deploy its service before the managers have heard of the folder.
+  const isPrepared = folder?.stamp === undefined && stamp.generation === 1;
+  return folder === undefined || isPrepared ? { kind: 'stamp', stamp } : clearing(folder, false);
+}
+
+/** Returns the change that frees the folder's name. */
+function clearing({ stamp, content, mountPoint }: LocalFolder, isCopied: boolean): FolderChange | undefined {
+  if (mountPoint !== undefined) return undefined;
+  const generation = stamp?.generation ?? 0;
+  return content === 'files' ? { kind: 'setAside', generation, isCopied } : { kind: 'remove', generation };
+}
+
+/** Whether `a` is an earlier generation of the same volume as `b`. */
+export function isOlder(a: VolumeStamp | undefined, b: VolumeStamp | undefined): boolean {
+  return a !== undefined && a.uid === b?.uid && a.generation < b.generation;
+}

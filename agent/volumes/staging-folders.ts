@@ -1,0 +1,86 @@
+import { createHash } from 'node:crypto';
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
+import { DATA, writeStamp } from '../core/files/volume-folder.ts';
+import { replaceFile, syncToDisk } from '../core/linux/files/durable.ts';
+import { entryNames, maybeReadJson } from '../core/linux/files/maybe-read.ts';
+import type { Staging, StagingPaths } from './disk.ts';
+
+/** No volume's name can begin with a dot. */
+const PREFIX = '.staging-';
+const NOTE = 'staging.json';
+const WORK = 'work';
+
+interface Note extends Staging {
+  /** The volume's name. */
+  readonly name: string;
+}
+
+/**
+ * The staging folders, one per volume at most. Each has the layout of a volume's folder and lies beside those, so that one
+ * rename turns it into a volume.
+ */
+export class StagingFolders {
+  readonly #parent: string;
+
+  /** `parent` is the folder of all volumes. */
+  constructor(parent: string) {
+    this.#parent = parent;
+  }
+
+  names(): string[] {
+    return entryNames(this.#parent)
+      .filter((entry) => entry.startsWith(PREFIX))
+      .flatMap((entry) => noteIn(maybeReadJson(join(this.#parent, entry, NOTE)))?.name ?? []);
+  }
+
+  /** The name is hashed, because it may be as long as a file name can be. */
+  folderOf(name: string): string {
+    return join(this.#parent, `${PREFIX}${createHash('sha256').update(name).digest('hex').slice(0, 32)}`);
+  }
+
+  async read(name: string): Promise<Staging | undefined> {
+    const text = await readFile(join(this.folderOf(name), NOTE), 'utf8').catch((error: unknown) => {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+      return '';
+    });
+    const note = noteIn(maybeParseJson(text));
+    if (note === undefined) return undefined;
+    const { name: _name, ...staging } = note;
+    return staging;
+  }
+
+  /** Writes the note first: the next daemon finds the folder by it. */
+  async open(name: string, staging: Omit<Staging, 'isComplete'>): Promise<StagingPaths> {
+    const folder = this.folderOf(name);
+    if ((await this.read(name)) === undefined) {
+      await mkdir(folder, { recursive: true });
+      await this.#write({ ...staging, name, isComplete: false });
+      await syncToDisk(this.#parent);
+    }
+    const paths = { stagingPath: join(folder, DATA), workPath: join(folder, WORK) };
+    await mkdir(paths.stagingPath, { recursive: true });
+    await mkdir(paths.workPath, { recursive: true, mode: 0o700 });
+    return paths;
+  }
+
+  async complete(name: string, staging: Omit<Staging, 'isComplete'>): Promise<void> {
+    await writeStamp(this.folderOf(name), staging.stamp);
+    await this.#write({ ...staging, name, isComplete: true });
+  }
+
+  /** Deletes what only a staging folder needs from a folder that was one. */
+  async tidy(folder: string): Promise<void> {
+    for (const entry of [WORK, NOTE]) await rm(join(folder, entry), { recursive: true, force: true });
+  }
+
+  async #write(note: Note): Promise<void> {
+    await replaceFile(join(this.folderOf(note.name), NOTE), `${JSON.stringify(note)}\n`);
+  }
+}
+
+function noteIn(value: unknown): Note | undefined {
+  const isNote = isJsonObject(value) && typeof value['name'] === 'string' && isJsonObject(value['stamp']);
+  return isNote ? (value as unknown as Note) : undefined;
+}

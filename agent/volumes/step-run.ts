@@ -1,0 +1,141 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { Log } from '#proto/base/log.ts';
+import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
+import type { OperationKind, OperationStatus, OperationStep } from '#proto/types/volumes/volume.ts';
+import { readableData } from './access.ts';
+import type { VolumeDisk } from './disk.ts';
+import { replacementObstacle } from './plan/admission.ts';
+import { removeFolders } from './removal.ts';
+import type { StepJob, StepRunner } from './step-runner.ts';
+
+export type StepRunners = {
+  readonly [Kind in OperationKind]?: { readonly [Step in OperationStep]?: StepRunner };
+};
+
+export interface StepModules {
+  readonly disk: VolumeDisk;
+  readonly runners: StepRunners;
+  readonly fetchImage: (image: TaskImage, signal: AbortSignal) => Promise<void>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export interface StepListeners {
+  readonly onProgress: () => void;
+  readonly onEnd: () => void;
+}
+
+type StepResult = Awaited<ReturnType<StepRunner>>;
+
+/** Performs the current step of an operation once, and keeps its status. Disposing of it aborts the step and waits for it. */
+export class StepRun implements AsyncDisposable {
+  readonly #volume: AssignedVolume;
+  readonly #operation: AssignedOperation;
+  readonly #modules: StepModules & StepListeners;
+  readonly #aborting = new AbortController();
+  readonly #ended: Promise<void>;
+  #status: OperationStatus;
+
+  constructor(volume: AssignedVolume, operation: AssignedOperation, modules: StepModules & StepListeners) {
+    this.#volume = volume;
+    this.#operation = operation;
+    this.#modules = modules;
+    const { id: operationId, step } = operation;
+    this.#status = { operationId, step, isDone: false, copiedBytes: 0, totalBytes: 0 };
+    this.#ended = this.#run();
+  }
+
+  get status(): OperationStatus {
+    return this.#status;
+  }
+
+  performs(operation: AssignedOperation | undefined): boolean {
+    const { id, kind, step } = this.#operation;
+    return operation?.id === id && operation.kind === kind && operation.step === step;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#aborting.abort(new ShoalError('CANCELLED', 'the step has ended'));
+    await this.#ended;
+  }
+
+  async #run(): Promise<void> {
+    const { log, onEnd } = this.#modules;
+    const { kind, step } = this.#operation;
+    try {
+      const { backup } = await this.#perform(this.#aborting.signal);
+      this.#status = { ...this.#status, isDone: true, ...(backup && { backup }) };
+    } catch (err) {
+      if (this.#aborting.signal.aborted) return;
+      log.warn('an operation on a volume has failed', { volume: this.#volume.id, kind, step, err });
+      this.#status = { ...this.#status, error: messageOf(err) };
+    }
+    onEnd();
+  }
+
+  async #perform(signal: AbortSignal): Promise<StepResult> {
+    const { disk } = this.#modules;
+    const { kind, step } = this.#operation;
+    if (kind === 'move' || kind === 'restore') return await this.#receive(signal);
+    if (kind === 'remove') await removeFolders(this.#volume, this.#operation, { ...this.#modules, signal });
+    else await readableData(this.#volume, step, disk);
+    return kind === 'remove' ? {} : await this.#callRunner(signal);
+  }
+
+  /** Fills the staging folder with the next generation. */
+  async #receive(signal: AbortSignal): Promise<StepResult> {
+    const { disk } = this.#modules;
+    const [name, { id, kind, step, stamp }] = [this.#volume.id, this.#operation];
+    const local = await disk.read(name);
+    // A complete folder never changes again: the managers may have committed it already.
+    if (local.staging?.isComplete) return local.staging;
+    const obstacle = replacementObstacle(name, local);
+    if (obstacle !== undefined) throw new ShoalError('FAILED_PRECONDITION', obstacle);
+    if (step === 'copy') await this.#fetchImages(signal);
+    const result = await this.#callRunner(signal);
+    signal.throwIfAborted();
+    if (kind === 'restore' || step === 'finish')
+      await disk.completeStaging(name, { id, kind, stamp, ...result });
+    return result;
+  }
+
+  /** Fails a move, because its task runs at the source and could not start here. A restore is needed in any case. */
+  async #fetchImages(signal: AbortSignal): Promise<void> {
+    const { fetchImage, log } = this.#modules;
+    for (const image of this.#operation.images)
+      await fetchImage(image, signal).catch((err: unknown) => {
+        signal.throwIfAborted();
+        const message = `volume ${this.#volume.id}: the target cannot fetch the image ${image.image}: ${messageOf(err)}`;
+        if (this.#operation.kind === 'move')
+          throw new ShoalError('FAILED_PRECONDITION', message, { cause: err });
+        log.warn('cannot fetch the image for a restored volume', { volume: this.#volume.id, err });
+      });
+  }
+
+  async #callRunner(signal: AbortSignal): Promise<StepResult> {
+    const { disk, runners, onProgress } = this.#modules;
+    const [volume, operation] = [this.#volume, this.#operation];
+    const { id, kind, step, stamp } = operation;
+    const runner = runners[kind]?.[step];
+    if (runner === undefined)
+      throw new ShoalError(
+        'NOT_IMPLEMENTED',
+        `the step ${step} of a ${kind} is not implemented on this node`,
+      );
+    const paths = await disk.openStaging(volume.id, { id, kind, stamp });
+    const note: StepJob['onProgress'] = ({ copiedBytes, totalBytes }) => {
+      this.#status = { ...this.#status, copiedBytes, totalBytes };
+      onProgress();
+    };
+    signal.throwIfAborted();
+    return await runner({
+      volume,
+      operation,
+      ...paths,
+      dataPath: disk.dataPath(volume.id),
+      onProgress: note,
+      signal,
+    });
+  }
+}

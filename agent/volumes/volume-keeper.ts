@@ -1,0 +1,211 @@
+import { Coalescer } from '#proto/base/coalescer.ts';
+import { messageOf } from '#proto/base/errors.ts';
+import type { NodeAssignments } from '#proto/types/assignments.ts';
+import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import type { LocalVolume } from './disk.ts';
+import {
+  expiringAsides,
+  type FolderChange,
+  hasUnexplainedStaging,
+  nextChange,
+  ownOperation,
+  type VolumeFacts,
+} from './plan/next-change.ts';
+import { reportOf } from './plan/report.ts';
+import { type StepModules, StepRun } from './step-run.ts';
+
+export interface KeeperModules extends StepModules {
+  readonly assigned: () => Pick<NodeAssignments, 'self' | 'volumes'>;
+  /** Stops the tasks on this node that are bound to the volume. */
+  readonly stopTasks: (volume: AssignedVolume, signal: AbortSignal) => Promise<void>;
+  readonly onProgress: () => void;
+  /** Called after each pass. */
+  readonly onReconciled: () => void;
+}
+
+/** How long the source of a move keeps its copy. */
+const COPY_KEPT_MS = 24 * 3_600_000;
+/** A manager that is behind learns of a commit within this time. After it, the folder is set aside, so that users see it. */
+const UNEXPLAINED_STAGING_MS = 10 * 60_000;
+const RETRY_MS = 5_000;
+/** The wall clock may be set, and a container may use an aside that has expired. */
+const EXPIRY_CHECK_MS = 3_600_000;
+/** More changes than one pass can need: the disk does not do as it is told. */
+const CHANGES_MAX = 10;
+
+/** Reconciles the folders of one name with the assignments, and runs this node's step of the volume's operation. */
+export class VolumeKeeper implements AsyncDisposable {
+  readonly #name: string;
+  readonly #modules: KeeperModules;
+  readonly #passes = new Coalescer(() => this.#pass());
+  readonly #stopping = new AbortController();
+  #local: LocalVolume | undefined;
+  #step: StepRun | undefined;
+  #failure: string | undefined;
+  #unexplainedSinceMs: number | undefined;
+  #cancelTimer: (() => void) | undefined;
+  #isPassDue = false;
+
+  constructor(name: string, modules: KeeperModules) {
+    this.#name = name;
+    this.#modules = modules;
+  }
+
+  /** Resolves after a pass that began after this call. Never rejects: a failed pass is repeated later. */
+  reconcile(): Promise<void> {
+    this.#isPassDue = true;
+    return this.#passes.run();
+  }
+
+  /** What the node had at the last pass; undefined before the end of the first. */
+  get local(): LocalVolume | undefined {
+    return this.#local;
+  }
+
+  /** Why the last pass failed. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
+  /** Whether the node has nothing under the name, and nothing is left to do. */
+  get isIdle(): boolean {
+    const isBusy = this.#isPassDue || this.#step !== undefined || this.#failure !== undefined;
+    const { folder, staging, removed, asides = [] } = this.#local ?? {};
+    return !isBusy && !folder && !staging && !removed && asides.length === 0;
+  }
+
+  report(sizeBytes: number | undefined): ReportedVolume | undefined {
+    if (this.#local === undefined) return undefined;
+    const facts = this.#facts(this.#local);
+    const status = this.#step?.performs(ownOperation(facts)) ? this.#step.status : undefined;
+    return reportOf(this.#name, facts, { status, sizeBytes });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopping.abort(new Error('the agent is stopping'));
+    await this.#passes.idle();
+    this.#cancelTimer?.();
+    await this.#step?.[Symbol.asyncDispose]();
+  }
+
+  #facts(local: LocalVolume): VolumeFacts {
+    const { self, volumes } = this.#modules.assigned();
+    return { self: self.nodeId, volume: volumes.get(this.#name), local };
+  }
+
+  async #pass(): Promise<void> {
+    this.#isPassDue = false;
+    if (this.#stopping.signal.aborted) return;
+    const { clock, log, onReconciled } = this.#modules;
+    this.#cancelTimer?.();
+    let againMs: number | undefined = RETRY_MS;
+    try {
+      const facts = await this.#changeFolders();
+      this.#maybeBeginStep(facts);
+      againMs = await this.#expire(facts);
+      this.#failure = undefined;
+    } catch (err) {
+      if (this.#failure !== messageOf(err))
+        log.warn('cannot reconcile a volume, retrying', { volume: this.#name, err });
+      this.#failure = messageOf(err);
+      // An unreadable folder must not hold up the reports of the others.
+      this.#local ??= { asides: [] };
+    }
+    if (againMs !== undefined) this.#cancelTimer = clock.timer(againMs, () => void this.reconcile());
+    onReconciled();
+  }
+
+  /** Returns the facts that need no further change. */
+  async #changeFolders(): Promise<VolumeFacts> {
+    for (let count = 0; count < CHANGES_MAX; count++) {
+      const facts = this.#facts(await this.#modules.disk.read(this.#name));
+      this.#local = facts.local;
+      if (this.#step !== undefined && !this.#step.performs(ownOperation(facts))) {
+        await this.#step[Symbol.asyncDispose]();
+        this.#step = undefined;
+        continue;
+      }
+      const change = nextChange(facts) ?? this.#overdueStaging(facts);
+      if (change === undefined) return facts;
+      await this.#apply(change, facts);
+    }
+    throw new Error(`the folders of volume ${this.#name} still differ after ${CHANGES_MAX} changes`);
+  }
+
+  #overdueStaging(facts: VolumeFacts): FolderChange | undefined {
+    const nowMs = this.#modules.clock.monotonicMs();
+    this.#unexplainedSinceMs = hasUnexplainedStaging(facts) ? (this.#unexplainedSinceMs ?? nowMs) : undefined;
+    if (nowMs - (this.#unexplainedSinceMs ?? nowMs) < UNEXPLAINED_STAGING_MS) return undefined;
+    return { kind: 'setStagingAside', generation: facts.local.staging?.stamp.generation ?? 0 };
+  }
+
+  async #apply(change: FolderChange, { volume }: VolumeFacts): Promise<void> {
+    const { disk, clock, log, stopTasks } = this.#modules;
+    const name = this.#name;
+    log.info('changing the folders of a volume', { volume: name, change: change.kind });
+    if (volume !== undefined && (change.kind === 'setAside' || change.kind === 'remove'))
+      await stopTasks(volume, this.#stopping.signal);
+    switch (change.kind) {
+      case 'stamp':
+        return await disk.stamp(name, change.stamp, volume?.labels);
+      case 'setAside':
+        return await this.#setAside(change);
+      case 'promoteStaging':
+        return await disk.promoteStaging(name, volume?.labels);
+      case 'setStagingAside':
+        return await disk.setStagingAside(name, { generation: change.generation, sinceMs: clock.wallMs() });
+      case 'remove':
+        return await this.#removeEmpty(change);
+      case 'removeStaging':
+        return await disk.removeStaging(name);
+      case 'forgetRemoval':
+        return disk.forgetRemoval(name);
+    }
+  }
+
+  /** A container that still runs keeps the folder, and may write what no copy has. */
+  async #setAside({ generation, isCopied }: { generation: number; isCopied: boolean }): Promise<void> {
+    const { disk, clock } = this.#modules;
+    const sinceMs = clock.wallMs();
+    const expiry = isCopied && !this.#isInUse() ? { untilMs: sinceMs + COPY_KEPT_MS } : {};
+    await disk.setAside(this.#name, { generation, sinceMs, ...expiry });
+  }
+
+  /** Reads the folder again, because a task may have written to it while it stopped. */
+  async #removeEmpty({ generation }: { generation: number }): Promise<void> {
+    const { disk } = this.#modules;
+    const { folder } = await disk.read(this.#name);
+    if (folder?.content === 'files' || this.#isInUse()) await this.#setAside({ generation, isCopied: false });
+    else await disk.remove(this.#name);
+  }
+
+  #isInUse(): boolean {
+    return this.#modules.disk.containers(this.#name).some(({ isRunning }) => isRunning);
+  }
+
+  #maybeBeginStep(facts: VolumeFacts): void {
+    const operation = ownOperation(facts);
+    if (this.#step !== undefined || facts.volume === undefined) return;
+    if (operation === undefined || operation.step === 'stop') return;
+    this.#step = new StepRun(facts.volume, operation, {
+      ...this.#modules,
+      onEnd: () => void this.reconcile(),
+    });
+  }
+
+  /** Deletes the asides that have expired. Returns the time until the next pass, if something waits for a time. */
+  async #expire(facts: VolumeFacts): Promise<number | undefined> {
+    const { disk, clock, log } = this.#modules;
+    const waitsMs = this.#unexplainedSinceMs === undefined ? [] : [UNEXPLAINED_STAGING_MS];
+    for (const aside of expiringAsides(facts)) {
+      const leftMs = (aside.untilMs ?? 0) - clock.wallMs();
+      waitsMs.push(leftMs > 0 ? Math.min(leftMs, EXPIRY_CHECK_MS) : EXPIRY_CHECK_MS);
+      if (leftMs > 0) continue;
+      await disk.removeAside(this.#name, aside).catch((err: unknown) => {
+        log.warn('cannot delete the former copy of a volume, retrying', { path: aside.path, err });
+      });
+      this.#local = await disk.read(this.#name);
+    }
+    return waitsMs.length === 0 ? undefined : Math.min(...waitsMs);
+  }
+}
