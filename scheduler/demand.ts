@@ -43,6 +43,8 @@ export interface Demand {
   readonly avoidsConditions?: boolean;
   /** Leaves out these nodes, which have recently rejected a task of the revision. Not set for the last attempt. */
   readonly avoidedNodes?: ReadonlyMap<NodeId, unknown> | undefined;
+  /** The node may be drained or paused. Set for a task that has its data there. */
+  readonly ignoresAvailability?: boolean | undefined;
   /** The task mounts a cluster volume. */
   readonly clusterVolumes: boolean;
   /** The encrypted networks of the task. A node must be able to encrypt them in their mode. */

@@ -15,7 +15,8 @@ interface Filter {
 /** In this order; the first filter that rejects a node gives the reason. */
 const FILTERS: readonly Filter[] = [
   {
-    meetsRequirements: ({ node }) => node.status.state === 'ready' && node.spec.availability === 'active',
+    meetsRequirements: ({ node }, { ignoresAvailability = false }) =>
+      node.status.state === 'ready' && (ignoresAvailability || node.spec.availability === 'active'),
     explain: explanations.ready,
   },
   {

@@ -1,5 +1,5 @@
 import { revisionKey } from '#proto/types/assignments.ts';
-import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -22,22 +22,35 @@ export interface Placement {
   readonly waiting: readonly { readonly task: Task; readonly reason: string }[];
 }
 
+/** The node for a task, chosen by the place of its data. */
+export interface Pin {
+  readonly nodeId: NodeId;
+  /** Why the task can run nowhere else, and how to change that. If absent, another node is chosen when this one does not fit. */
+  readonly required?: { readonly reason: string; readonly remedy: string };
+  /** The node may be drained or paused. */
+  readonly ignoresAvailability?: boolean;
+  /** The node need not satisfy constraints and affinities. */
+  readonly ignoresPlacement?: boolean;
+}
+
 /**
  * Finds nodes for pending tasks and adds the tasks to `loads`. Tasks of global services come first, because they already
- * have a node and cannot use another; the scheduler only checks that they fit.
+ * have a node and cannot use another; the scheduler only checks that they fit. Then come services with pinned tasks.
  */
 export function place(
   facts: ClusterFacts,
   pending: readonly Task[],
   loads: NodeLoads,
   nowMs: number,
+  pins: ReadonlyMap<TaskId, Pin> = new Map(),
 ): Placement {
-  return new PlacementPass(facts, loads).run(pending, nowMs);
+  return new PlacementPass(facts, loads, pins).run(pending, nowMs);
 }
 
 class PlacementPass {
   readonly #facts: ClusterFacts;
   readonly #loads: NodeLoads;
+  readonly #pins: ReadonlyMap<TaskId, Pin>;
   readonly #demands: Demands;
   readonly #spreader: Spreader;
   readonly #hasAvoidedNodes: boolean;
@@ -46,7 +59,8 @@ class PlacementPass {
   readonly #placed: { task: Task; nodeId: NodeId }[] = [];
   readonly #waiting: { task: Task; reason: string }[] = [];
 
-  constructor(facts: ClusterFacts, loads: NodeLoads) {
+  constructor(facts: ClusterFacts, loads: NodeLoads, pins: ReadonlyMap<TaskId, Pin>) {
+    this.#pins = pins;
     this.#facts = facts;
     this.#loads = loads;
     this.#demands = new Demands(facts);
@@ -61,7 +75,9 @@ class PlacementPass {
       tasks,
       nodes: serviceNodesOf(this.#facts.tasks.lazyByService(id), nowMs),
       // A service that must run near another one is placed after it.
-      turn: Number(this.#hasAffinity(tasks[0] as Task)),
+      turn:
+        2 * Number(this.#hasAffinity(tasks[0] as Task)) +
+        Number(!tasks.some((task) => this.#pins.has(task.id))),
     }));
     for (const { nodes } of services)
       for (const load of nodes.replaced.map((id) => this.#loads.get(id)))
@@ -98,11 +114,31 @@ class PlacementPass {
       .filter(({ nodeId }) => nodeId === undefined)
       .sort((a, b) => b.specVersion - a.specVersion || a.slot - b.slot || compareAge(a, b));
     this.#loads.beginService(current);
-    for (const [version, group] of Map.groupBy(inOrder, ({ specVersion }) => specVersion))
+    const free = inOrder.filter((task) => !this.#placePinned(task, failed));
+    for (const [version, group] of Map.groupBy(free, ({ specVersion }) => specVersion))
       this.#placeRevision(
         group,
         failed.filter(({ specVersion }) => specVersion === version),
       );
+  }
+
+  /** Places a task on its pinned node, or refuses it. Returns false if the task may go to any node. */
+  #placePinned(task: Task, failed: readonly LazyTask[]): boolean {
+    const pin = this.#pins.get(task.id);
+    const own = pin && this.#demandOf(task);
+    const load = this.#loads.get(pin?.nodeId);
+    if (pin === undefined || typeof own !== 'object' || load === undefined) return false;
+    const { required, ignoresAvailability, ignoresPlacement } = pin;
+    const demand = {
+      ...own,
+      ignoresAvailability,
+      ...(ignoresPlacement && { constraints: [], neighbours: [] }),
+    };
+    const isAvoided = required === undefined && failed.some(({ nodeId }) => nodeId === pin.nodeId);
+    if (!isAvoided && fits(load, demand)) this.#assign(task, load, own);
+    else if (required === undefined) return false;
+    else this.#refuse([task], `${required.reason}: ${this.#explain([load], demand)}; or ${required.remedy}`);
+    return true;
   }
 
   /** Tries nodes with conditions, and nodes that have rejected a task of the revision, only after all others are full. */

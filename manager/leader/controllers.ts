@@ -19,6 +19,7 @@ import { scheduleController } from '../orchestrator/schedule.ts';
 import { scheduledJobController } from '../orchestrator/schedules/controller.ts';
 import { updateController } from '../orchestrator/update.ts';
 import { revisionController } from '../orchestrator/updates/kept-revisions.ts';
+import { volumeController } from '../orchestrator/volumes/records.ts';
 
 /**
  * All controllers, in the order in which they run: the orchestrator's, then the allocator's, then the scheduler. A new task
@@ -32,6 +33,7 @@ export const CONTROLLERS: readonly Controller[] = [
   globalController,
   scheduledJobController,
   jobController,
+  volumeController,
   restartController,
   updateController,
   autoscaleController,

@@ -12,6 +12,7 @@ import { RECONCILE_OPTS } from './loop.ts';
 import { PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, reconcile } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
+import { volumeReports } from './volume-forecast.ts';
 
 /** Limit on the passes of one forecast. An update takes about 5 passes for each batch of tasks. */
 const PASSES_MAX = 10_000;
@@ -108,7 +109,10 @@ class ForecastCluster {
     const changing = [...this.#unreported].flatMap((id) =>
       view.tasks.lazyByService(id).filter(isChangingOnNode),
     );
-    const reported = changing.flatMap(({ task }) => reportOf(view, task, this.#copy.nowMs));
+    const reported = [
+      ...changing.flatMap(({ task }) => reportOf(view, task, this.#copy.nowMs)),
+      ...volumeReports(view),
+    ];
     this.#unreported.clear();
     if (reported.length > 0) return this.#write(reported);
     if (!Number.isFinite(this.#work.nextAtMs) || !isConverging(view)) return false;

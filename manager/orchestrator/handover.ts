@@ -5,9 +5,10 @@ import type { Change } from '../store/changes.ts';
 import type { Controller, Plan } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import { type ServiceState, updateOrderOf } from './service-state.ts';
+import type { ServiceState } from './service-state.ts';
 import { activeOf, isUnplaced, type Slot } from './slots.ts';
 import { isUp, taskToKeep } from './update-progress.ts';
+import { slotOrderOf } from './volumes/writers.ts';
 
 /**
  * If a slot has several active tasks, shuts down the old tasks in favour of their successor. With update order start-first,
@@ -35,7 +36,7 @@ function planSlot(state: ServiceState, slot: Slot, nowMs: number): Plan {
   const keeper = mostAdvanced(others);
   return joinPlans(
     others.map((task): Plan => {
-      const fromMs = task === keeper ? mayStopAtMs(state, task, successor) : 0;
+      const fromMs = task === keeper ? mayStopAtMs(state, slot, task, successor) : 0;
       if (fromMs > nowMs) return waitUntil(fromMs);
       return { changes: [shutDown(task)] };
     }),
@@ -54,10 +55,10 @@ function mostAdvanced(tasks: readonly Task[]): Task {
 /**
  * Returns when a task may be shut down in favour of its successor: 0 for now, Infinity until the successor makes progress.
  */
-function mayStopAtMs(state: ServiceState, task: Task, successor: Task | undefined): number {
+function mayStopAtMs(state: ServiceState, slot: Slot, task: Task, successor: Task | undefined): number {
   if (successor === undefined) return Number.POSITIVE_INFINITY;
   if (task.status.state !== TaskState.Running || successor.status.state === TaskState.Running) return 0;
-  if (updateOrderOf(state.service) === 'start-first') {
+  if (slotOrderOf(state, slot) === 'start-first') {
     // The old task must leave an unsuitable node even if there is no other node for the successor.
     const mustGo = isUnplaced(successor) && state.misfitOf(task) === 'unsuitable';
     return mustGo ? 0 : Number.POSITIVE_INFINITY;

@@ -8,6 +8,7 @@ import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { nodesInScope } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { isRunning } from './slots.ts';
+import { boundVolumesOf } from './volumes/bindings.ts';
 
 /**
  * A task on a node that has been down for this long is marked as orphaned, which frees its addresses. Swarm uses the
@@ -18,7 +19,7 @@ const ORPHANED_AFTER_MS = 24 * 3_600_000;
 /**
  * Asks the tasks of nodes that are down to stop, so that their slots are filled elsewhere. Running tasks of services are left to
  * `handover`, because the node may return before a successor runs. Tasks of a node that was removed or has been down for a day
- * are marked as orphaned.
+ * are marked as orphaned, except running tasks whose data is on the node: a successor could only start beside them.
  */
 export const nodeDownController: Controller = {
   name: 'node-down',
@@ -40,10 +41,12 @@ function planDown(view: StoreView, node: Node, nowMs: number): Plan {
     const changes = active.filter((task) => !mayContinue(view, task)).map(stop);
     return joinPlans([{ changes }, waitUntil(overMs)]);
   }
-  const lost = tasks.map((task) =>
-    orphan(task, nowMs, 'Task belonged to a node that has been down for 24 hours'),
-  );
-  return { changes: [...active.map(stop), ...lost] };
+  const isGivenUp = (task: Task): boolean =>
+    !mayContinue(view, task) || !boundVolumesOf(view, task).some(({ data }) => data?.nodeId === node.id);
+  const lost = tasks
+    .filter(isGivenUp)
+    .map((task) => orphan(task, nowMs, 'Task belonged to a node that has been down for 24 hours'));
+  return { changes: [...active.filter(isGivenUp).map(stop), ...lost] };
 }
 
 /** Whether a task may keep running if its node returns before a successor runs. */

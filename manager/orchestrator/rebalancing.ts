@@ -7,6 +7,7 @@ import { crowdedNodes, taskSharesPerNode } from '#scheduler/rebalance.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import type { Progress } from './update-progress.ts';
+import { boundVolumesOf } from './volumes/bindings.ts';
 
 /* Decides when and from where tasks move so that a service is spread evenly over its nodes again. */
 
@@ -29,8 +30,21 @@ export function mayRebalanceAtMs({ state, config }: Progress): number {
   return Math.max(...state.slots.map(sinceMs)) + config.monitorNs / NS_PER_MS;
 }
 
+/** Returns the slots whose tasks should move now. A task that is bound to a volume stays with its data. */
+export function slotsToMove(progress: Progress, usage: CountedNodes): Slot[] {
+  const { slots, view } = progress.state;
+  const moving = new Set<Slot>();
+  for (const nodeId of nodesToMoveFrom(progress, usage)) {
+    const mayMove = (slot: Slot): boolean =>
+      newestOf(slot).nodeId === nodeId && boundVolumesOf(view, newestOf(slot)).length === 0;
+    const slot = slots.findLast((each) => !moving.has(each) && mayMove(each));
+    if (slot !== undefined) moving.add(slot);
+  }
+  return [...moving];
+}
+
 /** The nodes from which one task each should move now. */
-export function nodesToMoveFrom({ state, config }: Progress, usage: CountedNodes): NodeId[] {
+function nodesToMoveFrom({ state, config }: Progress, usage: CountedNodes): NodeId[] {
   const { view, service, slots } = state;
   const { preferences = [] } = service.spec.task.placement ?? {};
   const used = slots.map((slot) => newestOf(slot).nodeId);

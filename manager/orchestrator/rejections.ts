@@ -4,6 +4,7 @@ import { barringConditions } from '#scheduler/conditions.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import type { ServiceState } from './service-state.ts';
 import { endedByItself, isAccepting, type Slot } from './slots.ts';
+import { boundVolumesOf } from './volumes/bindings.ts';
 
 /* A node may reject a task for a local reason, such as a missing directory. Another node is then tried at once. */
 
@@ -30,6 +31,7 @@ export function triesAnotherNode(state: ServiceState, slot: Slot, ended: Task): 
   // If a node was tried twice, the scheduler has found no other node.
   if (!isRejected(ended) || tried.size === 0 || tried.size < rejections.length || tried.size === TRIES_MAX)
     return false;
+  if (boundVolumesOf(state.view, ended).some(({ data }) => data?.state !== 'new')) return false;
   for (const node of state.view.nodes.all()) {
     const isOpen = !tried.has(node.id) && isAccepting(node) && barringConditions(node).length === 0;
     if (isOpen && state.suits(node, ended.specVersion)) return true;

@@ -5,8 +5,9 @@ import type { Change } from '../store/changes.ts';
 import type { Controller } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import type { ServiceState } from './service-state.ts';
-import { isRunning, isVacant, type Slot } from './slots.ts';
+import { isRunning, isVacant, newestOf, type Slot } from './slots.ts';
 import { replacementTask } from './succession.ts';
+import { boundVolumesOf } from './volumes/bindings.ts';
 
 /**
  * Gives each replicated service as many slots as it has replicas. Fills slots whose task was shut down, for example because
@@ -28,7 +29,7 @@ function planService(state: ServiceState): { replacing: Change[]; scaling: Chang
   const { mode } = state.service.spec;
   if (mode.kind !== 'replicated') return undefined;
   const missing = allowedSlots(mode.replicas, state.slotKeys.length) - state.slotKeys.length;
-  const removed = missing < 0 ? slotsToRemove(state.slots, -missing) : [];
+  const removed = missing < 0 ? slotsToRemove(state, -missing) : [];
   const removedKeys = new Set(removed.map(({ key }) => key));
   const vacant = state.slotsToCheck.filter((slot) => !removedKeys.has(slot.key) && isVacant(slot));
   const scaling = [...removed.flatMap(remove), ...firstTasks(state, missing)];
@@ -67,11 +68,13 @@ function firstTasks(state: ServiceState, count: number): Change[] {
 
 /**
  * Slots to remove when a service is scaled down: first those without a running task, then those on the nodes with most
- * tasks of the service, then those with the highest number.
+ * tasks of the service, then those with the highest number. Slots that are bound to a volume come last, by number alone, so
+ * that the remaining slots keep their data.
  */
-function slotsToRemove(slots: readonly Slot[], count: number): Slot[] {
+function slotsToRemove({ slots, view }: ServiceState, count: number): Slot[] {
   const slotsOn = new Map<NodeId, number>();
   const ranked = slots.map((slot) => {
+    if (boundVolumesOf(view, newestOf(slot)).length > 0) return { slot, rank: 0 };
     const node = slot.tasks.find(isRunning)?.nodeId;
     if (node === undefined) return { slot, rank: slots.length + 1 };
     // The rank of a slot is its number among the slots on its node. Removing the highest ranks first evens out the

@@ -4,9 +4,10 @@ import type { Change } from '../store/changes.ts';
 import type { Controller, Plan } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import { type ServiceState, updateOrderOf } from './service-state.ts';
+import type { ServiceState } from './service-state.ts';
 import { isAccepting, type Slot } from './slots.ts';
 import { decideRestart, mayStartAtMs, needsRestartDecision, successorTask } from './succession.ts';
+import { slotOrderOf } from './volumes/writers.ts';
 
 /**
  * Applies the restart policy. A task that ended by itself gets a successor in its slot, which is prepared at once and
@@ -54,7 +55,7 @@ function mayRestart(state: ServiceState, slot: Slot): boolean {
 }
 
 function startHeld(state: ServiceState, slot: Slot, nowMs: number): Plan {
-  const startFirst = updateOrderOf(state.service) === 'start-first';
+  const startFirst = slotOrderOf(state, slot) === 'start-first';
   const heldTasks = slot.tasks.filter((task) => isActive(task) && task.desired === TaskState.Ready);
   return joinPlans(
     heldTasks.map((task): Plan => {

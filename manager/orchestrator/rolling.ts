@@ -3,7 +3,7 @@ import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import { mayRebalanceAtMs, nodesToMoveFrom } from './rebalancing.ts';
+import { mayRebalanceAtMs, slotsToMove } from './rebalancing.ts';
 import { openCanaryOf, type ServiceState, updateConfigOf, updateOrderOf } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import { decideRestart, successorTask } from './succession.ts';
@@ -18,6 +18,7 @@ import {
   taskToKeep,
   updatedSlots,
 } from './update-progress.ts';
+import { slotOrderOf } from './volumes/writers.ts';
 
 /**
  * Creates successors for tasks that run an old spec, or run on nodes that are drained or no longer satisfy the
@@ -55,18 +56,13 @@ function planRebalancing(progress: Progress, usage: CountedNodes): Plan {
   if (!isRebalanced(state.service)) return EMPTY_PLAN;
   const fromMs = mayRebalanceAtMs(progress);
   if (fromMs > progress.nowMs) return waitUntil(fromMs);
-  const nodes = nodesToMoveFrom(progress, usage);
-  if (nodes.length === 0 && state.service.rebalancing)
+  const slots = slotsToMove(progress, usage);
+  if (slots.length === 0 && state.service.rebalancing)
     return { changes: [{ kind: 'setRebalancing', serviceId: state.service.id, on: false }] };
   // Poll, because this service is not queued when tasks of other services end and free resources.
-  if (nodes.length === 0) return waitUntil(progress.nowMs + REBALANCE_EVERY_MS);
+  if (slots.length === 0) return waitUntil(progress.nowMs + REBALANCE_EVERY_MS);
   const startFirst = updateOrderOf(state.service) === 'start-first';
-  const moving = new Set<Slot>();
-  for (const nodeId of nodes) {
-    const slot = state.slots.findLast((each) => !moving.has(each) && newestOf(each).nodeId === nodeId);
-    if (slot !== undefined) moving.add(slot);
-  }
-  return { changes: [...moving].map((slot) => successorTask(state, slot, { startFirst })) };
+  return { changes: slots.map((slot) => successorTask(state, slot, { startFirst })) };
 }
 
 /** Whether a slot has a task that must leave its node, and no successor for it yet. */
@@ -147,7 +143,7 @@ function replaceSlots(
 
 /** Creates the slot's first task with the new spec at once. If such a task has failed, the restart policy decides. */
 function replaceSlot({ state, nowMs }: Progress, slot: Slot, isUpdate: boolean): Plan {
-  const startFirst = updateOrderOf(state.service) === 'start-first';
+  const startFirst = slotOrderOf(state, slot) === 'start-first';
   const newest = newestOf(slot);
   if (!endedByItself(newest) || state.isOutdated(newest))
     return { changes: [successorTask(state, slot, { startFirst, isUpdate })] };

@@ -1,26 +1,76 @@
+import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import type { Task } from '#proto/types/objects.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { pendingTasks } from '#scheduler/cluster-facts.ts';
 import { NodeLoads } from '#scheduler/node-loads.ts';
-import { place } from '#scheduler/place.ts';
+import { type Pin, type Placement, place } from '#scheduler/place.ts';
 import { blockedTaskChange, type Change } from '../store/changes.ts';
-import type { Controller } from './controller.ts';
+import { mayWriteTable } from '../store/releases.ts';
+import type { StoreView } from '../store/view.ts';
+import type { Controller, Plan } from './controller.ts';
+import { EMPTY_PLAN, indivisible, joinPlans } from './plans.ts';
+import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
+import { pinOf } from './volumes/pins.ts';
+import { rowOf } from './volumes/records.ts';
 
 /**
- * Assigns pending tasks to nodes. If a task finds no node, writes the reason to its status, and again only when the
- * reason changes.
+ * Assigns pending tasks to nodes, and gives new volumes the node of their first task. If a task finds no node, writes the
+ * reason to its status, and again only when the reason changes.
  */
 export const scheduleController: Controller = {
   name: 'schedule',
   plan(view, { nowMs, scope, usage }) {
-    const pending = pendingTasks(view, scope.services);
-    if (pending.length === 0) return { changes: [] };
-    const { placed, waiting } = place(view, pending, new NodeLoads(view.nodes.all(), usage), nowMs);
-    return {
-      changes: [
-        ...placed.map(({ task, nodeId }): Change => ({ kind: 'assignTask', taskId: task.id, nodeId })),
-        ...waiting
-          .filter(({ task, reason }) => task.status.error !== reason)
-          .map(({ task, reason }) => blockedTaskChange(task, reason, nowMs)),
-      ],
-    };
+    const pending = pendingTasks(view, scope.services).filter((task) => !awaitsRecords(view, task, nowMs));
+    if (pending.length === 0) return EMPTY_PLAN;
+    const { free, pins, held } = applyPins(view, pending);
+    const { placed, waiting } = place(view, free, new NodeLoads(view.nodes.all(), usage), nowMs, pins);
+    const changes = [...held, ...waiting]
+      .filter(({ task, reason }) => task.status.error !== reason)
+      .map(({ task, reason }) => blockedTaskChange(task, reason, nowMs));
+    return joinPlans([assignments(view, placed), { changes }]);
   },
 };
+
+/** Whether the row of a task's volume does not list its service yet, because the pass has reached its limit of changes. */
+function awaitsRecords(view: StoreView, task: Task, nowMs: number): boolean {
+  const isRecorded = mountsOf(view, task).every(({ source }) =>
+    view.volumes.get(source)?.users.some(({ serviceId }) => serviceId === task.serviceId),
+  );
+  return !isRecorded && mayWriteTable('volume', view, nowMs);
+}
+
+/** Separates the tasks that their volumes make wait from those that may be placed. */
+function applyPins(
+  view: StoreView,
+  pending: readonly Task[],
+): { free: Task[]; pins: Map<TaskId, Pin>; held: Placement['waiting'] } {
+  const [free, pins] = [[] as Task[], new Map<TaskId, Pin>()];
+  const held: { task: Task; reason: string }[] = [];
+  for (const task of pending) {
+    const pin = pinOf(view, task);
+    if (typeof pin === 'string') held.push({ task, reason: pin });
+    else free.push(task);
+    if (typeof pin === 'object') pins.set(task.id, pin);
+  }
+  return { free, pins, held };
+}
+
+/** If tasks that share a new volume got different nodes, the first decides; the next round places the others there. */
+function assignments(view: StoreView, placed: Placement['placed']): Plan {
+  const chosen = new Map<string, NodeId>();
+  const plans = placed.map(({ task, nodeId }): Plan => {
+    const assignment: Change = { kind: 'assignTask', taskId: task.id, nodeId };
+    const volumes = boundVolumesOf(view, task);
+    if (volumes.some(({ id }) => (chosen.get(id) ?? nodeId) !== nodeId)) return EMPTY_PLAN;
+    const moved = volumes.filter(({ id, data }) => !chosen.has(id) && data?.nodeId !== nodeId);
+    for (const { id } of volumes) chosen.set(id, nodeId);
+    if (moved.length === 0) return { changes: [assignment] };
+    return indivisible([...moved.map((volume) => putOnNode(volume, nodeId)), assignment]);
+  });
+  return joinPlans(plans);
+}
+
+function putOnNode(volume: Volume, nodeId: NodeId): Change {
+  const { wasRemoved: _, data, ...row } = rowOf(volume);
+  return { kind: 'putVolume', volume: { ...row, ...(data && { data: { ...data, nodeId } }) } };
+}

@@ -57,6 +57,11 @@ export function taskNameOf({ spec }: Service, { slot, nodeId }: Task): string {
   return `${spec.name}.${slot || nodeId}`;
 }
 
+/** Returns the name of a node in messages; its id if it was removed. */
+export function nodeNameOf(nodes: NodeLookup, id: NodeId): string {
+  return nodes.get(id)?.description?.hostname || id;
+}
+
 export function newestOf(slot: Slot): Task {
   return slot.tasks.at(-1) as Task;
 }

@@ -10,13 +10,14 @@ import { triesAnotherNode } from './rejections.ts';
 import { restartDelayMs } from './restart-delay.ts';
 import type { ServiceState } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot, tasksStillStopping } from './slots.ts';
+import { waitsForWriter } from './volumes/writers.ts';
 
 /*
  * Decides which task follows another in a slot, and when it starts. Reads only the stored tasks, so that a new leader
  * decides as the old one would have.
  */
 
-/** If a task has not stopped this long after its grace period, its successor starts anyway. */
+/** If a task has not stopped this long after its grace period, its successor starts anyway, unless they share a volume. */
 const STOP_WAIT_MS = 60_000;
 
 /** The decision of the restart policy after the newest task of a slot has ended by itself. */
@@ -127,10 +128,11 @@ export function replacementTask(state: ServiceState, slot: Slot): Change {
   return successorTask(state, slot, { startFirst: true, attempt });
 }
 
-/** When a task held in state Ready may start: 0 for now, Infinity while an active task must stop first. */
+/** When a task held in state Ready may start: 0 for now, Infinity while another task must stop first. */
 export function mayStartAtMs(state: ServiceState, slot: Slot, task: Task, startFirst: boolean): number {
   const others = slot.tasks.filter((other) => other !== task);
   if (!startFirst && others.some(isActive)) return Number.POSITIVE_INFINITY;
+  if (waitsForWriter(state.view, slot, task)) return Number.POSITIVE_INFINITY;
   const dueMs = task.startAfterMs ?? 0;
   const leaving = tasksStillStopping(others, state.view.nodes);
   return Math.max(dueMs, ...leaving.map((other) => other.updatedAtMs + stopWaitMs(state, other)));

@@ -1,0 +1,83 @@
+import type { Node } from '#proto/types/objects.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { isOlderEngine } from '#proto/types/version.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import type { Volume, VolumeCopy, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import { SCHEMA } from '../../store/schema.ts';
+import type { StoreView } from '../../store/view.ts';
+import { hasStarted, locate } from './adoption.ts';
+import { mayBeBound, needsFollowing } from './users.ts';
+import type { Use } from './uses.ts';
+
+/* Decides whether managers follow a volume, and where its data is. */
+
+type Row = Pick<Volume, 'users' | 'labels' | 'data' | 'copies' | 'operation' | 'wasRemoved'>;
+
+/** Returns the `data` of a volume from now on; undefined if it is not followed. */
+export function dataOf(view: StoreView, row: Row, uses: readonly Use[]): VolumeData | undefined {
+  const data = row.data && withReports(view, row, row.data, uses);
+  if (!isFollowed(row, data, uses)) return row.operation === undefined ? undefined : data;
+  const known = data ?? { stamp: newStamp(view), state: 'new' };
+  const { isAdopted: _, ...located } =
+    known.nodeId === undefined ? { ...known, ...locate(view, row, uses.filter(mayBeBound)) } : known;
+  return isAdopted(row, uses) ? { ...located, isAdopted: true } : located;
+}
+
+function isFollowed(row: Row, data: VolumeData | undefined, uses: readonly Use[]): boolean {
+  if (!volumeSettingsOf(row).follows) return false;
+  if (data?.state === 'ready') return true;
+  if (row.copies.some(({ folder }) => folder?.hasDriver)) return false;
+  if (uses.some(needsFollowing)) return true;
+  // A volume that is new and was never reset has nothing to protect, unless a task is about to start with it.
+  const isUnused =
+    data?.state === 'new' && data.stamp.generation === 1 && (!data.nodeId || uses.length === 0);
+  return data !== undefined && !isUnused;
+}
+
+/** Returns a stamp that no other volume of this name has had: a cluster commits one plan per version in each epoch. */
+function newStamp({ cluster, version }: StoreView): VolumeStamp {
+  return { uid: `${cluster?.id}-${cluster?.epoch}-${version}`, generation: 1 };
+}
+
+/** Returns the data as its node, or a node with a newer generation, has reported it. */
+function withReports(view: StoreView, row: Row, data: VolumeData, uses: readonly Use[]): VolumeData {
+  const newer = newerCopyOf(row);
+  if (newer?.folder?.stamp)
+    return { ...data, stamp: newer.folder.stamp, state: 'ready', nodeId: newer.nodeId };
+  const own = row.copies.find(({ nodeId }) => nodeId === data.nodeId);
+  if (isSameStamp(own?.folder?.stamp, data.stamp)) return { ...data, state: 'ready' };
+  return data.state === 'new' && hasRunUnreported(view, data, uses) ? { ...data, state: 'found' } : data;
+}
+
+/** Returns the copy with the newest generation, if the row has an older one: the managers were restored from a backup. */
+export function newerCopyOf({ data, copies }: Row): VolumeCopy | undefined {
+  const generationOf = ({ folder }: VolumeCopy): number =>
+    folder?.stamp?.uid === data?.stamp.uid ? (folder?.stamp?.generation ?? 0) : 0;
+  const newer = copies.filter((copy) => generationOf(copy) > (data?.stamp.generation ?? 0));
+  return newer.sort((a, b) => generationOf(b) - generationOf(a))[0];
+}
+
+/** Whether the release of a node stamps and reports its folders. */
+export function knowsVolumes({ description }: Node): boolean {
+  return !isOlderEngine(description?.engine.version ?? '', SCHEMA.volume.since.release);
+}
+
+/** Whether a task has used the volume on a node that does not report its folders. */
+function hasRunUnreported({ nodes }: StoreView, { nodeId }: VolumeData, uses: readonly Use[]): boolean {
+  const node = nodeId && nodes.get(nodeId);
+  if (node === undefined || knowsVolumes(node)) return false;
+  return uses.some(({ tasks }) => tasks.some((task) => task.nodeId === nodeId && hasStarted(task)));
+}
+
+/**
+ * Whether an older release has created the volume's service. The scheduler places no task before its service is a user, so
+ * only then can the task of a new user have started. A service that is created later ends the adoption.
+ */
+function isAdopted({ users, data }: Row, uses: readonly Use[]): boolean {
+  const added = uses.filter(
+    ({ service }) => !isJob(service.spec.mode) && !users.some(({ serviceId }) => serviceId === service.id),
+  );
+  const hasRun = added.every(({ tasks }) => tasks.some(hasStarted));
+  return hasRun && (data === undefined ? added.some(needsFollowing) : data.isAdopted === true);
+}

@@ -1,0 +1,122 @@
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Task } from '#proto/types/objects.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { holdsTasks } from '#proto/types/volumes/rules.ts';
+import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type { Pin } from '#scheduler/place.ts';
+import type { StoreView } from '../../store/view.ts';
+import { nodeNameOf } from '../slots.ts';
+import { isOnNode, nodesWithFolder } from './adoption.ts';
+import { boundTasksOf, boundVolumesOf, tasksByVolume } from './bindings.ts';
+import { blockingWriterOf } from './writers.ts';
+
+/* Decides on which node a task with followed volumes must run, or why it must wait. */
+
+/** Limit on the nodes that a reason lists. */
+const NAMES_MAX = 5;
+
+/** Returns the node for a pending task, or why it must wait; undefined if the scheduler is free to choose. */
+export function pinOf(view: StoreView, task: Task): Pin | string | undefined {
+  const volumes = boundVolumesOf(view, task);
+  if (volumes.length === 0) return undefined;
+  const fixed = volumes.filter((volume) => isFixed(view, volume));
+  const reason = whyNotAvailable(view, volumes, fixed) ?? whyInUse(view, task, fixed);
+  if (reason !== undefined) return reason;
+  const volume = fixed[0] ?? volumes.find(({ data }) => data?.nodeId !== undefined);
+  const nodeId = volume?.data?.nodeId;
+  if (volume === undefined || nodeId === undefined) return undefined;
+  if (fixed.length === 0) return { nodeId };
+  const mode = view.services.get(task.serviceId)?.spec.mode;
+  const mayStay = mode !== undefined && !isJob(mode);
+  return {
+    nodeId,
+    required: {
+      reason: `volume ${volume.id} is on ${nodeNameOf(view.nodes, nodeId)}`,
+      remedy: `"shoal volume move ${volume.id} NODE"`,
+    },
+    ignoresAvailability: mayStay,
+    ignoresPlacement: mayStay && hadTaskOn(view, task, volume),
+  };
+}
+
+/** Whether the node of a volume is decided: the volume has data, or a task that is about to write to it. */
+function isFixed(view: StoreView, volume: Volume): boolean {
+  const { state, nodeId } = volume.data ?? {};
+  if (nodeId === undefined) return false;
+  if (state !== 'new') return true;
+  const isReady = view.nodes.get(nodeId)?.status.state === 'ready';
+  return isReady && boundTasksOf(view, volume).some((task) => isOnNode(task) && task.nodeId === nodeId);
+}
+
+/** Whether a task's slot has had a task at the volume's data. It may return there, as after a move that has failed. */
+function hadTaskOn(view: StoreView, { serviceId, slot }: Task, { id, data }: Volume): boolean {
+  const tasks = tasksByVolume(view, serviceId).get(id) ?? [];
+  return tasks.some((other) => other.slot === slot && other.nodeId === data?.nodeId);
+}
+
+function whyNotAvailable(
+  view: StoreView,
+  volumes: readonly Volume[],
+  fixed: readonly Volume[],
+): string | undefined {
+  const reasons = [
+    ...volumes.map((volume) => whyBusy(view, volume) ?? whyAmbiguous(view, volume)),
+    ...fixed.map((volume) => whyUnreachable(view, volume)),
+    whyApart(view, fixed),
+  ];
+  return reasons.find((reason) => reason !== undefined);
+}
+
+const PARTICIPLES: Readonly<Record<VolumeOperation['kind'], string>> = {
+  move: 'moved',
+  backup: 'backed up',
+  restore: 'restored',
+  reset: 'reset',
+  remove: 'removed',
+};
+
+function whyBusy({ nodes }: StoreView, { id, data, operation }: Volume): string | undefined {
+  // A task must not start on an empty folder that an operation is about to fill.
+  if (operation === undefined || !(holdsTasks(operation) || data?.state === 'new')) return undefined;
+  const target = operation.kind === 'move' ? ` to ${nodeNameOf(nodes, operation.nodeId)}` : '';
+  return `volume ${id} is being ${PARTICIPLES[operation.kind]}${target}; "shoal volume inspect ${id}" shows the progress`;
+}
+
+function whyAmbiguous({ nodes }: StoreView, volume: Volume): string | undefined {
+  const names = nodesWithFolder(volume)
+    .map((id) => nodeNameOf(nodes, id))
+    .sort();
+  if (names.length === 0) return undefined;
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
+  return (
+    `volume ${volume.id} exists on several nodes: ${names.slice(0, NAMES_MAX).join(', ')}${more}, and no task shows which has the data. ` +
+    `Possible changes: choose one with the constraint node.hostname==NODE, which can be removed once the task runs; "docker volume rm ${volume.id}" on the others; or the volume label shoal.volume.follow=false if any will do`
+  );
+}
+
+/** Returns why the data of a volume cannot be used, if its node is not up. */
+export function whyUnreachable({ nodes }: StoreView, { id, data }: Volume): string | undefined {
+  const nodeId = data?.nodeId as NodeId;
+  const state = nodes.get(nodeId)?.status.state;
+  if (state === 'ready') return undefined;
+  const name = nodeNameOf(nodes, nodeId);
+  const others = `"shoal volume restore ${id}" continues from the last backup; "shoal volume reset ${id}" starts empty`;
+  if (state === undefined)
+    return `volume ${id} is on node ${name}, which was removed. Possible changes: ${others}`;
+  if (state !== 'down') return `volume ${id} is on ${name}, which has not reported yet`;
+  return `volume ${id} is on ${name}, which is down. Possible changes: start ${name}, and the task continues with its data; ${others}`;
+}
+
+function whyApart({ nodes }: StoreView, [first, ...others]: readonly Volume[]): string | undefined {
+  const other = others.find(({ data }) => data?.nodeId !== first?.data?.nodeId);
+  if (first === undefined || other === undefined) return undefined;
+  const [here, there] = [first, other].map(({ data }) => nodeNameOf(nodes, data?.nodeId as NodeId));
+  return `volume ${first.id} is on ${here} and volume ${other.id} on ${there}, but the task needs both on one node. Possible changes: "shoal volume move ${other.id} ${here}"`;
+}
+
+function whyInUse(view: StoreView, task: Task, volumes: readonly Volume[]): string | undefined {
+  const { writer, volume } = blockingWriterOf(view, task, volumes) ?? {};
+  if (writer === undefined || volume === undefined) return undefined;
+  const name = view.revision(writer.serviceId, writer.specVersion)?.serviceName;
+  return `volume ${volume.id} is in use until task ${name}.${writer.slot}.${writer.task.id} has stopped`;
+}

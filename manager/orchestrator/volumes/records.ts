@@ -1,0 +1,102 @@
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { Stored } from '#proto/types/objects.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { Change } from '../../store/changes.ts';
+import { mayWriteTable } from '../../store/releases.ts';
+import { sameValue } from '../../store/same.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { Controller, Plan, Scope } from '../controller.ts';
+import { volumesInScope } from '../in-scope.ts';
+import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
+import { isOnNode } from './adoption.ts';
+import { boundTasksOf } from './bindings.ts';
+import { dataOf, newerCopyOf } from './data.ts';
+import { labelsOf, usersOf } from './users.ts';
+import { type Use, usesOf } from './uses.ts';
+
+type Row = Omit<Volume, keyof Stored>;
+
+/** A row that has nothing but outcomes stays this long after the last, so that the client that waits for it can read it. */
+const OUTCOME_KEPT_MS = 60_000;
+/** A manager of an older release that is down stops counting after some time, without an event. */
+const RELEASES_CHECKED_EVERY_MS = 60_000;
+
+/**
+ * Keeps the rows of volumes: their users, their labels, and where their data is. Stops tasks that are bound to a volume and
+ * are on another node than its data.
+ */
+export const volumeController: Controller = {
+  name: 'volumes',
+  plan(view, { scope, nowMs }) {
+    const uses = usesInScope(view, scope);
+    if (uses.size === 0) return EMPTY_PLAN;
+    if (!mayWriteTable('volume', view, nowMs)) return waitUntil(nowMs + RELEASES_CHECKED_EVERY_MS);
+    return joinPlans([...uses].map(([name, ofVolume]) => planVolume(view, name, ofVolume, nowMs)));
+  },
+};
+
+/** Returns the volumes that the scope or its services name, each with all its uses in order of service. */
+function usesInScope(view: StoreView, scope: Scope): Map<string, Use[]> {
+  const byService = new Map([...scope.services].map((id) => [id, usesOf(view, id)]));
+  const users = new Map(volumesInScope(view, scope).map(({ id }) => [id, new Set<ServiceId>()]));
+  for (const [id, uses] of byService)
+    for (const name of uses.keys()) users.set(name, (users.get(name) ?? new Set<ServiceId>()).add(id));
+  const useOf = (id: ServiceId, name: string): Use | undefined => {
+    if (!byService.has(id)) byService.set(id, usesOf(view, id));
+    return byService.get(id)?.get(name);
+  };
+  return new Map(
+    [...users].map(([name, ids]) => {
+      for (const { serviceId } of view.volumes.get(name)?.users ?? []) ids.add(serviceId);
+      return [name, [...ids].sort().flatMap((id) => useOf(id, name) ?? [])];
+    }),
+  );
+}
+
+function planVolume(view: StoreView, name: string, uses: readonly Use[], nowMs: number): Plan {
+  const stored = view.volumes.get(name);
+  const before = stored ? rowOf(stored) : { id: name, users: [], copies: [], outcomes: [] };
+  const row = nextRow(view, before, uses);
+  const keptUntilMs = isEmpty(row)
+    ? Math.max(0, ...row.outcomes.map(({ endedAtMs }) => endedAtMs + OUTCOME_KEPT_MS))
+    : Number.POSITIVE_INFINITY;
+  if (keptUntilMs <= nowMs) return { changes: [{ kind: 'delete', table: 'volume', id: name }] };
+  if (!stored || !sameValue(row, before)) return { changes: [{ kind: 'putVolume', volume: row }] };
+  return { ...waitUntil(keptUntilMs), changes: stopMisplaced(view, stored) };
+}
+
+/** Returns a stored volume as `putVolume` takes it. */
+export function rowOf({ version: _, createdAtMs: _created, updatedAtMs: _updated, ...row }: Volume): Row {
+  return row;
+}
+
+function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
+  const { labels: _labels, data: _data, wasRemoved: _wasRemoved, operation, ...kept } = before;
+  const copies = before.copies.filter(({ nodeId }) => view.nodes.get(nodeId) !== undefined);
+  const labels = labelsOf({ ...before, copies }, uses);
+  // Users are bound only while there is data, so bound users without data show that a user has removed it.
+  const wasRemoved = before.wasRemoved || (!before.data && before.users.some(({ isBound }) => isBound));
+  const known = { ...before, copies, labels: labels ?? {}, wasRemoved };
+  const data = dataOf(view, known, uses);
+  return {
+    ...kept,
+    copies,
+    users: usersOf(view, known, uses, data),
+    ...(labels && { labels }),
+    ...(data && { data }),
+    ...(wasRemoved && data?.nodeId === undefined && { wasRemoved }),
+    // An operation on a generation that has been replaced must not commit.
+    ...(operation && newerCopyOf(known) === undefined && { operation }),
+  };
+}
+
+function isEmpty({ users, copies, data, operation }: Row): boolean {
+  return users.length === 0 && copies.length === 0 && data === undefined && operation === undefined;
+}
+
+function stopMisplaced(view: StoreView, volume: Volume): Change[] {
+  return boundTasksOf(view, volume)
+    .filter((task) => isOnNode(task) && !isAskedToStop(task) && task.nodeId !== volume.data?.nodeId)
+    .map(({ task }) => ({ kind: 'setDesired', taskId: task.id, desired: TaskState.Shutdown }));
+}
