@@ -17,8 +17,9 @@ type Row = Pick<Volume, 'users' | 'labels' | 'data' | 'copies' | 'operation' | '
 /** Returns the `data` of a volume from now on; undefined if it is not followed. */
 export function dataOf(view: StoreView, row: Row, uses: readonly Use[]): VolumeData | undefined {
   const data = row.data && withReports(view, row, row.data, uses);
-  if (!isFollowed(row, data, uses)) return row.operation === undefined ? undefined : data;
-  const known = data ?? { stamp: newStamp(view), state: 'new' };
+  if (row.operation !== undefined) return data;
+  if (!isFollowed(row, data, uses)) return undefined;
+  const known = data ?? { stamp: newStamp(view, row), state: 'new' };
   const { isAdopted: _, ...located } =
     known.nodeId === undefined ? { ...known, ...locate(view, row, uses.filter(mayBeBound)) } : known;
   return isAdopted(row, uses) ? { ...located, isAdopted: true } : located;
@@ -29,15 +30,18 @@ function isFollowed(row: Row, data: VolumeData | undefined, uses: readonly Use[]
   if (data?.state === 'ready') return true;
   if (row.copies.some(({ folder }) => folder?.hasDriver)) return false;
   if (uses.some(needsFollowing)) return true;
-  // A volume that is new and was never reset has nothing to protect, unless a task is about to start with it.
+  // A new volume has nothing to protect, unless it was reset or a task is about to start with it.
   const isUnused =
-    data?.state === 'new' && data.stamp.generation === 1 && (!data.nodeId || uses.length === 0);
+    data?.state === 'new' &&
+    (data.stamp.generation === 1 || row.wasRemoved) &&
+    (!data.nodeId || uses.length === 0);
   return data !== undefined && !isUnused;
 }
 
 /** Returns a stamp that no other volume of this name has had: a cluster commits one plan per version in each epoch. */
-function newStamp({ cluster, version }: StoreView): VolumeStamp {
-  return { uid: `${cluster?.id}-${cluster?.epoch}-${version}`, generation: 1 };
+function newStamp({ cluster, version }: StoreView, { wasRemoved }: Row): VolumeStamp {
+  // In the first generation, a node would use a folder that it has already.
+  return { uid: `${cluster?.id}-${cluster?.epoch}-${version}`, generation: wasRemoved ? 2 : 1 };
 }
 
 /** Returns the data as its node, or a node with a newer generation, has reported it. */

@@ -7,7 +7,7 @@ import type { Pin } from '#scheduler/place.ts';
 import type { StoreView } from '../../store/view.ts';
 import { nodeNameOf } from '../slots.ts';
 import { isOnNode, nodesWithFolder } from './adoption.ts';
-import { boundTasksOf, boundVolumesOf, tasksByVolume } from './bindings.ts';
+import { boundTasksOf, boundVolumesOf, mountsOf, tasksByVolume } from './bindings.ts';
 import { blockingWriterOf } from './writers.ts';
 
 /* Decides on which node a task with followed volumes must run, or why it must wait. */
@@ -17,8 +17,11 @@ const NAMES_MAX = 5;
 
 /** Returns the node for a pending task, or why it must wait; undefined if the scheduler is free to choose. */
 export function pinOf(view: StoreView, task: Task): Pin | string | undefined {
+  if (view.volumes.size === 0) return undefined;
+  const mounted = mountsOf(view, task).flatMap(({ source }) => view.volumes.get(source) ?? []);
+  const restored = mounted.find(({ data, operation }) => data === undefined && operation?.kind === 'restore');
+  if (restored !== undefined) return whyBusy(view, restored);
   const volumes = boundVolumesOf(view, task);
-  if (volumes.length === 0) return undefined;
   const fixed = volumes.filter((volume) => isFixed(view, volume));
   const reason = whyNotAvailable(view, volumes, fixed) ?? whyInUse(view, task, fixed);
   if (reason !== undefined) return reason;
@@ -48,10 +51,12 @@ function isFixed(view: StoreView, volume: Volume): boolean {
   return isReady && boundTasksOf(view, volume).some((task) => isOnNode(task) && task.nodeId === nodeId);
 }
 
-/** Whether a task's slot has had a task at the volume's data. It may return there, as after a move that has failed. */
-function hadTaskOn(view: StoreView, { serviceId, slot }: Task, { id, data }: Volume): boolean {
+/** Whether a task's slot has had a task of the same spec at the volume's data. It may return there, as after a move that has failed. */
+function hadTaskOn(view: StoreView, { serviceId, slot, specVersion }: Task, { id, data }: Volume): boolean {
   const tasks = tasksByVolume(view, serviceId).get(id) ?? [];
-  return tasks.some((other) => other.slot === slot && other.nodeId === data?.nodeId);
+  return tasks.some(
+    (other) => other.slot === slot && other.specVersion === specVersion && other.nodeId === data?.nodeId,
+  );
 }
 
 function whyNotAvailable(
@@ -77,7 +82,8 @@ const PARTICIPLES: Readonly<Record<VolumeOperation['kind'], string>> = {
 
 function whyBusy({ nodes }: StoreView, { id, data, operation }: Volume): string | undefined {
   // A task must not start on an empty folder that an operation is about to fill.
-  if (operation === undefined || !(holdsTasks(operation) || data?.state === 'new')) return undefined;
+  if (operation === undefined || !(holdsTasks(operation) || (data?.state ?? 'new') === 'new'))
+    return undefined;
   const target = operation.kind === 'move' ? ` to ${nodeNameOf(nodes, operation.nodeId)}` : '';
   return `volume ${id} is being ${PARTICIPLES[operation.kind]}${target}; "shoal volume inspect ${id}" shows the progress`;
 }

@@ -9,7 +9,7 @@ import type { StoreView } from '../../store/view.ts';
 import type { Controller, Plan, Scope } from '../controller.ts';
 import { volumesInScope } from '../in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
-import { isOnNode } from './adoption.ts';
+import { hasStarted, isOnNode } from './adoption.ts';
 import { boundTasksOf } from './bindings.ts';
 import { dataOf, newerCopyOf } from './data.ts';
 import { labelsOf, usersOf } from './users.ts';
@@ -75,8 +75,7 @@ function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
   const { labels: _labels, data: _data, wasRemoved: _wasRemoved, operation, ...kept } = before;
   const copies = before.copies.filter(({ nodeId }) => view.nodes.get(nodeId) !== undefined);
   const labels = labelsOf({ ...before, copies }, uses);
-  // Users are bound only while there is data, so bound users without data show that a user has removed it.
-  const wasRemoved = before.wasRemoved || (!before.data && before.users.some(({ isBound }) => isBound));
+  const wasRemoved = hasTracesOfRemoved({ ...before, copies }, uses);
   const known = { ...before, copies, labels: labels ?? {}, wasRemoved };
   const data = dataOf(view, known, uses);
   return {
@@ -89,6 +88,15 @@ function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
     // An operation on a generation that has been replaced must not commit.
     ...(operation && newerCopyOf(known) === undefined && { operation }),
   };
+}
+
+/** Whether a user has removed the data, and there are still copies or tasks from which it could be adopted again. */
+function hasTracesOfRemoved({ wasRemoved, data, users, copies }: Row, uses: readonly Use[]): boolean {
+  // Users are bound only while there is data.
+  if (!wasRemoved && (data !== undefined || !users.some(({ isBound }) => isBound))) return false;
+  return (
+    copies.some(({ folder }) => folder !== undefined) || uses.some(({ tasks }) => tasks.some(hasStarted))
+  );
 }
 
 function isEmpty({ users, copies, data, operation }: Row): boolean {

@@ -13,7 +13,7 @@ test('pin: a task that keeps crashing, or is rejected, stays with its data', (t)
   sim.outcome = (_task, _spec, step) => (step === 'run' ? 'fails' : 'works');
   sim.advance(900_000);
   t.true(sim.tasks(db).some(({ attempt = 0 }) => attempt > 6));
-  sim.outcome = (_task, _spec, step) => (step === 'prepare' ? 'fails' : 'works');
+  sim.outcome = (_task, _spec, step) => (step === 'prepare' || step === 'run' ? 'fails' : 'works');
   sim.advance(900_000);
   t.true(sim.tasks(db).some(({ status }) => status.state === TaskState.Rejected));
   t.deepEqual([...new Set(sim.tasks(db).map(({ nodeId }) => String(nodeId)))], ['a']);
