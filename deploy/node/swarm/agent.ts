@@ -16,6 +16,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import { conditionText, withConditions } from '#proto/types/conditions.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import { isBarring } from '#scheduler/conditions.ts';
 import { IN_SWARM } from '../data-root/missing-folders.ts';
@@ -71,7 +72,9 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   let membership: Membership | undefined;
   const manager = (avoid: string | undefined): string | undefined => managerToAsk(membership, avoid);
   const isConnected = (): boolean => membership?.session.status().manager !== undefined;
-  const { volumes, gate } = stack.use(openVolumes(opts, { ...modules, manager, isConnected }));
+  const peerAddrOf = (id: NodeId): string | undefined =>
+    membership?.session.assigned().peers.get(id)?.peerAddr;
+  const { volumes, gate } = stack.use(openVolumes(opts, { ...modules, manager, isConnected, peerAddrOf }));
   const worker = stack.use(
     new Worker({
       ...{ clock, executor, gate },

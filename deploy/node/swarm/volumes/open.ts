@@ -8,16 +8,21 @@ import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { reportedVolume } from '#proto/convert/volume.ts';
 import type { RpcServer } from '#proto/rpc/types.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import type { Machine } from '../../machine.ts';
+import { openTransfer } from './transfer.ts';
 
 export interface VolumesOpts {
+  readonly hostname: string;
   readonly executor: 'container' | 'mock';
 }
 
 export interface VolumesModules extends ManagerCallsModules {
   readonly machine: Machine;
   /** The server that other nodes call. */
-  readonly peerServer: Pick<RpcServer, 'add'>;
+  readonly peerServer: Pick<RpcServer, 'add' | 'remove'>;
+  /** Returns host:port of another node's server. */
+  readonly peerAddrOf: (nodeId: NodeId) => string | undefined;
   /** Whether this node has a session with a manager. */
   readonly isConnected: () => boolean;
   readonly clock: Clock;
@@ -37,7 +42,9 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   const log = modules.log.child('volumes');
   const disk = new EngineDisk(machine.engine.modules);
   const callManager = managerCalls('Volumes', modules);
-  const runners: StepRunners = {};
+  const authorise: NodeVolumes['source'] = (request, signal) => volumes.source(request, signal);
+  const transfer = stack.use(openTransfer(opts, { ...modules, log, authorise }));
+  const runners: StepRunners = { move: { copy: transfer.move, finish: transfer.move } };
   const volumes: NodeVolumes = stack.use(
     new NodeVolumes({
       ...{ disk, runners, clock, random, log },

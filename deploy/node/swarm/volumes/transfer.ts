@@ -1,0 +1,44 @@
+import { statfs } from 'node:fs/promises';
+import type { NodeVolumes } from '#agent/volumes/node-volumes.ts';
+import type { StepRunner } from '#agent/volumes/step-runner.ts';
+import { TransferHelpers } from '#agent/volumes/transfer/helpers.ts';
+import type { TransferModules, TransferOpts } from '#agent/volumes/transfer/modules.ts';
+import { localCopyRunner, moveRunner } from '#agent/volumes/transfer/runners.ts';
+import { transferService } from '#agent/volumes/transfer/service.ts';
+import type { RpcDialer, RpcServer } from '#proto/rpc/types.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { spaceAboveDiskFull } from '../../data-root/disk-space.ts';
+import { findProgram } from '../../find-program.ts';
+
+interface Modules extends Pick<TransferModules, 'clock' | 'log'> {
+  readonly dialer: RpcDialer;
+  readonly peerServer: Pick<RpcServer, 'add' | 'remove'>;
+  readonly peerAddrOf: (nodeId: NodeId) => string | undefined;
+  readonly authorise: NodeVolumes['source'];
+}
+
+/** The runners that copy volumes. Each performs the steps `copy` and `finish`. */
+interface Transfer extends Disposable {
+  readonly move: StepRunner;
+  readonly localCopy: StepRunner;
+}
+
+/** Lets the targets of moves read this node's volumes until the result is disposed of. */
+export function openTransfer(opts: TransferOpts, given: Modules): Transfer {
+  const helpers = new TransferHelpers(given);
+  const modules = {
+    ...given,
+    helpers,
+    findRsync: () => findProgram('rsync'),
+    roomAt: async (path: string) => spaceAboveDiskFull(await statfs(path)),
+  };
+  given.peerServer.add('VolumeTransfer', 'node', transferService(opts, modules));
+  return {
+    move: moveRunner(opts, modules),
+    localCopy: localCopyRunner(opts, modules),
+    [Symbol.dispose]() {
+      given.peerServer.remove('VolumeTransfer');
+      helpers[Symbol.dispose]();
+    },
+  };
+}
