@@ -46,7 +46,8 @@ function propagationOf(tags: readonly string[]): MountEntry['propagation'] {
   return tags.some((tag) => tag.startsWith('master:')) ? 'slave' : 'private';
 }
 
-function unescaped(field: string): string {
+/** Decodes the octal escapes in a field of mountinfo or fstab that was read as latin1. */
+export function unescaped(field: string): string {
   const bytes = field.replace(/\\([0-7]{3})/g, (_all, octal: string) =>
     String.fromCharCode(Number.parseInt(octal, 8)),
   );

@@ -57,6 +57,12 @@ export function setOomScore(pid: number, score: number): void {
   writeFileSync(`/proc/${pid}/oom_score_adj`, String(score));
 }
 
+/** Returns the bytes that a process has read and written, with files and sockets; undefined if the kernel does not tell. */
+export function ioBytesOf(pid: number): { readonly read: number; readonly written: number } | undefined {
+  const [, read, written] = /^rchar: (\d+)\nwchar: (\d+)/.exec(maybeReadText(`/proc/${pid}/io`) ?? '') ?? [];
+  return read === undefined ? undefined : { read: Number(read), written: Number(written) };
+}
+
 /** Returns the path of a process's namespace (net, pid, ipc …). */
 export function namespaceFile(pid: number, kind: string): string {
   return `/proc/${pid}/ns/${kind}`;

@@ -7,11 +7,12 @@ const libc = koffi.load('libc.so.6');
 const native = {
   unshare: libc.func('int unshare(int)'),
   pivotRoot: libc.func('int pivot_root(const char*, const char*)'),
+  setHostname: libc.func('int sethostname(const char*, size_t)'),
   fcntl: libc.func('int fcntl(int, int, long)'),
   execve: libc.func('int execve(const char*, const char**, const char**)'),
 };
 
-export const CLONE = { NEWNS: 0x20000, NEWIPC: 0x8000000, NEWPID: 0x20000000, NEWNET: 0x40000000 } as const;
+export const CLONE = { NEWNS: 0x20000, NEWUTS: 0x4000000, NEWIPC: 0x8000000, NEWPID: 0x20000000, NEWNET: 0x40000000 } as const;
 const F_SETFD = 2;
 
 function check(call: string, result: number, subject: string): void {
@@ -21,6 +22,12 @@ function check(call: string, result: number, subject: string): void {
 /** Moves this thread into new namespaces; a new PID namespace is for its later children only. */
 export function unshare(flags: number): void {
   check('unshare', native.unshare(flags), `0x${flags.toString(16)}`);
+}
+
+/** Gives this thread a host name of its own. */
+export function useHostname(name: string): void {
+  unshare(CLONE.NEWUTS);
+  check('sethostname', native.setHostname(name, Buffer.byteLength(name)), name);
 }
 
 /** Makes the working directory the root. The old root is then mounted on top of it (pivot_root(2)). */

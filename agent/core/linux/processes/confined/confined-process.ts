@@ -25,6 +25,8 @@ export class ConfinedProcess implements Disposable {
   readonly stdin: Writable;
   /** Read it to its end, or call `kill`: `ended` waits for one of the two. */
   readonly stdout: Readable;
+  /** Emits text as it arrives. `ended` has its end. */
+  readonly stderr: Readable;
   /** The daemon's end of the program's CHANNEL_FD. */
   readonly channel: Duplex;
   /** Resolves when the program and all its children have ended. Never rejects. */
@@ -43,6 +45,7 @@ export class ConfinedProcess implements Disposable {
     this.#child = child;
     this.stdin = child.stdin as Writable;
     this.stdout = child.stdout as Readable;
+    this.stderr = child.stderr as Readable;
     this.#control = child.stdio[CONTROL_FD] as Duplex;
     this.channel = child.stdio[CHANNEL_FD] as Duplex;
     child.once('exit', () => this.#control.destroy());
@@ -53,10 +56,15 @@ export class ConfinedProcess implements Disposable {
     this.#control.write(`${JSON.stringify({ spec, input } satisfies LaunchRequest)}\n`);
   }
 
+  /** The launcher's pid, which is also the program's with `isSingleProcess`. Undefined after its end. */
+  get pid(): number | undefined {
+    const { pid, exitCode, signalCode } = this.#child;
+    return exitCode === null && signalCode === null ? pid : undefined;
+  }
+
   /** Kills the program and its children, and discards their unread output. */
   kill(): void {
-    const { pid, exitCode, signalCode } = this.#child;
-    if (pid !== undefined && exitCode === null && signalCode === null) signalPid(-pid, 'SIGKILL');
+    if (this.pid !== undefined) signalPid(-this.pid, 'SIGKILL');
     for (const stream of [this.stdin, this.stdout, this.channel, this.#control]) stream.destroy();
   }
 

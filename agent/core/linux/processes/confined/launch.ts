@@ -1,7 +1,7 @@
 import { readSync, realpathSync, writeSync } from 'node:fs';
 import { messageOf } from '#proto/base/errors.ts';
 import { endWithDaemon } from '../helper-process.ts';
-import { CLONE, execute, unshare } from './calls.ts';
+import { CLONE, execute, unshare, useHostname } from './calls.ts';
 import { enterRoot } from './root.ts';
 import { CHANNEL_FD, CONTROL_FD, LAUNCH_FAILED, type LaunchRequest } from './spec.ts';
 
@@ -26,12 +26,16 @@ export function launch(prepare: (input: unknown) => readonly string[] = () => []
     const { spec, input } = readRequest();
     const program = realpathSync(spec.program);
     unshare(CLONE.NEWNS | CLONE.NEWIPC | (spec.hasNetwork ? 0 : CLONE.NEWNET));
+    if (spec.hostname !== undefined) useHostname(spec.hostname);
     enterRoot({ ...spec, program });
     const args = [...prepare(input), ...spec.args];
+    const env = { ...ENV, ...spec.env };
+    // The signal of `endWithDaemon` outlasts execve(2).
+    if (spec.isSingleProcess) execute([program, ...args], env, [0, 1, 2]);
     // Last, because no thread can be created after it.
     unshare(CLONE.NEWPID);
     const descriptors = [0, 1, 2, CONTROL_FD, CHANNEL_FD];
-    execute(['/bin/sh', '-c', SUPERVISE, 'sh', program, ...args], { ...ENV, ...spec.env }, descriptors);
+    execute(['/bin/sh', '-c', SUPERVISE, 'sh', program, ...args], env, descriptors);
   } catch (error) {
     writeSync(2, `${messageOf(error)}\n`);
   }

@@ -8,6 +8,10 @@ export interface ConfinedSpec {
   readonly mounts: readonly ConfinedMount[];
   /** Shares the machine's network, with its files for name resolution and its root certificates. */
   readonly hasNetwork?: boolean;
+  /** The host name that the program sees. Default: the machine's. */
+  readonly hostname?: string;
+  /** The program starts no others. It then gets no PID namespace, and keeps the pid of its launcher. */
+  readonly isSingleProcess?: boolean;
 }
 
 /** A folder or file of the machine. The kernel follows no symbolic link in it, and opens no device. */

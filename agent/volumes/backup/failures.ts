@@ -1,0 +1,128 @@
+import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
+import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
+
+/* Turns restic's messages into errors with a remedy. Its exit codes tell causes apart only from version 0.17 on. */
+
+export type FailureKind =
+  | 'missing'
+  | 'password'
+  | 'locked'
+  | 'full'
+  | 'denied'
+  | 'unreachable'
+  | 'incomplete'
+  | 'other';
+
+const DETAIL_LINES_MAX = 3;
+const DETAIL_CHARS_MAX = 600;
+
+export const DISK_FULL = /no space left on device|quota exceeded|insufficient storage|\(507\)|storage.*full/i;
+
+/** The first match counts. */
+const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
+  ['password', /wrong password or no key found/],
+  ['locked', /repository is already locked/],
+  ['full', DISK_FULL],
+  [
+    'denied',
+    /\(40[13]\)|unauthorized|forbidden|access denied|signature|access key|permission denied|read-only file system/i,
+  ],
+  ['missing', /unable to open config file:.*(no such file or directory|does not exist)/],
+  ['unreachable', /dial tcp|connection (refused|reset)|no such host|timeout|x509|tls:|\bEOF\b|\(50[234]\)/i],
+];
+
+const WORDING: Readonly<Record<FailureKind, readonly [FailureCode, problem: string, remedy: string]>> = {
+  missing: ['NOT_FOUND', 'does not exist', 'Check its location; a folder must be mounted on every node'],
+  password: [
+    'FAILED_PRECONDITION',
+    'refuses the password',
+    'Use the password that the repository was created with, or add a new one with "restic key add"',
+  ],
+  locked: [
+    'UNAVAILABLE',
+    'is locked',
+    'Wait for the process that holds the lock; if there is none, run "restic unlock --remove-all"',
+  ],
+  full: ['RESOURCE_EXHAUSTED', 'is full', 'Free space there, or keep fewer backups with shoal.backup.keep'],
+  denied: [
+    'FAILED_PRECONDITION',
+    'denies access',
+    'Check its permissions, and the keys in the secret that shoal.backup.keys-secret names',
+  ],
+  unreachable: [
+    'UNAVAILABLE',
+    'is unreachable',
+    'Check its address, its server and its certificate, then try again',
+  ],
+  incomplete: [
+    'UNAVAILABLE',
+    'did not get all files',
+    'If files vanish while they are read, set shoal.backup.mode=stop; otherwise check the disk',
+  ],
+  other: ['INTERNAL', 'cannot be used', 'Run "restic check" on it'],
+};
+
+/** A run of restic has failed. */
+export class ResticError extends ShoalError {
+  readonly kind: FailureKind;
+  /** restic's own words, without credentials. */
+  readonly detail: string;
+
+  constructor(kind: FailureKind, repository: string, detail: string) {
+    const [code, problem, remedy] = WORDING[kind];
+    super(code, `repository ${repository} ${problem} (${detail}). ${remedy}`);
+    this.kind = kind;
+    this.detail = detail;
+  }
+}
+
+export function hasFailed(error: unknown, kind: FailureKind): error is ResticError {
+  return error instanceof ResticError && error.kind === kind;
+}
+
+/** Returns the cause that restic's error output names. */
+export function failureKindOf(stderr: string): FailureKind {
+  const text = messagesIn(stderr).join('\n');
+  return PATTERNS.find(([, pattern]) => pattern.test(text))?.[0] ?? 'other';
+}
+
+/** Returns the last messages of restic's error output as one short line. */
+export function detailOf(stderr: string): string {
+  const messages = [...new Set(messagesIn(stderr))].slice(-DETAIL_LINES_MAX);
+  return messages.join('; ').slice(0, DETAIL_CHARS_MAX);
+}
+
+/** Returns the delay that a line announces before restic repeats a request. It grows with each failure of that request. */
+export function retryDelayMsIn(line: string): number | undefined {
+  const [, minutes = '0', seconds] = /returned error, retrying after (?:(\d+)m)?([\d.]+)s:/.exec(line) ?? [];
+  return seconds === undefined ? undefined : (Number(minutes) * 60 + Number(seconds)) * 1_000;
+}
+
+function messagesIn(stderr: string): string[] {
+  return stderr
+    .split('\n')
+    .map(textOfLine)
+    .join('\n')
+    .replace(/Is there a repository at the following location\?\n.*/g, '')
+    .replace(/\/\/[^/@\s]*@/g, '//')
+    .replace(/ returned error, retrying after [\w.]+:/g, ':')
+    .split('\n')
+    .filter((line) => !isNoise(line))
+    .map((line) => line.replace(/^Fatal: /, '').replace(/\p{Cc}/gu, ' ').trim())
+    .filter((line) => line !== '');
+}
+
+/** Stack traces, and what restic says when it is interrupted. */
+function isNoise(line: string): boolean {
+  return /^(\t|github\.com\/|main\.|runtime\.|golang\.org\/)|received, cleaning up|context canceled/.test(line);
+}
+
+/** With --json, restic writes some errors as objects. */
+function textOfLine(line: string): string {
+  const parsed = maybeParseJson(line);
+  if (!isJsonObject(parsed)) return line;
+  const { message, error, item } = parsed;
+  if (typeof message === 'string') return message;
+  const cause = isJsonObject(error) ? error['message'] : undefined;
+  return typeof cause === 'string' ? cause : `cannot read ${String(item)}`;
+}

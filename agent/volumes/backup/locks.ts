@@ -1,0 +1,43 @@
+import { backoffMs } from '#proto/base/backoff.ts';
+import type { Clock } from '#proto/base/clock.ts';
+import type { Random } from '#proto/base/random.ts';
+import { hasFailed } from './failures.ts';
+import { BRIEF, type Credentials, type Restic } from './restic.ts';
+
+/* Backups share a repository, but deleting needs it alone. restic 0.14 fails at once if it cannot get its lock. */
+
+export interface LockModules {
+  readonly restic: Pick<Restic, 'call'>;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export interface LockWait {
+  readonly waitMsMax: number;
+  readonly signal: AbortSignal;
+}
+
+const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
+
+/**
+ * Repeats `work` while the repository is locked. In between it removes stale locks: those of this node's ended processes,
+ * and all that were not renewed for 30 minutes.
+ */
+export async function whenUnlocked<T>(
+  access: Credentials,
+  work: () => Promise<T>,
+  { waitMsMax, signal }: LockWait,
+  { restic, clock, random }: LockModules,
+): Promise<T> {
+  const untilMs = clock.monotonicMs() + waitMsMax;
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await work();
+    } catch (error) {
+      // The second attempt is always made, because the lock may be stale.
+      if (!hasFailed(error, 'locked') || (attempt > 0 && clock.monotonicMs() >= untilMs)) throw error;
+    }
+    await restic.call(access, { args: ['unlock'], patience: BRIEF, signal });
+    await clock.sleep(backoffMs(BACKOFF, attempt, random), signal);
+  }
+}

@@ -1,0 +1,143 @@
+import { mkdir } from 'node:fs/promises';
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import { type ConfinedMount, type ConfinedSpec, LAUNCH_FAILED } from '../../core/linux/processes/confined/spec.ts';
+import type { ProxyOpts } from '../../core/registry/proxies.ts';
+import { detailOf, failureKindOf, ResticError } from './failures.ts';
+import { type Patience, ResticRun, type RunOpts, type RunResult } from './run.ts';
+
+export interface ResticOpts {
+  /** The machine's name, for messages. */
+  readonly hostname: string;
+  /**
+   * The host name in restic's locks; unique in the cluster. restic takes a lock with its own host name as stale if no
+   * process has that pid, so machines with equal names would remove each other's locks.
+   */
+  readonly lockHost: string;
+  /** Keeps the encrypted indexes of repositories between runs. */
+  readonly cacheDir?: string;
+  readonly proxies?: ProxyOpts;
+}
+
+export interface ResticModules {
+  /** Returns the path of restic; undefined if it is not installed. */
+  readonly findRestic: () => string | undefined;
+  readonly clock: Clock;
+}
+
+/** Where a repository is, and what opens it. */
+export type Credentials = Pick<RepositoryAccess, 'repository' | 'password' | 'env'>;
+
+export interface Call extends RunOpts {
+  readonly args: readonly string[];
+  readonly mounts?: readonly ConfinedMount[];
+  /** Takes no lock and changes nothing, so it works beside a prune and after a node has left a lock behind. */
+  readonly isReadOnly?: boolean;
+}
+
+/** For calls that show whether a repository answers, while a user waits. */
+export const BRIEF: Patience = { silenceMsMax: 25_000, retryDelayMsMax: 3_000 };
+/** For transfers. One request may fail for about a minute. */
+export const PATIENT: Patience = { silenceMsMax: 5 * 60_000, retryDelayMsMax: 20_000 };
+
+/** `restic backup` has written a snapshot that lacks files. */
+const INCOMPLETE = 3;
+const REPOSITORY_PATH = '/repository';
+const CACHE_PATH = '/cache';
+
+export function isFolder({ repository }: Pick<Credentials, 'repository'>): boolean {
+  return repository.startsWith('/');
+}
+
+/** Runs restic. It sees only the repository, its cache and the given folders. */
+export class Restic {
+  readonly #opts: ResticOpts;
+  readonly #modules: ResticModules;
+
+  constructor(opts: ResticOpts, modules: ResticModules) {
+    this.#opts = opts;
+    this.#modules = modules;
+  }
+
+  /** Returns restic's output. Throws ResticError if it fails. */
+  async call(access: Credentials, call: Call): Promise<readonly Buffer[]> {
+    const spec = await this.#specOf(access, call);
+    const result = await ResticRun.toEnd(spec, call, this.#modules.clock);
+    // restic 0.14 goes on after a file that it cannot restore.
+    if (result.code === 0 && !result.gaveUp && !result.stderr.includes('ignoring error for')) return result.output;
+    throw this.#failureOf(result, access, call.patience);
+  }
+
+  /** Returns whether restic can restore holes in files, as it does from version 0.15 on. */
+  async restoresHoles(signal: AbortSignal): Promise<boolean> {
+    const spec = { program: this.#program(), args: ['version'], mounts: [], isSingleProcess: true };
+    const { output } = await ResticRun.toEnd(spec, { patience: BRIEF, signal }, this.#modules.clock);
+    const [, major, minor] = /^restic (\d+)\.(\d+)/.exec(Buffer.concat(output).toString()) ?? [];
+    return Number(major) > 0 || Number(minor) >= 15;
+  }
+
+  #program(): string {
+    const program = this.#modules.findRestic();
+    if (program !== undefined) return program;
+    throw new ShoalError(
+      'FAILED_PRECONDITION',
+      `restic is not installed on ${this.#opts.hostname}: install it there, for example with "apt-get install restic"`,
+    );
+  }
+
+  async #specOf(access: Credentials, { args, mounts = [], isReadOnly = false }: Call): Promise<ConfinedSpec> {
+    const { lockHost, cacheDir, proxies } = this.#opts;
+    const program = this.#program();
+    const folder = { source: access.repository, target: REPOSITORY_PATH, isWritable: !isReadOnly };
+    // A repository in a folder is read as fast as a cache.
+    const cache = isFolder(access) ? undefined : cacheDir;
+    if (cache !== undefined) await mkdir(cache, { recursive: true, mode: 0o700 });
+    return {
+      program,
+      args: [
+        ...(cache === undefined ? ['--no-cache'] : [`--cache-dir=${CACHE_PATH}`]),
+        ...(isReadOnly ? ['--no-lock'] : []),
+        ...args,
+      ],
+      env: environmentOf(access, proxies),
+      mounts: [
+        ...(isFolder(access) ? [folder] : []),
+        ...(cache === undefined ? [] : [{ source: cache, target: CACHE_PATH, isWritable: true }]),
+        ...mounts,
+      ],
+      hasNetwork: !isFolder(access),
+      hostname: lockHost,
+      isSingleProcess: true,
+    };
+  }
+
+  #failureOf({ code, stderr, gaveUp }: RunResult, { repository }: Credentials, patience: Patience): ShoalError {
+    const { hostname } = this.#opts;
+    const where = `${repository} on ${hostname}`;
+    const name = isFolder({ repository }) ? where : repository;
+    const detail = detailOf(stderr.replaceAll(`${REPOSITORY_PATH}/`, () => `${repository}/`));
+    if (gaveUp === 'silence')
+      return new ResticError('unreachable', name, `no answer for ${patience.silenceMsMax / 1_000} s`);
+    if (code === LAUNCH_FAILED)
+      return stderr.includes('ENOENT') && stderr.includes(repository)
+        ? new ResticError('missing', name, 'no such folder')
+        : new ShoalError('INTERNAL', `cannot start restic on ${hostname}: ${stderr}`);
+    const kind = code === INCOMPLETE ? 'incomplete' : failureKindOf(stderr);
+    return new ResticError(kind, name, detail || `restic has ended with code ${code}`);
+  }
+}
+
+/** Only root can read the environment of a process, but every user can read its arguments. */
+function environmentOf(access: Credentials, proxies: ProxyOpts | undefined): Record<string, string> {
+  const { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWORD: restPassword = '', ...keys } = access.env;
+  // restic reads these two variables only from version 0.16.1 on.
+  const userInfo = user === undefined ? '' : `${encodeURIComponent(user)}:${encodeURIComponent(restPassword)}@`;
+  return {
+    ...keys,
+    ...(proxies && { HTTP_PROXY: proxies.http, HTTPS_PROXY: proxies.https, NO_PROXY: proxies.no }),
+    RESTIC_REPOSITORY: isFolder(access) ? REPOSITORY_PATH : access.repository.replace('://', () => `://${userInfo}`),
+    RESTIC_PASSWORD: access.password,
+    RESTIC_PROGRESS_FPS: '1',
+  };
+}

@@ -1,0 +1,153 @@
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { type ConfinedEnd, ConfinedProcess } from '../../core/linux/processes/confined/confined-process.ts';
+import type { ConfinedSpec } from '../../core/linux/processes/confined/spec.ts';
+import { ioBytesOf, signalPid } from '../../core/linux/processes/process.ts';
+import { DISK_FULL, retryDelayMsIn } from './failures.ts';
+
+/** When a run is given up. By itself, restic waits for a silent server for ever, and retries for up to 15 minutes. */
+export interface Patience {
+  /** Longest time without reading or writing. */
+  readonly silenceMsMax: number;
+  /** Longest pause between two attempts of one request. */
+  readonly retryDelayMsMax: number;
+}
+
+export interface RunOpts {
+  readonly patience: Patience;
+  readonly signal: AbortSignal;
+  /** If it throws, restic is stopped before it sees the end of its input. */
+  readonly input?: AsyncIterable<Uint8Array>;
+  /** Receives the lines of the output, which is then not kept. Returns whether a line shows progress. */
+  readonly onLine?: (line: string) => boolean;
+  /** Called every second with the bytes that restic has written. */
+  readonly onWritten?: (bytes: number) => void;
+}
+
+export interface RunResult extends ConfinedEnd {
+  readonly output: readonly Buffer[];
+  /** Why restic was stopped, unless it has ended by itself. */
+  readonly gaveUp?: 'silence' | 'errors';
+}
+
+const WATCH_PERIOD_MS = 1_000;
+/** An idle Go program reads and writes a few bytes to wake its threads. */
+const IDLE_BYTES_MAX = 4_096;
+/** Time for restic to remove its lock after SIGINT. */
+const CLEANUP_MS = 3_000;
+/** The largest output is the managers' state. */
+const OUTPUT_BYTES_MAX = 2 * 1024 ** 3;
+
+/** One run of restic, confined and with deadlines. */
+export class ResticRun {
+  readonly #opts: RunOpts;
+  readonly #clock: Clock;
+  readonly #process = new ConfinedProcess();
+  readonly #output: Buffer[] = [];
+  #outputBytes = 0;
+  /** When restic last made progress, and its I/O until then. */
+  #active: { readonly atMs: number; readonly bytes: number };
+  #stop: { readonly gaveUp?: 'silence' | 'errors'; readonly error?: unknown } | undefined;
+  #cancelTimer: () => void = () => undefined;
+
+  /** Resolves when restic has ended. Rejects with the reason of the signal, or with the error of the input. */
+  static async toEnd(spec: ConfinedSpec, opts: RunOpts, clock: Clock): Promise<RunResult> {
+    opts.signal.throwIfAborted();
+    return await new ResticRun(opts, clock).#run(spec);
+  }
+
+  private constructor(opts: RunOpts, clock: Clock) {
+    this.#opts = opts;
+    this.#clock = clock;
+    this.#active = { atMs: clock.monotonicMs(), bytes: 0 };
+  }
+
+  async #run(spec: ConfinedSpec): Promise<RunResult> {
+    using restic = this.#process;
+    const { signal } = this.#opts;
+    const abort = (): void => this.#interrupt({ error: signal.reason });
+    signal.addEventListener('abort', abort, { once: true });
+    restic.run(spec);
+    this.#readOutput();
+    this.#watch();
+    void this.#writeInput();
+    const end = await restic.ended;
+    this.#cancelTimer();
+    signal.removeEventListener('abort', abort);
+    if (this.#stop && 'error' in this.#stop) throw this.#stop.error;
+    return { ...end, output: this.#output, ...(this.#stop?.gaveUp && { gaveUp: this.#stop.gaveUp }) };
+  }
+
+  async #writeInput(): Promise<void> {
+    const { stdin } = this.#process;
+    const { input } = this.#opts;
+    // A failed write means that restic has ended, and its exit code tells why.
+    if (input) await pipeline(this.#guarded(input), stdin, { end: false }).catch(() => undefined);
+    if (this.#stop === undefined) stdin.end();
+  }
+
+  async *#guarded(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    try {
+      yield* input;
+    } catch (error) {
+      if (!this.#process.stdin.destroyed) this.#interrupt({ error });
+    }
+  }
+
+  #readOutput(): void {
+    const { stdout, stderr } = this.#process;
+    const { onLine, patience } = this.#opts;
+    stdout.on('data', (chunk: Buffer) => {
+      this.#outputBytes += chunk.length;
+      if (onLine) return;
+      if (this.#outputBytes <= OUTPUT_BYTES_MAX) this.#output.push(chunk);
+      else this.#interrupt({ error: new ShoalError('RESOURCE_EXHAUSTED', 'restic has written over 2 GiB') });
+    });
+    if (onLine)
+      eachLine(stdout, (line) => {
+        if (onLine(line)) this.#active = { ...this.#active, atMs: this.#clock.monotonicMs() };
+      });
+    eachLine(stderr, (line) => {
+      const isHopeless = DISK_FULL.test(line) || (retryDelayMsIn(line) ?? 0) > patience.retryDelayMsMax;
+      if (isHopeless) this.#interrupt({ gaveUp: 'errors' });
+    });
+  }
+
+  #watch(): void {
+    this.#cancelTimer = this.#clock.timer(WATCH_PERIOD_MS, () => {
+      this.#watch();
+      if (this.#isSilent()) this.#interrupt({ gaveUp: 'silence' });
+    });
+  }
+
+  #isSilent(): boolean {
+    const { pid } = this.#process;
+    const io = pid === undefined ? undefined : ioBytesOf(pid);
+    if (io === undefined) return false;
+    this.#opts.onWritten?.(io.written);
+    // restic writes status lines also while it waits.
+    const bytes = io.read + io.written - this.#outputBytes;
+    const nowMs = this.#clock.monotonicMs();
+    if (bytes - this.#active.bytes > IDLE_BYTES_MAX) this.#active = { atMs: nowMs, bytes };
+    return nowMs - this.#active.atMs > this.#opts.patience.silenceMsMax;
+  }
+
+  #interrupt(stop: { readonly gaveUp?: 'silence' | 'errors'; readonly error?: unknown }): void {
+    const { pid } = this.#process;
+    if (this.#stop !== undefined) return;
+    this.#stop = stop;
+    this.#cancelTimer();
+    if (pid === undefined) return;
+    signalPid(pid, 'SIGINT');
+    this.#cancelTimer = this.#clock.timer(CLEANUP_MS, () => this.#process.kill());
+  }
+}
+
+function eachLine(input: Readable, handle: (line: string) => void): void {
+  createInterface({ input })
+    .on('line', handle)
+    .on('error', () => undefined);
+}
