@@ -57,24 +57,18 @@ export async function backup(
 ): Promise<Reply> {
   const leaderless = () => modules.leadWatch.leaderless();
   if (!boolQuery(query, 'stale')) await freshView({ ...modules, leaderless }, clock, signal);
-  const { term, members } = await modules.consensus.status();
-  const nextRaftId = Math.max(0, ...members.map(({ member }) => member.raftId)) + 1;
   const withSecrets = !query.has('secrets') || boolQuery(query, 'secrets');
-  return streamReply(
-    BACKUP_TYPE,
-    backupOf(modules, { term, nextRaftId, nowMs: clock.wallMs(), withSecrets }),
-  );
+  return streamReply(BACKUP_TYPE, backupOf(modules, { withSecrets }, clock));
 }
 
-async function* backupOf(
-  { nodeId, store, machine }: BackupModules,
-  {
-    term,
-    nextRaftId,
-    nowMs,
-    withSecrets,
-  }: { term: number; nextRaftId: number; nowMs: number; withSecrets: boolean },
+/** Yields a backup of this manager's state as it is when the first chunk is read. */
+export async function* backupOf(
+  { nodeId, store, consensus, machine }: Omit<BackupModules, 'leadWatch'>,
+  { withSecrets }: { readonly withSecrets: boolean },
+  clock: Pick<Clock, 'wallMs'>,
 ): AsyncGenerator<Uint8Array> {
+  const { term, members } = await consensus.status();
+  const nextRaftId = Math.max(0, ...members.map(({ member }) => member.raftId)) + 1;
   const chunks = withSecrets ? machine.snapshot() : machine.snapshotWithoutSecrets();
   // Take the view and start the snapshot without yielding to the event loop, so that both have the same version.
   const view = store.view();
@@ -85,7 +79,7 @@ async function* backupOf(
   const header: BackupHeader = {
     Format: FORMAT,
     ClusterID: cluster.id,
-    CreatedAt: new Date(nowMs).toISOString(),
+    CreatedAt: new Date(clock.wallMs()).toISOString(),
     NodeID: nodeId,
     Version: SHOAL_VERSION,
     Index: version,
@@ -94,8 +88,13 @@ async function* backupOf(
     Counts: { Nodes: nodes.size, Services: services.size, Networks: networks.size, Tasks: tasks.size },
     ...(secrets.size > 0 && { Secrets: withSecrets ? 'included' : 'left out' }),
   };
-  yield Buffer.from(`${JSON.stringify(header)}\n`);
-  for (let next = await first; !next.done; next = await chunks.next()) yield next.value;
+  try {
+    yield Buffer.from(`${JSON.stringify(header)}\n`);
+    for (let next = await first; !next.done; next = await chunks.next()) yield next.value;
+  } finally {
+    // Releases the snapshot if the reader stops early.
+    await chunks.return(undefined);
+  }
 }
 
 /**

@@ -13,6 +13,7 @@ import { secretAndConfigRoutes } from './secrets-and-configs.ts';
 import { serviceRoutes } from './services.ts';
 import { swarmRoutes } from './swarm.ts';
 import { taskRoutes } from './tasks.ts';
+import { managersBackupRoutes } from './volumes/backup-routes.ts';
 import { volumeCallRoutes } from './volumes/node-calls.ts';
 import { volumeRoutes } from './volumes/routes.ts';
 
@@ -62,6 +63,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...loadRoutes(handlers),
     ...revisionRoutes(handlers),
     ...volumeRoutes(handlers),
+    ...managersBackupRoutes(handlers),
     ...planRoutes(handlers, modules, plannedRoutes),
   ];
 }

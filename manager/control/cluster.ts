@@ -1,11 +1,14 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import type { Cluster } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
+import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import { withBackupState } from '../backups/state.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
@@ -50,6 +53,24 @@ export class ClusterSettings {
     await retryOutOfSequence(() => this.#updateOnce(version, requested, rotate, root));
   }
 
+  /**
+   * Starts a backup of the managers, which manager/backups/keeper.ts performs. Throws CONFLICT while one runs, and
+   * FAILED_PRECONDITION if the swarm has no usable repository.
+   */
+  async startBackup(): Promise<void> {
+    const { store, clock } = this.#modules;
+    await retryOutOfSequence(async () => {
+      const view = store.view();
+      const cluster = requireCluster(view);
+      if (cluster.backup?.startedAtMs !== undefined)
+        throw new ShoalError('CONFLICT', 'a backup of the managers is running: wait for its end');
+      repositoryAccessOf(view);
+      await store.update(
+        withBackupState(cluster, { ...cluster.backup, startedAtMs: Math.floor(clock.wallMs()) }),
+      );
+    });
+  }
+
   async #updateOnce(
     version: number,
     requested: Partial<ClusterSpec>,
@@ -57,8 +78,7 @@ export class ClusterSettings {
     root: SuppliedRoot,
   ): Promise<void> {
     const { store, random } = this.#modules;
-    const { cluster } = store.view();
-    if (cluster === undefined) throw new ShoalError('UNAVAILABLE', 'the swarm has no settings yet');
+    const cluster = requireCluster(store.view());
     const { settingsVersion = cluster.version } = cluster;
     if (version < settingsVersion || version > cluster.version)
       throw new ShoalError('OUT_OF_SEQUENCE', 'update out of sequence');
@@ -84,6 +104,11 @@ export class ClusterSettings {
       changes: [{ kind: 'putCluster', cluster: next }],
     });
   }
+}
+
+function requireCluster({ cluster }: StoreView): Cluster {
+  if (cluster === undefined) throw new ShoalError('UNAVAILABLE', 'the swarm has no settings yet');
+  return cluster;
 }
 
 /** Throws if a manager is older than 0.4.0: it would store the `workerImages` setting but still use workers' image tags. */

@@ -108,13 +108,20 @@ function messagesIn(stderr: string): string[] {
     .replace(/ returned error, retrying after [\w.]+:/g, ':')
     .split('\n')
     .filter((line) => !isNoise(line))
-    .map((line) => line.replace(/^Fatal: /, '').replace(/\p{Cc}/gu, ' ').trim())
+    .map((line) =>
+      line
+        .replace(/^Fatal: /, '')
+        .replace(/\p{Cc}/gu, ' ')
+        .trim(),
+    )
     .filter((line) => line !== '');
 }
 
 /** Stack traces, and what restic says when it is interrupted. */
 function isNoise(line: string): boolean {
-  return /^(\t|github\.com\/|main\.|runtime\.|golang\.org\/)|received, cleaning up|context canceled/.test(line);
+  return /^(\t|github\.com\/|main\.|runtime\.|golang\.org\/)|received, cleaning up|context canceled/.test(
+    line,
+  );
 }
 
 /** With --json, restic writes some errors as objects. */

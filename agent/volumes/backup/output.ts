@@ -27,7 +27,12 @@ function backupOf(snapshot: unknown): StoredBackup[] {
 
 /** A line of `restic backup`. */
 export type BackupLine =
-  | { readonly kind: 'status'; readonly copiedBytes: number; readonly totalBytes: number; readonly files: number }
+  | {
+      readonly kind: 'status';
+      readonly copiedBytes: number;
+      readonly totalBytes: number;
+      readonly files: number;
+    }
   | { readonly kind: 'summary'; readonly id: string; readonly sizeBytes: number };
 
 export function parseBackupLine(line: string): BackupLine | undefined {
@@ -50,7 +55,10 @@ export function parseSize(text: string): number {
 }
 
 export function unexpected(command: string): ShoalError {
-  return new ShoalError('INTERNAL', `cannot read the output of restic ${command}: install restic 0.14 or later`);
+  return new ShoalError(
+    'INTERNAL',
+    `cannot read the output of restic ${command}: install restic 0.14 or later`,
+  );
 }
 
 function isId(value: unknown): value is string {

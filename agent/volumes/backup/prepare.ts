@@ -34,7 +34,11 @@ export async function prepareRepository(
     checkMayBeNew(access, hostname);
     if (access.mayCreate) return create(access, modules, signal);
     if (clock.monotonicMs() >= untilMs)
-      throw notThere(access, hostname, 'another backup was to create it. Check that all nodes see the same storage');
+      throw notThere(
+        access,
+        hostname,
+        'another backup was to create it. Check that all nodes see the same storage',
+      );
     await clock.sleep(CHECK_EVERY_MS, signal);
   }
 }
@@ -64,10 +68,18 @@ export function checkMayBeNew(access: RepositoryAccess, hostname: string): void 
   );
 }
 
-async function create(access: RepositoryAccess, modules: Modules, signal: AbortSignal): Promise<RepositoryAccess> {
+async function create(
+  access: RepositoryAccess,
+  modules: Modules,
+  signal: AbortSignal,
+): Promise<RepositoryAccess> {
   if (isFolder(access))
     await mkdir(access.repository, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
-      throw notThere(access, modules.hostname, `its folder cannot be created (${messageOf(error)}). Choose another one`);
+      throw notThere(
+        access,
+        modules.hostname,
+        `its folder cannot be created (${messageOf(error)}). Choose another one`,
+      );
     });
   try {
     await modules.restic.call(access, { args: ['init', '--quiet'], patience: BRIEF, signal });

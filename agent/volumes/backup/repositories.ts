@@ -11,7 +11,15 @@ import { hasFailed, ResticError } from './failures.ts';
 import { type LockModules, whenUnlocked } from './locks.ts';
 import { parseBackupLine, parseSize, parseSnapshots, unexpected } from './output.ts';
 import { checkMayBeNew, prepareRepository } from './prepare.ts';
-import { BRIEF, type Call, type Credentials, PATIENT, Restic, type ResticModules, type ResticOpts } from './restic.ts';
+import {
+  BRIEF,
+  type Call,
+  type Credentials,
+  PATIENT,
+  Restic,
+  type ResticModules,
+  type ResticOpts,
+} from './restic.ts';
 import { Retentions } from './retention.ts';
 
 export interface RepositoriesModules extends ResticModules {
@@ -106,7 +114,8 @@ export class Repositories implements AsyncDisposable {
     try {
       await this.#modules.restic.call(access, { ...backupCallOf(subject, request), onLine });
     } catch (error) {
-      if (seen.written && hasFailed(error, 'incomplete')) await this.#discard(access, seen.written.id, request.signal);
+      if (seen.written && hasFailed(error, 'incomplete'))
+        await this.#discard(access, seen.written.id, request.signal);
       throw error;
     }
     if (seen.written === undefined) throw unexpected('backup');
@@ -116,12 +125,14 @@ export class Repositories implements AsyncDisposable {
   /** Deletes a snapshot that lacks files: nothing marks it as such, so a restore would take it. */
   async #discard(access: Credentials, id: string, signal: AbortSignal): Promise<void> {
     const call = { args: ['forget', '--quiet', id], patience: PATIENT, signal };
-    await this.#whenUnlocked(access, () => this.#modules.restic.call(access, call), signal).catch((error: unknown) => {
-      throw new ShoalError(
-        'UNAVAILABLE',
-        `backup ${id} lacks files that could not be read: delete it with "restic forget ${id}". Shoal could not: ${messageOf(error)}`,
-      );
-    });
+    await this.#whenUnlocked(access, () => this.#modules.restic.call(access, call), signal).catch(
+      (error: unknown) => {
+        throw new ShoalError(
+          'UNAVAILABLE',
+          `backup ${id} lacks files that could not be read: delete it with "restic forget ${id}". Shoal could not: ${messageOf(error)}`,
+        );
+      },
+    );
   }
 
   /** Returns the bytes of all files in a backup. */
@@ -179,7 +190,9 @@ function backupCallOf(subject: BackupSubject, { source, signal }: SaveRequest): 
 /** Repeats a read if a file of the repository has vanished: reads take no lock, so a prune may have replaced it. */
 export function repeatAfterPrune<T>(read: () => Promise<T>): Promise<T> {
   const hasVanished = (error: unknown): boolean =>
-    error instanceof ResticError && error.kind === 'other' && /no such file|does not exist|not found/.test(error.detail);
+    error instanceof ResticError &&
+    error.kind === 'other' &&
+    /no such file|does not exist|not found/.test(error.detail);
   return repeatWhile(hasVanished, read);
 }
 

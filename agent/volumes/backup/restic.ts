@@ -2,7 +2,11 @@ import { mkdir } from 'node:fs/promises';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
-import { type ConfinedMount, type ConfinedSpec, LAUNCH_FAILED } from '../../core/linux/processes/confined/spec.ts';
+import {
+  type ConfinedMount,
+  type ConfinedSpec,
+  LAUNCH_FAILED,
+} from '../../core/linux/processes/confined/spec.ts';
 import type { ProxyOpts } from '../../core/registry/proxies.ts';
 import { detailOf, failureKindOf, ResticError } from './failures.ts';
 import { type Patience, ResticRun, type RunOpts, type RunResult } from './run.ts';
@@ -65,7 +69,8 @@ export class Restic {
     const spec = await this.#specOf(access, call);
     const result = await ResticRun.toEnd(spec, call, this.#modules.clock);
     // restic 0.14 goes on after a file that it cannot restore.
-    if (result.code === 0 && !result.gaveUp && !result.stderr.includes('ignoring error for')) return result.output;
+    if (result.code === 0 && !result.gaveUp && !result.stderr.includes('ignoring error for'))
+      return result.output;
     throw this.#failureOf(result, access, call.patience);
   }
 
@@ -112,7 +117,11 @@ export class Restic {
     };
   }
 
-  #failureOf({ code, stderr, gaveUp }: RunResult, { repository }: Credentials, patience: Patience): ShoalError {
+  #failureOf(
+    { code, stderr, gaveUp }: RunResult,
+    { repository }: Credentials,
+    patience: Patience,
+  ): ShoalError {
     const { hostname } = this.#opts;
     const where = `${repository} on ${hostname}`;
     const name = isFolder({ repository }) ? where : repository;
@@ -132,11 +141,14 @@ export class Restic {
 function environmentOf(access: Credentials, proxies: ProxyOpts | undefined): Record<string, string> {
   const { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWORD: restPassword = '', ...keys } = access.env;
   // restic reads these two variables only from version 0.16.1 on.
-  const userInfo = user === undefined ? '' : `${encodeURIComponent(user)}:${encodeURIComponent(restPassword)}@`;
+  const userInfo =
+    user === undefined ? '' : `${encodeURIComponent(user)}:${encodeURIComponent(restPassword)}@`;
   return {
     ...keys,
     ...(proxies && { HTTP_PROXY: proxies.http, HTTPS_PROXY: proxies.https, NO_PROXY: proxies.no }),
-    RESTIC_REPOSITORY: isFolder(access) ? REPOSITORY_PATH : access.repository.replace('://', () => `://${userInfo}`),
+    RESTIC_REPOSITORY: isFolder(access)
+      ? REPOSITORY_PATH
+      : access.repository.replace('://', () => `://${userInfo}`),
     RESTIC_PASSWORD: access.password,
     RESTIC_PROGRESS_FPS: '1',
   };

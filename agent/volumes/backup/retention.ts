@@ -15,7 +15,15 @@ function forgetArgsOf(subject: BackupSubject, keep: Retention): string[] | undef
   const counts = Object.entries(keep).map(([period, count]) => `--keep-${period}=${count}`);
   if (counts.length === 0) return undefined;
   const series = [`--tag=${seriesTagsOf(subject).join(',')}`, '--group-by='];
-  return ['forget', '--quiet', ...series, ...counts, '--prune', `--max-repack-size=${REPACK_MAX}`, '--cleanup-cache'];
+  return [
+    'forget',
+    '--quiet',
+    ...series,
+    ...counts,
+    '--prune',
+    `--max-repack-size=${REPACK_MAX}`,
+    '--cleanup-cache',
+  ];
 }
 
 interface Postponed {

@@ -19,5 +19,7 @@ export function unmountedFolderAbove(path: string): string | undefined {
 export function configuredMountPoints(fstab: string, units: readonly string[]): string[] {
   const inFstab = fstab.split('\n').map((line) => unescaped(/^\s*[^#\s]\S*\s+(\S+)/.exec(line)?.[1] ?? ''));
   const inUnits = units.map((unit) => /^Where\s*=(.*)$/m.exec(unit)?.[1]?.trim() ?? '');
-  return [...inFstab, ...inUnits].map((path) => path.replace(/\/+$/, '')).filter((path) => path.startsWith('/'));
+  return [...inFstab, ...inUnits]
+    .map((path) => path.replace(/\/+$/, ''))
+    .filter((path) => path.startsWith('/'));
 }

@@ -2,18 +2,33 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { BACKUP_TYPE, type BackupHeader, readBackup } from '#manager/api/backup.ts';
+import type { RaftView } from '#manager/api/convert/raft-view.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { clientFor } from '../context.ts';
-import { humanSize } from '../output.ts';
+import type { EngineClient } from '../engine-client.ts';
+import { humanAge, humanSize } from '../output.ts';
 import { checkNewFile, readBackupFile, writeBackupFile } from './backup-file.ts';
+import { backupToRepository, type RepositoryOpts, restoreFromRepository } from './repository.ts';
 
 export interface BackupOpts {
   readonly passphraseFile?: string;
   readonly stale: boolean;
 }
 
-/** Writes the state of the running cluster to a new file and checks that it can be read. */
-export async function backupSwarm(file: string, opts: BackupOpts, command: Command): Promise<void> {
+/** Writes the state of the running cluster to a file, or without one to the swarm's repository. */
+export async function backupSwarm(
+  file: string | undefined,
+  opts: BackupOpts,
+  command: Command,
+): Promise<void> {
+  if (file !== undefined) return await backupToFile(file, opts, command);
+  if (opts.passphraseFile !== undefined || opts.stale)
+    throw new Error('--passphrase-file and --stale are for a backup in a file: name the file');
+  await backupToRepository(clientFor(command));
+}
+
+/** Writes a new file and checks that it can be read. */
+async function backupToFile(file: string, opts: BackupOpts, command: Command): Promise<void> {
   const path = resolve(file);
   const passphrase = passphraseIn(opts.passphraseFile);
   checkNewFile(path);
@@ -31,32 +46,76 @@ export async function backupSwarm(file: string, opts: BackupOpts, command: Comma
     console.log('The data of secrets is left out: use --passphrase-file to include it.');
 }
 
-export interface RestoreOpts {
+export interface RestoreOpts extends RepositoryOpts {
   readonly passphraseFile?: string;
   readonly advertiseAddr: string;
   readonly listenAddr: string;
   readonly availability: string;
-  readonly dryRun: boolean;
 }
 
-/** Creates a cluster from a backup. */
-export async function restoreSwarm(file: string, opts: RestoreOpts, command: Command): Promise<void> {
+/** Creates a cluster from a backup in a file or in a repository. */
+export async function restoreSwarm(
+  file: string | undefined,
+  opts: RestoreOpts,
+  command: Command,
+): Promise<void> {
+  checkSource(file, opts);
+  const client = clientFor(command);
+  const nodeId = await (file === undefined
+    ? restoreRepository(client, opts)
+    : restoreFile(client, file, opts));
+  if (nodeId === undefined) return;
+  console.log(`\nThe cluster is restored: node ${nodeId} is its only manager.`);
+  console.log('Nodes that do not find it: "shoal swarm leave --force" there, then "shoal swarm join".');
+  console.log(
+    'Services with volumes wait for their nodes. If those are gone: "shoal volume restore --lost".',
+  );
+  const { AutoLock } = await client.call<RaftView>('GET', '/shoal/raft');
+  if (AutoLock)
+    console.log('Autolock is on: save the output of "docker swarm unlock-key" before this node restarts.');
+}
+
+function checkSource(file: string | undefined, opts: RestoreOpts): void {
+  const ofFile = file ?? opts.passphraseFile;
+  const ofRepository = opts.repository ?? opts.passwordFile ?? opts.keysFile ?? opts.backup;
+  if ((file ?? opts.repository) === undefined || (ofFile !== undefined && ofRepository !== undefined))
+    throw new Error(
+      'name either a file, with --passphrase-file, or --repository, with --password-file, --keys-file and --backup',
+    );
+}
+
+/** Returns the id of the new manager; undefined in a dry run. */
+async function restoreFile(
+  client: EngineClient,
+  file: string,
+  opts: RestoreOpts,
+): Promise<string | undefined> {
   const path = resolve(file);
   const passphrase = passphraseIn(opts.passphraseFile);
   const header = await checkedHeader(path, passphrase);
   console.log(`${path}: ${describeBackup(header)}.`);
-  if (opts.dryRun) return;
-  const { advertiseAddr, listenAddr, availability } = opts;
-  const { NodeID } = await clientFor(command).call<{ NodeID: string }>('POST', '/shoal/restore', {
-    query: {
-      ...(advertiseAddr !== '' && { AdvertiseAddr: advertiseAddr }),
-      ListenAddr: listenAddr,
-      Availability: availability,
-    },
+  if (opts.dryRun) return undefined;
+  const { NodeID } = await client.call<{ NodeID: string }>('POST', '/shoal/restore', {
+    query: restoreQueryOf(opts),
     content: { type: BACKUP_TYPE, data: readBackupFile(path, passphrase) },
   });
-  console.log(`\nThe cluster is restored: node ${NodeID} is its only manager.`);
-  console.log('Nodes that do not find it: "shoal swarm leave --force" there, then "shoal swarm join".');
+  return NodeID;
+}
+
+/** Returns the id of the new manager; undefined in a dry run. */
+async function restoreRepository(client: EngineClient, opts: RestoreOpts): Promise<string | undefined> {
+  const { BackupID, Header, NodeID } = await restoreFromRepository(client, opts, restoreQueryOf(opts));
+  const age = humanAge(Date.parse(Header.CreatedAt), Date.now()).toLowerCase();
+  console.log(`Backup ${BackupID}, ${age} old: ${describeBackup(Header)}.`);
+  return NodeID;
+}
+
+function restoreQueryOf({ advertiseAddr, listenAddr, availability }: RestoreOpts): Record<string, string> {
+  return {
+    ...(advertiseAddr !== '' && { AdvertiseAddr: advertiseAddr }),
+    ListenAddr: listenAddr,
+    Availability: availability,
+  };
 }
 
 /** Reads the whole file first, so that a damaged backup is found before the cluster is created. */

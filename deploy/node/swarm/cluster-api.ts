@@ -6,7 +6,9 @@ import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/a
 import { type ClusterNetworkProvider, clusterNetworkProvider } from '#manager/api/networks.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes, leaderRoutes } from '#manager/api/routes.ts';
+import { repositoryRoutes } from '#manager/api/volumes/backup-routes.ts';
 import { volumeService } from '#manager/api/volumes/node-calls.ts';
+import type { Repositories } from '#manager/backups/repositories.ts';
 import { type Control, type ControlModules, openControl } from '#manager/control/control.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -20,6 +22,7 @@ import type { SwarmNode } from './swarm-node.ts';
 
 export interface ApiModules {
   readonly machine: Machine;
+  readonly repositories: Repositories;
   readonly permits: AccessCheck;
   readonly clock: Clock;
   readonly random: Random;
@@ -71,9 +74,10 @@ export class ClusterApi {
   /** Returns every route of the cluster; called once, when the swarm code is loaded. */
   routes(swarm: SwarmNode): Route[] {
     this.#swarm = swarm;
-    const { clock } = this.#modules;
+    const { clock, repositories } = this.#modules;
     return [
       ...clusterRoutes(this.#cluster()),
+      ...repositoryRoutes({ ...this.#cluster(), lifecycle: swarm, repositories }),
       ...operatorRoutes({ manager: () => this.#offered('operator'), lifecycle: swarm, clock }),
     ];
   }

@@ -10,7 +10,7 @@ import type { MetricsRegistry } from '../metrics.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import type { SwarmNode, SwarmNodeModules } from './swarm-node.ts';
 
-export interface LazySwarmModules extends Omit<SwarmNodeModules, 'metrics' | 'onManager'> {
+export interface LazySwarmModules extends Omit<SwarmNodeModules, 'metrics' | 'onManager' | 'repositories'> {
   readonly metrics: () => Promise<MetricsRegistry>;
   readonly permits: AccessCheck;
 }
@@ -19,6 +19,7 @@ export interface LazySwarmModules extends Omit<SwarmNodeModules, 'metrics' | 'on
 interface Loaded {
   readonly swarm: SwarmNode;
   readonly api: ClusterApi;
+  readonly repositories: AsyncDisposable;
   readonly routes: readonly Route[];
 }
 
@@ -67,6 +68,7 @@ export class LazySwarm implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     const loaded = await this.#loading?.catch(() => undefined);
     await loaded?.swarm[Symbol.asyncDispose]();
+    await loaded?.repositories[Symbol.asyncDispose]();
   }
 
   #load(): Promise<Loaded> {
@@ -78,14 +80,24 @@ export class LazySwarm implements AsyncDisposable {
   }
 
   async #loadNow(): Promise<Loaded> {
-    const [{ ClusterApi }, { SwarmNode }] = await Promise.all([
+    const [{ ClusterApi }, { SwarmNode }, { openRepositories }] = await Promise.all([
       import('./cluster-api.ts'),
       import('./swarm-node.ts'),
+      import('./volumes/repositories.ts'),
     ]);
-    const modules = { ...this.#modules, metrics: await this.#modules.metrics() };
+    const repositories = openRepositories(this.#opts, {
+      ...this.#modules,
+      nodeId: () => this.node?.info().nodeId,
+    });
+    const modules = { ...this.#modules, repositories, metrics: await this.#modules.metrics() };
     const api = new ClusterApi(modules);
     const swarm = await SwarmNode.open(this.#opts, { ...modules, onManager: api.onManager });
-    const loaded = { swarm, api, routes: withRoomForRemovals(api.routes(swarm), modules.machine.reserve) };
+    const loaded = {
+      swarm,
+      api,
+      repositories,
+      routes: withRoomForRemovals(api.routes(swarm), modules.machine.reserve),
+    };
     // Set before `resume`, which uses it.
     this.#loaded = loaded;
     try {

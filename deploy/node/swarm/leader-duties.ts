@@ -23,6 +23,8 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
+  /** Writes the managers' backups until the signal aborts. A simulation has none. */
+  readonly keepBackedUp?: (signal: AbortSignal) => Promise<void>;
 }
 
 /** Runs the leader's work whenever this manager leads. */
@@ -54,6 +56,7 @@ export function leadWhenElected(
         scaling.run(signal),
         machines.run(signal),
         syncRaftMembership({ ...modules, store, consensus, membership }, signal),
+        modules.keepBackedUp?.(signal),
         advanceRootRotations({ ...modules, store }, signal),
         rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
       ]);

@@ -1,5 +1,8 @@
+import { backupOf } from '#manager/api/backup.ts';
 import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
 import { raftReportService } from '#manager/api/raft-status.ts';
+import { keepManagersBackedUp } from '#manager/backups/keeper.ts';
+import type { Repositories } from '#manager/backups/repositories.ts';
 import { mayBeMember } from '#manager/ca/role.ts';
 import { CaService } from '#manager/ca/service.ts';
 import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
@@ -59,6 +62,7 @@ export interface ManagerStart {
 export interface ManagerModules {
   readonly identity: IdentitySource;
   readonly dialer: RpcDialer;
+  readonly repositories: Repositories;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -135,7 +139,10 @@ export async function startManager(
   const { nodeId } = opts;
   server.add('RaftReport', 'manager', raftReportService({ nodeId, store, consensus, health, leadWatch }));
   const answers = (address: string): Promise<boolean> => machineAnswers(address, modules);
-  stack.use(leadWhenElected({ store, consensus, membership, dispatcher }, { ...modules, answers }));
+  const keepBackedUp = backupDuty({ nodeId, store, consensus, machine }, modules);
+  stack.use(
+    leadWhenElected({ store, consensus, membership, dispatcher }, { ...modules, answers, keepBackedUp }),
+  );
   const running = stack.move();
   return {
     nodeId: opts.nodeId,
@@ -155,6 +162,15 @@ export async function startManager(
     addr: controlAddrOf(opts),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+function backupDuty(
+  manager: Pick<LocalManager, 'nodeId' | 'store' | 'consensus' | 'machine'>,
+  { repositories, log }: ManagerModules,
+): (signal: AbortSignal) => Promise<void> {
+  const { store } = manager;
+  const contents = (): AsyncIterable<Uint8Array> => backupOf(manager, { withSecrets: true }, store.clock);
+  return (signal) => keepManagersBackedUp({ store, repositories, contents, clock: store.clock, log }, signal);
 }
 
 function openConsensus(

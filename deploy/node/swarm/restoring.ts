@@ -1,5 +1,6 @@
 import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
 import { readBackup } from '#manager/api/backup.ts';
+import { endAdoptions, withoutRunningBackup } from '#manager/backups/state.ts';
 import { issueCertificate, nodeIdOf, requestedKey } from '#manager/ca/issue.ts';
 import { signingRoot, trustedRoots } from '#manager/ca/roots.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
@@ -78,7 +79,11 @@ export async function restore(
   return {
     nodeId,
     identity: { certificate: issued.certificate, key, roots: trustedRoots(cluster) },
-    firstChanges: (now) => [...forceNewClusterChanges(now, nodeId, nowMs), { kind: 'putNode', node }],
+    firstChanges: (now) => [
+      ...forceNewClusterChanges({ nodes: now.nodes, cluster: withoutRunningBackup(cluster) }, nodeId, nowMs),
+      { kind: 'putNode', node },
+      ...endAdoptions(now),
+    ],
   };
 }
 

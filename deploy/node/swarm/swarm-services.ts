@@ -7,6 +7,7 @@ import { encryptionModes, encryptionOf } from '#agent/net/encryption/modes.ts';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
+import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import type { ClusterEvent } from '#manager/api/events.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -48,6 +49,7 @@ export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'>
   readonly identity: NodeIdentity;
   readonly folder: SwarmFolder;
   readonly machine: Machine;
+  readonly repositories: Repositories;
   /** Set to the other nodes, as a source of images, while this node is in a swarm. */
   readonly peers: Pick<PeersSwitch, 'set'>;
   /** Set to the cluster's attachable networks while this node is in a swarm. */

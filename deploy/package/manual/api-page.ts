@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
 import { operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes } from '#manager/api/routes.ts';
+import { repositoryRoutes } from '#manager/api/volumes/backup-routes.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import { ACTIONS } from '#proto/http/access.ts';
 import { findRoute, type Route } from '#proto/http/router.ts';
@@ -84,5 +85,10 @@ function routesOfNode(): Route[] {
     get: () => unused,
     apply: () => unused,
   }) as never;
-  return [...nodeRoutes(unused), ...clusterRoutes(unused), ...operatorRoutes(unused)];
+  return [
+    ...nodeRoutes(unused),
+    ...clusterRoutes(unused),
+    ...repositoryRoutes(unused),
+    ...operatorRoutes(unused),
+  ];
 }

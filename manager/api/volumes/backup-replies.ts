@@ -1,6 +1,7 @@
 import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { type BackupSubject, isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
+import type { BackupHeader } from '../backup.ts';
 import { timestamp } from '../convert/time.ts';
 
 /** An item in the reply of GET /shoal/volumes/{name}/backups, which lists the oldest first. */
@@ -28,6 +29,14 @@ export interface ManagersBackupView {
   readonly Warning?: string;
   /** Why the last attempt failed; absent after a success. */
   readonly Error?: string;
+}
+
+/** The reply of POST /shoal/managers-backup/restore. */
+export interface RestoredView {
+  readonly BackupID: string;
+  readonly Header: BackupHeader;
+  /** The new manager; absent in a dry run. */
+  readonly NodeID?: string;
 }
 
 /** `uid` is that of the volume that has the name now. */

@@ -7,6 +7,7 @@ import test, { type ExecutionContext } from 'ava';
 import { nodeRoutes } from '#deploy/node/api.ts';
 import { operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes, leaderRoutes } from '#manager/api/routes.ts';
+import { repositoryRoutes } from '#manager/api/volumes/backup-routes.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { type AccessCheck, administratorOnly } from '#proto/http/access.ts';
 import { route } from '#proto/http/router.ts';
@@ -19,7 +20,7 @@ const unused: never = new Proxy(() => undefined, { get: () => unused, apply: () 
 
 const whoAmI = route('GET /me', 'ping', ({ caller, forwardedBy }) => json({ caller, forwardedBy }));
 const routes = [...nodeRoutes(unused), whoAmI];
-const swarmRoutes = [...clusterRoutes(unused), ...operatorRoutes(unused)];
+const swarmRoutes = [...clusterRoutes(unused), ...repositoryRoutes(unused), ...operatorRoutes(unused)];
 
 /** Sends a request to a daemon's routes on a socket whose caller is `ann`. Returns the whole response. */
 async function send(

@@ -12,7 +12,13 @@ const native = {
   execve: libc.func('int execve(const char*, const char**, const char**)'),
 };
 
-export const CLONE = { NEWNS: 0x20000, NEWUTS: 0x4000000, NEWIPC: 0x8000000, NEWPID: 0x20000000, NEWNET: 0x40000000 } as const;
+export const CLONE = {
+  NEWNS: 0x20000,
+  NEWUTS: 0x4000000,
+  NEWIPC: 0x8000000,
+  NEWPID: 0x20000000,
+  NEWNET: 0x40000000,
+} as const;
 const F_SETFD = 2;
 
 function check(call: string, result: number, subject: string): void {

@@ -1,0 +1,72 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { AssignedVolume, RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import { backupModeOf } from '#proto/types/volumes/repository.ts';
+import { Limiter } from '../../core/image/transfer/limiter.ts';
+import { replaceFile } from '../../core/linux/files/durable.ts';
+import type { StepJob, StepRunner } from '../step-runner.ts';
+import { runBackupCommand, type TaskShell } from './command.ts';
+import type { Repositories } from './repositories.ts';
+
+export interface BackupModules {
+  readonly repositories: Pick<Repositories, 'prepare' | 'save'>;
+  /** Asks the managers for the repository of a volume on whose operation this node works. */
+  readonly accessOf: (volume: string, signal: AbortSignal) => Promise<RepositoryAccess>;
+  /** Copies the data to the staging folder, in the steps `copy` and `finish`. */
+  readonly localCopy: StepRunner;
+  /** Returns a running task that is bound to the volume. */
+  readonly taskOf: (volume: AssignedVolume) => TaskShell | undefined;
+  readonly clock: Clock;
+}
+
+/** Each restic takes about 100 MB and all processors, and volumes often share their schedule. */
+const RESTICS_MAX = 2;
+/** Written when the staging folder is a complete copy. */
+const STAGED_MARK = 'staged';
+
+/** Returns the runners of a backup: `copy` and `finish` in mode stop, and `upload` in both modes. */
+export function backupRunners(modules: BackupModules): Record<'copy' | 'finish' | 'upload', StepRunner> {
+  const uploads = new Limiter(RESTICS_MAX);
+  return {
+    async copy(job) {
+      await prepare(job, modules);
+      return await modules.localCopy(job);
+    },
+    async finish(job) {
+      await modules.localCopy(job);
+      await replaceFile(join(job.workPath, STAGED_MARK), '');
+      return {};
+    },
+    async upload(job) {
+      const { volume, operation, onProgress, signal } = job;
+      const { access, source } = await sourceOf(job, modules);
+      const keep = volumeSettingsOf({ labels: volume.settings }).backupKeep;
+      const request = { volume: { name: volume.id, ...operation.stamp }, source, keep, onProgress, signal };
+      return { backup: await uploads.run(() => modules.repositories.save(access, request), signal) };
+    },
+  };
+}
+
+/** Checks the repository, so that no task stops in vain, and runs the volume's command. */
+async function prepare({ volume, signal }: StepJob, modules: BackupModules): Promise<RepositoryAccess> {
+  const access = await modules.repositories.prepare(() => modules.accessOf(volume.id, signal), signal);
+  const { backupCommand } = volumeSettingsOf({ labels: volume.settings });
+  if (backupCommand)
+    await runBackupCommand(backupCommand, { ...modules, task: modules.taskOf(volume) }, signal);
+  return access;
+}
+
+/** Returns the folder to upload. The labels may have changed since the backup began, so they alone do not decide. */
+async function sourceOf(
+  job: StepJob,
+  modules: BackupModules,
+): Promise<{ access: RepositoryAccess; source: string }> {
+  if (existsSync(join(job.workPath, STAGED_MARK)))
+    return { access: await modules.accessOf(job.volume.id, job.signal), source: job.stagingPath };
+  if (backupModeOf(job.volume.settings) === 'live')
+    return { access: await prepare(job, modules), source: job.dataPath };
+  throw new ShoalError('UNAVAILABLE', 'the mode of the backup has changed while it ran: start it again');
+}

@@ -1,0 +1,50 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+
+/** A running container of a task. */
+export interface TaskShell {
+  readonly name: string;
+  /** Runs a program to its end. If the signal aborts, kills it and its children. */
+  run(
+    argv: readonly string[],
+    outputBytesMax: number,
+    signal: AbortSignal,
+  ): Promise<{ readonly exitCode: number; readonly output: string }>;
+}
+
+const COMMAND_MS_MAX = 3_600_000;
+const OUTPUT_BYTES_MAX = 64 * 1024;
+/** The error is stored by the managers. A program's last words name the cause. */
+const SHOWN_CHARS_MAX = 500;
+const { label } = VOLUME_SETTINGS.backupCommand;
+
+/** Runs the command that prepares a backup. Throws with its output if it fails or takes longer than an hour. */
+export async function runBackupCommand(
+  command: string,
+  { task, clock }: { readonly task: TaskShell | undefined; readonly clock: Pick<Clock, 'timer'> },
+  signal: AbortSignal,
+): Promise<void> {
+  if (task === undefined)
+    throw failure(`no task runs in which ${label} could run: start the service, or remove that label`);
+  const timeout = new AbortController();
+  const cancel = clock.timer(COMMAND_MS_MAX, () => timeout.abort(new Error('the time limit has passed')));
+  const { exitCode, output } = await task
+    .run(['/bin/sh', '-c', command], OUTPUT_BYTES_MAX, AbortSignal.any([signal, timeout.signal]))
+    .finally(cancel);
+  signal.throwIfAborted();
+  if (exitCode === 0 && !timeout.signal.aborted) return;
+  const how = timeout.signal.aborted ? 'was stopped after an hour' : `has failed with exit code ${exitCode}`;
+  const lastWords =
+    output
+      .replace(/\p{Cc}+/gu, ' ')
+      .trim()
+      .slice(-SHOWN_CHARS_MAX) || 'no output';
+  throw failure(
+    `${label} ${how} in task ${task.name} (${lastWords}). Nothing was backed up: correct the command`,
+  );
+}
+
+function failure(message: string): ShoalError {
+  return new ShoalError('FAILED_PRECONDITION', message);
+}

@@ -1,0 +1,67 @@
+import { readdir, rm, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ShoalError } from '#proto/base/errors.ts';
+import { chooseVolumeBackup } from '#proto/types/volumes/backups.ts';
+import { syncFileSystem } from '../../core/linux/sys.ts';
+import type { StepJob, StepRunner } from '../step-runner.ts';
+import type { BackupModules } from './back-up.ts';
+import { hasFailed } from './failures.ts';
+import { type Repositories, repeatAfterPrune } from './repositories.ts';
+
+export interface RestoreModules extends Pick<BackupModules, 'accessOf'> {
+  readonly repositories: Pick<Repositories, 'list' | 'sizeOf' | 'restoresHoles' | 'restore'>;
+  /** The machine's name, for messages. */
+  readonly hostname: string;
+}
+
+const MB = 1_000_000;
+
+/** Returns the runner of a restore's step `copy`, which fills the staging folder. */
+export function restoreRunner({ repositories, accessOf, hostname }: RestoreModules): StepRunner {
+  return async (job) => {
+    const { volume, operation, stagingPath: folder, onProgress, signal } = job;
+    const access = await accessOf(volume.id, signal);
+    const choice = operation.restoreFrom ?? { volume: volume.id };
+    const { id, atMs, sizeBytes } = chooseVolumeBackup(
+      await repositories.list(access, signal),
+      choice,
+      access,
+    );
+    const totalBytes = sizeBytes ?? (await repositories.sizeOf(access, id, signal));
+    const hasHoles = await repositories.restoresHoles(signal);
+    const onWritten = (bytes: number): void =>
+      onProgress({ copiedBytes: Math.min(bytes, totalBytes), totalBytes });
+    await repeatAfterPrune(async () => {
+      await empty(job);
+      // With holes, the files may need far less room than their size.
+      if (!hasHoles && (await freeBytesOf(folder)) < totalBytes)
+        throw await noRoom(folder, totalBytes, hostname);
+      await repositories.restore(access, { id, folder, hasHoles, onWritten, signal });
+    }).catch(async (error: unknown) => {
+      if (!hasFailed(error, 'full')) throw error;
+      await empty(job);
+      throw await noRoom(folder, totalBytes, hostname);
+    });
+    await syncFileSystem(folder);
+    return { backup: { id, atMs, sizeBytes: totalBytes, repository: access.repository } };
+  };
+}
+
+/** restic would keep the files of an interrupted attempt that the backup does not have. */
+async function empty({ stagingPath }: StepJob): Promise<void> {
+  for (const name of await readdir(stagingPath, 'buffer'))
+    await rm(Buffer.concat([Buffer.from(join(stagingPath, '/')), name]), { recursive: true, force: true });
+}
+
+async function freeBytesOf(folder: string): Promise<number> {
+  const { bavail, bsize } = await statfs(folder);
+  return bavail * bsize;
+}
+
+async function noRoom(folder: string, neededBytes: number, hostname: string): Promise<ShoalError> {
+  const [needed, free] = [Math.ceil(neededBytes / MB), Math.floor((await freeBytesOf(folder)) / MB)];
+  return new ShoalError(
+    'RESOURCE_EXHAUSTED',
+    `${hostname} has no room for the backup: it needs ${needed} MB, and ${free} MB are free. Free space there, or choose another node with --node`,
+  );
+}

@@ -1,0 +1,27 @@
+import { join } from 'node:path';
+import { Repositories, type RepositoriesModules } from '#agent/volumes/backup/repositories.ts';
+import type { DaemonOpts } from '../../config/flags.ts';
+import { findProgram } from '../../find-program.ts';
+
+interface Modules extends Omit<RepositoriesModules, 'findRestic'> {
+  /** Undefined while this node is in no swarm. */
+  readonly nodeId: () => string | undefined;
+}
+
+/** Returns this node's access to repositories, for its volumes and for its manager. */
+export function openRepositories(
+  { hostname, dataRoot, proxies }: DaemonOpts,
+  { clock, random, log, nodeId }: Modules,
+): Repositories {
+  return new Repositories(
+    {
+      hostname,
+      get lockHost() {
+        return nodeId() ?? hostname;
+      },
+      cacheDir: join(dataRoot, 'backup-cache'),
+      proxies,
+    },
+    { clock, random, log: log.child('backups'), findRestic: () => findProgram('restic') },
+  );
+}

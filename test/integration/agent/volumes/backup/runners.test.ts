@@ -1,0 +1,87 @@
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { getXattr, setXattr } from '#agent/core/linux/sys.ts';
+import type { TaskShell } from '#agent/volumes/backup/command.ts';
+import { BackupLab, LIVE } from './lab.ts';
+
+/* Each run of restic costs half a second of processor time. More cases: test/release/backup-storage.test.ts. */
+
+function fill(folder: string): void {
+  const file = join(folder, 'rows');
+  fs.writeFileSync(file, 'orders');
+  fs.chownSync(file, 70, 71);
+  fs.chmodSync(file, 0o4750);
+  setXattr(file, 'user.note', Buffer.from('kept'));
+  fs.linkSync(file, join(folder, 'link'));
+  fs.symlinkSync('/etc/hostname', join(folder, 'outside'));
+  fs.chownSync(folder, 70, 70);
+  fs.chmodSync(folder, 0o700);
+}
+
+test.serial(
+  'mode stop: the staging folder is saved, and returns with owners, modes, links and attributes',
+  async (t) => {
+    await using lab = new BackupLab();
+    const { copy, finish, upload } = lab.runners();
+    const job = lab.job({});
+    await copy(job);
+    t.true(fs.existsSync(join(lab.access.repository, 'config')), 'created before the stop');
+    fill(job.stagingPath);
+    await finish(job);
+    const { backup } = await upload(job);
+
+    const restoring = lab.job();
+    const at = (name: string): string => join(restoring.stagingPath, name);
+    fs.writeFileSync(at('left by an earlier attempt'), '');
+    t.is((await lab.restore(restoring))?.id, backup?.id);
+    t.deepEqual(fs.readdirSync(at('')), ['link', 'outside', 'rows']);
+    t.is(fs.readFileSync(at('rows'), 'utf8'), 'orders');
+    t.like(fs.statSync(at('')), { uid: 70, gid: 70, mode: 0o40700 });
+    t.like(fs.statSync(at('rows')), { uid: 70, gid: 71, mode: 0o104750, ino: fs.statSync(at('link')).ino });
+    t.is(getXattr(at('rows'), 'user.note')?.toString(), 'kept');
+    t.is(fs.readlinkSync(at('outside')), '/etc/hostname');
+
+    lab.access = { ...lab.access, password: 'wrong horse' };
+    await t.throwsAsync(copy(lab.job({})), { message: /refuses the password .*restic key add/ });
+  },
+);
+
+test.serial('a repository that is missing after earlier backups is not created again', async (t) => {
+  await using lab = new BackupLab();
+  await t.throwsAsync(lab.restore(lab.job()), { message: /has no backup of volume data/ });
+  lab.access = { ...lab.access, hasBackups: true };
+  await t.throwsAsync(lab.backUp(), { message: /w1 finds no repository .* Mount the same folder/ });
+  t.false(fs.existsSync(lab.access.repository));
+});
+
+test.serial('without restic, the error says how to install it', async (t) => {
+  await using lab = new BackupLab({ findRestic: () => undefined });
+  await t.throwsAsync(lab.backUp(), { message: /restic is not installed on w1: .*apt-get install restic/ });
+});
+
+test.serial('a command that fails or has no task fails the backup, and nothing is saved', async (t) => {
+  await using lab = new BackupLab();
+  const repositories = {
+    prepare: () => Promise.resolve(lab.access),
+    save: () => Promise.reject(new Error('saved')),
+  };
+  const task: TaskShell = {
+    name: 'db.1',
+    run: (argv) => Promise.resolve({ exitCode: 2, output: `${argv.at(-1)}: no such database\n` }),
+  };
+  const job = lab.job({ 'shoal.backup.command': 'pg_dump shop' });
+  await t.throwsAsync(lab.runners({ repositories, taskOf: () => task }).upload(job), {
+    message: /exit code 2 in task db\.1 \(pg_dump shop: no such database\)/,
+  });
+  await t.throwsAsync(lab.runners({ repositories }).upload(job), { message: /no task runs/ });
+});
+
+test.serial(
+  'a mode that changes from live to stop during a backup saves no empty staging folder',
+  async (t) => {
+    await using lab = new BackupLab();
+    const job = lab.job({ ...LIVE, 'shoal.backup.mode': 'stop' });
+    await t.throwsAsync(lab.runners().upload(job), { message: /the mode of the backup has changed/ });
+  },
+);
