@@ -61,14 +61,14 @@ export class DockerCli implements Disposable {
     return this.#runProgram(SHOAL, socket, args, opts);
   }
 
-  /** Runs a script that calls `docker`, in a folder and a network namespace. Ends at the first failed command. */
+  /** Runs a script that calls `docker` or `shoal`, in a folder and a network namespace. Ends at the first failed command. */
   shell(
     socket: string,
     script: string,
     { folder, namespace }: { readonly folder: string; readonly namespace: string },
   ): Promise<DockerAnswer> {
     const command = [`--net=/run/netns/${namespace}`, `--wd=${folder}`, 'sh', '-euc', script];
-    const PATH = `${dirname(this.#program)}:${process.env.PATH}`;
+    const PATH = `${dirname(this.#program)}:${dirname(SHOAL)}:${process.env.PATH}`;
     return this.#runProgram('nsenter', socket, command, { env: { PATH } });
   }
 

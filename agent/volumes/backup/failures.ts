@@ -16,7 +16,7 @@ export type FailureKind =
 const DETAIL_LINES_MAX = 3;
 const DETAIL_CHARS_MAX = 600;
 
-export const DISK_FULL = /no space left on device|quota exceeded|insufficient storage|\(507\)|storage.*full/i;
+const DISK_FULL = /no space left on device|quota exceeded|insufficient storage|\(507\)|storage.*full/i;
 
 /** The first match counts. */
 const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
@@ -92,8 +92,13 @@ export function detailOf(stderr: string): string {
   return messages.join('; ').slice(0, DETAIL_CHARS_MAX);
 }
 
+/** Whether a line of the error output shows that further attempts are in vain, or have taken too long. */
+export function isHopeless(line: string, retryDelayMsMax: number): boolean {
+  return DISK_FULL.test(line) || /\(40[13]\)/.test(line) || (retryDelayMsIn(line) ?? 0) > retryDelayMsMax;
+}
+
 /** Returns the delay that a line announces before restic repeats a request. It grows with each failure of that request. */
-export function retryDelayMsIn(line: string): number | undefined {
+function retryDelayMsIn(line: string): number | undefined {
   const [, minutes = '0', seconds] = /returned error, retrying after (?:(\d+)m)?([\d.]+)s:/.exec(line) ?? [];
   return seconds === undefined ? undefined : (Number(minutes) * 60 + Number(seconds)) * 1_000;
 }

@@ -6,7 +6,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { type ConfinedEnd, ConfinedProcess } from '../../core/linux/processes/confined/confined-process.ts';
 import type { ConfinedSpec } from '../../core/linux/processes/confined/spec.ts';
 import { ioBytesOf, signalPid } from '../../core/linux/processes/process.ts';
-import { DISK_FULL, retryDelayMsIn } from './failures.ts';
+import { isHopeless } from './failures.ts';
 
 /** When a run is given up. By itself, restic waits for a silent server for ever, and retries for up to 15 minutes. */
 export interface Patience {
@@ -111,8 +111,7 @@ export class ResticRun {
         if (onLine(line)) this.#active = { ...this.#active, atMs: this.#clock.monotonicMs() };
       });
     eachLine(stderr, (line) => {
-      const isHopeless = DISK_FULL.test(line) || (retryDelayMsIn(line) ?? 0) > patience.retryDelayMsMax;
-      if (isHopeless) this.#interrupt({ gaveUp: 'errors' });
+      if (isHopeless(line, patience.retryDelayMsMax)) this.#interrupt({ gaveUp: 'errors' });
     });
   }
 

@@ -47,6 +47,12 @@ export class SwarmLab implements AsyncDisposable {
     return this.#cli.runShoal(this.node(name).socket, args);
   }
 
+  /** Runs a script on a node, in a folder. */
+  shell(name: string, script: string, folder: string): Promise<DockerAnswer> {
+    const { socket, namespace } = this.node(name);
+    return this.#cli.shell(socket, script, { folder, namespace });
+  }
+
   /** Kills the daemon of a node and waits until it has ended. */
   async kill(name: string): Promise<void> {
     await this.stop(name, 'SIGKILL');
