@@ -44,13 +44,19 @@ export function withoutRunningBackup(cluster: Cluster): Cluster {
 }
 
 /**
- * Returns the changes that make the tasks of adopted volumes wait after a restore. They would start empty as soon as their
- * node is found down, before the operator can restore their data.
+ * Returns `changes`, followed by those that make the tasks of adopted volumes wait after a restore. They would start empty as
+ * soon as their node is found down, before the operator can restore their data.
  */
-export function endAdoptions({ volumes }: Pick<StoreView, 'volumes'>): Change[] {
-  return [...volumes.all()].flatMap((volume): Change[] => {
+export function withAdoptionsEnded(
+  { volumes }: Pick<StoreView, 'volumes'>,
+  changes: readonly Change[],
+): Change[] {
+  const changed = changes.flatMap((change) => (change.kind === 'putVolume' ? change.volume : []));
+  const rows = [...Array.from(volumes.all(), withoutStoredFields), ...changed];
+  const ended = [...new Map(rows.map((row) => [row.id, row])).values()].flatMap((volume): Change[] => {
     if (!volume.data?.isAdopted) return [];
     const { isAdopted: _isAdopted, ...data } = volume.data;
-    return [{ kind: 'putVolume', volume: { ...withoutStoredFields(volume), data } }];
+    return [{ kind: 'putVolume', volume: { ...volume, data } }];
   });
+  return [...changes, ...ended];
 }

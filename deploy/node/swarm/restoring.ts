@@ -1,6 +1,6 @@
 import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
 import { readBackup } from '#manager/api/backup.ts';
-import { endAdoptions, withoutRunningBackup } from '#manager/backups/state.ts';
+import { withAdoptionsEnded, withoutRunningBackup } from '#manager/backups/state.ts';
 import { issueCertificate, nodeIdOf, requestedKey } from '#manager/ca/issue.ts';
 import { signingRoot, trustedRoots } from '#manager/ca/roots.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
@@ -79,11 +79,13 @@ export async function restore(
   return {
     nodeId,
     identity: { certificate: issued.certificate, key, roots: trustedRoots(cluster) },
-    firstChanges: (now) => [
-      ...forceNewClusterChanges({ nodes: now.nodes, cluster: withoutRunningBackup(cluster) }, nodeId, nowMs),
-      { kind: 'putNode', node },
-      ...endAdoptions(now),
-    ],
+    firstChanges: (now) => {
+      const restored = { nodes: now.nodes, volumes: now.volumes, cluster: withoutRunningBackup(cluster) };
+      return withAdoptionsEnded(now, [
+        ...forceNewClusterChanges(restored, nodeId, nowMs),
+        { kind: 'putNode', node },
+      ]);
+    },
   };
 }
 

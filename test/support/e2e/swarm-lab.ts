@@ -1,6 +1,7 @@
 import type { EngineClient } from '#deploy/cli/engine-client.ts';
 import { clientOf, type LocalCluster, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
 import { type LocalNode, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
+import { namespaceOf } from '#deploy/local/lan.ts';
 import { type DockerAnswer, DockerCli } from '../docker-cli.ts';
 import { waitFor } from '../wait-for.ts';
 
@@ -49,8 +50,8 @@ export class SwarmLab implements AsyncDisposable {
 
   /** Runs a script on a node, in a folder. */
   shell(name: string, script: string, folder: string): Promise<DockerAnswer> {
-    const { socket, namespace } = this.node(name);
-    return this.#cli.shell(socket, script, { folder, namespace });
+    const namespace = namespaceOf(this.cluster.name, name);
+    return this.#cli.shell(this.node(name).socket, script, { folder, namespace });
   }
 
   /** Kills the daemon of a node and waits until it has ended. */

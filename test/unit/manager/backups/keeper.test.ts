@@ -1,6 +1,6 @@
 import test from 'ava';
 import { type BackupKeeperModules, keepManagersBackedUp } from '#manager/backups/keeper.ts';
-import { endAdoptions } from '#manager/backups/state.ts';
+import { withAdoptionsEnded } from '#manager/backups/state.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { nullLog } from '#proto/base/log.ts';
 import type { NodeId, SecretOrConfigId } from '#proto/types/ids.ts';
@@ -105,6 +105,8 @@ test("secrets: a volume's own label may name a secret of its stack, the swarm's 
 test('restore: an adopted volume becomes one whose tasks wait for it', async (t) => {
   const data = { stamp: STAMP, state: 'ready', nodeId: 'w1' as NodeId } as const;
   await using opened = await open({}, undefined, volumeOn('w1', { data: { ...data, isAdopted: true } }));
-  await opened.store.update({ changes: endAdoptions(opened.store.view()) });
-  t.deepEqual(opened.store.view().volumes.get('data')?.data, data);
+  const earlier = volumeOn('w1', { data: { ...data, isAdopted: true }, labels: { changed: 'before' } });
+  await opened.store.update({ changes: withAdoptionsEnded(opened.store.view(), [earlier]) });
+  const volume = opened.store.view().volumes.get('data');
+  t.deepEqual([volume?.data, volume?.labels], [data, { changed: 'before' }]);
 });
