@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { mount, unmountDetach } from '#agent/core/linux/sys.ts';
 import { findProgram } from '#deploy/node/find-program.ts';
-import { BackupLab } from '#test/integration/agent/volumes/backup/lab.ts';
+import { BackupLab } from '#test/support/engine/backup-lab.ts';
 import { freePort } from '#test/support/free-port.ts';
 import { runningProcesses } from '#test/support/processes.ts';
 import { STAMP } from '#test/support/volume-rows.ts';

@@ -34,7 +34,7 @@ export interface AgentOpts {
 
 export interface AgentModules
   extends Pick<MembershipModules, 'identity' | 'localAddr' | 'ownCa'>,
-    Pick<VolumesModules, 'peerServer'> {
+    Pick<VolumesModules, 'peerServer' | 'repositories'> {
   readonly machine: Machine;
   /** See ClockWatchModules. */
   readonly areOthersOff: () => boolean;

@@ -119,24 +119,17 @@ export async function startManager(
   stack.use(followSnapshotPolicy({ store, storage }));
   stack.use(followLeaderGrace({ store, membership }));
   await writeFirst(opts.beginning, { store, consensus }, signal);
+  const { nodeId } = opts;
   const dispatcher = stack.use(
-    openDispatcher({
-      ...modules,
-      nodeId: opts.nodeId,
-      store,
-      consensus,
-      clock: store.clock,
-      storeClock: store.clock,
-    }),
+    openDispatcher({ ...modules, nodeId, store, consensus, clock: store.clock, storeClock: store.clock }),
   );
   const feed = stack.use(new Feed({ clock, store, leader: () => consensus.leadership().leader?.nodeId }));
   stack.use(new ClusterEvents({ store, clock, tell: modules.onEvent }));
   stack.use(observeCluster({ store, consensus, metrics }));
-  const ca = new CaService({ ...modules, nodeId: opts.nodeId, store, consensus });
+  const ca = new CaService({ ...modules, nodeId, store, consensus });
   const server = stack.use(
     await serveManager(opts, modules, { store, consensus, membership, dispatcher, ca }),
   );
-  const { nodeId } = opts;
   server.add('RaftReport', 'manager', raftReportService({ nodeId, store, consensus, health, leadWatch }));
   const answers = (address: string): Promise<boolean> => machineAnswers(address, modules);
   const keepBackedUp = backupDuty({ nodeId, store, consensus, machine }, modules);
@@ -145,7 +138,7 @@ export async function startManager(
   );
   const running = stack.move();
   return {
-    nodeId: opts.nodeId,
+    nodeId,
     store,
     consensus,
     membership,

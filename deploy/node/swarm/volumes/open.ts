@@ -1,4 +1,5 @@
 import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-calls.ts';
+import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import type { StepRunners } from '#agent/volumes/step-run.ts';
@@ -10,6 +11,7 @@ import { reportedVolume } from '#proto/convert/volume.ts';
 import type { RpcServer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Machine } from '../../machine.ts';
+import { repositoryRunners } from './backups.ts';
 import { openTransfer } from './transfer.ts';
 
 export interface VolumesOpts {
@@ -19,6 +21,7 @@ export interface VolumesOpts {
 
 export interface VolumesModules extends ManagerCallsModules {
   readonly machine: Machine;
+  readonly repositories: Repositories;
   /** The server that other nodes call. */
   readonly peerServer: Pick<RpcServer, 'add' | 'remove'>;
   /** Returns host:port of another node's server. */
@@ -38,13 +41,21 @@ export interface RunningVolumes extends AsyncDisposable {
 /** Opens this node's side of the volumes that tasks follow. Also with the mock executor, the folders are real. */
 export function openVolumes(opts: VolumesOpts, modules: VolumesModules): RunningVolumes {
   const stack = new AsyncDisposableStack();
-  const { machine, clock, random } = modules;
+  const { machine, repositories, clock, random } = modules;
   const log = modules.log.child('volumes');
   const disk = new EngineDisk(machine.engine.modules);
   const callManager = managerCalls('Volumes', modules);
   const authorise: NodeVolumes['source'] = (request, signal) => volumes.source(request, signal);
   const transfer = stack.use(openTransfer(opts, { ...modules, log, authorise }));
-  const runners: StepRunners = { move: { copy: transfer.move, finish: transfer.move } };
+  const runners: StepRunners = {
+    move: { copy: transfer.move, finish: transfer.move },
+    ...repositoryRunners({
+      ...{ hostname: opts.hostname, repositories, callManager, disk, clock },
+      engine: machine.engine,
+      localCopy: transfer.localCopy,
+      assigned: () => volumes.assigned,
+    }),
+  };
   const volumes: NodeVolumes = stack.use(
     new NodeVolumes({
       ...{ disk, runners, clock, random, log },

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { getXattr, setXattr } from '#agent/core/linux/sys.ts';
 import type { TaskShell } from '#agent/volumes/backup/command.ts';
-import { BackupLab, LIVE } from './lab.ts';
+import { BackupLab, LIVE } from '#test/support/engine/backup-lab.ts';
 
 /* Each run of restic costs half a second of processor time. More cases: test/release/backup-storage.test.ts. */
 
