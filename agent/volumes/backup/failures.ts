@@ -18,6 +18,9 @@ const DETAIL_CHARS_MAX = 600;
 
 const DISK_FULL = /no space left on device|quota exceeded|insufficient storage|\(507\)|storage.*full/i;
 
+/** Answers of a server that restic repeats its request after, although they do not change. */
+const REFUSED = /\(40[13]\)|bucket does not exist/;
+
 /** The first match counts. */
 const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
   ['password', /wrong password or no key found/],
@@ -27,7 +30,10 @@ const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
     'denied',
     /\(40[13]\)|unauthorized|forbidden|access denied|signature|access key|permission denied|read-only file system/i,
   ],
-  ['missing', /unable to open config file:.*(no such file or directory|does not exist)/],
+  [
+    'missing',
+    /unable to open config file:.*(no such file or directory|does not exist)|bucket does not exist/,
+  ],
   ['unreachable', /dial tcp|connection (refused|reset)|no such host|timeout|x509|tls:|\bEOF\b|\(50[234]\)/i],
 ];
 
@@ -94,7 +100,7 @@ export function detailOf(stderr: string): string {
 
 /** Whether a line of the error output shows that further attempts are in vain, or have taken too long. */
 export function isHopeless(line: string, retryDelayMsMax: number): boolean {
-  return DISK_FULL.test(line) || /\(40[13]\)/.test(line) || (retryDelayMsIn(line) ?? 0) > retryDelayMsMax;
+  return DISK_FULL.test(line) || REFUSED.test(line) || (retryDelayMsIn(line) ?? 0) > retryDelayMsMax;
 }
 
 /** Returns the delay that a line announces before restic repeats a request. It grows with each failure of that request. */

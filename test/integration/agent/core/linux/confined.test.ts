@@ -42,18 +42,22 @@ test('confined program: one that is missing ends with the reason', async (t) => 
   t.regex(stderr, /ENOENT.*missing/);
 });
 
-test('confined program: it and its children end when the daemon is killed', async (t) => {
-  const mark = basename(newFolder(t));
-  const spec = { program: '/bin/sh', args: ['-c', '(sleep 600; :) & sleep 600; :', mark], mounts: [] };
-  const module = import.meta.resolve('#agent/core/linux/processes/confined/confined-process.ts');
-  const script = `const { ConfinedProcess } = await import('${module}');
+// With children, two shells supervise and two are the program's.
+for (const [what, commands, isSingleProcess, processes] of [
+  ['it and its children end', '(sleep 600; :) & sleep 600; :', false, 4],
+  ['a single process ends', 'kill -STOP $$', true, 1],
+] as const)
+  test(`confined program: ${what} when the daemon is killed`, async (t) => {
+    const mark = basename(newFolder(t));
+    const spec = { program: '/bin/sh', args: ['-c', commands, mark], mounts: [], isSingleProcess };
+    const module = import.meta.resolve('#agent/core/linux/processes/confined/confined-process.ts');
+    const script = `const { ConfinedProcess } = await import('${module}');
     new ConfinedProcess().run(JSON.parse(process.env.SPEC));`;
-  const env = { ...process.env, SPEC: JSON.stringify(spec) };
-  const daemon = spawn(process.execPath, ['--input-type=module', '-e', script], { env, stdio: 'ignore' });
-  t.teardown(() => daemon.kill('SIGKILL'));
-  const shells = (): number => runningProcesses().filter(({ command }) => command.endsWith(mark)).length;
-  // Two shells supervise, and two are the program's.
-  await waitFor('the program has a child', () => shells() >= 4);
-  daemon.kill('SIGKILL');
-  await t.notThrowsAsync(waitFor('no process is left', () => shells() === 0));
-});
+    const env = { ...process.env, SPEC: JSON.stringify(spec) };
+    const daemon = spawn(process.execPath, ['--input-type=module', '-e', script], { env, stdio: 'ignore' });
+    t.teardown(() => daemon.kill('SIGKILL'));
+    const shells = (): number => runningProcesses().filter(({ command }) => command.endsWith(mark)).length;
+    await waitFor('the program runs', () => shells() >= processes);
+    daemon.kill('SIGKILL');
+    await t.notThrowsAsync(waitFor('no process is left', () => shells() === 0));
+  });

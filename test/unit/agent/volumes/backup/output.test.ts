@@ -10,6 +10,10 @@ const QUESTION = '\nIs there a repository at the following location?\nrest:http:
 test('errors of restic 0.14 and 0.18: only a repository that answers counts as missing', (t) => {
   const cases = [
     ['missing', `Fatal: unable to open config file: <config/> does not exist${QUESTION}`],
+    [
+      'missing',
+      'Stat(<config/>) returned error, retrying after 1s: Stat: The specified bucket does not exist',
+    ],
     ['unreachable', `Fatal: unable to open config file: client.Head: ${REFUSED}${QUESTION}`],
     ['unreachable', `Stat(<config/>) returned error, retrying after 2.6s: ${REFUSED}`],
     [
