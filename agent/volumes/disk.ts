@@ -2,7 +2,7 @@ import type { TaskId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { AsideFolder, VolumeBackup, VolumeOperation, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { VolumeClaim } from '../core/files/volume-claims.ts';
-import type { FolderState } from '../core/files/volume-folder.ts';
+import type { FolderState } from '../core/files/volume-state.ts';
 
 /** Everything that this node has under one name. */
 export interface LocalVolume {

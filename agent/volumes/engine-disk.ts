@@ -8,7 +8,7 @@ import type { AsideFolder, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { CoreModules } from '../core/core-modules.ts';
 import type { EngineEvent } from '../core/events.ts';
 import type { VolumeClaim } from '../core/files/volume-claims.ts';
-import { writeStamp } from '../core/files/volume-folder.ts';
+import { writeStamp } from '../core/files/volume-state.ts';
 import { newVolumeRecord, type VolumeRecord } from '../core/files/volumes.ts';
 import { syncToDisk } from '../core/linux/files/durable.ts';
 import { TASK_LABEL } from '../exec/container/spec.ts';
@@ -16,10 +16,9 @@ import type { LocalVolume, Staging, StagingPaths, VolumeContainer, VolumeDisk } 
 import { StagingFolders } from './staging-folders.ts';
 
 export interface EngineDiskModules
-  extends Pick<
-    CoreModules,
-    'volumes' | 'containers' | 'volumeDrivers' | 'events' | 'helpers' | 'clock' | 'random'
-  > {}
+  extends Pick<CoreModules, 'volumes' | 'containers' | 'events' | 'helpers' | 'clock' | 'random'> {
+  readonly volumeDrivers: Pick<CoreModules['volumeDrivers'], 'isInPlugin' | 'driverOf'>;
+}
 
 /** Leaves room for the suffix of an aside within the 255 bytes of a file name. */
 const ASIDE_STEM_LENGTH_MAX = 230;
@@ -33,7 +32,7 @@ export class EngineDisk implements VolumeDisk {
   constructor(modules: EngineDiskModules) {
     this.#modules = modules;
     this.#volumes = modules.volumes;
-    this.#stagings = new StagingFolders(modules.volumes.folderOf(''));
+    this.#stagings = new StagingFolders(modules.volumes.folders.parent);
   }
 
   names(): string[] {
@@ -41,10 +40,11 @@ export class EngineDisk implements VolumeDisk {
     return [...new Set([...named, ...this.#stagings.names(), ...this.#volumes.claims.removals.keys()])];
   }
 
+  /** Reads the folder last: a removal or promotion in between must not look like one that has not happened. */
   async read(name: string): Promise<LocalVolume> {
+    const removed = this.#volumes.claims.removals.get(name);
     const staging = await this.#stagings.read(name);
     const own = this.#hasDriver(name) ? { hasDriver: true } : await this.#readFolder(name);
-    const removed = this.#volumes.claims.removals.get(name);
     return { ...own, asides: this.#asides(name), ...(staging && { staging }), ...(removed && { removed }) };
   }
 
@@ -85,7 +85,7 @@ export class EngineDisk implements VolumeDisk {
 
   async stamp(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void> {
     const { aside, ...record } = this.#volumes.create({ name, labels: labels ?? null });
-    const folder = this.#volumes.folderOf(name);
+    const folder = this.#volumes.folders.of(name);
     await mkdir(this.dataPath(name), { recursive: true });
     await syncToDisk(dirname(folder));
     await writeStamp(folder, stamp);
@@ -93,10 +93,10 @@ export class EngineDisk implements VolumeDisk {
   }
 
   async setAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
-    const folder = this.#renameToAside(name, this.#volumes.folderOf(name), aside);
+    const folder = this.#renameToAside(name, this.#volumes.folders.of(name), aside);
     await syncToDisk(dirname(folder));
     // A container may have created the volume again meanwhile.
-    if (!exists(this.#volumes.folderOf(name))) this.#volumes.deleteRecord(name);
+    if (!exists(this.#volumes.folders.of(name))) this.#volumes.deleteRecord(name);
   }
 
   remove(name: string): Promise<void> {
@@ -119,7 +119,7 @@ export class EngineDisk implements VolumeDisk {
   }
 
   async promoteStaging(name: string, labels: LabelMap | undefined): Promise<void> {
-    const folder = this.#volumes.folderOf(name);
+    const folder = this.#volumes.folders.of(name);
     this.#volumes.putRecord(newVolumeRecord({ name, labels: labels ?? null }, this.#modules));
     renameSync(this.#stagings.folderOf(name), folder);
     await syncToDisk(dirname(folder));
@@ -133,7 +133,7 @@ export class EngineDisk implements VolumeDisk {
   }
 
   removeStaging(name: string): Promise<void> {
-    return this.#volumes.discard(this.#stagings.folderOf(name));
+    return this.#volumes.folders.discard(this.#stagings.folderOf(name));
   }
 
   #hasDriver(name: string): boolean {
@@ -144,7 +144,7 @@ export class EngineDisk implements VolumeDisk {
     const found = await this.#volumes.inspect(name);
     if (found === null) return {};
     const { labels, aside } = this.#volumes.get(name) ?? {};
-    const mountPoint = this.#volumes.mountIn(name);
+    const mountPoint = this.#volumes.folders.mountIn(name);
     // A service may mount an aside by its own name. The stamp in it belongs to the former name.
     const state = aside === undefined ? found : { content: found.content };
     return { folder: { ...state, ...(labels && { labels }), ...(mountPoint && { mountPoint }) } };
@@ -154,7 +154,7 @@ export class EngineDisk implements VolumeDisk {
     return this.#volumes
       .list((record) => record.aside?.of === name)
       .flatMap(({ name: own, aside }) => {
-        if (aside === undefined || !exists(this.#volumes.folderOf(own))) return [];
+        if (aside === undefined || !exists(this.#volumes.folders.of(own))) return [];
         const { of: _of, ...times } = aside;
         return [{ ...times, path: this.dataPath(own) }];
       });
@@ -164,7 +164,7 @@ export class EngineDisk implements VolumeDisk {
   #renameToAside(name: string, from: string, aside: Omit<AsideFolder, 'path'>): string {
     for (let number = 1; ; number++) {
       const own = `${name.slice(0, ASIDE_STEM_LENGTH_MAX)}.aside-${number}`;
-      const [record, folder] = [this.#volumes.get(own), this.#volumes.folderOf(own)];
+      const [record, folder] = [this.#volumes.get(own), this.#volumes.folders.of(own)];
       if (exists(folder) || (record !== undefined && record.aside?.of !== name)) continue;
       this.#volumes.putRecord({
         ...newVolumeRecord({ name: own }, this.#modules),

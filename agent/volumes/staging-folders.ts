@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
-import { DATA, writeStamp } from '../core/files/volume-folder.ts';
+import { DATA, writeStamp } from '../core/files/volume-state.ts';
 import { replaceFile, syncToDisk } from '../core/linux/files/durable.ts';
 import { entryNames, maybeReadJson } from '../core/linux/files/maybe-read.ts';
 import type { Staging, StagingPaths } from './disk.ts';

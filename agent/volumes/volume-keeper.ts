@@ -7,6 +7,7 @@ import {
   expiringAsides,
   type FolderChange,
   hasUnexplainedStaging,
+  isOutdated,
   nextChange,
   ownOperation,
   type VolumeFacts,
@@ -126,10 +127,17 @@ export class VolumeKeeper implements AsyncDisposable {
         continue;
       }
       const change = nextChange(facts) ?? this.#overdueStaging(facts);
+      await this.#maybeStopTasks(facts, change);
       if (change === undefined) return facts;
       await this.#apply(change, facts);
     }
     throw new Error(`the folders of volume ${this.#name} still differ after ${CHANGES_MAX} changes`);
+  }
+
+  /** An outdated folder stays in place if a file system is mounted in it, but its tasks stop all the same. */
+  async #maybeStopTasks(facts: VolumeFacts, change: FolderChange | undefined): Promise<void> {
+    const losesFolder = change?.kind === 'setAside' || change?.kind === 'remove' || isOutdated(facts);
+    if (losesFolder && facts.volume) await this.#modules.stopTasks(facts.volume, this.#stopping.signal);
   }
 
   #overdueStaging(facts: VolumeFacts): FolderChange | undefined {
@@ -140,11 +148,9 @@ export class VolumeKeeper implements AsyncDisposable {
   }
 
   async #apply(change: FolderChange, { volume }: VolumeFacts): Promise<void> {
-    const { disk, clock, log, stopTasks } = this.#modules;
+    const { disk, clock, log } = this.#modules;
     const name = this.#name;
     log.info('changing the folders of a volume', { volume: name, change: change.kind });
-    if (volume !== undefined && (change.kind === 'setAside' || change.kind === 'remove'))
-      await stopTasks(volume, this.#stopping.signal);
     switch (change.kind) {
       case 'stamp':
         return await disk.stamp(name, change.stamp, volume?.labels);

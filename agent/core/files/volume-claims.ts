@@ -71,10 +71,15 @@ export class VolumeClaims {
     if (claim?.isFrozen) throw busy(`volume ${name}`, name, claim);
   }
 
-  /** Call this right before a user's removal of the volume. Throws CONFLICT during an operation. */
-  noteRemoval(name: string): void {
+  /** Throws CONFLICT if a user may not remove the volume now. */
+  requireIdle(name: string): void {
     const claim = this.#claims.get(name);
     if (claim?.operation !== undefined) throw busy(`remove ${name}`, name, claim);
+  }
+
+  /** Call this before the record of a volume that a user removes is deleted. */
+  noteRemoval(name: string): void {
+    const claim = this.#claims.get(name);
     if (claim?.stamp !== undefined) this.#setRemovals([...this.#removals, [name, claim.stamp]]);
   }
 

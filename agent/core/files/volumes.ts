@@ -1,6 +1,3 @@
-import { existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -9,17 +6,15 @@ import type { Random } from '#proto/base/random.ts';
 import type { AsideFolder } from '#proto/types/volumes/volume.ts';
 import { type MountPoint, timestamp } from '../containers/record.ts';
 import type { EventBus } from '../events.ts';
-import { removeFile, replaceFile, syncToDiskNow } from '../linux/files/durable.ts';
 import { folderBytes } from '../linux/files/folder.ts';
-import { unlessMissing } from '../linux/files/handle.ts';
 import { isLocalPath } from '../linux/files/local-paths.ts';
-import { isWithin, mountOf, readMounts } from '../linux/files/mounts.ts';
-import { syncFileSystem } from '../linux/sys.ts';
+import { mountOf, readMounts } from '../linux/files/mounts.ts';
 import { randomId } from '../names.ts';
 import type { JsonTable } from '../state.ts';
 import type { FileHelpers } from './helpers/file-helpers.ts';
 import type { VolumeClaims } from './volume-claims.ts';
-import { DATA, FILLING, type FolderState } from './volume-folder.ts';
+import { VolumeFolders } from './volume-folders.ts';
+import type { FolderState } from './volume-state.ts';
 
 /** A volume of the `local` driver. */
 export interface VolumeRecord {
@@ -44,8 +39,6 @@ export interface VolumeRequest {
 const OPTIONS = ['type', 'device', 'o', 'size'];
 const RESTRICTIONS = ['ro', 'nosuid', 'nodev', 'noexec'];
 const ANONYMOUS = 'com.docker.volume.anonymous';
-/** Prefix of a volume's folder during removal; no volume name can begin with a dot. */
-const REMOVED = '.removed-';
 
 interface Modules {
   readonly table: JsonTable<unknown>;
@@ -73,17 +66,17 @@ interface Use {
 
 /** Manages the volumes of the `local` driver. */
 export class LocalVolumes {
-  readonly #folder: string;
+  readonly folders: VolumeFolders;
   readonly #modules: Modules;
   readonly #turns = new KeyedMutex();
   readonly #byName = new Map<string, VolumeRecord>();
   readonly #uses = new Map<string, Use>();
 
   constructor(opts: { folder: string }, modules: Modules) {
-    this.#folder = opts.folder;
+    this.folders = new VolumeFolders(opts.folder, modules.random);
     this.#modules = modules;
     for (const record of modules.table.all() as VolumeRecord[]) this.#byName.set(record.name, record);
-    this.#finishRemovals();
+    this.folders.finishRemovals((name) => this.has(name));
     this.#undoFills();
   }
 
@@ -112,17 +105,12 @@ export class LocalVolumes {
 
   /** Returns the folder with the volume's data. */
   path(name: string): string {
-    return join(this.folderOf(name), DATA);
-  }
-
-  /** Returns the folder that contains the volume's data folder. */
-  folderOf(name: string): string {
-    return join(this.#folder, name);
+    return this.folders.dataOf(name);
   }
 
   /** Returns the state of a volume's folder, also without a record; null if there is no folder. */
   inspect(name: string): Promise<FolderState | null> {
-    const args = { folder: this.folderOf(name), isInUse: this.#uses.get(name)?.isOpen === true };
+    const args = { folder: this.folders.of(name), isInUse: this.#uses.get(name)?.isOpen === true };
     return this.#modules.helpers.inspectVolume(`volume ${name}`, args);
   }
 
@@ -179,8 +167,7 @@ export class LocalVolumes {
   #make(record: VolumeRecord): void {
     this.#modules.table.put(record.name, record);
     try {
-      mkdirSync(this.path(record.name), { recursive: true });
-      for (const folder of [join(this.#folder, record.name), this.#folder]) syncToDiskNow(folder);
+      this.folders.create(record.name);
     } catch (error) {
       this.#modules.table.delete(record.name);
       throw error;
@@ -190,46 +177,33 @@ export class LocalVolumes {
   /** Removes a volume for a user. Throws CONFLICT if a container or an operation of the swarm uses it. */
   async remove(name: string, force = false): Promise<void> {
     if (force && !this.#byName.has(name)) return;
+    const record = this.find(name);
+    await this.#remove(name);
+    await this.#announceRemoval(record);
+  }
+
+  async #remove(name: string): Promise<void> {
     this.#requireUnused(name);
+    this.claims.requireIdle(name);
     if (this.#isMounted(name)) {
       await this.#unmount(name);
       this.#requireUnused(name);
     }
-    const record = this.find(name);
-    this.#requireUnmounted(name);
-    this.claims.noteRemoval(name);
-    await this.#erase(name);
-    if (!this.isAnonymous(record)) await this.claims.announceRemoval(record.aside?.of ?? name);
+    await this.folders.remove(name, () => {
+      this.claims.noteRemoval(name);
+      this.deleteRecord(name);
+    });
+  }
+
+  /** Waits for the managers, so that a service that is created next does not expect the data. */
+  async #announceRemoval(record: VolumeRecord): Promise<void> {
+    if (!this.isAnonymous(record)) await this.claims.announceRemoval(record.aside?.of ?? record.name);
   }
 
   /** Removes a volume for the swarm, even if containers that have ended mount it. */
   async erase(name: string): Promise<void> {
     if (this.#uses.has(name)) this.#requireUnused(name);
-    this.#requireUnmounted(name);
-    await this.#erase(name);
-  }
-
-  #erase(name: string): Promise<void> {
-    const [folder, removed] = [this.folderOf(name), join(this.#folder, `${REMOVED}${name}`)];
-    unlessMissing(() => renameSync(folder, removed));
-    this.deleteRecord(name);
-    return this.discard(removed);
-  }
-
-  /** Deletes a folder beside the volumes. Its path is free at once, and the next daemon finishes the deletion. */
-  async discard(path: string): Promise<void> {
-    const trash = join(this.#folder, `${REMOVED}.${randomId(this.#modules.random)}`);
-    unlessMissing(() => renameSync(path, trash));
-    await rm(trash, { recursive: true, force: true });
-  }
-
-  #requireUnmounted(name: string): void {
-    const mounted = this.mountIn(name);
-    if (mounted)
-      throw new ShoalError(
-        'CONFLICT',
-        `remove ${name}: a file system is mounted at ${mounted}, and its files would be deleted: unmount it first`,
-      );
+    await this.folders.remove(name, () => this.deleteRecord(name));
   }
 
   #requireUnused(name: string): void {
@@ -242,50 +216,30 @@ export class LocalVolumes {
 
   /** Returns true if the volume has mount options (`type`, `device`, `o`) and is currently mounted. */
   #isMounted(name: string): boolean {
-    return Boolean(this.#byName.get(name)?.options) && this.mountIn(name) !== undefined;
-  }
-
-  /** Returns a mount point in the volume's folder; undefined if there is none. */
-  mountIn(name: string): string | undefined {
-    if (!existsSync(join(this.#folder, name))) return undefined;
-    const folder = realpathSync(join(this.#folder, name));
-    return readMounts().find(({ target }) => isWithin(target, folder))?.target;
-  }
-
-  /**
-   * Completes removals that a crash interrupted: restores a folder whose record still exists and deletes the
-   * others.
-   */
-  #finishRemovals(): void {
-    if (!existsSync(this.#folder)) return;
-    for (const entry of readdirSync(this.#folder).filter((one) => one.startsWith(REMOVED))) {
-      const [aside, name] = [join(this.#folder, entry), entry.slice(REMOVED.length)];
-      if (this.#byName.has(name) && !existsSync(join(this.#folder, name)))
-        renameSync(aside, join(this.#folder, name));
-      else rmSync(aside, { recursive: true, force: true });
-    }
+    return Boolean(this.#byName.get(name)?.options) && this.folders.mountIn(name) !== undefined;
   }
 
   /** Removes the chosen volumes that no container uses, and returns their names and total size. */
   async prune(chosen: (record: VolumeRecord) => boolean): Promise<{ names: string[]; bytes: number }> {
-    const names: string[] = [];
+    const removed: VolumeRecord[] = [];
     let bytes = 0;
     for (const record of this.list()) {
       if (!this.#isPrunable(record) || !chosen(record)) continue;
       const size = await this.bytes(record.name);
       if (!this.#isPrunable(record)) continue;
-      await this.remove(record.name);
+      await this.#remove(record.name);
       bytes += Math.max(size, 0);
-      names.push(record.name);
+      removed.push(record);
     }
+    await Promise.all(removed.map((record) => this.#announceRemoval(record)));
     this.#modules.events.emit('volume', 'prune', '', { reclaimed: String(bytes) });
-    return { names, bytes };
+    return { names: removed.map(({ name }) => name), bytes };
   }
 
   #isPrunable({ name, options, aside }: VolumeRecord): boolean {
     if (aside !== undefined || this.claims.keeps(name)) return false;
     const isUnused = this.#byName.has(name) && this.users(name).length === 0 && !this.#uses.has(name);
-    return isUnused && (options !== null || this.mountIn(name) === undefined);
+    return isUnused && (options !== null || this.folders.mountIn(name) === undefined);
   }
 
   /** Returns the size of a volume's files; -1, as in Docker, if they may be on a network file system. */
@@ -319,36 +273,21 @@ export class LocalVolumes {
   /** Runs `work` exclusively for this volume, so that two container creations do not fill it at the same time. */
   async inTurn(name: string, work: () => Promise<void>): Promise<void> {
     await this.#turns.run(name, () => {
-      this.#undoFill(name);
+      this.folders.undoFill(name);
       return work();
     });
   }
 
-  /**
-   * Fills an empty volume with `copy` and syncs it. After a failure or crash the volume is emptied, because a partial copy
-   * would never be completed. It is not emptied if a container or another machine could have written to it.
-   */
-  async fill(name: string, copy: () => Promise<void>): Promise<void> {
-    const [path, mark] = [this.path(name), join(this.#folder, name, FILLING)];
-    const isExclusive =
-      this.find(name).options === null && isLocalPath(path) && this.users(name).length === 0;
-    if (isExclusive) await replaceFile(mark, '');
-    try {
-      await copy();
-      // Network file systems write a file to their server when it is closed.
-      if (isLocalPath(path)) await syncFileSystem(path);
-    } catch (error) {
-      if (isExclusive) this.#undoFill(name);
-      throw error;
-    }
-    if (isExclusive) await removeFile(mark);
+  /** See `VolumeFolders.fill`. A failed copy stays if a container or another machine could have written to the volume. */
+  fill(name: string, copy: () => Promise<void>): Promise<void> {
+    return this.folders.fill(name, copy, this.find(name).options === null && this.users(name).length === 0);
   }
 
   #undoFills(): void {
     const mounts = readMounts();
     for (const name of this.#byName.keys())
       try {
-        this.#undoFill(name, mounts);
+        this.folders.undoFill(name, mounts);
       } catch (err) {
         this.#modules.log.warn('cannot empty a half-filled volume, its next use tries again', {
           volume: name,
@@ -357,23 +296,9 @@ export class LocalVolumes {
       }
   }
 
-  /**
-   * Empties a volume whose initial copy from an image did not finish (FILLING exists). Must run before a container uses
-   * the volume; otherwise a later call would delete that container's data.
-   */
-  #undoFill(name: string, mounts = readMounts()): void {
-    const mark = join(this.#folder, name, FILLING);
-    if (!isLocalPath(mark, mounts) || !existsSync(mark)) return;
-    const path = this.path(name);
-    for (const entry of existsSync(path) ? readdirSync(path) : [])
-      rmSync(join(path, entry), { recursive: true });
-    rmSync(mark);
-    syncToDiskNow(join(this.#folder, name));
-  }
-
   /** Returns the restricting mount flags of a mounted volume, such as `noexec`. */
   restrictions(name: string): string[] {
-    return this.find(name).options ? restrictionsAt(this.#mountPoint(name)) : [];
+    return this.find(name).options ? restrictionsAt(this.folders.mountPoint(name)) : [];
   }
 
   /** Ends `holder`'s use and unmounts unused volumes. Never fails: a leftover mount is replaced at the next use. */
@@ -421,7 +346,7 @@ export class LocalVolumes {
     use.mounted ??= helpers.run(`mount of volume ${name}`, 'mountVolume', {
       name,
       options,
-      target: this.#mountPoint(name),
+      target: this.folders.mountPoint(name),
     });
     try {
       await use.mounted;
@@ -433,13 +358,11 @@ export class LocalVolumes {
 
   /** Uses the same job subject as `#mountOnce`, so that mounts and unmounts of a volume run in order. */
   #unmount(name: string): Promise<void> {
-    return this.#modules.helpers.run(`mount of volume ${name}`, 'unmountVolume', this.#mountPoint(name));
-  }
-
-  /** Returns the volume's data folder with symbolic links resolved, as it appears in the mount table. */
-  #mountPoint(name: string): string {
-    mkdirSync(join(this.#folder, name), { recursive: true });
-    return join(realpathSync(join(this.#folder, name)), DATA);
+    return this.#modules.helpers.run(
+      `mount of volume ${name}`,
+      'unmountVolume',
+      this.folders.mountPoint(name),
+    );
   }
 
   #emit(action: string, name: string): void {

@@ -37,6 +37,11 @@ export function hasData({ folder }: LocalVolume, stamp: VolumeStamp | undefined)
   return isSameStamp(folder?.stamp, stamp) && folder?.content !== 'missing';
 }
 
+/** Whether a later generation has replaced the node's folder, so that what its tasks write is lost. */
+export function isOutdated({ volume, local }: VolumeFacts): boolean {
+  return isOlder(local.folder?.stamp, volume?.data?.stamp);
+}
+
 /** Returns the operation that this node works on. */
 export function ownOperation({ self, volume }: Omit<VolumeFacts, 'local'>): AssignedOperation | undefined {
   return volume?.operation?.nodeId === self ? volume.operation : undefined;

@@ -28,10 +28,13 @@ export function executorSuite(test: TestFn, name: string, open: () => Promise<Ex
     await using fixture = await open();
     const controller = fixture.executor.controller(fixture.staying('t2'));
     await fixture.settle(controller.prepare(never));
+    t.is(controller.phase(), 'unstarted');
     await fixture.settle(controller.start(never));
+    t.is(controller.phase(), 'running');
     const waiting = controller.wait(never);
     await fixture.settle(controller.shutdown(never));
     t.true((await fixture.settle(waiting)).code >= 128);
+    t.is(controller.phase(), 'ended');
   });
 
   test(`${name}: prepare and start may be called again after they were done`, async (t) => {

@@ -5,7 +5,7 @@ import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
 import { Limiter } from '../../image/transfer/limiter.ts';
 import { isLocalPath } from '../../linux/files/local-paths.ts';
 import { HelperProcess } from '../../linux/processes/helper-process.ts';
-import { DATA, type FolderState, inspectVolume } from '../volume-folder.ts';
+import { DATA, type FolderState, inspectVolume } from '../volume-state.ts';
 import type { JobAnswer, JobArgs, JobKind, JobMessage, JobRequest, JobResult } from './jobs.ts';
 import { mountPart, type PathKind, probePath } from './path-jobs.ts';
 

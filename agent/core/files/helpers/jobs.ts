@@ -1,6 +1,6 @@
 import { mountVolume, unmountVolume } from '../../linux/files/volume-mount.ts';
 import { accountsIn } from '../accounts.ts';
-import { inspectVolume } from '../volume-folder.ts';
+import { inspectVolume } from '../volume-state.ts';
 import { changesOf, exportRoot, fillVolume, readPath, statPath, writeArchive } from './copy-jobs.ts';
 import { measureFolder, mountPart, probePath } from './path-jobs.ts';
 

@@ -1,0 +1,138 @@
+import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
+import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
+import type { StepJob, StepRunner } from '#agent/volumes/step-runner.ts';
+import { VolumeGate } from '#agent/worker/volume-gate.ts';
+import { type TaskRecord, Worker } from '#agent/worker/worker.ts';
+import { nullLog } from '#proto/base/log.ts';
+import { seededRandom } from '#proto/base/random.ts';
+import type { TaskId } from '#proto/types/ids.ts';
+import type { TaskStatus } from '#proto/types/objects.ts';
+import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { DESCRIPTION } from '#test/support/agent-tasks.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
+import {
+  assignmentsWith,
+  dataOf,
+  OTHER,
+  operationOf,
+  volumeOf,
+} from '#test/support/volumes/assigned-volumes.ts';
+import { MemoryDisk } from '#test/support/volumes/memory-disk.ts';
+
+/** The volumes and the worker of one node, on a disk in memory and a virtual clock. */
+export class NodeLab implements AsyncDisposable {
+  readonly clock = new VirtualClock();
+  readonly disk = new MemoryDisk();
+  readonly executor = new MockExecutor(DESCRIPTION, { clock: this.clock });
+  /** The reports that a manager has accepted. */
+  readonly reports: (readonly ReportedVolume[])[] = [];
+  /** The images that were fetched and the steps that were run, in order. */
+  readonly work: string[] = [];
+  readonly #records = new Map<TaskId, TaskRecord>();
+  sendError: Error | undefined;
+  imageError: Error | undefined;
+  sends = 0;
+  /** Performs every step. By default it writes the file `rows` into the staging folder. */
+  runner: StepRunner = async ({ stagingPath, operation }) => {
+    this.disk.files(stagingPath)?.set('rows', `from operation ${operation.id}`);
+    return {};
+  };
+  #daemon = this.#start();
+
+  get volumes(): NodeVolumes {
+    return this.#daemon.volumes;
+  }
+
+  /** The last report of `db`. */
+  get reported(): ReportedVolume | undefined {
+    return this.reports.at(-1)?.find(({ name }) => name === 'db');
+  }
+
+  /** The file `rows` in the data folder, followed by those in the asides. */
+  async rows(): Promise<(string | undefined)[]> {
+    const { asides } = await this.disk.read('db');
+    return [this.disk.dataPath('db'), ...asides.map(({ path }) => path)].map((path) =>
+      this.disk.files(path)?.get('rows'),
+    );
+  }
+
+  statusOf(taskId: string): TaskStatus | undefined {
+    return this.#records.get(taskId as TaskId)?.status;
+  }
+
+  async assign(...args: Parameters<typeof assignmentsWith>): Promise<void> {
+    const assigned = assignmentsWith(...args);
+    this.#daemon.volumes.assign(assigned);
+    this.#daemon.worker.assign(assigned);
+    await this.clock.advance(1);
+  }
+
+  /** Gives the node generation 1 with a file, and runs these tasks. */
+  async withData(tasks: Parameters<typeof assignmentsWith>[1] = []): Promise<this> {
+    await this.assign(volumeOf(dataOf(1, { state: 'new' })));
+    this.disk.use('db').set('rows', 'orders');
+    await this.assign(volumeOf(dataOf(1)), tasks);
+    return this;
+  }
+
+  /** Takes a move to this node up to its commit. */
+  async receive(id = 1): Promise<this> {
+    for (const step of ['copy', 'stop', 'finish'] as const)
+      await this.assign(
+        volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf('move', step, { id }) }),
+      );
+    return this;
+  }
+
+  /** Starts another daemon, which has no assignments yet. */
+  async restart(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    this.#daemon = this.#start();
+    await this.clock.advance(1);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#daemon.worker[Symbol.asyncDispose]();
+    await this.#daemon.volumes[Symbol.asyncDispose]();
+  }
+
+  #start(): { volumes: NodeVolumes; worker: Worker } {
+    const { clock, disk, executor } = this;
+    const run = (job: StepJob): ReturnType<StepRunner> => {
+      this.work.push(`${job.operation.kind} ${job.operation.step}`);
+      return this.runner(job);
+    };
+    const steps = { copy: run, finish: run, upload: run };
+    const volumes: NodeVolumes = new NodeVolumes({
+      ...{ disk, clock, random: seededRandom(1), log: nullLog },
+      runners: { move: steps, backup: steps, restore: steps },
+      send: async (report) => {
+        this.sends++;
+        if (this.sendError) throw this.sendError;
+        this.reports.push(report);
+      },
+      fetchImage: async ({ image }) => {
+        this.work.push(image);
+        if (this.imageError) throw this.imageError;
+      },
+      stopTasks: (volume, signal) => gate.stopTasks(volume, signal),
+    });
+    const gate = new VolumeGate({ volumes });
+    const records = {
+      all: () => [...this.#records.values()],
+      put: (record: TaskRecord) => void this.#records.set(record.task.id, record),
+      delete: (taskId: TaskId) => void this.#records.delete(taskId),
+    };
+    const worker = new Worker({
+      clock,
+      executor,
+      gate,
+      records,
+      log: nullLog,
+      hostname: 'alpha',
+      report: () => undefined,
+    });
+    worker.resume();
+    return { volumes, worker };
+  }
+}

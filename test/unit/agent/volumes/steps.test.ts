@@ -1,0 +1,173 @@
+import test from 'ava';
+import type { SourceRequest } from '#agent/volumes/node-volumes.ts';
+import type { StepJob } from '#agent/volumes/step-runner.ts';
+import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { dataOf, OTHER, operationOf, volumeOf } from '#test/support/volumes/assigned-volumes.ts';
+import { NodeLab } from './node-lab.ts';
+
+const never = new AbortController().signal;
+const WRITER = { id: 'c1', name: 'shell', isRunning: true, writes: true };
+const TASK = { ...WRITER, name: 'db.1.a', taskId: 'a' as TaskId };
+const REQUEST: SourceRequest = { volume: 'db', operationId: 1, step: 'copy', peer: OTHER };
+
+function incoming(...args: Parameters<typeof operationOf>): AssignedVolume {
+  return volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf(...args) });
+}
+
+function here(operation: AssignedOperation): AssignedVolume {
+  return volumeOf(dataOf(1), { operation });
+}
+
+test('steps: a move fetches the images first, and runs each step once', async (t) => {
+  await using lab = new NodeLab();
+  for (const step of ['copy', 'copy', 'stop', 'finish', 'finish'] as const)
+    await lab.assign(incoming('move', step, { images: [{ image: 'postgres:15' }] }));
+  t.deepEqual(lab.work, ['postgres:15', 'move copy', 'move finish']);
+  t.like(lab.reported?.status, { operationId: 1, step: 'finish', isDone: true });
+});
+
+test('steps: an image that cannot be fetched fails a move, but not a restore', async (t) => {
+  await using lab = new NodeLab();
+  lab.imageError = new Error('no such image');
+  const images = [{ image: 'postgres:15' }];
+  await lab.assign(incoming('move', 'copy', { images }));
+  t.regex(lab.reported?.status?.error ?? '', /cannot fetch the image postgres:15: no such image/);
+  await lab.assign(incoming('restore', 'copy', { id: 2, images }));
+  t.true(lab.reported?.status?.isDone);
+});
+
+test('steps: progress is reported once a second, and the end at once', async (t) => {
+  await using lab = new NodeLab();
+  lab.runner = async ({ onProgress }) => {
+    for (let copiedBytes = 1; copiedBytes <= 250; copiedBytes++) {
+      await lab.clock.sleep(10);
+      onProgress({ copiedBytes, totalBytes: 250 });
+    }
+    return {};
+  };
+  await lab.assign(incoming('move', 'copy'));
+  const before = lab.reports.length;
+  await lab.clock.advance(2_500);
+  t.deepEqual(
+    lab.reports.slice(before).map(([volume]) => volume?.status?.isDone),
+    [false, false, true],
+  );
+});
+
+test('steps: the staging folder of a cancelled operation is deleted only after its runner has ended', async (t) => {
+  await using lab = new NodeLab();
+  const [started, ended] = [Promise.withResolvers<StepJob>(), Promise.withResolvers<object>()];
+  lab.runner = (job) => {
+    started.resolve(job);
+    return ended.promise;
+  };
+  await lab.assign(incoming('restore', 'copy'));
+  const { signal, stagingPath } = await started.promise;
+  await lab.assign(undefined);
+  t.deepEqual([signal.aborted, lab.disk.files(stagingPath)?.size], [true, 0]);
+  ended.resolve({});
+  await lab.clock.advance(1);
+  t.deepEqual(await lab.disk.read('db'), { asides: [] });
+});
+
+test('steps: a restore that was complete before a restart reports its backup without running again', async (t) => {
+  await using lab = new NodeLab();
+  const backup = { id: 'b1', atMs: 5, sizeBytes: 7 };
+  lab.runner = async () => ({ backup });
+  await lab.assign(incoming('restore', 'copy'));
+  await lab.restart();
+  await lab.assign(incoming('restore', 'copy'));
+  t.deepEqual([lab.work, lab.reported?.status?.backup], [['restore copy'], backup]);
+});
+
+test('steps: a target whose folder is a mount point fails before it copies', async (t) => {
+  await using lab = new NodeLab();
+  lab.disk.mountAt('db');
+  await lab.assign(incoming('move', 'copy'));
+  t.regex(lab.reported?.status?.error ?? '', /a file system is mounted at .*: unmount it first/);
+  t.deepEqual(lab.work, []);
+});
+
+test('backup: fails if the data is missing', async (t) => {
+  await using lab = await new NodeLab().withData();
+  lab.disk.loseData('db');
+  await lab.assign(here(operationOf('backup', 'upload')));
+  t.regex(lab.reported?.status?.error ?? '', /its data is missing/);
+});
+
+test('backup: `finish` fails with the names of the containers that write', async (t) => {
+  await using lab = await new NodeLab().withData();
+  const others = [
+    { ...WRITER, name: 'reader', writes: false },
+    { ...WRITER, name: 'ended', isRunning: false },
+  ];
+  lab.disk.setContainers('db', [WRITER, ...others]);
+  await lab.assign(here(operationOf('backup', 'copy')));
+  await lab.assign(here(operationOf('backup', 'finish')));
+  t.regex(lab.reported?.status?.error ?? '', /write to it: shell: stop them/);
+  t.deepEqual([lab.work, lab.disk.claims.get('db')?.isFrozen], [['backup copy'], true]);
+});
+
+test('source: the target may read once the assignments have reached the step', async (t) => {
+  await using lab = await new NodeLab().withData();
+  const source = lab.volumes.source(REQUEST, never);
+  await lab.clock.advance(5_000);
+  await lab.assign(here(operationOf('move', 'copy', { nodeId: OTHER })));
+  t.is((await source).dataPath, lab.disk.dataPath('db'));
+});
+
+test('source: another node, operation, step or volume is refused', async (t) => {
+  await using lab = await new NodeLab().withData();
+  await lab.assign(here(operationOf('move', 'copy', { nodeId: OTHER })));
+  const wrongs = [
+    { peer: 'node3' as NodeId },
+    { operationId: 2 },
+    { step: 'finish' },
+    { volume: '../db' },
+  ] as const;
+  const refusals = wrongs.map((wrong) =>
+    t.throwsAsync(lab.volumes.source({ ...REQUEST, ...wrong }, never), { code: 'FORBIDDEN' }),
+  );
+  await lab.clock.advance(11_000);
+  await Promise.all(refusals);
+});
+
+test('source: `finish` is refused while a container writes, and any step if the data is missing', async (t) => {
+  await using lab = await new NodeLab().withData();
+  await lab.assign(here(operationOf('move', 'finish', { nodeId: OTHER })));
+  const finish = () => lab.volumes.source({ ...REQUEST, step: 'finish' }, never);
+  lab.disk.setContainers('db', [WRITER]);
+  await t.throwsAsync(finish, { message: /write to it: shell/ });
+  lab.disk.loseData('db');
+  await t.throwsAsync(finish, { message: /its data is missing/ });
+});
+
+test('remove: waits for the task of a removed service, and ignores its ended container', async (t) => {
+  await using lab = await new NodeLab().withData();
+  lab.disk.setContainers('db', [TASK]);
+  await lab.assign(here(operationOf('remove', 'finish')));
+  t.deepEqual(await lab.rows(), ['orders']);
+  lab.disk.setContainers('db', [{ ...TASK, isRunning: false }]);
+  await lab.clock.advance(1_000);
+  t.like(lab.reported, { folder: undefined, status: { isDone: true } });
+});
+
+test('remove: fails if a container outside services has the volume', async (t) => {
+  await using lab = await new NodeLab().withData();
+  lab.disk.setContainers('db', [{ ...WRITER, isRunning: false }]);
+  await lab.assign(here(operationOf('remove', 'finish')));
+  t.regex(lab.reported?.status?.error ?? '', /in use by these containers: shell/);
+  t.deepEqual(await lab.rows(), ['orders']);
+});
+
+test('remove: with `sparesData` deletes only the asides', async (t) => {
+  await using lab = await new NodeLab().withData();
+  await lab.assign(here(operationOf('restore', 'copy')));
+  await lab.assign(volumeOf(dataOf(2)));
+  t.deepEqual(await lab.rows(), ['from operation 1', 'orders']);
+  await lab.assign(
+    volumeOf(dataOf(2), { operation: operationOf('remove', 'finish', { id: 2, sparesData: true }) }),
+  );
+  t.deepEqual(await lab.rows(), ['from operation 1']);
+});
