@@ -50,7 +50,7 @@ export class Nodes {
 
   /**
    * Removes a node; its certificate is refused from then on. Throws FAILED_PRECONDITION for a manager and, without
-   * `force`, for a node that is not down.
+   * `force`, for a node that is not down or has the data of a volume.
    */
   remove(ref: string, force: boolean): Promise<void> {
     return this.#modules.mutex.run(() => retryOutOfSequence(() => this.#remove(ref, force)));
@@ -69,6 +69,7 @@ export class Nodes {
       throw refused(
         `node ${titleOf(node)} is not down and can't be removed: run 'docker swarm leave' on it first, or remove it with --force`,
       );
+    if (!force) refuseWithData(store.view(), node);
     if (member !== undefined) await this.#finishDemotion(member);
     await store.update({
       expects: [{ table: 'node', id, version: findNode(store.view(), id).version }],
@@ -110,6 +111,19 @@ export class Nodes {
     if (reachable.length <= voters.length / 2)
       throw refused("can't remove member from the raft: this would result in a loss of quorum");
   }
+}
+
+/** Limit on the volumes that an error message lists. */
+const NAMES_MAX = 5;
+
+function refuseWithData({ volumes }: StoreView, node: Node): void {
+  const held = volumes.byNode(node.id).filter(({ data }) => data?.nodeId === node.id && data.state !== 'new');
+  if (held.length === 0) return;
+  const names = held.slice(0, NAMES_MAX).map(({ id }) => id);
+  const more = held.length > NAMES_MAX ? ` and ${held.length - NAMES_MAX} more` : '';
+  throw refused(
+    `node ${titleOf(node)} has the data of volume ${names.join(', ')}${more}: bring it back and drain it, run "shoal volume restore" or "shoal volume reset" for each volume, or remove the node with --force and give up its data`,
+  );
 }
 
 function nameOf({ id, spec, description }: Node): string {

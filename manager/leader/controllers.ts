@@ -19,6 +19,9 @@ import { scheduleController } from '../orchestrator/schedule.ts';
 import { scheduledJobController } from '../orchestrator/schedules/controller.ts';
 import { updateController } from '../orchestrator/update.ts';
 import { revisionController } from '../orchestrator/updates/kept-revisions.ts';
+import { volumeOperationController } from '../orchestrator/volumes/operations/advance.ts';
+import { volumeRelocationController } from '../orchestrator/volumes/operations/automatic.ts';
+import { backupScheduleController } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import { volumeController } from '../orchestrator/volumes/records.ts';
 
 /**
@@ -29,6 +32,7 @@ import { volumeController } from '../orchestrator/volumes/records.ts';
 export const CONTROLLERS: readonly Controller[] = [
   nodeDownController,
   enforcer,
+  volumeOperationController,
   replicatedController,
   globalController,
   scheduledJobController,
@@ -36,6 +40,8 @@ export const CONTROLLERS: readonly Controller[] = [
   volumeController,
   restartController,
   updateController,
+  volumeRelocationController,
+  backupScheduleController,
   autoscaleController,
   rollingController,
   handoverController,

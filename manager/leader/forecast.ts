@@ -5,6 +5,7 @@ import type { Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { scheduledJobController } from '../orchestrator/schedules/controller.ts';
 import { updateConfigOf } from '../orchestrator/service-state.ts';
+import { backupScheduleController } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreCopy, StoreView } from '../store/view.ts';
 import { CONTROLLERS } from './controllers.ts';
@@ -60,10 +61,12 @@ function largerBatches(before: StoreView, { services, tasks }: StoreView): Chang
   });
 }
 
-/** Leaves out scheduled jobs: a run that becomes due during a forecast is not an effect of the change. */
+/** Leaves out scheduled jobs and backups: a run that becomes due during a forecast is not an effect of the change. */
 const OPTS: ReconcileOpts = {
   ...RECONCILE_OPTS,
-  controllers: CONTROLLERS.filter((controller) => controller !== scheduledJobController),
+  controllers: CONTROLLERS.filter(
+    (controller) => controller !== scheduledJobController && controller !== backupScheduleController,
+  ),
 };
 
 class ForecastCluster {

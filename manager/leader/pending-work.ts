@@ -5,8 +5,10 @@ import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Scope } from '../orchestrator/controller.ts';
+import { volumesInScope } from '../orchestrator/in-scope.ts';
 import { tasksAwaitingRelease } from '../orchestrator/release.ts';
 import { isGone } from '../orchestrator/slots.ts';
+import { awaitsRelocation } from '../orchestrator/volumes/operations/automatic.ts';
 import type { TableName } from '../store/changes.ts';
 import { isAnyManager } from '../store/row-tables.ts';
 import { sameValue } from '../store/same.ts';
@@ -42,6 +44,10 @@ export class PendingWork {
    * them.
    */
   readonly #unplaced = new Set<ServiceId>();
+  /** Volumes that have to leave their node and wait for a target or for their turn, with their users. Also requeued by each change. */
+  readonly #displaced = new Map<string, readonly ServiceId[]>();
+  /** Nodes on which a backup has ended, so that another may begin. */
+  readonly #nodesAfterBackup = new Set<NodeId>();
   /** Services with tasks that wait to be released. */
   readonly #stopping = new Set<ServiceId>();
   readonly #changedNodes = new Set<NodeId>();
@@ -69,6 +75,7 @@ export class PendingWork {
     for (const event of events) this.#recordEvent(event);
     if (events.length === 0) return;
     this.#queue.add(this.#unplaced);
+    for (const [name, users] of this.#displaced) this.#queue.add(users, [], [name]);
     this.#isPassDue = true;
   }
 
@@ -85,6 +92,8 @@ export class PendingWork {
       this.#volumeTimers.takeExpired(nowMs),
     );
     if (this.#changedNodes.size > 0) this.#queueChangedNodes(view);
+    for (const id of this.#nodesAfterBackup) this.#queue.add([], [], namesOf(view.volumes.byNode(id)));
+    this.#nodesAfterBackup.clear();
     if (this.#isAllChanged) {
       const { services, nodes, volumes } = wholeCluster(view);
       this.#queue.add(services, nodes, volumes);
@@ -101,6 +110,10 @@ export class PendingWork {
     this.#nodeTimers.set(scope.nodes, requeueAtMs);
     this.#volumeTimers.set(scope.volumes, requeueAtMs);
     this.findWaiting(draft, scope.services);
+    for (const name of scope.volumes) this.#displaced.delete(name);
+    for (const volume of volumesInScope(draft, scope))
+      if (awaitsRelocation(draft, volume)) this.#displaced.set(volume.id, usersOf(volume));
+      else this.#displaced.delete(volume.id);
   }
 
   /** Returns the latest scope to the end of its queue. */
@@ -135,6 +148,8 @@ export class PendingWork {
     const left = previous?.data?.nodeId;
     const nodes = left === undefined || left === row?.data?.nodeId ? [] : [left];
     this.#queue.add([row, previous].flatMap(usersOf), nodes, [id]);
+    if (previous?.operation?.kind === 'backup' && row?.operation?.id !== previous.operation.id)
+      this.#nodesAfterBackup.add(previous.operation.nodeId);
   }
 
   /**

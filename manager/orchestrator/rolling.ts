@@ -4,7 +4,7 @@ import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { mayRebalanceAtMs, slotsToMove } from './rebalancing.ts';
-import { openCanaryOf, type ServiceState, updateConfigOf, updateOrderOf } from './service-state.ts';
+import { type ServiceState, updateConfigOf, updateOrderOf } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import { decideRestart, successorTask } from './succession.ts';
 import {
@@ -15,8 +15,8 @@ import {
   isUp,
   outdatedSlots,
   type Progress,
+  replaceableSlots,
   taskToKeep,
-  updatedSlots,
 } from './update-progress.ts';
 import { slotOrderOf } from './volumes/writers.ts';
 
@@ -81,15 +81,9 @@ function planUpdate(progress: Progress): Plan {
   const status = state.service.update;
   if (status === undefined || status.targetVersion !== state.service.specVersion) return EMPTY_PLAN;
   if (status.state === 'paused' || status.state === 'rollback_paused') return EMPTY_PLAN;
-  const outdated = inOrder(outdatedSlots(state)).slice(0, replaceableSlots(state));
+  const ready = outdatedSlots(state).filter(({ key }) => !state.awaitsMove(key));
+  const outdated = inOrder(ready).slice(0, replaceableSlots(state));
   return replaceSlots(progress, outdated, true, (slot) => blocksUpdateUntilMs(progress, status, slot));
-}
-
-/** Returns how many more slots may be replaced while the update waits for its canaries; otherwise Infinity. */
-function replaceableSlots(state: ServiceState): number {
-  const canariesOf = openCanaryOf(state.service);
-  if (canariesOf === undefined) return Number.POSITIVE_INFINITY;
-  return Math.max(0, canariesOf(state.slots.length) - updatedSlots(state).length);
 }
 
 /**

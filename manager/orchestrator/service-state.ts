@@ -7,6 +7,7 @@ import type { Node, Revision, Service, UpdateStatus } from '#proto/types/objects
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { TaskShare } from '#proto/types/settings/value-types.ts';
 import {
+  isJob,
   type PortConfig,
   type TaskSpec,
   type UpdateConfig,
@@ -14,12 +15,15 @@ import {
   withPinnedImage,
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { holdsTasks } from '#proto/types/volumes/rules.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
 import { type PlacementCheck, placementCheckOf } from './placement.ts';
 import { decodeSlot, groupBySlot, isGone, newestOf, type Slot } from './slots.ts';
 import { Deadline } from './updates/deadline.ts';
+import { boundVolumesOf } from './volumes/bindings.ts';
 
 /**
  * Why a task must be replaced. lost: its node is down or was removed. drained: its node is drained. unsuitable: its
@@ -34,6 +38,7 @@ type Placed = Pick<LazyTask, 'slot' | 'specVersion'> & { readonly nodeId?: NodeI
 export class ServiceState {
   readonly view: StoreView;
   readonly service: Service;
+  readonly #volumes: readonly Volume[];
   #tasks: readonly LazyTask[] | undefined;
   #groups: readonly (readonly LazyTask[])[] | undefined;
   #slotKeys: readonly SlotKey[] | undefined;
@@ -48,11 +53,16 @@ export class ServiceState {
   constructor(view: StoreView, service: Service) {
     this.view = view;
     this.service = service;
+    this.#volumes = volumesUsedBy(view, service);
   }
 
-  /** Whether the service and its tasks are unchanged in the draft since this object read them. */
+  /** Whether the service, its tasks and its volumes are unchanged in the draft since this object read them. */
   isCurrent(service: Service): boolean {
-    return service === this.service && this.tasks === this.view.tasks.lazyByService(service.id);
+    if (service !== this.service || this.tasks !== this.view.tasks.lazyByService(service.id)) return false;
+    const volumes = volumesUsedBy(this.view, service);
+    return (
+      volumes.length === this.#volumes.length && volumes.every((row, index) => row === this.#volumes[index])
+    );
   }
 
   get tasks(): readonly LazyTask[] {
@@ -98,16 +108,66 @@ export class ServiceState {
     return isAlone && !this.isOutdated(task) && this.misfitOf(task) === undefined;
   }
 
-  /** Returns why a task must be replaced; undefined if it need not be. A task without a node can only be outdated. */
+  /**
+   * Returns why a task must be replaced; undefined if it need not be. A task at its volume's data is not replaced to leave the
+   * node, because the successor would run there, too: the move of the volume stops it.
+   */
   misfitOf(task: Placed): ReplaceReason | undefined {
     const node = task.nodeId === undefined ? undefined : this.view.nodes.get(task.nodeId);
     if (task.nodeId !== undefined && isGone(node)) return 'lost';
-    if (node?.spec.availability === 'drain') return 'drained';
-    const isWaiting = this.#waitingSlots.has(slotKeyOf(task));
-    // While the update waits for its canaries, the other slots keep the old spec, so its placement applies to them.
-    if (node !== undefined && !this.suits(node, isWaiting ? task.specVersion : undefined))
-      return 'unsuitable';
+    if (node === undefined && this.#needsCurrentSpec(task)) return 'unsuitable';
+    const isWaiting = this.#waitingSlots.has(slotKeyOf(task)) || this.awaitsMove(task.slot);
+    // While a slot waits for the update's canaries or for a move, it keeps the old spec, so that placement applies to it.
+    const specVersion = isWaiting ? task.specVersion : undefined;
+    if (node !== undefined && node.id !== this.#dataNodeOf(task.slot, specVersion)?.id) {
+      if (node.spec.availability === 'drain') return 'drained';
+      if (!this.suits(node, specVersion)) return 'unsuitable';
+    }
     return this.isOutdated(task) && !isWaiting ? 'outdated' : undefined;
+  }
+
+  get hasVolumes(): boolean {
+    return this.#volumes.length > 0;
+  }
+
+  /** Returns the volumes to which a slot's tasks of a spec version are bound; by default, of the version that new tasks get. */
+  volumesOf(slot: SlotKey, specVersion?: number): readonly Volume[] {
+    if (!this.hasVolumes || typeof slot !== 'number') return NO_VOLUMES;
+    const { view, service } = this;
+    return boundVolumesOf(view, {
+      serviceId: service.id,
+      slot,
+      specVersion: specVersion ?? taskVersionOf(service),
+    });
+  }
+
+  #dataNodeOf(slot: SlotKey, specVersion?: number): Node | undefined {
+    if (!this.hasVolumes) return undefined;
+    const { nodeId } =
+      this.volumesOf(slot, specVersion).find(({ data }) => data?.state !== 'new')?.data ?? {};
+    return nodeId && this.view.nodes.get(nodeId);
+  }
+
+  /** Whether a slot's data is on a node that the current placement excludes. Until it has moved, the slot keeps its spec. */
+  awaitsMove(slot: SlotKey): boolean {
+    const node = this.#dataNodeOf(slot);
+    return node !== undefined && !this.suits(node);
+  }
+
+  /** Whether a slot's data has moved to a node that suits the current spec, but not the older spec of this task. */
+  #needsCurrentSpec({ slot, specVersion }: Placed): boolean {
+    if (!this.hasVolumes) return false;
+    const { nodeId } = this.volumesOf(slot).find(({ data }) => data?.nodeId !== undefined)?.data ?? {};
+    const node = nodeId && this.view.nodes.get(nodeId);
+    return node !== undefined && this.suits(node) && !this.suits(node, specVersion);
+  }
+
+  /** Whether an operation on a volume keeps the tasks of a slot from running. */
+  isHeld(slot: Slot): boolean {
+    if (!this.hasVolumes) return false;
+    return this.volumesOf(slot.key, newestOf(slot).specVersion).some(({ operation }) =>
+      holdsTasks(operation),
+    );
   }
 
   /** Whether all active tasks of a slot have an old spec. If no task is active, checks the slot's last task. */
@@ -128,10 +188,13 @@ export class ServiceState {
 
   /**
    * Returns the spec version for a task that is created outside the update, such as by a restart or by scaling. Omit `slot`
-   * for a new slot. While the update waits for its canaries, this is an old version. An empty result means the current
-   * version.
+   * for a new slot. While the update waits for its canaries, or the slot for a move, this is an old version. An empty result
+   * means the current version.
    */
   versionFor(slot?: Slot): { readonly specVersion?: number } {
+    const newest = isJob(this.service.spec.mode) ? undefined : slot?.tasks.at(-1);
+    if (newest !== undefined && this.awaitsMove(newest.slot)) return { specVersion: newest.specVersion };
+    if (newest !== undefined && this.#needsCurrentSpec(newest)) return {};
     const waiting = this.#waitingSlots;
     const like = slot === undefined ? [...waiting.values()].at(-1) : waiting.get(slot.key);
     return like === undefined ? {} : { specVersion: newestOf(like).specVersion };
@@ -203,6 +266,12 @@ export class ServiceState {
     this.#differences.set(specVersion, difference);
     return difference;
   }
+}
+
+const NO_VOLUMES: readonly Volume[] = [];
+
+function volumesUsedBy({ volumes }: StoreView, { id }: Service): readonly Volume[] {
+  return volumes.size === 0 ? NO_VOLUMES : volumes.byService(id);
 }
 
 type Difference = 'none' | 'placement' | 'all';

@@ -2,9 +2,11 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import type { UpdateConfig } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { holdsTasks } from '#proto/types/volumes/rules.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import { compareAge, endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
-import type { ServiceState } from './service-state.ts';
+import { openCanaryOf, type ServiceState } from './service-state.ts';
 import { activeOf, endedByItself, isAccepting, isRunning, isUnplaced, isVacant, type Slot } from './slots.ts';
 
 /*
@@ -48,6 +50,13 @@ export function updatedSlots(state: ServiceState): Slot[] {
   return state.slots.filter((slot) => isReplaceable(state, slot) && !state.isOutdatedSlot(slot));
 }
 
+/** Returns how many more slots may be replaced while the update waits for its canaries; otherwise Infinity. */
+export function replaceableSlots(state: ServiceState): number {
+  const canariesOf = openCanaryOf(state.service);
+  if (canariesOf === undefined) return Number.POSITIVE_INFINITY;
+  return Math.max(0, canariesOf(state.slots.length) - updatedSlots(state).length);
+}
+
 /**
  * Whether a task was created by the update. If the update's start time is in the future, it comes from a leader with a
  * different clock and cannot be compared, so every task counts.
@@ -84,7 +93,22 @@ function overdueAtMs(state: ServiceState, task: Task): number {
   const isHeld = status.state === TaskState.Ready && desired === TaskState.Ready;
   if (isHeld || status.state >= TaskState.Running) return Number.POSITIVE_INFINITY;
   const sinceMs = status.state >= TaskState.Ready ? endedAtMs(task) : Math.max(createdAtMs, startAfterMs);
-  return state.deadlineOf(sinceMs);
+  return state.deadlineOf(Math.max(sinceMs, releasedAtMs(state, task)));
+}
+
+/**
+ * Returns when operations on its volumes last let a task have a node; Infinity while it waits for one. That time does not count
+ * against its deadline. While the slot awaits a move, failures do not count, so that retries cannot put off the deadline for ever.
+ */
+function releasedAtMs(state: ServiceState, task: Task): number {
+  if (!state.hasVolumes) return 0;
+  const volumes = state.volumesOf(task.slot, task.specVersion);
+  const awaitsMove = state.awaitsMove(task.slot);
+  const isAwaited = ({ operation }: Volume): boolean =>
+    holdsTasks(operation) || (awaitsMove && operation?.kind === 'move');
+  if (task.nodeId === undefined && volumes.some(isAwaited)) return Number.POSITIVE_INFINITY;
+  const outcomes = volumes.flatMap((volume) => volume.outcomes);
+  return Math.max(0, ...outcomes.map(({ error, endedAtMs: atMs }) => (error && awaitsMove ? 0 : atMs)));
 }
 
 /**
@@ -150,6 +174,7 @@ export function hasNeverRun(slot: Slot): boolean {
 export function downUntilMs(state: ServiceState, slot: Slot): number {
   // A slot can still be vacant because this pass reached its limit of changes. The next pass fills it.
   if (!state.isGlobal && isVacant(slot)) return Number.POSITIVE_INFINITY;
+  if (state.isHeld(slot)) return Number.POSITIVE_INFINITY;
   const active = activeOf(slot);
   if (active.length === 0 || isUp(slot) || hasNeverRun(slot) || !isReplaceable(state, slot)) return 0;
   if (active.some((task) => task.attempt || isUnplaced(task))) return 0;

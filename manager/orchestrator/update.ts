@@ -25,6 +25,7 @@ import {
   withoutStableRevision,
   withStableRevision,
 } from './updates/stable-revision.ts';
+import { type AwaitedMove, awaitedMoveOf } from './volumes/operations/update-moves.ts';
 
 const IN_PROGRESS = 'update in progress';
 
@@ -86,9 +87,15 @@ function continueUpdate(state: ServiceState, status: UpdateStatus, context: Reco
   const [first] = failures;
   if (first !== undefined && areTooMany(progress, failures) && progress.config.failureAction !== 'continue')
     return { changes: [stop(progress, status, reasonOf(state, first))] };
+  const move = awaitedMoveOf(state, status, context);
+  const failsAtMs =
+    move === undefined || progress.config.failureAction === 'continue'
+      ? Number.POSITIVE_INFINITY
+      : move.failsAtMs;
+  if (failsAtMs <= context.nowMs) return { changes: [stop(progress, status, `because ${move?.message}`)] };
   const errors = canaryErrorsOf(progress, status, context.loads);
   if (errors?.tooMany !== undefined) return { changes: [stop(progress, status, errors.tooMany)] };
-  return maybeComplete(progress, status, errors);
+  return joinPlans([maybeComplete(progress, status, errors, move), waitUntil(failsAtMs)]);
 }
 
 function areTooMany({ state, config }: Progress, failures: readonly Task[]): boolean {
@@ -116,7 +123,12 @@ function reasonOf({ service }: ServiceState, failed: Task): string {
   return `because task ${taskNameOf(service, failed)} was not healthy within ${limit}: ${error ?? message}`;
 }
 
-function maybeComplete(progress: Progress, status: UpdateStatus, errors?: CanaryErrors): Plan {
+function maybeComplete(
+  progress: Progress,
+  status: UpdateStatus,
+  errors?: CanaryErrors,
+  move?: AwaitedMove,
+): Plan {
   const { state, nowMs } = progress;
   const canariesOf = openCanaryOf(state.service);
   const isTrial = canariesOf !== undefined && outdatedSlots(state).length > 0;
@@ -130,7 +142,7 @@ function maybeComplete(progress: Progress, status: UpdateStatus, errors?: Canary
     // Also requeue at each task's deadline: a task can miss it before the last slot has settled.
     const times = [settledMs, ...slots.map((slot) => inFlightUntilMs(progress, slot))];
     if (errors !== undefined) times.push(nowMs + MEASURED_EVERY_MS);
-    const report = maybeReport(state, status, isTrial ? slots.length : undefined, errors?.unmeasured);
+    const report = maybeReport(state, status, isTrial ? slots.length : undefined, errors?.unmeasured, move);
     return joinPlans([report, ...times.filter((ms) => ms > nowMs).map(waitUntil)]);
   }
   if (errors?.unmeasured !== undefined) return { changes: [stop(progress, status, errors.unmeasured)] };
@@ -168,12 +180,14 @@ function maybeReport(
   status: UpdateStatus,
   canaries: number | undefined,
   unmeasured: string | undefined,
+  move: AwaitedMove | undefined,
 ): Plan {
   if (status.state !== 'updating') return EMPTY_PLAN;
   const waiting = state.slots.map((slot) => taskToKeep(state, slot)).find((task) => task && isUnplaced(task));
   const { name } = state.service.spec;
   let message = IN_PROGRESS;
-  if (waiting !== undefined)
+  if (move !== undefined) message += `: ${move.message}`;
+  else if (waiting !== undefined)
     message += `: task ${taskNameOf(state.service, waiting)} waits: ${waiting.status.error}`;
   else if (canaries !== undefined)
     message += `: ${canaries} of ${state.slots.length} tasks are canaries; "shoal service promote ${name}" replaces the others now, "shoal service rollback ${name}" goes back`;

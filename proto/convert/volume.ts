@@ -5,7 +5,19 @@ import type * as types from '../types/volumes/volume.ts';
 import { backup } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
-import { flag, id, list, messageConverter, optional, text, textMap, uint32, uint64, word } from './shape.ts';
+import {
+  flag,
+  id,
+  list,
+  messageConverter,
+  optional,
+  optionalList,
+  text,
+  textMap,
+  uint32,
+  uint64,
+  word,
+} from './shape.ts';
 
 const nodeId = id<NodeId>();
 const kind = word<types.OperationKind>('operation on a volume', {
@@ -78,6 +90,7 @@ const outcome = messageConverter<types.VolumeOutcome, wire.VolumeOutcome>('outco
   endedAtMs: uint64,
   error: optional(text),
   failures: uint32,
+  failedNodeIds: optional(optionalList(nodeId)),
   isAutomatic: optional(flag),
 });
 

@@ -162,4 +162,6 @@ export interface VolumeOutcome
   readonly error?: string;
   /** Failures of this kind in a row. 0 after a success, and after the leader has withdrawn the operation. */
   readonly failures: number;
+  /** The nodes of the last few of these failures, the latest last. The leader prefers other targets. */
+  readonly failedNodeIds?: readonly NodeId[];
 }

@@ -36,7 +36,7 @@ const operationOptions = {
 };
 const outcome = object<types.VolumeOutcome>(
   { id: count, kind, nodeId, startedAtMs: count, endedAtMs: count, failures: uint32 },
-  { error: text, isAutomatic: flag },
+  { error: text, isAutomatic: flag, failedNodeIds: shortList(nodeId) },
 );
 
 export const anyVolume = object<types.Volume>(

@@ -4,7 +4,7 @@ import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repositor
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { groupOf } from './group.ts';
-import { nodeNameOf, whyUnreadable } from './nodes.ts';
+import { lossOf, nodeNameOf, whyUnreadable } from './nodes.ts';
 import {
   begun,
   isOperating,
@@ -27,6 +27,11 @@ export type Origin = Pick<VolumeOperation, 'reason' | 'isAutomatic'> & { readonl
 
 export function hasData(volume: Volume): volume is Placed {
   return volume.data?.nodeId !== undefined && volume.data.state !== 'new';
+}
+
+/** Whether a volume has data on a node that is neither down nor removed. */
+export function hasLiveData(view: StoreView, volume: Volume): boolean {
+  return hasData(volume) && lossOf(view, volume.data.nodeId) === undefined;
 }
 
 /** Returns the volumes that go through the steps of an operation together with this one, including itself. */

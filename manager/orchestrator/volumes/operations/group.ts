@@ -1,8 +1,9 @@
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
-import { isAskedToStop } from '#proto/types/states.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
+import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { boundTasksOf, boundVolumesOf, type MountingTask, mountsOf } from '../bindings.ts';
 
@@ -30,16 +31,17 @@ export function nextTasksOf(view: StoreView, volumes: readonly Volume[]): Mounti
 function nextTaskOf(view: StoreView, volume: Volume, user: VolumeUser): MountingTask[] {
   const service = view.services.get(user.serviceId);
   if (!user.isBound || service === undefined || service.pendingDelete) return [];
-  const task = slotsOf(view, volume, service, user)
+  const task = slotsOf(view, service, user)
     .map((slot) => ({ serviceId: service.id, specVersion: taskVersionOf(service), slot }))
     .find((each) => mountsOf(view, each).some(({ source }) => source === volume.id));
   return task === undefined ? [] : [task];
 }
 
 /** Returns the slots of a service that may mount the volume. */
-function slotsOf(view: StoreView, volume: Volume, { id, spec }: Service, user: VolumeUser): number[] {
-  const isService = !isJob(spec.mode);
-  if (isService && user.slot !== undefined) return [user.slot];
-  const tasks = boundTasksOf(view, volume).filter((task) => task.serviceId === id && !isAskedToStop(task));
-  return [...tasks.map(({ slot }) => slot), ...(isService ? [1] : [])];
+function slotsOf(view: StoreView, { id, spec }: Service, user: VolumeUser): number[] {
+  if (user.slot !== undefined) return [user.slot];
+  const tasks = view.tasks.lazyByService(id);
+  if (isJob(spec.mode))
+    return tasks.filter((task) => !isOver(task) && !isAskedToStop(task)).map(({ slot }) => slot);
+  return [...tasks.filter(({ desired }) => desired < TaskState.Remove).map(({ slot }) => slot), 1];
 }

@@ -27,7 +27,7 @@ export interface OperationContext {
   readonly usage: CountedNodes;
 }
 
-/** What the one who begins an operation decides. */
+/** An operation without the fields that change from step to step. */
 export type NewOperation = Omit<VolumeOperation, 'startedAtMs' | 'stepAtMs' | 'status' | 'progressAtMs'>;
 
 export function isOperating(volume: Volume): volume is Operating {
@@ -74,6 +74,11 @@ export function withStatus(
   return { ...operation, status, progressAtMs: nowMs };
 }
 
+/** Whether the operation's node has done the current step. */
+export function isDone({ operation: { id, step, status } }: Operating): boolean {
+  return status?.isDone === true && status.operationId === id && status.step === step;
+}
+
 export function outcomeOf({ outcomes }: VolumeRow, kind: OperationKind): VolumeOutcome | undefined {
   return outcomes.find((outcome) => outcome.kind === kind);
 }
@@ -82,9 +87,14 @@ export function succeeded(volume: VolumeRow, nowMs: number): VolumeRow {
   return ended(volume, { endedAtMs: nowMs, failures: 0 });
 }
 
+const FAILED_NODES_MAX = 8;
+
 export function failed(volume: VolumeRow, error: string, nowMs: number): VolumeRow {
-  const last = volume.operation && outcomeOf(volume, volume.operation.kind);
-  return ended(volume, { endedAtMs: nowMs, error, failures: (last?.failures ?? 0) + 1 });
+  if (volume.operation === undefined) return volume;
+  const { kind, nodeId } = volume.operation;
+  const { failures = 0, failedNodeIds: before = [] } = outcomeOf(volume, kind) ?? {};
+  const failedNodeIds = [...before.filter((id) => id !== nodeId), nodeId].slice(-FAILED_NODES_MAX);
+  return ended(volume, { endedAtMs: nowMs, error, failures: failures + 1, failedNodeIds });
 }
 
 /** Ends an operation that is no longer needed. This is no failure: it delays no later operation and pauses no update. */
@@ -94,7 +104,7 @@ export function withdrawn(volume: VolumeRow, reason: string, nowMs: number): Vol
 
 function ended(
   { operation, ...volume }: VolumeRow,
-  result: Pick<VolumeOutcome, 'endedAtMs' | 'error' | 'failures'>,
+  result: Pick<VolumeOutcome, 'endedAtMs' | 'error' | 'failures' | 'failedNodeIds'>,
 ): VolumeRow {
   if (operation === undefined) return volume;
   const { id, kind, nodeId, startedAtMs, isAutomatic } = operation;
@@ -110,10 +120,9 @@ export function retryAtMs(outcome: VolumeOutcome | undefined, firstMs: number): 
   return outcome.endedAtMs + Math.min(RETRY_MS_MAX, firstMs * 2 ** (outcome.failures - 1));
 }
 
-/** Returns the nodes on which the last operation of this kind has failed for one of the volumes. */
+/** Returns the nodes on which operations of this kind have lately failed for one of the volumes, the latest last. */
 export function failedNodesOf(volumes: readonly VolumeRow[], kind: OperationKind): NodeId[] {
-  const outcomes = volumes.flatMap((volume) => outcomeOf(volume, kind) ?? []);
-  return outcomes.filter(({ failures }) => failures > 0).map(({ nodeId }) => nodeId);
+  return [...new Set(volumes.flatMap((volume) => outcomeOf(volume, kind)?.failedNodeIds ?? []))];
 }
 
 /** Returns the labels that are settings of a volume, with the swarm's as defaults. */

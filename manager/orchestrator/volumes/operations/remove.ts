@@ -1,6 +1,9 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { isAskedToStop } from '#proto/types/states.ts';
 import type { Volume, VolumeCopy, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { boundTasksOf } from '../bindings.ts';
 import { whyBusy } from './begin.ts';
 import { nextTasksOf } from './group.ts';
 import { lossOf, nodeNameOf, upgradeNeededBy } from './nodes.ts';
@@ -67,18 +70,17 @@ export function beginRemove(
 }
 
 /**
- * Returns the services that still need what a removal would delete; undefined if there are none. A slot beyond the number of
- * replicas needs nothing.
+ * Returns the services that still need what a removal would delete; undefined if there are none. The volume of a slot that was
+ * scaled away is not needed.
  */
 export function whyNeeded(view: StoreView, volume: Volume, sparesData = false): string | undefined {
-  const bound = sparesData ? [] : nextTasksOf(view, [volume]);
-  const names = volume.users.flatMap(({ serviceId, isBound, slot = 1 }) => {
-    const { spec, pendingDelete } = view.services.get(serviceId) ?? {};
-    if (spec === undefined || pendingDelete) return [];
-    if (!isBound || volume.data === undefined) return spec.name;
-    const hasSlot = spec.mode.kind !== 'replicated' || slot <= Math.max(1, spec.mode.replicas);
-    const hasTask = view.tasks.lazyByService(serviceId).some((task) => task.slot === slot);
-    return bound.some((task) => task.serviceId === serviceId) && (hasSlot || hasTask) ? spec.name : [];
+  const active = boundTasksOf(view, volume).filter((task) => !isAskedToStop(task));
+  const tasks = [...nextTasksOf(view, [volume]), ...active];
+  const names = volume.users.flatMap(({ serviceId, isBound }) => {
+    const service = view.services.get(serviceId);
+    if (service === undefined || service.pendingDelete) return [];
+    const needsData = isJob(service.spec.mode) || tasks.some((task) => task.serviceId === serviceId);
+    return !isBound || (needsData && !sparesData) ? service.spec.name : [];
   });
   if (names.length === 0) return undefined;
   return `volume is in use by service ${names.join(', ')}: remove the service or its mount first`;

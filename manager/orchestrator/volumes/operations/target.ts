@@ -12,7 +12,7 @@ import { nodeNameOf, upgradeNeededBy, whyNoTarget } from './nodes.ts';
 export interface TargetOpts {
   /** Never chosen. */
   readonly excluded?: readonly NodeId[];
-  /** Chosen only if no other node fits. */
+  /** Chosen only if no other node fits, and then in this order. */
   readonly avoided?: readonly NodeId[];
   /** A node whose release ignores volumes may be chosen if no other node fits. */
   readonly allowsOldRelease?: boolean;
@@ -29,13 +29,13 @@ export function chooseTarget(
   const chooseAmong = (isCandidate: (id: NodeId) => boolean): NodeChoice =>
     chooseNode(view, usage, tasks, (id) => !excluded.includes(id) && isCandidate(id));
   const isCurrent = (id: NodeId): boolean => upgradeNeededBy(view, id) === undefined;
-  const best = chooseAmong((id) => isCurrent(id) && !avoided.includes(id));
-  if ('nodeId' in best) return best;
-  const current = chooseAmong(isCurrent);
-  if ('nodeId' in current) return current;
+  for (let from = 0; from <= avoided.length; from++) {
+    const choice = chooseAmong((id) => isCurrent(id) && !avoided.includes(id, from));
+    if ('nodeId' in choice) return choice;
+  }
   const any = chooseAmong(() => true);
   if ('reason' in any) return view.nodes.size > excluded.length ? any : { reason: NO_OTHER_NODE };
-  return allowsOldRelease ? any : { reason: `only ${upgradeNeededBy(view, any.nodeId)}` };
+  return allowsOldRelease ? any : { reason: `no other node fits, and ${upgradeNeededBy(view, any.nodeId)}` };
 }
 
 const NO_OTHER_NODE = 'no suitable node (the swarm has no other node). Possible changes: add a node';

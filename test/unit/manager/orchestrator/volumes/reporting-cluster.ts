@@ -7,7 +7,7 @@ import type { Task } from '#proto/types/objects.ts';
 import type { LabelMap, Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { engineVersionOf } from '#proto/types/version.ts';
-import type { Volume, VolumeFolder } from '#proto/types/volumes/volume.ts';
+import type { Volume, VolumeFolder, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { nodeRow } from '../../leader/rows.ts';
 import { SimulatedCluster } from '../../leader/simulated-cluster.ts';
@@ -20,6 +20,8 @@ export function mount(source: string, labels?: LabelMap): Mount {
 export class ReportingCluster extends SimulatedCluster {
   /** The largest number of tasks that have run with one volume on one node at the same time. */
   writersMax = 0;
+  /** Whether a node leaves the current step of an operation unfinished. */
+  isStalled: (operation: VolumeOperation) => boolean = () => false;
 
   constructor() {
     super();
@@ -34,7 +36,10 @@ export class ReportingCluster extends SimulatedCluster {
   }
 
   override agentsStep(): boolean {
-    const reports = volumeReports(this.view);
+    const reports = volumeReports(this.view).filter((change) => {
+      const operation = change.kind === 'putVolume' ? change.volume.operation : undefined;
+      return operation === undefined || !this.isStalled(operation);
+    });
     this.commit(reports);
     return super.agentsStep() || reports.length > 0;
   }

@@ -1,0 +1,150 @@
+import { invalid, messageOf } from '#proto/base/errors.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../../store/view.ts';
+import type { Controller, Plan } from '../../controller.ts';
+import { volumesInScope } from '../../in-scope.ts';
+import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
+import { type CronExpression, parseCron } from '../../schedules/cron.ts';
+import { nextTime } from '../../schedules/next-time.ts';
+import { hasData, type Placed, startBackup, stopsForBackup, whyNoRepository } from './begin.ts';
+import { groupOf } from './group.ts';
+import { whyUnreadable } from './nodes.ts';
+import { failed, outcomeOf, put, retryAtMs, settingLabelsOf, type VolumeRow } from './operation.ts';
+
+const { label: LABEL } = INHERITED_SETTINGS.backupSchedule;
+
+/** A failed backup is retried this often; after that only the scheduled times count, because each attempt may stop tasks. */
+const RETRIES_MAX = 3;
+const FIRST_RETRY_MS = 60_000;
+/** A node begins no scheduled backup while this many of its volumes are being backed up. */
+const BACKUPS_PER_NODE_MAX = 2;
+/** If `sinceMs` is further in the future than this, it was written with a wrong clock. */
+const AHEAD_MS_MAX = 24 * 3_600_000;
+
+/** Returns the schedule in these labels; undefined without one, or for `never`. Throws INVALID_ARGUMENT. */
+export function parseBackupSchedule(labels: LabelMap = {}): CronExpression | undefined {
+  const text = labels[LABEL];
+  if (!text || text === 'never') return undefined;
+  try {
+    const cron = parseCron(text);
+    if (nextTime(cron, 'UTC', 0) === undefined) throw invalid('no date matches it');
+    return cron;
+  } catch (error) {
+    throw invalid(`invalid label ${LABEL}=${text}: ${messageOf(error)}`);
+  }
+}
+
+/** Returns when the next scheduled backup or retry is due, which may be in the past; undefined without a schedule. */
+export function nextBackupAtMs(view: StoreView, volume: Volume): number | undefined {
+  const { backupSchedule: schedule } = volume;
+  if (schedule === undefined || schedule.rule !== ruleOf(view, volume)) return undefined;
+  const cron = cronOf(schedule.rule);
+  const scheduledMs = typeof cron === 'object' ? nextTime(cron, 'UTC', schedule.sinceMs) : undefined;
+  const last = outcomeOf(volume, 'backup');
+  const isRetried = last?.isAutomatic && last.failures > 0 && last.failures <= RETRIES_MAX;
+  return scheduledMs !== undefined && isRetried
+    ? Math.min(scheduledMs, retryAtMs(last, FIRST_RETRY_MS))
+    : scheduledMs;
+}
+
+/** Returns the schedule that applies to a volume. Data that no service uses does not change, so it has none. */
+function ruleOf(view: StoreView, volume: Volume): string | undefined {
+  if (!hasData(volume) || volume.users.length === 0) return undefined;
+  const rule = settingLabelsOf(view, volume)[LABEL];
+  return !rule || rule === 'never' ? undefined : rule;
+}
+
+/** Returns the error's message for an invalid rule. */
+function cronOf(rule: string): CronExpression | string | undefined {
+  try {
+    return parseBackupSchedule({ [LABEL]: rule });
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+/**
+ * Begins backups at the times of `shoal.backup.schedule`. The row records up to when the schedule has been handled, so that a
+ * new leader repeats no backup, and several missed times cause one. A backup that cannot begin is recorded as failed.
+ */
+export const backupScheduleController: Controller = {
+  name: 'backup-schedule',
+  plan(view, { nowMs, scope }) {
+    const planned = new Map<string, VolumeRow>();
+    const plans: Plan[] = [];
+    for (const volume of volumesInScope(view, scope)) {
+      if (planned.has(volume.id)) continue;
+      const plan = planVolume({ view, nowMs, planned }, volume);
+      for (const change of plan.changes)
+        if (change.kind === 'putVolume') planned.set(change.volume.id, change.volume);
+      plans.push(plan);
+    }
+    return joinPlans(plans);
+  },
+};
+
+interface Pass {
+  readonly view: StoreView;
+  readonly nowMs: number;
+  /** The rows that the plan writes so far. */
+  readonly planned: ReadonlyMap<string, VolumeRow>;
+}
+
+function planVolume(pass: Pass, volume: Volume): Plan {
+  const { view, nowMs } = pass;
+  const rule = ruleOf(view, volume);
+  const { backupSchedule: schedule, ...unscheduled } = volume;
+  if (rule === undefined) return schedule === undefined ? EMPTY_PLAN : { changes: [put(unscheduled)] };
+  if (volume.operation !== undefined || !hasData(volume)) return EMPTY_PLAN;
+  if (schedule?.rule !== rule || schedule.sinceMs > nowMs + AHEAD_MS_MAX) {
+    const row = { ...volume, backupSchedule: { rule, sinceMs: nowMs } };
+    const cron = cronOf(rule);
+    return { changes: [put(typeof cron === 'string' ? refused(pass, row, cron) : row)] };
+  }
+  const dueMs = nextBackupAtMs(view, volume) ?? Number.POSITIVE_INFINITY;
+  return dueMs > nowMs ? waitUntil(dueMs) : planDue(pass, volume);
+}
+
+function planDue(pass: Pass, volume: Placed): Plan {
+  const { view, nowMs, planned } = pass;
+  const refusal = refusalOf(view, volume);
+  if (refusal !== undefined) return { changes: [put(refused(pass, handled(volume, nowMs), refusal))] };
+  if (backupsOn(pass, volume.data.nodeId) >= BACKUPS_PER_NODE_MAX) return EMPTY_PLAN;
+  const joins = (other: Placed): boolean =>
+    other.operation === undefined &&
+    !planned.has(other.id) &&
+    other.data.nodeId === volume.data.nodeId &&
+    stopsForBackup(view, other) &&
+    (nextBackupAtMs(view, other) ?? Number.POSITIVE_INFINITY) <= nowMs &&
+    refusalOf(view, other) === undefined;
+  const due = stopsForBackup(view, volume) ? groupOf(view, volume).filter(hasData).filter(joins) : [volume];
+  const rows = due.map((each) => handled(each, nowMs));
+  return indivisible(startBackup(view, rows, scheduled(nowMs)));
+}
+
+function scheduled(nowMs: number): Parameters<typeof startBackup>[2] {
+  return { reason: 'scheduled', isAutomatic: true, nowMs };
+}
+
+function refusalOf(view: StoreView, volume: Volume): string | undefined {
+  return whyUnreadable(view, volume) ?? whyNoRepository(view, volume);
+}
+
+function handled(volume: Placed, nowMs: number): Placed {
+  const { rule = '', sinceMs = 0 } = volume.backupSchedule ?? {};
+  return { ...volume, backupSchedule: { rule, sinceMs: Math.max(sinceMs, nowMs) } };
+}
+
+/** Returns the row with a backup that has failed at its start. */
+function refused({ view, nowMs }: Pass, volume: Placed, error: string): VolumeRow {
+  const [change] = startBackup(view, [volume], scheduled(nowMs));
+  return failed(change?.volume ?? volume, error, nowMs);
+}
+
+function backupsOn({ view, planned }: Pass, nodeId: NodeId): number {
+  const rows = view.volumes.byNode(nodeId).map((volume) => planned.get(volume.id) ?? volume);
+  return rows.filter(({ operation }) => operation?.kind === 'backup' && operation.nodeId === nodeId).length;
+}

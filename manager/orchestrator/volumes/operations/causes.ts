@@ -1,0 +1,46 @@
+import { isJob } from '#proto/types/specs.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { stateOf } from '../../in-scope.ts';
+import { currentUpdateOf, type ServiceState } from '../../service-state.ts';
+import { newestOf } from '../../slots.ts';
+import { outdatedSlots, replaceableSlots } from '../../update-progress.ts';
+import { hasLiveData, type Placed } from './begin.ts';
+import { nextTasksOf } from './group.ts';
+import { nodeNameOf } from './nodes.ts';
+
+/* Decides whether the data of a volume has to leave its node. */
+
+/** Returns why one of these volumes has to leave its node; undefined if all may stay. */
+export function reasonToMove(view: StoreView, volumes: readonly Volume[]): string | undefined {
+  return volumes
+    .flatMap((volume) => (hasLiveData(view, volume) ? reasonOf(view, volume as Placed) : undefined) ?? [])
+    .at(0);
+}
+
+function reasonOf(view: StoreView, volume: Placed): string | undefined {
+  const { nodeId } = volume.data;
+  const node = view.nodes.get(nodeId);
+  if (node === undefined) return undefined;
+  if (node.spec.availability === 'drain') return `node ${nodeNameOf(view, nodeId)} is drained`;
+  for (const { serviceId, slot } of nextTasksOf(view, [volume])) {
+    const service = view.services.get(serviceId);
+    const state = service && stateOf(view, service);
+    if (state !== undefined && !state.suits(node) && !isHeldBack(state, slot, volume))
+      return `node ${nodeNameOf(view, nodeId)} does not meet the placement of service ${state.service.spec.name}`;
+  }
+  return undefined;
+}
+
+/** Whether the slot can keep its old spec where it is, and the update may not replace it: it is paused, or has its canaries. */
+function isHeldBack(state: ServiceState, key: number, { data }: Placed): boolean {
+  if (isJob(state.service.spec.mode)) return false;
+  const isPaused = currentUpdateOf(state.service)?.state.endsWith('paused') === true;
+  const replaceable = isPaused ? 0 : replaceableSlots(state);
+  if (!Number.isFinite(replaceable)) return false;
+  const slot = outdatedSlots(state)
+    .slice(replaceable)
+    .find((each) => each.key === key);
+  const node = state.view.nodes.get(data.nodeId);
+  return slot !== undefined && node !== undefined && state.suits(node, newestOf(slot).specVersion);
+}

@@ -1,0 +1,59 @@
+import type { NodeId } from '#proto/types/ids.ts';
+import type { StoreView } from '../../../store/view.ts';
+import type { OperationContext, PutVolume, VolumeRow } from './operation.ts';
+
+/** What the leader does by itself about a volume that cannot stay where it is. */
+export type Decision =
+  | { readonly kind: 'begin'; readonly changes: readonly PutVolume[] }
+  /** Nothing can be done until a user changes something. */
+  | { readonly kind: 'blocked'; readonly reason: string }
+  /** The operation begins later: at this time, or when another has ended. */
+  | { readonly kind: 'wait'; readonly reason: string; readonly untilMs?: number };
+
+export interface DecisionContext extends OperationContext {
+  readonly transfers: Transfers;
+}
+
+/** Moves that leave a node at a time. More would share its disk and network, and each would take longer. */
+const MOVES_FROM_NODE_MAX = 2;
+
+/**
+ * Counts the moves and restores that the leader has begun by itself. A node receives one at a time, so that the choice of the
+ * next target sees the tasks that the last one has brought.
+ */
+export class Transfers {
+  readonly #view: StoreView;
+  #sources: Map<NodeId, Set<NodeId>> | undefined;
+
+  constructor(view: StoreView) {
+    this.#view = view;
+  }
+
+  get busyTargets(): NodeId[] {
+    return [...this.#sourcesByTarget.keys()];
+  }
+
+  isBusySource(id: NodeId): boolean {
+    const moves = [...this.#sourcesByTarget.values()].filter((sources) => sources.has(id));
+    return moves.length >= MOVES_FROM_NODE_MAX;
+  }
+
+  /** Counts an operation that the view does not have yet. */
+  add(volume: VolumeRow): void {
+    count(this.#sourcesByTarget, volume);
+  }
+
+  /** Reads all rows, so it is computed only when a volume has to leave its node. */
+  get #sourcesByTarget(): Map<NodeId, Set<NodeId>> {
+    if (this.#sources !== undefined) return this.#sources;
+    this.#sources = new Map();
+    for (const volume of this.#view.volumes.all()) count(this.#sources, volume);
+    return this.#sources;
+  }
+}
+
+function count(sourcesByTarget: Map<NodeId, Set<NodeId>>, { operation, data }: VolumeRow): void {
+  if (!operation?.isAutomatic || operation.kind === 'backup' || data?.nodeId === undefined) return;
+  const sources = sourcesByTarget.get(operation.nodeId) ?? new Set();
+  sourcesByTarget.set(operation.nodeId, sources.add(data.nodeId));
+}

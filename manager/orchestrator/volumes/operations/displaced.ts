@@ -1,0 +1,78 @@
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { hasLiveData, type Placed, startMove, whyAnyUnreadable, whyBusy } from './begin.ts';
+import { reasonToMove } from './causes.ts';
+import type { Decision, DecisionContext } from './decision.ts';
+import { groupOf, nextTasksOf } from './group.ts';
+import { failedNodesOf, outcomeOf, retryAtMs } from './operation.ts';
+import { chooseTarget } from './target.ts';
+
+/* Moves data off nodes that are drained or no longer meet the placement of its tasks. */
+
+const FIRST_RETRY_MS = 10_000;
+
+/** Returns undefined if the volume may stay where it is. */
+export function decideMove(view: StoreView, volume: Placed, context: DecisionContext): Decision | undefined {
+  const reason = reasonToMove(view, [volume]);
+  if (reason === undefined) return undefined;
+  const decision = decideFor(view, companyOf(view, volume), volume, reason, context);
+  if (decision.kind === 'begin') return decision;
+  const verb = decision.kind === 'wait' ? 'has not begun to move' : 'cannot move';
+  return { ...decision, reason: `${reason}, but volume ${volume.id} ${verb}: ${decision.reason}` };
+}
+
+function decideFor(
+  view: StoreView,
+  group: readonly Volume[],
+  { data: { nodeId: source } }: Placed,
+  reason: string,
+  { usage, nowMs, transfers }: DecisionContext,
+): Decision {
+  const live = group.filter((each): each is Placed => hasLiveData(view, each));
+  const busy = whyBusy(view, group);
+  if (busy !== undefined) return { kind: 'wait', reason: busy };
+  const unreadable = whyAnyUnreadable(view, live);
+  if (unreadable !== undefined) return { kind: 'blocked', reason: unreadable };
+  const avoided = failedNodesOf(group, 'move');
+  const possible = chooseTarget(view, usage, group, { excluded: [source], avoided });
+  if ('reason' in possible) return { kind: 'blocked', ...possible };
+  const retry = retryOf(view, live, nowMs);
+  if (retry !== undefined) return retry;
+  const free = chooseTarget(view, usage, group, { excluded: [source, ...transfers.busyTargets], avoided });
+  const isWorse = 'reason' in free || (avoided.includes(free.nodeId) && !avoided.includes(possible.nodeId));
+  if (isWorse || transfers.isBusySource(source)) return { kind: 'wait', reason: 'other volumes move first' };
+  const moving = live.filter(({ data }) => data.nodeId !== free.nodeId);
+  return {
+    kind: 'begin',
+    changes: startMove(view, moving, free.nodeId, { reason, isAutomatic: true, nowMs }),
+  };
+}
+
+/**
+ * Returns the volumes that go where this one goes. Nothing tells which volumes of a removed service belong together, so the
+ * unused ones of a stack stay together.
+ */
+function companyOf(view: StoreView, volume: Placed): Volume[] {
+  const isUnused = (each: Volume): boolean =>
+    groupOf(view, each).length === 1 && nextTasksOf(view, [each]).length === 0;
+  if (!isUnused(volume)) return groupOf(view, volume);
+  return view.volumes
+    .byNode(volume.data.nodeId)
+    .filter(({ data }) => data?.nodeId === volume.data.nodeId && data.state !== 'new')
+    .filter(({ labels }) => labels?.[STACK_LABEL] === volume.labels?.[STACK_LABEL])
+    .filter(isUnused);
+}
+
+/** Returns the wait after a failed move. An update that began after the failure does not wait. */
+function retryOf(view: StoreView, volumes: readonly Volume[], nowMs: number): Decision | undefined {
+  const users = volumes.flatMap((volume) => volume.users);
+  const updatedAtMs = users.map(({ serviceId }) => view.services.get(serviceId)?.update?.startedAtMs ?? 0);
+  const outcome = volumes
+    .flatMap((volume) => outcomeOf(volume, 'move') ?? [])
+    .filter(({ endedAtMs }) => endedAtMs >= Math.max(0, ...updatedAtMs))
+    .find((each) => retryAtMs(each, FIRST_RETRY_MS) > nowMs);
+  if (outcome === undefined) return undefined;
+  const reason = `the last move failed and will be tried again: ${outcome.error}`;
+  return { kind: 'wait', reason, untilMs: retryAtMs(outcome, FIRST_RETRY_MS) };
+}

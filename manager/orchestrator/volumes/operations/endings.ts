@@ -1,0 +1,142 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
+import { LIMITS } from '#proto/base/limits.ts';
+import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import type { VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { hasLiveData } from './begin.ts';
+import { reasonToMove } from './causes.ts';
+import { groupOf } from './group.ts';
+import { lossOf, nodeNameOf } from './nodes.ts';
+import {
+  failed,
+  isDone,
+  nextGeneration,
+  type Operating,
+  type OperationContext,
+  type VolumeRow,
+  withdrawn,
+} from './operation.ts';
+import { whyNeeded } from './remove.ts';
+import { writersOf } from './stop.ts';
+import { whyUnsuitable } from './target.ts';
+
+/* Decides when an operation ends without success. */
+
+const MINUTE_MS = 60_000;
+
+/**
+ * Returns how long a node may report no progress. Nodes notice most failures themselves, and sooner. Tasks are stopped during
+ * `finish`. A backup or restore shows no progress while it waits for its command, for other uploads or for the repository's lock.
+ */
+function silenceMsMax({ kind, step }: VolumeOperation): number {
+  if (step === 'finish') return 5 * MINUTE_MS;
+  return (kind === 'move' ? 10 : 240) * MINUTE_MS;
+}
+
+/** How long a task may take to stop, apart from its grace period. */
+const STOP_MS_MAX = LIMITS.releaseWaitMsMax + 2 * MINUTE_MS;
+
+/** Returns the rows whose operation ends now without success. `peers` are in the same step of one operation. */
+export function endingOf(
+  view: StoreView,
+  peers: readonly Operating[],
+  context: OperationContext,
+): VolumeRow[] {
+  const { nowMs } = context;
+  const { kind, isAutomatic } = (peers[0] as Operating).operation;
+  const needless = isAutomatic ? whyNeedless(view, peers) : undefined;
+  if (needless !== undefined) return peers.map((volume) => withdrawn(volume, needless, nowMs));
+  const errors = new Map(peers.map((volume) => [volume, errorOf(view, volume, nowMs)]));
+  const culprit = peers.find((volume) => errors.get(volume) !== undefined);
+  if (culprit !== undefined)
+    return peers.flatMap((volume) => {
+      const shared = `volume ${culprit.id}, which goes with it, failed: ${errors.get(culprit)}`;
+      // A backup is of use without the others, so one broken repository must not prevent all.
+      const error = errors.get(volume) ?? (kind === 'backup' ? undefined : shared);
+      return error === undefined ? [] : failed(volume, error, nowMs);
+    });
+  const change = kind === 'move' ? whyMoveIsOutdated(view, peers, context) : undefined;
+  if (change === undefined) return [];
+  return peers.map((volume) => (isAutomatic ? withdrawn : failed)(volume, change, nowMs));
+}
+
+/** Returns why the leader's own operation is no longer needed. Once tasks have stopped, the operation goes on. */
+function whyNeedless(view: StoreView, peers: readonly Operating[]): string | undefined {
+  const { kind, step, reason } = (peers[0] as Operating).operation;
+  if (kind === 'move' && step === 'copy' && reasonToMove(view, peers) === undefined)
+    return `its cause is gone (${reason})`;
+  const returned = kind === 'restore' ? peers.find((volume) => hasLiveData(view, volume)) : undefined;
+  return returned?.data?.nodeId && `node ${nodeNameOf(view, returned.data.nodeId)} has returned`;
+}
+
+/** Returns why the tasks could not run on the target after the commit. */
+function whyMoveIsOutdated(
+  view: StoreView,
+  peers: readonly Operating[],
+  { usage }: OperationContext,
+): string | undefined {
+  const { nodeId } = (peers[0] as Operating).operation;
+  const group = peers.flatMap((volume) => groupOf(view, volume));
+  const added = group.find(
+    (volume) =>
+      hasLiveData(view, volume) &&
+      volume.data?.nodeId !== nodeId &&
+      !peers.some(({ id }) => id === volume.id),
+  );
+  if (added !== undefined) return `its tasks now also mount volume ${added.id}, which has to move with it`;
+  return whyUnsuitable(view, usage, group, nodeId);
+}
+
+function errorOf(view: StoreView, volume: Operating, nowMs: number): string | undefined {
+  const { status, nodeId } = volume.operation;
+  if (status?.error !== undefined) return status.error;
+  if (isDone(volume) && isFinal(volume)) return undefined;
+  return (
+    lossOf(view, nodeId) ??
+    conflictOf(view, volume) ??
+    (nowMs >= deadlineOf(view, volume) ? timeoutOf(view, volume) : undefined)
+  );
+}
+
+/** Whether the result of the step stands, whatever has happened to its node since. */
+function isFinal({ operation }: Operating): boolean {
+  return operation.kind === 'remove' || operation.step === 'upload';
+}
+
+/** Returns what has changed in the volume's data or users so that the operation would do harm. */
+function conflictOf(view: StoreView, volume: Operating): string | undefined {
+  const { data, operation } = volume;
+  const { kind, step, stamp } = operation;
+  if (kind === 'remove') return step === 'stop' ? whyNeeded(view, volume) : undefined;
+  if (step === 'upload') return undefined;
+  const replaced = 'its data was removed or replaced in the meantime';
+  if (kind === 'restore' || kind === 'reset')
+    return data?.stamp.uid === stamp.uid && data.stamp.generation >= stamp.generation ? replaced : undefined;
+  if (data?.nodeId === undefined) return replaced;
+  if (!isSameStamp(stamp, kind === 'move' ? nextGeneration(data.stamp) : data.stamp)) return replaced;
+  if (step !== 'finish') return lossOf(view, data.nodeId);
+  if (writersOf(view, [volume]).length > 0) return 'a task has started to use it during the last copy';
+  // The target has everything, so the source is no longer needed.
+  return isDone(volume) ? undefined : lossOf(view, data.nodeId);
+}
+
+/** Returns when the current step fails unless it makes progress; Infinity if it is done. */
+export function deadlineOf(view: StoreView, volume: Operating): number {
+  const { step, stepAtMs, progressAtMs = stepAtMs } = volume.operation;
+  if (step !== 'stop')
+    return isDone(volume) ? Number.POSITIVE_INFINITY : progressAtMs + silenceMsMax(volume.operation);
+  const graces = writersOf(view, [volume]).map(({ serviceId, specVersion }) => {
+    const container = view.revision(serviceId, specVersion)?.task.container;
+    return (container?.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS) / NS_PER_MS;
+  });
+  return graces.length === 0 ? Number.POSITIVE_INFINITY : stepAtMs + STOP_MS_MAX + Math.max(...graces);
+}
+
+function timeoutOf(view: StoreView, volume: Operating): string {
+  const { step, nodeId } = volume.operation;
+  if (step !== 'stop')
+    return `node ${nodeNameOf(view, nodeId)} has reported no progress in the step ${step} for ${silenceMsMax(volume.operation) / MINUTE_MS} minutes: see the log of its daemon`;
+  const ids = writersOf(view, [volume]).map(({ task }) => task.id);
+  return `task ${ids.join(', ')} has not stopped in time: see "docker service ps" and the log of its node's daemon`;
+}

@@ -1,0 +1,118 @@
+import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import { isAskedToStop } from '#proto/types/states.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { NodeChoice } from '#scheduler/choose-node.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { boundTasksOf } from '../bindings.ts';
+import { hasData, hasLiveData, type Placed, startReplacement, whyBusy, whyNoRepository } from './begin.ts';
+import type { Decision, DecisionContext } from './decision.ts';
+import { groupOf } from './group.ts';
+import { lossOf } from './nodes.ts';
+import { failedNodesOf, outcomeOf, retryAtMs, settingLabelsOf, settingsOfVolume } from './operation.ts';
+import { chooseTarget } from './target.ts';
+
+/* Replaces the data of lost nodes, where the label `shoal.volume.on-node-loss` allows it. */
+
+const FIRST_RETRY_MS = 30_000;
+
+export interface NodeLossPolicy {
+  readonly action: 'wait' | 'restore' | 'empty';
+  readonly delayMs: number;
+}
+
+/**
+ * Without a label, adopted data is given up at once, as before the upgrade. That ends with its first backup: backups of the
+ * empty volume would push the good ones out of the repository.
+ */
+export function nodeLossPolicyOf(view: StoreView, volume: Volume): NodeLossPolicy {
+  const { onNodeLoss, nodeLossDelayMs: delayMs } = settingsOfVolume(view, volume);
+  if (onNodeLoss !== undefined) return { action: onNodeLoss, delayMs };
+  if (!volume.data?.isAdopted || volume.lastBackup !== undefined) return { action: 'wait', delayMs };
+  const hasDelay = INHERITED_SETTINGS.nodeLossDelayMs.label in settingLabelsOf(view, volume);
+  return { action: 'empty', delayMs: hasDelay ? delayMs : 0 };
+}
+
+/** Returns undefined if the volume's node is not lost, no task needs the volume, or the operator decides. */
+export function decideLoss(view: StoreView, volume: Placed, context: DecisionContext): Decision | undefined {
+  const loss = lossOf(view, volume.data.nodeId);
+  if (loss === undefined || nodeLossPolicyOf(view, volume).action === 'wait') return undefined;
+  const group = groupOf(view, volume);
+  if (group.flatMap((each) => boundTasksOf(view, each)).every(isAskedToStop)) return undefined;
+  const lost = group.filter(hasData).filter((each) => !hasLiveData(view, each));
+  const decision = hindranceOf(view, group, lost, context.nowMs) ?? replace(view, group, lost, loss, context);
+  if (decision.kind === 'begin') return decision;
+  const verb = decision.kind === 'wait' ? 'is not replaced yet' : 'cannot be replaced';
+  return { ...decision, reason: `${loss}, and volume ${volume.id} ${verb}: ${decision.reason}` };
+}
+
+function hindranceOf(
+  view: StoreView,
+  group: readonly Volume[],
+  lost: readonly Placed[],
+  nowMs: number,
+): Decision | undefined {
+  const refusal = lost.map((volume) => refusalOf(view, volume)).find((each) => each !== undefined);
+  if (refusal !== undefined) return { kind: 'blocked', reason: refusal };
+  const busy = whyBusy(view, group);
+  if (busy !== undefined) return { kind: 'wait', reason: busy };
+  const dueMs = Math.max(...lost.map((volume) => lostAtMs(view, volume)));
+  const { label } = INHERITED_SETTINGS.nodeLossDelayMs;
+  if (dueMs > nowMs) return { kind: 'wait', reason: `the node may still return (${label})`, untilMs: dueMs };
+  const failure = lost
+    .flatMap((volume) => outcomeOf(volume, 'restore') ?? [])
+    .find((outcome) => retryAtMs(outcome, FIRST_RETRY_MS) > nowMs);
+  if (failure === undefined) return undefined;
+  const reason = `the last restore failed and will be tried again: ${failure.error}`;
+  return { kind: 'wait', reason, untilMs: retryAtMs(failure, FIRST_RETRY_MS) };
+}
+
+function refusalOf(view: StoreView, volume: Volume): string | undefined {
+  const { id, lastBackup } = volume;
+  const { action } = nodeLossPolicyOf(view, volume);
+  if (action === 'empty') return undefined;
+  if (action === 'wait')
+    return `volume ${id} waits for "shoal volume restore ${id}" or "shoal volume reset ${id}"`;
+  // The repository may have backups of an earlier volume with this name.
+  if (lastBackup === undefined)
+    return `volume ${id} has no backup: run "shoal volume reset ${id}" to start empty`;
+  return whyNoRepository(view, volume);
+}
+
+/** A node that has left the swarm cannot return, so no delay applies. */
+function lostAtMs(view: StoreView, volume: Placed): number {
+  const node = view.nodes.get(volume.data.nodeId);
+  if (node === undefined) return 0;
+  const { delayMs } = nodeLossPolicyOf(view, volume);
+  return delayMs === 0 ? 0 : (node.status.sinceMs ?? node.updatedAtMs) + delayMs;
+}
+
+/** Restores come first: they can fail or be withdrawn, and then no volume of the group should have been emptied. */
+function replace(
+  view: StoreView,
+  group: readonly Volume[],
+  lost: readonly Placed[],
+  reason: string,
+  context: DecisionContext,
+): Decision {
+  const restored = lost.filter((volume) => nodeLossPolicyOf(view, volume).action === 'restore');
+  const kind = restored.length > 0 ? 'restore' : 'reset';
+  const choice = targetOf(view, group, kind, context);
+  if ('reason' in choice) return { kind: 'blocked', ...choice };
+  if (kind === 'restore' && context.transfers.busyTargets.includes(choice.nodeId))
+    return { kind: 'wait', reason: 'other volumes are copied first' };
+  const origin = { reason, isAutomatic: true, nowMs: context.nowMs };
+  const volumes = kind === 'restore' ? restored : lost;
+  return { kind: 'begin', changes: startReplacement(view, volumes, { kind, ...choice }, origin) };
+}
+
+function targetOf(
+  view: StoreView,
+  group: readonly Volume[],
+  kind: 'restore' | 'reset',
+  { usage, transfers }: DecisionContext,
+): NodeChoice {
+  const nodeId = group.find((volume) => hasLiveData(view, volume))?.data?.nodeId;
+  if (nodeId !== undefined) return { nodeId };
+  const avoided = [...transfers.busyTargets, ...failedNodesOf(group, 'restore')];
+  return chooseTarget(view, usage, group, { avoided, allowsOldRelease: kind === 'reset' });
+}
