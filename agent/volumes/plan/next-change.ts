@@ -114,9 +114,8 @@ function ownFolderChange(
     const isUsable = folder !== undefined && folder.content !== 'missing' && !isOlder(folder.stamp, stamp);
     return isUsable ? { kind: 'stamp', stamp } : undefined;
   }
-  // A user may create and fill a volume, and deploy its service before the managers have heard of the folder.
-  const isPrepared = folder?.stamp === undefined && stamp.generation === 1;
-  return folder === undefined || isPrepared ? { kind: 'stamp', stamp } : clearing(folder, false);
+  // A service may be deployed before the managers have heard of the folder. An empty start has a later generation.
+  return folder === undefined || stamp.generation === 1 ? { kind: 'stamp', stamp } : clearing(folder, false);
 }
 
 /** Returns the change that frees the folder's name. */

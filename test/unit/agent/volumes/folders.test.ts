@@ -31,7 +31,7 @@ for (const state of ['found', 'ready'] as const)
 
 for (const [what, stamp] of [
   ['a reset', stampOf(2)],
-  ['a new volume of the name', stampOf(1, 'u2')],
+  ['a deployment after a removal', stampOf(2, 'u2')],
 ] as const)
   test(`folders: ${what} sets the files aside and starts empty`, async (t) => {
     await using lab = await new NodeLab().withData();
@@ -39,6 +39,12 @@ for (const [what, stamp] of [
     await lab.clock.advance(2 * DAY_MS);
     t.deepEqual([lab.reported?.folder?.stamp, await lab.rows()], [stamp, [undefined, 'orders']]);
   });
+
+test('folders: a new swarm that has not heard of a stamped folder gets its files', async (t) => {
+  await using lab = await new NodeLab().withData();
+  await lab.assign(volumeOf(dataOf(1, { state: 'new', stamp: stampOf(1, 'u2') })));
+  t.deepEqual([lab.reported?.folder?.stamp, await lab.rows()], [stampOf(1, 'u2'), ['orders']]);
+});
 
 test('folders: the source of a move keeps its copy for a day, also across a restart', async (t) => {
   await using lab = await new NodeLab().withData();
