@@ -15,7 +15,7 @@ export function explainRoutes({ reads }: Handlers, { clock }: Pick<ClusterApiMod
       'view',
       reads(async (view, request) => {
         const service = findService(view, request.ref);
-        return json(explainService(view, await countedUsage(view), service));
+        return json(explainService(view, await countedUsage(view), service, clock.wallMs()));
       }),
       'Returns why the tasks of a service are where they are, or wait.',
     ),

@@ -8,12 +8,14 @@ import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { findNode } from '../control/lookup.ts';
 import { forecast } from '../leader/forecast.ts';
+import { newObstacles } from '../leader/volume-forecast.ts';
 import {
   type ObjectPlan,
   objectDifferences,
   type ServicePlan,
   serviceDifference,
 } from '../orchestrator/plan-difference.ts';
+import { type VolumePlan, volumeDifferences } from '../orchestrator/volumes/difference.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreCopy, StoreView } from '../store/view.ts';
 import {
@@ -68,6 +70,8 @@ export interface PlanView {
   /** Networks, secrets and configs. */
   readonly Objects: readonly ObjectPlan[];
   readonly Services: readonly ServicePlan[];
+  /** Absent if no followed volume is affected. */
+  readonly Volumes?: readonly VolumePlan[];
   /** False if the forecast ended before every service had converged. */
   readonly Complete: boolean;
   /** Warnings about the managers, such as the loss of their quorum. */
@@ -137,10 +141,12 @@ async function plan(
   }
   const isComplete = await forecast(copy, apply, request.signal);
   const after = copy.view();
+  const volumes = volumeDifferences(before, after, await newObstacles(before, after, copy.nowMs));
   return json({
     Replies: replies,
     Objects: objectDifferences(before, after),
     Services: serviceDifferences(before, after, touched),
+    ...(volumes.length > 0 && { Volumes: volumes }),
     Complete: isComplete,
     Warnings: toleranceWarnings((await quorumWithout([], manager))(before), quorumIn(after)),
   } satisfies PlanView);

@@ -12,6 +12,7 @@ import { withBackupState } from '../backups/state.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
+import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
 import { checkClusterNumbers, checkRaftTicks } from './cluster-numbers.ts';
@@ -145,6 +146,8 @@ export function mergedSpec(
   if (spec.taskHistoryPerSlot < 0)
     throw notYet('an unlimited task history is not supported yet: set a limit');
   checkSettings('swarm', spec.labels, stored.labels);
+  const { label } = SWARM_SETTINGS.backupSchedule;
+  if (spec.labels?.[label] !== stored.labels?.[label]) parseBackupSchedule(spec.labels);
   checkClusterNumbers(spec);
   checkRaftTicks(spec, stored);
   return spec;

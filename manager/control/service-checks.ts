@@ -23,6 +23,7 @@ import { parseImageName } from './image-name.ts';
 import { checkName } from './names.ts';
 import { checkSecretAndConfigReferences } from './secrets-and-configs.ts';
 import { checkServiceLabels } from './service-labels.ts';
+import { checkVolumeLabels } from './volumes/spec-checks.ts';
 
 const MIB = 1024 * 1024;
 const NANO_CPUS_MIN = 1_000_000;
@@ -42,6 +43,7 @@ export function checkServiceSpec(spec: ServiceSpec): void {
   checkUpdate(spec.rollback);
   checkEndpoint(spec.endpoint);
   checkServiceLabels(spec);
+  for (const mount of spec.task.container.mounts ?? []) checkVolumeLabels(mount);
   checkTemplates(spec);
 }
 

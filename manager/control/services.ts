@@ -30,6 +30,7 @@ import { retryOutOfSequence } from './retry.ts';
 import { secretAndConfigExpectations } from './secrets-and-configs.ts';
 import { checkReplicas, checkServiceSpec } from './service-checks.ts';
 import { findIngress, withNetworkIds } from './service-networks.ts';
+import { volumeWarnings } from './volumes/spec-checks.ts';
 
 export interface ServicesOpts {
   /**
@@ -91,7 +92,7 @@ export class Services {
     await this.#write(spec, undefined, (expects) =>
       store.update({ expects, changes: [{ kind: 'putService', service: { id, spec } }] }),
     );
-    return { id, warnings: [...serviceLabelWarnings(named), ...warnings, ...ofScale] };
+    return { id, warnings: [...this.#specWarnings(id, spec), ...warnings, ...ofScale] };
   }
 
   /**
@@ -125,7 +126,7 @@ export class Services {
       const changes = specUpdateChanges(store.view(), present, allowed.spec);
       return store.update({ expects: [own, ...expects], changes });
     });
-    return [...serviceLabelWarnings(named), ...warnings, ...ofScale];
+    return [...this.#specWarnings(service.id, named), ...warnings, ...ofScale];
   }
 
   /** Removes a service. Its name is free at once; its tasks are shut down gracefully. */
@@ -133,6 +134,11 @@ export class Services {
     const { store } = this.#modules;
     const { id } = findService(store.view(), ref);
     await store.update({ changes: [{ kind: 'delete', table: 'service', id }] });
+  }
+
+  #specWarnings(id: ServiceId, spec: ServiceSpec): Warnings {
+    const { store, clock } = this.#modules;
+    return [...serviceLabelWarnings(spec), ...volumeWarnings(store.view(), id, spec, clock.wallMs())];
   }
 
   async #pinned(

@@ -2,9 +2,11 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { knowsVolumes } from '../orchestrator/volumes/data.ts';
+import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
 import { rowOf } from '../orchestrator/volumes/records.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
+import { countedUsage } from './usage-counters.ts';
 
 /** Returns what nodes would report of all volumes if stamping a folder, and each step of an operation, succeeded at once. */
 export function volumeReports(view: StoreView): Change[] {
@@ -40,4 +42,23 @@ function folderStamped({ data, copies }: Volume): Pick<Volume, 'copies'> | undef
       a.nodeId < b.nodeId ? -1 : 1,
     ),
   };
+}
+
+/** Returns, by name, why volumes cannot leave their nodes at the end of a forecast, although they had no need to before. */
+export async function newObstacles(
+  before: StoreView,
+  after: StoreView,
+  nowMs: number,
+): Promise<Map<string, string>> {
+  const awaits = (view: StoreView, name: string): boolean => {
+    const volume = view.volumes.get(name);
+    return volume !== undefined && awaitsRelocation(view, volume);
+  };
+  const stuck = [...after.volumes.all()].filter(({ id }) => awaits(after, id) && !awaits(before, id));
+  if (stuck.length === 0) return new Map();
+  const context = { usage: await countedUsage(after), nowMs };
+  const reasons = stuck.map((volume) => [volume.id, obstacleOf(after, volume, context)?.reason] as const);
+  return new Map(
+    reasons.flatMap(([name, reason]) => (reason === undefined ? [] : [[name, reason] as const])),
+  );
 }

@@ -1,18 +1,20 @@
 import type { PlanView } from '#manager/api/plan.ts';
 import type { ServicePlan, TaskPlan } from '#manager/orchestrator/plan-difference.ts';
-import { printJson } from '../output.ts';
+import type { VolumePlan } from '#manager/orchestrator/volumes/difference.ts';
+import { humanSize, printJson } from '../output.ts';
 
 export function printPlan(plan: PlanView, json: boolean): void {
   if (json) return printJson(plan);
   for (const line of planLines(plan)) console.log(line);
 }
 
-/** Returns a plan as text, one line for each object and task that changes. */
-export function planLines({ Objects, Services, Complete, Warnings = [] }: PlanView): string[] {
+/** Returns a plan as text, one line for each object, task and volume that changes. */
+export function planLines({ Objects, Services, Volumes = [], Complete, Warnings = [] }: PlanView): string[] {
   const lines = [
     ...Warnings,
     ...Objects.map(({ Kind, Name, Action }) => `${Kind} ${Name}: ${Action}`),
     ...Services.flatMap(serviceLines),
+    ...Volumes.map(volumeLine),
     ...(Complete ? [] : ['The forecast ended early: more tasks will change.']),
   ];
   return lines.length === 0 ? ['Nothing changes.'] : lines;
@@ -32,4 +34,20 @@ function taskLine({ Name, Action, From, To, Reason }: TaskPlan): string {
   if (Action === 'remove') return `  ${Name}: remove${From === undefined ? '' : ` from ${From}`}`;
   const from = From === undefined || From === To ? '' : ` from ${From}`;
   return `  ${Name}: ${Action}${from} ${from === '' ? 'on' : 'to'} ${To}`;
+}
+
+function volumeLine({ Name, Action, From, To, SizeBytes, Reason }: VolumePlan): string {
+  const texts: Record<VolumePlan['Action'], string> = {
+    create: `create on ${To}`,
+    adopt: `use the folder on ${To}`,
+    unfollow: `tasks no longer follow it; its folder stays on ${From}`,
+    move: `move from ${From} to ${To}`,
+    restore: `restore the last backup on ${To}; newer data stays on ${From}`,
+    reset: `start empty on ${To}; the data stays on ${From}`,
+    keep: `no service uses it; the data stays on ${To}`,
+    stay: `cannot leave ${To}`,
+    lose: `unavailable until ${To} returns`,
+  };
+  const size = SizeBytes === undefined ? '' : ` (${humanSize(SizeBytes)})`;
+  return `volume ${Name}${size}: ${texts[Action]}${Reason === undefined ? '' : `: ${Reason}`}`;
 }

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import type { RefusalView, ServiceExplanation } from '#manager/orchestrator/explain/service.ts';
+import type { VolumeExplanation } from '#manager/orchestrator/explain/volumes.ts';
 import { clientFor } from '../context.ts';
-import { printJson } from '../output.ts';
+import { humanSize, printJson } from '../output.ts';
 import { scalingLines } from './load.ts';
 
 /** `shoal service explain`. */
@@ -18,20 +19,26 @@ export function addExplain(service: Command): void {
     });
 }
 
-/** Returns the explanation as text: a line for each task, then the reasons why nodes cannot take another task. */
+/** Returns the explanation as text: a line for each task and volume, then the reasons why nodes cannot take another task. */
 export function explanationLines(explanation: ServiceExplanation): string[] {
-  const { Name, Tasks, Refusals, Scaling } = explanation;
+  const { Name, Tasks, Refusals, Volumes = [], Scaling } = explanation;
   const tasks = Tasks.map(
     (task) =>
       `${task.Name} ${task.Node === undefined ? 'has no node' : `on ${task.Node}`} (${task.State}): ${task.Reason}`,
   );
   return [
     ...(tasks.length === 0 ? [`${Name} has no tasks`] : tasks),
+    ...Volumes.map(volumeLine),
     '',
     `One more task of ${Name}: ${roomFor(explanation)}`,
     ...Refusals.map(refusalLine),
     ...(Scaling ? ['', ...scalingLines(Name, Scaling)] : []),
   ];
+}
+
+function volumeLine({ Name, Node, SizeBytes, Reason }: VolumeExplanation): string {
+  const size = SizeBytes === undefined ? '' : ` (${humanSize(SizeBytes)})`;
+  return `volume ${Name}${Node === undefined ? '' : ` on ${Node}`}${size}: ${Reason}`;
 }
 
 function roomFor({ FittingNodes, Refusals }: ServiceExplanation): string {

@@ -10,6 +10,7 @@ import { type ScalingView, scalingView } from '../autoscale/view.ts';
 import { ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { explainSlot, shownTask } from './task-reason.ts';
+import { explainVolumes, type VolumeExplanation } from './volumes.ts';
 
 /** Why the tasks of a service are where they are; also the reply of GET /shoal/services/{id}/explain. */
 export interface ServiceExplanation {
@@ -21,6 +22,8 @@ export interface ServiceExplanation {
   readonly FittingNodes: readonly string[];
   /** Why the other nodes could not. A node can appear under several reasons. */
   readonly Refusals: readonly RefusalView[];
+  /** The named volumes of the service; absent if it has none. */
+  readonly Volumes?: readonly VolumeExplanation[];
   /** Whether running tasks are being moved because a user requested a rebalance. */
   readonly Rebalancing?: boolean;
   /** Present if the service is autoscaled. */
@@ -45,9 +48,15 @@ export interface RefusalView {
   readonly Sufficient: boolean;
 }
 
-export function explainService(view: StoreView, usage: CountedNodes, service: Service): ServiceExplanation {
+export function explainService(
+  view: StoreView,
+  usage: CountedNodes,
+  service: Service,
+  nowMs: number,
+): ServiceExplanation {
   const state = new ServiceState(view, service);
   const found = examineService(state, usage);
+  const volumes = explainVolumes(view, service, { usage, nowMs });
   const explainTask = (slot: Slot): TaskExplanation => {
     const task = shownTask(slot);
     const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
@@ -65,6 +74,7 @@ export function explainService(view: StoreView, usage: CountedNodes, service: Se
     Tasks: state.slots.map(explainTask),
     FittingNodes: typeof found === 'string' ? [] : namesOf(found.fitting),
     Refusals: typeof found === 'string' ? [invalidSpec(found)] : found.refusals.map(refusalView),
+    ...(volumes.length > 0 && { Volumes: volumes }),
     ...(service.rebalancing && { Rebalancing: true }),
     ...scalingView(service),
   };

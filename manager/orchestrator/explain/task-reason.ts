@@ -15,6 +15,7 @@ import {
 } from '../slots.ts';
 import { decideRestart } from '../succession.ts';
 import { isReplaceable } from '../update-progress.ts';
+import { pinReason } from './volumes.ts';
 
 /**
  * Returns the task that represents a slot: its newest active task, else its newest task. The two differ if a replacement has
@@ -60,6 +61,8 @@ function livingReason(state: ServiceState, slot: Slot, task: Task, found: NodeFi
   const { status, nodeId } = task;
   if (isAskedToStop(task)) return 'was asked to stop';
   if (status.state < TaskState.Pending) return status.error ?? 'waits for its addresses';
+  const pin = pinReason(state.view, task);
+  if (status.state < TaskState.Assigned && pin !== undefined) return status.error ?? 'waits for its volumes';
   if (status.state < TaskState.Assigned)
     return found.fitting.length === 0 ? 'no node fits' : (status.error ?? 'waits for the scheduler');
   const load = nodeId && found.loads.get(nodeId);
@@ -68,7 +71,7 @@ function livingReason(state: ServiceState, slot: Slot, task: Task, found: NodeFi
   const misfit = isJob(state.service.spec.mode) ? undefined : misfitReason(state, task);
   if (misfit !== undefined) return misfit;
   if (state.isGlobal) return 'a global service has a task on each node that fits';
-  return placementReason(state.service, load, found.fitting);
+  return pin ?? placementReason(state.service, load, found.fitting);
 }
 
 /** Why a running task is to be replaced. */

@@ -80,12 +80,17 @@ const PARTICIPLES: Readonly<Record<VolumeOperation['kind'], string>> = {
   remove: 'removed',
 };
 
-function whyBusy({ nodes }: StoreView, { id, data, operation }: Volume): string | undefined {
+function whyBusy(view: StoreView, { id, data, operation }: Volume): string | undefined {
   // A task must not start on an empty folder that an operation is about to fill.
   if (operation === undefined || !(holdsTasks(operation) || (data?.state ?? 'new') === 'new'))
     return undefined;
+  return `volume ${id} ${operationText(view, id, operation)}`;
+}
+
+/** Returns the end of a sentence about a volume, such as `is being moved to b`. */
+export function operationText({ nodes }: StoreView, id: string, operation: VolumeOperation): string {
   const target = operation.kind === 'move' ? ` to ${nodeNameOf(nodes, operation.nodeId)}` : '';
-  return `volume ${id} is being ${PARTICIPLES[operation.kind]}${target}; "shoal volume inspect ${id}" shows the progress`;
+  return `is being ${PARTICIPLES[operation.kind]}${target}; "shoal volume inspect ${id}" shows the progress`;
 }
 
 function whyAmbiguous({ nodes }: StoreView, volume: Volume): string | undefined {

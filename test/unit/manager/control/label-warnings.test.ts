@@ -6,7 +6,12 @@ import { type Answer, ApiLab, node, web } from '../api/lab.ts';
 test('service create and update: unknown labels are stored, with warnings that docker info repeats', async (t) => {
   await using lab = await ApiLab.open({}, false);
   const Mounts = [
-    { Type: 'volume', Target: '/data', VolumeOptions: { Labels: { 'shoal.spare-manager': '' } } },
+    {
+      Type: 'volume',
+      Source: 'data',
+      Target: '/data',
+      VolumeOptions: { Labels: { 'shoal.spare-manager': '' } },
+    },
   ];
   const spec = web({
     Labels: { 'shoal.depends_on': 'db' },

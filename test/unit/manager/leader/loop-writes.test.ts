@@ -2,6 +2,7 @@ import test from 'ava';
 import { LIMITS } from '#proto/base/limits.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { lead, quiet, service, tasks, WEB, web } from './leading.ts';
+import { nodeRow } from './rows.ts';
 
 test('leader loop: when a spec changes before the plan is committed, the loop discards the plan and plans again', async (t) => {
   let others = 1;
@@ -66,5 +67,30 @@ test('leader loop: when a write is committed only after its time limit, it is no
   await led.opened.log.release();
   await led.opened.clock.advance(20_000);
   t.is(tasks(led).length, 4);
+  await led.stop();
+});
+
+test('leader loop: when a node reports a folder before the plan that gives the volume another node is committed, the folder wins', async (t) => {
+  const b = nodeRow('b');
+  const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const;
+  const spec = {
+    name: 'web',
+    task: { container: { image: 'web:1', mounts } },
+    mode: { kind: 'replicated', replicas: 1 },
+  } as const;
+  const volume = { id: 'data', users: [], outcomes: [], copies: [{ nodeId: b.id, folder: {}, asides: [] }] };
+  let others = 1;
+  const changes = [
+    { kind: 'putNode', node: b },
+    { kind: 'putService', service: { id: WEB, spec } },
+  ] as const;
+  const led = await lead({}, changes, async ({ store }) => {
+    if (others-- > 0) await store.update({ changes: [{ kind: 'putVolume', volume }] });
+  });
+  t.like(led.opened.store.view().volumes.get('data'), { data: { state: 'found', nodeId: b.id } });
+  t.deepEqual(
+    tasks(led).map(({ nodeId }) => nodeId),
+    [b.id],
+  );
   await led.stop();
 });

@@ -2,6 +2,7 @@ import test from 'ava';
 import { reconcile } from '#manager/leader/reconcile.ts';
 import { UsageCounters } from '#manager/leader/usage-counters.ts';
 import type { Controller, ReconcileContext } from '#manager/orchestrator/controller.ts';
+import { indivisible, joinPlans } from '#manager/orchestrator/plans.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -103,4 +104,14 @@ test('reconcile: when one controller fails, the others run and the earliest requ
   const result = reconcile({ controllers, ...LIMITS }, store.draft(), CONTEXT, (name) => faults.push(name));
   t.is(result.requeueAtMs, 7);
   t.deepEqual(faults, ['one']);
+});
+
+test('reconcile: a truncated plan ends after the group of changes that the limit would divide', async (t) => {
+  const { store } = await openTestStoreWith([{ kind: 'putService', service: { id: WEB, spec: SPEC } }]);
+  const pair = (): Change[] => [{ ...createTask }, { ...createTask }];
+  const maker = controller(() => joinPlans([pair(), pair(), pair()].map(indivisible)));
+  const planned = (changesMax: number): number =>
+    reconcile({ ...LIMITS, controllers: [maker], changesMax }, store.draft(), CONTEXT, failTest).changes
+      .length;
+  t.deepEqual([1, 2, 3].map(planned), [2, 2, 4]);
 });

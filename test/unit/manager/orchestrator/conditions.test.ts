@@ -100,7 +100,7 @@ test('conditions: running tasks stay, and explain names the nodes that new ones 
   t.is(nodesOf(sim, web), 'abc');
   const usage = new UsageCounters((id, version) => sim.view.revision(id, version));
   while (usage.countSome(sim.view));
-  const { FittingNodes, Refusals } = explainService(sim.view, usage, sim.get(web));
+  const { FittingNodes, Refusals } = explainService(sim.view, usage, sim.get(web), sim.nowMs);
   t.deepEqual(FittingNodes, ['c']);
   t.deepEqual(
     Refusals.map(({ Reason }) => Reason),

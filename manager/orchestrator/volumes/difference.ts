@@ -1,0 +1,71 @@
+import type { NodeId } from '#proto/types/ids.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { StoreView } from '../../store/view.ts';
+import { isGone, nodeNameOf } from '../slots.ts';
+
+/** What changes for one followed volume, in the reply of POST /shoal/plan. */
+export interface VolumePlan {
+  readonly Name: string;
+  /**
+   * - create: starts empty. adopt: a folder that exists is followed from now on. unfollow: tasks no longer follow the data.
+   * - move, restore, reset: the operation of that name.
+   * - keep: its last service goes, and the data stays. stay: should move, and cannot. lose: its node is down.
+   */
+  readonly Action: 'create' | 'adopt' | 'unfollow' | 'move' | 'restore' | 'reset' | 'keep' | 'stay' | 'lose';
+  /** Names of the data's node before and after the change. */
+  readonly From?: string;
+  readonly To?: string;
+  readonly SizeBytes?: number;
+  readonly Reason?: string;
+}
+
+/** Returns the volumes that differ between two views. `obstacles` has, by name, why a volume cannot leave its node. */
+export function volumeDifferences(
+  before: StoreView,
+  after: StoreView,
+  obstacles: ReadonlyMap<string, string>,
+): VolumePlan[] {
+  const names = new Set([...before.volumes.all(), ...after.volumes.all()].map(({ id }) => id));
+  return [...names].sort().flatMap((name): VolumePlan[] => {
+    const [old, now] = [before.volumes.get(name), after.volumes.get(name)];
+    const [from, to] = [old?.data?.nodeId, now?.data?.nodeId];
+    const isLost = to !== undefined && isGone(after.nodes.get(to)) && !isGone(before.nodes.get(to));
+    const reason = obstacles.get(name);
+    const action = dataAction(old, now) ?? (isLost ? 'lose' : reason ? 'stay' : userAction(old, now));
+    if (action === undefined) return [];
+    const sizeBytes = sizeOf(old, from ?? to);
+    return [
+      {
+        Name: name,
+        Action: action,
+        ...(from && { From: nodeNameOf(before.nodes, from) }),
+        ...(to && { To: nodeNameOf(after.nodes, to) }),
+        ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
+        ...(reason !== undefined && { Reason: reason }),
+      },
+    ];
+  });
+}
+
+function dataAction(old: Volume | undefined, now: Volume | undefined): VolumePlan['Action'] | undefined {
+  const [was, is] = [old?.data, now?.data];
+  if (was?.nodeId === undefined) {
+    const hasFolder = old?.copies.some(({ nodeId, folder }) => folder && nodeId === is?.nodeId);
+    return is?.nodeId && (hasFolder && !old?.wasRemoved ? 'adopt' : 'create');
+  }
+  if (is === undefined) return 'unfollow';
+  if (isSameStamp(was.stamp, is.stamp)) return undefined;
+  const kinds = now?.outcomes
+    .filter(({ id, error }) => error === undefined && !old?.outcomes.some((known) => known.id === id))
+    .map(({ kind }) => kind);
+  return (['reset', 'restore'] as const).find((kind) => kinds?.includes(kind)) ?? 'move';
+}
+
+function userAction(old: Volume | undefined, now: Volume | undefined): 'keep' | undefined {
+  return now?.data?.nodeId && now.users.length === 0 && old?.users.length ? 'keep' : undefined;
+}
+
+function sizeOf(volume: Volume | undefined, nodeId: NodeId | undefined): number | undefined {
+  return volume?.copies.find((copy) => copy.nodeId === nodeId)?.folder?.sizeBytes;
+}
