@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { ApiTask } from '../tasks.ts';
 import { POLL_MS } from './follow.ts';
 import { type Client, readKnownVolumes, withRetries } from './requests.ts';
 import { openStatusDisplay } from './status-display.ts';
@@ -21,23 +22,34 @@ export async function volumesOn(client: Client, nodeId: string): Promise<VolumeV
 export async function followDrain(client: Client, before: readonly VolumeView[]): Promise<void> {
   const drain = new DrainWatch(before);
   const volumes = await waitForMoves(withRetries(client), drain);
-  for (const volume of volumes.filter((each) => drain.hasLeft(each))) {
-    console.log(`Volume ${volume.Name} is now on ${volume.Node}.`);
-    await followTasks(client, volume);
+  const moved = volumes.filter((volume) => drain.hasLeft(volume));
+  for (const { Name, Node } of moved) console.log(`Volume ${Name} is now on ${Node}.`);
+  await followTasks(client, moved);
+  const obstacles: string[] = [];
+  for (const volume of volumes.filter((each) => !drain.hasLeft(each))) {
+    const { Name, Node } = volume;
+    const obstacle = drain.obstacleOf(volume) ?? (await whyInUse(withRetries(client), volume));
+    if (obstacle !== undefined) obstacles.push(`volume ${Name} is still on ${Node}: ${obstacle}`);
+    else
+      console.log(
+        `Volume ${Name} stays on ${Node}, because no task uses it. To move it: shoal volume move ${Name}`,
+      );
   }
-  const staying = volumes.filter((each) => !drain.hasLeft(each));
-  for (const { Name, Node } of staying.filter((each) => drain.obstacleOf(each) === undefined))
-    console.log(
-      `Volume ${Name} stays on ${Node}, because no task uses it. To move it: shoal volume move ${Name}`,
-    );
-  const obstacles = staying.flatMap((volume) => {
-    const obstacle = drain.obstacleOf(volume);
-    return obstacle === undefined ? [] : [`volume ${volume.Name} is still on ${volume.Node}: ${obstacle}`];
-  });
   if (obstacles.length > 0)
     throw new Error(
       `${obstacles.join('\n')}\nThe node stays drained, and the managers keep trying: see "shoal volume ls".`,
     );
+}
+
+/** Returns a reason if a service that is bound to a volume still has a task on its node. */
+async function whyInUse(client: Client, { Users, NodeID = '' }: VolumeView): Promise<string | undefined> {
+  for (const { Service, ServiceID } of Users.filter(({ Bound }) => Bound)) {
+    const filters = JSON.stringify({ service: [ServiceID], node: [NodeID] });
+    const tasks = await client.call<ApiTask[]>('GET', '/tasks', { query: { filters } });
+    if (tasks.some(({ Status }) => Status.State === 'running'))
+      return `no move has begun, and a task of ${Service} runs there: see "shoal service explain ${Service}"`;
+  }
+  return undefined;
 }
 
 async function waitForMoves(client: Client, drain: DrainWatch): Promise<VolumeView[]> {

@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { StartedView, VolumeView } from '#manager/api/volumes/replies.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { type Client, readVolume, unlessNotFound, withRetries } from './requests.ts';
-import { openStatusDisplay } from './status-display.ts';
-import { operationText } from './text.ts';
+import { openStatusDisplay, type StatusDisplay } from './status-display.ts';
+import { statusText } from './text.ts';
 
 export const POLL_MS = 200;
 
@@ -13,7 +13,8 @@ export async function followOperation(
   kind: OperationKind,
   started: StartedView,
 ): Promise<VolumeView> {
-  const volume = await waitForEnd(client, started);
+  using display = await openStatusDisplay();
+  const volume = await waitForEnd(client, started, display);
   if (volume === undefined) throw new Error(`volume ${started.Volume} was removed during its ${kind}`);
   requireSuccess(volume, kind, started);
   return volume;
@@ -26,13 +27,22 @@ export async function followRemoval(client: Client, started: StartedView): Promi
   if (volume?.Outcomes.some(({ Kind }) => Kind === 'remove')) requireSuccess(volume, 'remove', started);
 }
 
-/** Returns the volume once it no longer has this operation; undefined if the volume is gone. */
-export async function waitForEnd(client: Client, started: StartedView): Promise<VolumeView | undefined> {
-  using display = await openStatusDisplay();
+/**
+ * Returns the volume once it no longer has this operation; undefined if the volume is gone. Meanwhile, a display shows its
+ * progress, and that of the volumes that take part.
+ */
+export async function waitForEnd(
+  client: Client,
+  started: StartedView,
+  display?: StatusDisplay,
+): Promise<VolumeView | undefined> {
+  const read = (name: string): Promise<VolumeView | undefined> =>
+    unlessNotFound(readVolume(withRetries(client), name));
   for (;;) {
-    const volume = await unlessNotFound(readVolume(withRetries(client), started.Volume));
+    const volumes = await Promise.all([started.Volume, ...started.Together].map(read));
+    const [volume] = volumes;
     if (volume?.Operation === undefined || volume.Operation.ID !== started.OperationID) return volume;
-    display.show([operationText(volume.Name, volume.Operation)]);
+    display?.show(volumes.flatMap((each) => (each && statusText(each)) ?? []));
     await sleep(POLL_MS);
   }
 }

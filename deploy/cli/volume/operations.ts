@@ -3,7 +3,7 @@ import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { askToConfirm } from '../confirm.ts';
 import { humanSize } from '../output.ts';
 import { followOperation, followRemoval, waitForEnd } from './follow.ts';
-import { type Client, readVolume, requestOperation } from './requests.ts';
+import { type Client, readVolume, requestOperation, withRetries } from './requests.ts';
 import { followTasks } from './tasks.ts';
 import { dataText } from './text.ts';
 
@@ -81,5 +81,6 @@ export async function followToEnd(
   if (detach) return console.log(started.Volume);
   const volume = await followOperation(client, kind, started);
   console.log(resultOf(volume));
-  await followTasks(client, volume);
+  const others = await Promise.all(started.Together.map((name) => readVolume(withRetries(client), name)));
+  await followTasks(client, [volume, ...others]);
 }

@@ -55,7 +55,7 @@ export async function restoreLost(client: Client, { node, yes }: RestoreOpts): P
     console.log(restoredText(volume));
     return volume;
   });
-  await mapSuccesses(restored, (volume) => followTasks(client, volume));
+  await mapSuccesses(restored, (volume) => followTasks(client, [volume]));
   const left = lost.filter((name) => !restored.some(({ Name }) => Name === name));
   if (left.length > 0)
     throw new Error(

@@ -12,11 +12,14 @@ export interface StartWatchOpts {
   readonly nodeId: string | undefined;
   readonly replicas: number;
   readonly isBound: (slot: number) => boolean;
+  /** Tasks whose start was awaited for another of their volumes. */
+  readonly startedIds: ReadonlySet<string>;
 }
 
-/** `unused`: the service has all its replicas, and none of them is bound to the volume. */
+/** `needless`: the task is known to run, or the service has all its replicas and none of them is bound to the volume. */
 export type Start =
-  | { readonly state: 'starting' | 'running' | 'unused' }
+  | { readonly state: 'starting' | 'needless' }
+  | { readonly state: 'running'; readonly taskId: string }
   | { readonly state: 'failed'; readonly cause: string };
 
 export type WatchedTask = Pick<ApiTask, 'ID' | 'Slot' | 'NodeID' | 'DesiredState' | 'Status'>;
@@ -33,7 +36,7 @@ export class StartWatch {
   }
 
   next(tasks: readonly WatchedTask[], nowMs: number): Start {
-    const { nodeId, replicas, isBound } = this.#opts;
+    const { nodeId, replicas, isBound, startedIds } = this.#opts;
     const bound = tasks.filter(({ Slot = 0 }) => isBound(Slot));
     const failed = bound.filter(({ Status }) => Status.State === 'failed' || Status.State === 'rejected');
     this.#first ??= { atMs: nowMs, failedIds: new Set(failed.map(({ ID }) => ID)) };
@@ -42,22 +45,17 @@ export class StartWatch {
     if (failure !== undefined) return failedBy(failure);
 
     const wanted = bound.filter(isWanted);
-    if (wanted.length === 0 && new Set(tasks.filter(isWanted).map(({ Slot }) => Slot)).size >= replicas)
-      return { state: 'unused' };
+    const hasAllReplicas = new Set(tasks.filter(isWanted).map(({ Slot }) => Slot)).size >= replicas;
+    if ((wanted.length === 0 && hasAllReplicas) || wanted.some(({ ID }) => startedIds.has(ID)))
+      return { state: 'needless' };
     const placed = wanted.filter(({ NodeID }) => NodeID === nodeId);
-    if (
-      this.#isStable(
-        placed.find(({ Status }) => Status.State === 'running'),
-        nowMs,
-      )
-    )
-      return { state: 'running' };
+    const running = placed.find(({ Status }) => Status.State === 'running');
+    if (running && this.#isStable(running, nowMs)) return { state: 'running', taskId: running.ID };
     const limitMs = placed.length > 0 ? START_MS_MAX : UNPLACED_MS_MAX;
     return nowMs - atMs > limitMs ? failedBy(wanted[0] ?? failed.at(-1)) : { state: 'starting' };
   }
 
-  #isStable(running: WatchedTask | undefined, nowMs: number): boolean {
-    if (running === undefined) return false;
+  #isStable(running: WatchedTask, nowMs: number): boolean {
     if (this.#running?.id !== running.ID) this.#running = { id: running.ID, sinceMs: nowMs };
     return nowMs - this.#running.sinceMs >= STABLE_MS;
   }

@@ -7,10 +7,14 @@ export interface StatusDisplay extends Disposable {
 
 /** Opens a display for lines that change: a terminal redraws and finally clears them, a log gets a line for each change. */
 export async function openStatusDisplay(): Promise<StatusDisplay> {
-  if (!process.stdout.isTTY) return openLogDisplay();
+  // A terminal that a program has opened may have no size.
+  if (!process.stdout.isTTY || !process.stdout.columns) return openLogDisplay();
   const { createLogUpdate } = await import('log-update');
   const draw = createLogUpdate(process.stdout, { showCursor: true });
-  return { show: (lines) => draw(lines.join('\n')), [Symbol.dispose]: () => draw.clear() };
+  return {
+    show: (lines) => (lines.length === 0 ? draw.clear() : draw(lines.join('\n'))),
+    [Symbol.dispose]: () => draw.clear(),
+  };
 }
 
 /** Opens a display that prints a line for each change. */

@@ -7,39 +7,49 @@ import { type Client, unlessNotFound, withRetries } from './requests.ts';
 import { StartWatch } from './start-watch.ts';
 import { openStatusDisplay } from './status-display.ts';
 
-/** Waits until the tasks that are bound to a volume run on its node. Throws the cause if one fails or does not start. */
-export async function followTasks(client: Client, volume: VolumeView): Promise<void> {
+/** Waits until the tasks that are bound to these volumes run on their nodes. Throws the cause if one fails or does not start. */
+export async function followTasks(client: Client, volumes: readonly VolumeView[]): Promise<void> {
   // Loaded on demand: it needs the converters of all specs.
   const { mountsVolume } = await import('./service-volumes.ts');
   const reader = withRetries(client);
-  for (const { ServiceID, Slot } of volume.Users.filter(({ Bound }) => Bound)) {
-    const service = await unlessNotFound(reader.call<ApiService>('GET', `/services/${ServiceID}`));
-    if (!service?.Spec.Mode.Replicated?.Replicas) continue;
-    const mounts = mountsVolume(service, volume.Name);
-    const isBound = (slot: number): boolean => (Slot ?? slot) === slot && mounts(slot);
-    if (await waitForStart(reader, service, volume, isBound))
-      console.log(`Service ${service.Spec.Name} runs on ${volume.Node}.`);
+  const startedIds = new Set<string>();
+  for (const volume of volumes) {
+    for (const { ServiceID, Slot } of volume.Users.filter(({ Bound }) => Bound)) {
+      const service = await unlessNotFound(reader.call<ApiService>('GET', `/services/${ServiceID}`));
+      const replicas = service?.Spec.Mode.Replicated?.Replicas;
+      if (!service || !replicas) continue;
+      const mounts = mountsVolume(service, volume.Name);
+      const isBound = (slot: number): boolean => (Slot ?? slot) === slot && mounts(slot);
+      const watch = new StartWatch({ nodeId: volume.NodeID, replicas, isBound, startedIds });
+      const taskId = await waitForStart(reader, service, volume, watch);
+      if (taskId !== undefined) startedIds.add(taskId);
+    }
   }
 }
 
-/** Returns false if the service has no slot that is bound to the volume. */
+/** Returns the id of the task that has started, if there was one to wait for. */
 async function waitForStart(
   client: Client,
-  { ID, Spec }: ApiService,
-  { Node, NodeID }: VolumeView,
-  isBound: (slot: number) => boolean,
-): Promise<boolean> {
-  using display = await openStatusDisplay();
-  const watch = new StartWatch({ nodeId: NodeID, replicas: Spec.Mode.Replicated?.Replicas ?? 0, isBound });
+  { ID, Spec: { Name } }: ApiService,
+  { Node }: VolumeView,
+  watch: StartWatch,
+): Promise<string | undefined> {
   const query = { filters: JSON.stringify({ service: [ID] }) };
+  using display = await openStatusDisplay();
   for (;;) {
     const start = watch.next(await client.call<ApiTask[]>('GET', '/tasks', { query }), performance.now());
-    if (start.state === 'failed')
-      throw new Error(
-        `service ${Spec.Name} does not run: ${start.cause}\nSee "shoal service explain ${Spec.Name}".`,
-      );
-    if (start.state !== 'starting') return start.state === 'running';
-    display.show([`service ${Spec.Name}: starting on ${Node}`]);
-    await sleep(POLL_MS);
+    switch (start.state) {
+      case 'failed':
+        throw new Error(`service ${Name} does not run: ${start.cause}\nSee "shoal service explain ${Name}".`);
+      case 'needless':
+        return undefined;
+      case 'running':
+        display.show([]);
+        console.log(`Service ${Name} runs on ${Node}.`);
+        return start.taskId;
+      case 'starting':
+        display.show([`service ${Name}: starting on ${Node}`]);
+        await sleep(POLL_MS);
+    }
   }
 }

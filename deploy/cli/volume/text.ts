@@ -71,7 +71,7 @@ const STEPS: Readonly<Record<OperationStep, string>> = {
 };
 
 /** For example `volume db: moving to w2: copying, 120MB of 1.07GB (11%)`. */
-export function operationText(name: string, operation: OperationView): string {
+function operationText(name: string, operation: OperationView): string {
   const { Kind, Node, Step } = operation;
   const step = Kind === 'remove' ? '' : `: ${STEPS[Step]}${amountText(operation)}`;
   return `volume ${name}: ${ACTIVITIES[Kind]} ${Node}${step}`;

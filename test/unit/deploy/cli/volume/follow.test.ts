@@ -46,7 +46,12 @@ function task(ID: string, State: string, changes: Partial<WatchedTask> = {}): Wa
 }
 
 const watchSlot = (bound: number): StartWatch =>
-  new StartWatch({ nodeId: 'w2', replicas: 1, isBound: (slot) => slot === bound });
+  new StartWatch({
+    nodeId: 'w2',
+    replicas: 1,
+    isBound: (slot) => slot === bound,
+    startedIds: new Set(['known']),
+  });
 
 test('start: a task counts when it has run for a second on the node of the data', (t) => {
   const watch = watchSlot(1);
@@ -67,8 +72,9 @@ test('start: a task that fails, or finds no node in time, gives its cause', (t) 
   t.like(waiting.next(pending, 31_000), { cause: 'its task has the state pending: cause of a' });
 });
 
-test('start: nothing is awaited if the service has all replicas and none uses the volume', (t) => {
-  t.is(watchSlot(2).next([task('a', 'running')], 0).state, 'unused');
+test('start: nothing is awaited if no replica uses the volume, or its task is known to run', (t) => {
+  t.is(watchSlot(2).next([task('a', 'running')], 0).state, 'needless');
+  t.is(watchSlot(1).next([task('known', 'running')], 0).state, 'needless');
   t.is(watchSlot(1).next([], 0).state, 'starting');
 });
 
