@@ -83,7 +83,23 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'manager/dispatcher/touched.ts': {
-    sees: ['manager/dispatcher/rows.ts', 'manager/store', 'proto/types', 'proto/base'],
+    sees: [
+      'manager/dispatcher/rows.ts',
+      'manager/dispatcher/volumes',
+      'manager/store',
+      'proto/types',
+      'proto/base',
+    ],
+    packages: [],
+    pure: true,
+  },
+  'manager/dispatcher/volumes': {
+    sees: [
+      'manager/dispatcher/volumes',
+      'manager/orchestrator/volumes/bindings.ts',
+      'manager/store',
+      'proto/types',
+    ],
     packages: [],
     pure: true,
   },

@@ -62,7 +62,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),
     ...revisionRoutes(handlers),
-    ...volumeRoutes(handlers),
+    ...volumeRoutes(handlers, modules),
     ...managersBackupRoutes(handlers),
     ...planRoutes(handlers, modules, plannedRoutes),
   ];

@@ -18,7 +18,7 @@ export interface VolumeView {
   readonly Generation?: number;
   /** Absent until the node has measured it. */
   readonly SizeBytes?: number;
-  /** Why the data cannot be moved now. */
+  /** Why the data has not left a node that is drained, unsuitable or lost. */
   readonly CannotMove?: string;
   /** What happens if the node is lost; present for followed volumes. */
   readonly OnNodeLoss?: 'wait' | 'restore' | 'empty';

@@ -7,24 +7,25 @@ import { nodeNameOf } from '../../orchestrator/volumes/operations/nodes.ts';
 import { findVolume, type Started } from '../../orchestrator/volumes/operations/requests.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Handlers } from '../handlers.ts';
+import type { ClusterApiModules } from '../manager.ts';
 import type { StartedView } from './replies.ts';
 import { volumeViews } from './view.ts';
 
 /** Returns the routes for the volumes of the whole cluster. */
-export function volumeRoutes(handlers: Handlers): Route[] {
+export function volumeRoutes(handlers: Handlers, { clock }: Pick<ClusterApiModules, 'clock'>): Route[] {
   const { reads } = handlers;
   return [
     route(
       'GET /shoal/volumes',
       'view',
-      reads((view) => json(volumeViews(view, [...view.volumes.all()]))),
+      reads(async (view) => json(await volumeViews(view, [...view.volumes.all()], clock.wallMs()))),
       'Returns the named local volumes of all nodes, with their nodes, states, users and copies.',
     ),
     route(
       'GET /shoal/volumes/{name}',
       'view',
-      reads((view, { ref }) => {
-        const [only] = volumeViews(view, [findVolume(view, ref)]);
+      reads(async (view, { ref }) => {
+        const [only] = await volumeViews(view, [findVolume(view, ref)], clock.wallMs());
         return json(only);
       }),
       'Returns a volume, with the progress of its operation and the outcomes of earlier ones.',

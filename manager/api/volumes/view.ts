@@ -1,4 +1,4 @@
-import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
+import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { dataFolderOf, isSameStamp } from '#proto/types/volumes/rules.ts';
 import type {
   AsideFolder,
@@ -9,6 +9,10 @@ import type {
   VolumeOperation,
   VolumeOutcome,
 } from '#proto/types/volumes/volume.ts';
+import { countedUsage } from '../../leader/usage-counters.ts';
+import { awaitsRelocation, obstacleOf } from '../../orchestrator/volumes/operations/automatic.ts';
+import { nextBackupAtMs } from '../../orchestrator/volumes/operations/backup-schedule.ts';
+import { nodeLossPolicyOf } from '../../orchestrator/volumes/operations/lost-nodes.ts';
 import { nodeNameOf } from '../../orchestrator/volumes/operations/nodes.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
@@ -16,11 +20,22 @@ import type { CopyView, OperationView, OutcomeView, VolumeView } from './replies
 import { stateOf } from './state.ts';
 
 /** Returns volumes as the API shows them. */
-export function volumeViews(view: StoreView, volumes: readonly Volume[]): VolumeView[] {
-  return volumes.map((volume) => volumeView(view, volume));
+export async function volumeViews(
+  view: StoreView,
+  volumes: readonly Volume[],
+  nowMs: number,
+): Promise<VolumeView[]> {
+  const waiting = new Set(volumes.filter((volume) => awaitsRelocation(view, volume)));
+  // Counting reads every task of the cluster, and is needed only to find a node for a volume that has to leave its own.
+  const usage = waiting.size > 0 ? await countedUsage(view) : undefined;
+  return volumes.map((volume) => {
+    const obstacle = usage && waiting.has(volume) ? obstacleOf(view, volume, { nowMs, usage }) : undefined;
+    return { ...volumeView(view, volume), ...(obstacle && { CannotMove: obstacle.reason }) };
+  });
 }
 
 function volumeView(view: StoreView, volume: Volume): VolumeView {
+  const nextBackupMs = nextBackupAtMs(view, volume);
   const { id, labels = {}, data, users, operation, outcomes, lastBackup, copies } = volume;
   return {
     Name: id,
@@ -39,22 +54,20 @@ function volumeView(view: StoreView, volume: Volume): VolumeView {
     ...(operation && { Operation: operationView(view, operation) }),
     Outcomes: outcomes.map((outcome) => outcomeView(view, outcome)),
     ...(lastBackup && { LastBackup: backupView(lastBackup) }),
+    ...(nextBackupMs !== undefined && { NextBackupAt: timestamp(nextBackupMs) }),
     Copies: copies.flatMap((copy) => copyViews(view, volume, copy)),
     CreatedAt: timestamp(volume.createdAtMs),
   };
 }
 
 function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<VolumeView> {
-  const { nodeId, stamp, isAdopted } = data;
+  const { nodeId, stamp } = data;
   const sizeBytes = dataFolderOf(volume)?.sizeBytes;
-  const { onNodeLoss } = volumeSettingsOf({
-    labels: withSwarmDefaults(volume.labels, view.cluster?.spec.labels),
-  });
   return {
     ...(nodeId && { Node: nodeNameOf(view, nodeId), NodeID: nodeId }),
     Generation: stamp.generation,
     ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
-    OnNodeLoss: onNodeLoss ?? (isAdopted ? 'empty' : 'wait'),
+    OnNodeLoss: nodeLossPolicyOf(view, volume).action,
   };
 }
 

@@ -6,7 +6,7 @@ import { observeVolumes } from '#manager/dashboard/volume-metrics.ts';
 import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import { nodeState } from '#test/support/store-changes.ts';
+import { nodeState, placeTask } from '#test/support/store-changes.ts';
 import { copyOn, operationOn, STAMP, volumeOn } from '#test/support/volume-rows.ts';
 import { ApiLab, node, SELF } from '../lab.ts';
 
@@ -70,6 +70,15 @@ test('inspect: a missing folder and a node that is down come with the ways out',
   const down = await inspect(lab);
   t.is(down.State, 'node down');
   t.regex(down.Message ?? '', /^node one is down: .* "shoal volume reset data"/);
+});
+
+test('inspect: says why the data stays on a drained node', async (t) => {
+  await using lab = await labWith(volumeOn('w1'));
+  await placeTask(lab.opened, { service: 'db', slot: 1, node: 'w1' });
+  t.is((await inspect(lab)).CannotMove, undefined);
+  for (const { id: nodeId, spec } of lab.view.nodes.all())
+    await lab.write({ kind: 'setNodeSpec', nodeId, spec: { ...spec, availability: 'drain' } });
+  t.regex((await inspect(lab)).CannotMove ?? '', /no suitable node/);
 });
 
 test('move: begins an operation that inspect shows, and that cancel ends; both emit events', async (t) => {
