@@ -49,6 +49,10 @@ function withReports(view: StoreView, row: Row, data: VolumeData, uses: readonly
   const newer = newerCopyOf(row);
   if (newer?.folder?.stamp)
     return { ...data, stamp: newer.folder.stamp, state: 'ready', nodeId: newer.nodeId };
+  const rejoined = rejoinedCopyOf(row);
+  // While the former node is only down, it may be another machine that still writes.
+  if (rejoined && data.nodeId && !view.nodes.get(data.nodeId) && !row.operation)
+    return { ...data, nodeId: rejoined.nodeId };
   const own = row.copies.find(({ nodeId }) => nodeId === data.nodeId);
   if (isSameStamp(own?.folder?.stamp, data.stamp)) return { ...data, state: 'ready' };
   return data.state === 'new' && hasRunUnreported(view, data, uses) ? { ...data, state: 'found' } : data;
@@ -60,6 +64,18 @@ export function newerCopyOf({ data, copies }: Row): VolumeCopy | undefined {
     folder?.stamp?.uid === data?.stamp.uid ? (folder?.stamp?.generation ?? 0) : 0;
   const newer = copies.filter((copy) => generationOf(copy) > (data?.stamp.generation ?? 0));
   return newer.sort((a, b) => generationOf(b) - generationOf(a))[0];
+}
+
+/**
+ * Returns the only copy on another node that has the data's stamp: the machine has left the swarm and joined it again. An
+ * empty one does not count, because a node that was chosen for a new volume and then given up has that stamp, too.
+ */
+export function rejoinedCopyOf({ data, copies }: Pick<Row, 'data' | 'copies'>): VolumeCopy | undefined {
+  const same = copies.filter(
+    ({ nodeId, folder }) =>
+      nodeId !== data?.nodeId && isSameStamp(folder?.stamp, data?.stamp) && folder?.sizeBytes,
+  );
+  return data?.state === 'ready' && same.length === 1 ? same[0] : undefined;
 }
 
 /** Whether the release of a node stamps and reports its folders. */

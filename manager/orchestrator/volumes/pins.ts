@@ -8,6 +8,7 @@ import type { StoreView } from '../../store/view.ts';
 import { nodeNameOf } from '../slots.ts';
 import { isOnNode, nodesWithFolder } from './adoption.ts';
 import { boundTasksOf, boundVolumesOf, mountsOf, tasksByVolume } from './bindings.ts';
+import { rejoinedCopyOf } from './data.ts';
 import { blockingWriterOf } from './writers.ts';
 
 /* Decides on which node a task with followed volumes must run, or why it must wait. */
@@ -106,7 +107,7 @@ function whyAmbiguous({ nodes }: StoreView, volume: Volume): string | undefined 
 }
 
 /** Returns why the data of a volume cannot be used, if its node is not up. */
-export function whyUnreachable({ nodes }: StoreView, { id, data }: Volume): string | undefined {
+export function whyUnreachable({ nodes }: StoreView, { id, data, copies }: Volume): string | undefined {
   const nodeId = data?.nodeId as NodeId;
   const state = nodes.get(nodeId)?.status.state;
   if (state === 'ready') return undefined;
@@ -115,6 +116,9 @@ export function whyUnreachable({ nodes }: StoreView, { id, data }: Volume): stri
   if (state === undefined)
     return `volume ${id} is on node ${name}, which was removed. Possible changes: ${others}`;
   if (state !== 'down') return `volume ${id} is on ${name}, which has not reported yet`;
+  const rejoined = data && rejoinedCopyOf({ data, copies });
+  if (rejoined !== undefined)
+    return `volume ${id} is on ${name}, which is down. If that machine has joined again as node ${rejoined.nodeId}, "docker node rm --force ${nodeId}" continues with the data there`;
   return `volume ${id} is on ${name}, which is down. Possible changes: start ${name}, and the task continues with its data; ${others}`;
 }
 

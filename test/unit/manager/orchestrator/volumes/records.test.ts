@@ -162,6 +162,21 @@ test('records: when a node reports a newer generation, the row and the task foll
   t.is(sim.describeTasks(db), '1:db:1@c');
 });
 
+test('records: data on a machine that has joined again is used once its former node is removed', (t) => {
+  const sim = new ReportingCluster();
+  const db = sim.deploy('db', DATA);
+  const stamp = sim.volume('data').data?.stamp ?? { uid: '', generation: 1 };
+  sim.nodeState('a', 'down');
+  sim.folder('data', 'b', { stamp, sizeBytes: 0 });
+  sim.folder('data', 'c', { stamp, sizeBytes: 100 });
+  sim.advance(60_000);
+  t.regex(sim.reason(db), /joined again as node c, "docker node rm --force a"/);
+  sim.removeNode('a');
+  sim.advance(60_000);
+  t.like(sim.volume('data').data, { nodeId: 'c', stamp, state: 'ready' });
+  t.is(sim.describeTasks(db), '1:db:1@c');
+});
+
 test('records: with more volumes than a pass may write, no task is placed before its row', (t) => {
   const sim = new ReportingCluster();
   const names = Array.from({ length: 510 }, (_, at) => mount(`v${at}`));
