@@ -1,11 +1,10 @@
-import type { Readable } from 'node:stream';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { maybeParseJson } from '#proto/base/json.ts';
 import type { StepJob } from '../step-runner.ts';
 import type { PassPlan } from './helper/protocol.ts';
 import type { PassReport } from './pacing.ts';
 import { parseProgress } from './rsync.ts';
-import { chunksOf } from './streams.ts';
 
 /** Long enough for the source to sync a busy disk. */
 const STALL_MS = 120_000;
@@ -25,6 +24,7 @@ export class PassMonitor implements Disposable {
   /** When rsync began to write files. */
   #sendingSinceMs: number | undefined;
   #receivedBytes = 0;
+  #lastLine = '';
   #cancelTimer: () => void;
 
   constructor(names: { readonly volume: string; readonly hostname: string }, modules: Modules) {
@@ -34,18 +34,15 @@ export class PassMonitor implements Disposable {
     this.#cancelTimer = modules.clock.timer(STALL_MS, () => this.#checkStall());
   }
 
-  /** Reads the helper's standard output to its end. */
-  async follow(stdout: Readable): Promise<void> {
-    let rest = '';
-    for await (const chunk of chunksOf(stdout)) {
-      this.#noteActivity();
-      const lines = (rest + chunk.toString('latin1')).split(/[\r\n]/);
-      rest = (lines.pop() ?? '').slice(0, LINE_CHARS_MAX);
-      if (this.#plan === undefined && lines[0] !== undefined) this.#begin(JSON.parse(lines[0]) as PassPlan);
-      // rsync ends a line of progress only when it begins the next one.
-      const bytes = parseProgress(rest) ?? parseProgress(lines.findLast(Boolean) ?? '');
-      if (bytes !== undefined) this.#wrote(bytes);
-    }
+  /** Takes the next part of the helper's standard output. */
+  read(text: string): void {
+    this.#noteActivity();
+    const lines = (this.#lastLine + text).split(/[\r\n]/);
+    this.#lastLine = (lines.pop() ?? '').slice(0, LINE_CHARS_MAX);
+    if (this.#plan === undefined && lines[0] !== undefined) this.#begin(lines[0]);
+    // rsync ends a line of progress only when it begins the next one.
+    const bytes = parseProgress(this.#lastLine) ?? parseProgress(lines.findLast(Boolean) ?? '');
+    if (bytes !== undefined) this.#wrote(bytes);
   }
 
   received(bytes: number): void {
@@ -73,8 +70,8 @@ export class PassMonitor implements Disposable {
     this.#cancelTimer();
   }
 
-  #begin(plan: PassPlan): void {
-    this.#plan = plan;
+  #begin(firstLine: string): void {
+    this.#plan = maybeParseJson(firstLine) as PassPlan | undefined;
     this.#report(0);
   }
 

@@ -11,7 +11,7 @@ import type { PassReport } from './pacing.ts';
 import { PassMonitor } from './pass-monitor.ts';
 import { RateLimit } from './rate-limit.ts';
 import { failureOf, hasReceivedAll, type PassEnds, receiverArgs, requireRsync } from './rsync.ts';
-import { chunksOf, writeTo } from './streams.ts';
+import { batchesOf, writeTo } from './streams.ts';
 
 /** A killed process ends at once, unless it waits for a disk. It then starts no further write. */
 const KILL_WAIT_MS_MAX = 5_000;
@@ -45,11 +45,10 @@ export async function receivePass(
   try {
     using _endOnAbort = addAbortListener(job.signal, () => ended.abort(job.signal.reason));
     using monitor = new PassMonitor(names, { ...modules, ...job, onStall: (error) => ended.abort(error) });
-    const output = monitor.follow(helper.stdout);
+    helper.stdout.setEncoding('latin1').on('data', (text: string) => monitor.read(text));
     const ends = await untilAborted(exchange(pass, helper, monitor, ended.signal, modules), ended.signal);
     const failure = failureOf(ends, { ...names, isLast });
     if (failure) throw failure;
-    await output;
     return monitor.complete();
   } finally {
     ended.abort(new ShoalError('CANCELLED', 'the pass has ended'));
@@ -111,7 +110,7 @@ async function* requestsOf(
   monitor: PassMonitor,
 ): AsyncGenerator<PassRequest, void, undefined> {
   yield { start: { volume: job.volume.id, operationId: job.operation.id, isLast }, data: NO_DATA };
-  for await (const data of chunksOf(channel)) {
+  for await (const data of batchesOf(channel)) {
     monitor.sent();
     yield { data };
   }

@@ -4,7 +4,7 @@ import type { PassReply, PassRequest } from '#proto/gen/shoal.ts';
 import { BASE, type SourceInput, TOP } from './helper/protocol.ts';
 import type { TransferModules, TransferOpts } from './modules.ts';
 import { requireRsync, senderArgs } from './rsync.ts';
-import { chunksOf, writeTo } from './streams.ts';
+import { batchesOf, writeTo } from './streams.ts';
 
 const SETTLE_MS = 2_000;
 const NO_DATA = new Uint8Array();
@@ -33,7 +33,7 @@ export async function* sendPass(
   helper.run({ program, args: senderArgs(isLast), mounts }, input);
   if (!isLast) modules.helpers.startSpare();
   feed(requests, helper.stdin).catch(() => helper.kill());
-  for await (const data of chunksOf(helper.stdout)) yield { data };
+  for await (const data of batchesOf(helper.stdout)) yield { data };
   const end = await helper.ended;
   signal.throwIfAborted();
   yield { data: NO_DATA, end };

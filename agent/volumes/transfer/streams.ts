@@ -3,14 +3,30 @@ import { countStreamed } from '../../core/linux/memory.ts';
 
 /* A socket to a helper breaks when the helper ends. These functions ignore that, because its exit code tells more. */
 
-export async function* chunksOf(socket: Readable): AsyncGenerator<Buffer, void, undefined> {
-  try {
-    for await (const chunk of socket as AsyncIterable<Buffer>) {
-      yield chunk;
-      countStreamed(chunk.length);
+/** With one more read of 64 KiB, a batch stays below the 256 KiB from which the daemon's malloc(3) maps new pages. */
+const BATCH_BYTES = 160 * 1024;
+
+/** Yields a socket's data with flow control. Joins what one turn of the event loop has read, because each message has a fixed cost. */
+export async function* batchesOf(socket: Readable): AsyncGenerator<Buffer, void, undefined> {
+  const batch: Buffer[] = [];
+  let bytes = 0;
+  let wake = (): void => undefined;
+  socket.once('close', () => wake());
+  socket.on('data', (chunk: Buffer) => {
+    if (batch.push(chunk) === 1) setImmediate(wake);
+    bytes += chunk.length;
+    if (bytes >= BATCH_BYTES) socket.pause();
+  });
+  while (batch.length > 0 || !socket.destroyed) {
+    if (batch.length === 0) {
+      await new Promise<void>((resolve) => (wake = resolve));
+      continue;
     }
-  } catch {
-    // The helper has ended.
+    const data = Buffer.concat(batch.splice(0));
+    bytes = 0;
+    socket.resume();
+    yield data;
+    countStreamed(data.length);
   }
 }
 
