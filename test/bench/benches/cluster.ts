@@ -1,10 +1,8 @@
 import { controlPlaneBench } from '../agents/bench.ts';
+import { benchSize } from '../size.ts';
 import type { Bench } from '../subject.ts';
 
-/** Share of the agents, services and networks, for quick comparisons. The goals are those of the full size. */
-const size = Number(process.env['SHOAL_BENCH_SIZE'] ?? 1);
-if (!(size >= 0.02 && size <= 1))
-  throw new Error(`invalid SHOAL_BENCH_SIZE ${process.env['SHOAL_BENCH_SIZE']}: expected 0.02 to 1`);
+const size = benchSize();
 
 export const bench: Bench = controlPlaneBench(
   {
