@@ -2,8 +2,8 @@ import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { ManagersBackup } from '#proto/types/volumes/backup-state.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
-import { parseCron } from '../orchestrator/schedules/cron.ts';
 import { nextTime } from '../orchestrator/schedules/next-time.ts';
+import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 
@@ -15,12 +15,13 @@ const AHEAD_MS_MAX = 3_600_000;
 
 /** Returns when the next backup should start; undefined without a repository and a schedule. The first is due at once. */
 export function backupDueAtMs({ spec, backup = {} }: Cluster, nowMs: number): number | undefined {
-  const { backupRepository, backupSchedule = 'never' } = swarmSettingsOf(spec);
-  if (backupRepository === undefined || backupSchedule === 'never') return undefined;
+  const { backupRepository } = swarmSettingsOf(spec);
+  const cron = backupRepository && parseBackupSchedule(spec.labels);
+  if (backupRepository === undefined || cron === undefined) return undefined;
   const { last, failure } = backup;
   const triedAtMs = failure?.atMs ?? (last?.repository === backupRepository.location ? last.atMs : undefined);
-  const scheduledAtMs = nextTime(parseCron(backupSchedule), 'UTC', triedAtMs ?? nowMs);
   if (triedAtMs === undefined || triedAtMs > nowMs + AHEAD_MS_MAX) return nowMs;
+  const scheduledAtMs = nextTime(cron, 'UTC', triedAtMs);
   return failure ? Math.min(scheduledAtMs ?? Infinity, triedAtMs + RETRY_MS) : scheduledAtMs;
 }
 

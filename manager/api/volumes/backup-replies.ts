@@ -70,7 +70,7 @@ export function managersBackupView(cluster: Cluster | undefined): ManagersBackup
   const { startedAtMs, last, failure } = cluster?.backup ?? {};
   return {
     Repository: backupRepository.location,
-    ...(backupSchedule !== undefined && backupSchedule !== 'never' && { Schedule: backupSchedule }),
+    ...(backupSchedule && backupSchedule !== 'never' && { Schedule: backupSchedule }),
     Running: startedAtMs !== undefined,
     ...(last?.repository === backupRepository.location && {
       LastAt: timestamp(last.atMs),
