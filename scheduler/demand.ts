@@ -1,6 +1,6 @@
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import type { Revision } from '#proto/types/objects.ts';
+import type { Node, Revision } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { Relation } from '#proto/types/settings/value-types.ts';
 import type {
@@ -45,6 +45,8 @@ export interface Demand {
   readonly avoidedNodes?: ReadonlyMap<NodeId, unknown> | undefined;
   /** The node may be drained or paused. Set for a task that has its data there. */
   readonly ignoresAvailability?: boolean | undefined;
+  /** The plugins that the task's mounts name as drivers. */
+  readonly volumePlugins: readonly string[];
   /** The task mounts a cluster volume. */
   readonly clusterVolumes: boolean;
   /** The encrypted networks of the task. A node must be able to encrypt them in their mode. */
@@ -80,6 +82,7 @@ export function demandOf(revision: Revision): Demand {
     binpack: strategy === 'binpack',
     idleFirst: placementLoad === 'measured',
     relations: placeWith?.concat(placeApartFrom ?? []) ?? placeApartFrom,
+    volumePlugins: volumePluginsOf(container),
     clusterVolumes: hasClusterVolume(container),
   };
 }
@@ -93,6 +96,16 @@ function platformsOf({ placement, pinned }: TaskSpec): readonly Platform[] {
 /** Whether the task must run apart from the tasks of another service. */
 export function hasAntiAffinity({ relations }: Demand): boolean {
   return relations?.some(({ isApart }) => isApart) === true;
+}
+
+function volumePluginsOf({ mounts = [] }: ContainerSpec): string[] {
+  const drivers = new Set(mounts.map(({ volume }) => volume?.driver?.name || 'local'));
+  return [...drivers].filter((driver) => driver !== 'local');
+}
+
+/** Whether a node has reported a volume plugin. */
+export function hasVolumePlugin({ description }: Node, plugin: string): boolean {
+  return description?.engine.plugins?.some(({ type, name }) => type === 'Volume' && name === plugin) ?? false;
 }
 
 function hasClusterVolume({ mounts = [] }: ContainerSpec): boolean {

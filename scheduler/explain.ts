@@ -4,7 +4,7 @@ import type { Node } from '#proto/types/objects.ts';
 import { isKnownKey } from './comparisons.ts';
 import { barringConditions } from './conditions.ts';
 import { constraintText, meetsConstraint } from './constraints.ts';
-import { amountsOf, type Demand, textOfAmount } from './demand.ts';
+import { amountsOf, type Demand, hasVolumePlugin, textOfAmount } from './demand.ts';
 import type { Neighbour } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
 import { resourceRemedy } from './resource-remedy.ts';
@@ -104,6 +104,17 @@ export const explanations = {
     summary: `release of Shoal too old on ${counted(loads.length)}`,
     ...(need && { details: `${need.what} need Shoal ${need.release} or later` }),
     remedy: `upgrade ${namesOf(loads)}`,
+  }),
+
+  volumePlugins: ({ loads, demand: { volumePlugins } }) => ({
+    summary: `missing plugin on ${counted(loads.length)}`,
+    details: joined(
+      loads,
+      volumePlugins.map((name) =>
+        cause(`volume driver ${name} not found`, ({ node }) => !hasVolumePlugin(node, name)),
+      ),
+    ),
+    remedy: `start the plugin on ${namesOf(loads)}`,
   }),
 
   mesh: ({ loads }) => ({

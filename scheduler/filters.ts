@@ -1,7 +1,7 @@
 import { isOlderEngine } from '#proto/types/version.ts';
 import { avoidedConditions, barringConditions } from './conditions.ts';
 import { meetsConstraints, meetsPlatforms } from './constraints.ts';
-import type { Demand } from './demand.ts';
+import { type Demand, hasVolumePlugin } from './demand.ts';
 import { type Explanation, explanations, type Reason, type RejectedNodes } from './explain.ts';
 import type { NodeLoad } from './node-load.ts';
 import { closestToFitting } from './resource-remedy.ts';
@@ -39,6 +39,11 @@ const FILTERS: readonly Filter[] = [
     meetsRequirements: ({ node }, { need }) =>
       need === undefined || !isOlderEngine(node.description?.engine.version ?? '', need.release),
     explain: explanations.release,
+  },
+  {
+    meetsRequirements: ({ node }, { volumePlugins }) =>
+      volumePlugins.every((name) => hasVolumePlugin(node, name)),
+    explain: explanations.volumePlugins,
   },
   {
     meetsRequirements: ({ node }, { usesMesh }) => !usesMesh || node.meshIndex !== undefined,

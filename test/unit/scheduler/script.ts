@@ -23,6 +23,7 @@ import { place } from '#scheduler/place.ts';
  * Requirements of tasks: cpu=, memory=, KIND= (generic), constraint=, platform=os/arch, host-port=tcp/80, max=, spread=LABEL, strategy=binpack, mount=TYPE,
  * with=SERVICES, apart-from=SERVICES, load=measured, encrypted=MODE (a network). `encryption=MODE` is what a node can do.
  * network=DRIVER and ingress-port=tcp/80 are further requirements; `mesh=no` is a node without a mesh index.
+ * plugin=NAME is a volume plugin that a node has, or that a task needs.
  */
 
 const NOW_MS = 1_700_000_000_000;
@@ -38,6 +39,7 @@ const LISTS = [
   'label',
   'engine-label',
   'mount',
+  'plugin',
   'encrypted',
   'encryption',
   'network',
@@ -217,6 +219,7 @@ function nodeOf(name: string, words: Words): Node {
       engine: {
         version: engineVersionOf(word('release', SHOAL_VERSION)),
         labels: labels(words.get('engine-label')),
+        plugins: (words.get('plugin') ?? []).map((name) => ({ type: 'Volume', name })),
       },
       peerAddr: '',
       dataPathAddr: '',
@@ -277,7 +280,10 @@ function revisionOf(service: string, specVersion: number, words: Words): Revisio
 
 function mountsOf(words: Words): Mount[] {
   const types = (words.get('mount') ?? []) as Mount['type'][];
-  return types.map((type) => ({ type, target: '/m' }));
+  const ofPlugins = (words.get('plugin') ?? []).map(
+    (name): Mount => ({ type: 'volume', target: `/${name}`, volume: { driver: { name } } }),
+  );
+  return [...types.map((type) => ({ type, target: '/m' })), ...ofPlugins];
 }
 
 function portsOf(words: Words, publishMode: PortConfig['publishMode']): PortConfig[] {
