@@ -54,7 +54,7 @@ export interface VolumeDisk {
   claim(claims: ReadonlyMap<string, VolumeClaim>): void;
   forgetRemoval(name: string): void;
 
-  /** Stamps the folder. If there is none, creates it with these labels. */
+  /** Stamps the folder. If there is none, creates it with these labels, unless a plugin has a volume of that name. */
   stamp(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void>;
   /** Turns the folder into an aside. `untilMs` is only recorded. */
   setAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void>;

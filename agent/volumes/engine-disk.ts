@@ -84,6 +84,10 @@ export class EngineDisk implements VolumeDisk {
   }
 
   async stamp(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void> {
+    const { volumeDrivers } = this.#modules;
+    // Another node may have created the volume in a plugin, and an empty folder would hide its data.
+    const driver = (await volumeDrivers.driverOf(name)) ?? 'local';
+    if (driver !== 'local') return void (await volumeDrivers.create({ name, driver }));
     const { aside, ...record } = this.#volumes.create({ name, labels: labels ?? null });
     const folder = this.#volumes.folders.of(name);
     await mkdir(this.dataPath(name), { recursive: true });

@@ -77,8 +77,12 @@ function flagsOf(node: LocalNode): string[] {
 }
 
 /** Each node has a folder of its own for volume plugins: those of the machine belong to the machine's daemon. */
-function pluginFlagsOf({ execRoot }: LocalNode): string[] {
-  return ['--volume-plugin-dir', `${execRoot}.plugins`];
+export function pluginFolderOf({ execRoot }: LocalNode): string {
+  return `${execRoot}.plugins`;
+}
+
+function pluginFlagsOf(node: LocalNode): string[] {
+  return ['--volume-plugin-dir', pluginFolderOf(node)];
 }
 
 async function answers(node: LocalNode): Promise<void> {

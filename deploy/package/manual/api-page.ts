@@ -74,7 +74,7 @@ function reasonOf({ handle }: Route): string {
     void handle({ ref: 'NAME' } as ApiRequest);
   } catch (error) {
     // Requests for a plugin are answered as by a daemon without any.
-    return codeOf(error) === 'NOT_FOUND' ? 'there are no plugins' : messageOf(error);
+    return codeOf(error) === 'NOT_FOUND' ? 'no plugin can be installed' : messageOf(error);
   }
   throw new Error('a route of a missing feature must refuse requests');
 }
