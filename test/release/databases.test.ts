@@ -1,0 +1,35 @@
+import test from 'ava';
+import { restorePostgres, setRepository } from '#test/support/databases/database-backups.ts';
+import { installDatabaseImage } from '#test/support/databases/database-image.ts';
+import { moveDatabases } from '#test/support/databases/database-moves.ts';
+import { POSTGRES, REDIS, SQLITE } from '#test/support/databases/databases.ts';
+import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
+
+const moves = Number(process.env['SHOAL_TEST_MOVES'] ?? 20);
+/** A failed test prints its seed. */
+const seed = Number(process.env['SHOAL_TEST_SEED'] ?? Date.now() % 1_000_000);
+/** ava's limit for a test would otherwise end the later moves of a slow machine. */
+const MOVE_MS_MAX = 300_000;
+
+for (const database of [POSTGRES, SQLITE, REDIS])
+  test.serial(
+    `${database.name} under load: loses no commit in ${moves} drains, half of them with a kill`,
+    async (t) => {
+      t.timeout((moves + 1) * MOVE_MS_MAX);
+      await withCluster(t, { managers: 3, workers: 1 }, async (cluster) => {
+        await installDatabaseImage(cluster, [database]);
+        await moveDatabases(t, cluster, { databases: [database], moves, seed });
+      });
+    },
+  );
+
+test.serial(
+  'backups of PostgreSQL under load: by a command and by a stop, both can be restored',
+  async (t) => {
+    await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
+      await installDatabaseImage(cluster, [POSTGRES]);
+      await setRepository(cluster);
+      for (const by of ['command', 'stop'] as const) await restorePostgres(t, cluster, by);
+    });
+  },
+);

@@ -1,0 +1,122 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ExecutionContext } from 'ava';
+import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
+import type { E2eCluster } from '../e2e/e2e-cluster.ts';
+import { repeatUntil, waitFor } from '../wait-for.ts';
+import { DatabaseService } from './database-service.ts';
+import type { Database } from './databases.ts';
+
+export interface MovesOpts {
+  readonly databases: readonly Database[];
+  /** Every second move has a kill. */
+  readonly moves: number;
+  /** Repeats the targets and kills, not their timing. */
+  readonly seed: number;
+}
+
+const VICTIMS = ['source', 'target', 'leader'] as const;
+/** In the order of a move. `commit`: the managers have recorded the new node. */
+const STEPS: readonly string[] = ['copy', 'stop', 'finish', 'commit'];
+
+interface Move {
+  readonly source: string;
+  readonly target: string;
+  readonly kill?: { readonly victim: (typeof VICTIMS)[number]; readonly step: string };
+}
+
+const FIRST_PORT = 8000;
+/** Steps may last only tens of milliseconds. */
+const WATCH_EVERY_MS = 20;
+
+/**
+ * Moves databases under load from node to node by drains, and kills daemons meanwhile. After each move no confirmed commit
+ * may be missing. The cluster has three managers and DATABASE_IMAGE; all its nodes are active again afterwards.
+ */
+export async function moveDatabases(
+  t: ExecutionContext,
+  cluster: E2eCluster,
+  opts: MovesOpts,
+): Promise<void> {
+  const names = cluster.nodes.map(({ name }) => name);
+  await using stack = new AsyncDisposableStack();
+  const services: DatabaseService[] = [];
+  for (const node of names.slice(1)) await setAvailability(cluster, node, 'drain');
+  for (const [index, database] of opts.databases.entries()) {
+    const service = { database, name: database.name, port: FIRST_PORT + index };
+    services.push(stack.use(await DatabaseService.create(cluster, service)));
+  }
+  for (const service of services) await service.startWriting();
+
+  for (const move of plannedMoves(names, opts.moves, seededRandom(opts.seed))) {
+    t.log(`seed ${opts.seed}: ${JSON.stringify(move)}`);
+    await performMove(cluster, services, move);
+    for (const service of services)
+      t.deepEqual(await service.missing(), [], `${service.name} lacks no commit`);
+  }
+  for (const service of services) {
+    t.is(await service.damage(), '', `${service.name} passes its checks`);
+    t.log(`${service.name}: ${service.committed.length} commits`);
+  }
+  await cluster.docker('m1', 'service', 'rm', ...services.map(({ name }) => name));
+  for (const node of names) await setAvailability(cluster, node, 'active');
+}
+
+function plannedMoves(nodes: readonly string[], count: number, random: Random): Move[] {
+  const oneOf = <T>(items: readonly T[]): T => items[randomInt(random, items.length)] as T;
+  const moves: Move[] = [];
+  for (let index = 0; index < count; index++) {
+    const source = moves.at(-1)?.target ?? 'm1';
+    const target = oneOf(nodes.filter((node) => node !== source));
+    const kill = { victim: oneOf(VICTIMS), step: oneOf(STEPS) };
+    moves.push({ source, target, ...(index % 2 === 1 && { kill }) });
+  }
+  return moves;
+}
+
+async function performMove(
+  cluster: E2eCluster,
+  services: readonly DatabaseService[],
+  move: Move,
+): Promise<void> {
+  await setAvailability(cluster, move.target, 'active');
+  const victim =
+    move.kill?.victim === 'leader' ? await cluster.leader('m1') : move.kill && move[move.kill.victim];
+  await Promise.all([
+    setAvailability(cluster, move.source, 'drain'),
+    victim !== undefined && killAtStep(cluster, victim, services[0]?.name ?? '', move),
+  ]);
+  for (const service of services) {
+    await waitFor(`${service.name} has moved to ${move.target}`, async () => {
+      const volume = await cluster.get<VolumeView>('m1', `/shoal/volumes/${service.name}`);
+      if (volume.Node === move.target && volume.State === 'ready') return true;
+      throw new Error(JSON.stringify(volume));
+    });
+    await service.untilNextCommit();
+  }
+}
+
+/** Kills a daemon as soon as the move is seen at its step or a later one, and starts the daemon again. */
+async function killAtStep(cluster: E2eCluster, victim: string, volume: string, move: Move): Promise<void> {
+  const wanted = STEPS.indexOf(move.kill?.step ?? '');
+  let reached = -1;
+  await repeatUntil(
+    () => reached >= wanted,
+    async () => {
+      await sleep(WATCH_EVERY_MS);
+      const view = await cluster.get<VolumeView>('m1', `/shoal/volumes/${volume}`).catch(() => undefined);
+      const step = view?.Node === move.target ? 'commit' : view?.Operation?.Step;
+      reached = STEPS.indexOf(step ?? '');
+    },
+  );
+  await cluster.kill(victim);
+  await cluster.start(victim);
+  await waitFor('all nodes are ready', () => cluster.allReady('m1'));
+}
+
+/** Repeats the command, because a kill may end the leader that handles it. */
+async function setAvailability(cluster: E2eCluster, node: string, availability: string): Promise<void> {
+  await waitFor(`${node} is set to ${availability}`, () =>
+    cluster.docker('m1', 'node', 'update', '--availability', availability, node),
+  );
+}
