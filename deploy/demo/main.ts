@@ -103,6 +103,7 @@ The cluster stays up until Ctrl-C. Try it:
   docker node ls
   docker service ps web
   docker service scale web=20
+  deploy/bin/shoal volume ls
   curl ${serviceUrl(cluster)}
 and watch it live: ${dashboardUrl(cluster)}`);
 }

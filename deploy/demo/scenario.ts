@@ -4,6 +4,7 @@ import { ApiError, type EngineClient } from '../cli/engine-client.ts';
 import { clientOf, type LocalCluster } from '../local/cluster.ts';
 import { type LocalNode, METRICS_PORT, signalDaemon, startDaemon } from '../local/daemon.ts';
 import { hostAddress } from '../local/lan.ts';
+import { journalSpec, readJournal } from './journal-service.ts';
 import type { LoadCounts } from './load.ts';
 import { LoadMeter } from './load-meter.ts';
 import {
@@ -75,7 +76,11 @@ export class Scenario implements AsyncDisposable {
       this.#upgrade(),
     );
     await this.phase('roll back to version 1', () => this.#rollBack());
-    await this.phase('drain a worker', () => this.#drain());
+    const [one, other] = this.#cluster.nodes.filter(({ manager }) => !manager) as [LocalNode, LocalNode];
+    await this.phase('drain a worker', () => this.#drain(one));
+    await this.phase('drain the node of a service with data: its volume moves along', () =>
+      this.#moveData(other, one),
+    );
     this.progress.load = await this.#meter.finish();
   }
 
@@ -194,20 +199,45 @@ export class Scenario implements AsyncDisposable {
     await this.#converged(REPLICAS.scaled, IMAGES.first, 'rollback_completed');
   }
 
-  async #drain(): Promise<void> {
-    const worker = this.#cluster.nodes.find(({ manager }) => !manager) as LocalNode;
-    await this.#observer.any(async (client) => {
-      const nodes = await client.call<ApiNode[]>('GET', '/nodes');
-      const node = nodes.find(({ Description }) => Description.Hostname === worker.name) as ApiNode;
-      await updateNode(client, node, { Availability: 'drain' });
-    });
+  async #drain(worker: LocalNode): Promise<void> {
+    const { ID } = await this.#setAvailability(worker, 'drain');
     await this.#until(`no task is left on ${worker.name}`, async () => {
-      const { nodes, tasks } = await this.observe();
-      const drained = nodes.find(({ Spec }) => Spec.Availability === 'drain');
-      const left = tasks.some(({ NodeID, Status }) => NodeID === drained?.ID && Status.State === 'running');
-      return drained !== undefined && !left;
+      const { tasks } = await this.observe();
+      return !tasks.some(({ NodeID, Status }) => NodeID === ID && Status.State === 'running');
     });
     await this.#converged(REPLICAS.scaled, IMAGES.first);
+  }
+
+  /** The service runs only on workers, so it starts on `source` while `target` is drained. */
+  async #moveData(source: LocalNode, target: LocalNode): Promise<void> {
+    const body = journalSpec(IMAGES.first);
+    await this.#observer.any((client) => client.call('POST', '/services/create', { body }));
+    await this.#journalHas([source]);
+    await this.#setAvailability(target, 'active');
+    await this.#drain(source);
+    await this.#journalHas([source, target]);
+  }
+
+  /** Waits until the service with data runs on the last of these nodes. Throws unless its journal names all of them. */
+  async #journalHas(nodes: readonly LocalNode[]): Promise<void> {
+    const expected = nodes.map(({ name }) => name);
+    let journal: string[] = [];
+    await this.#until(`the service with data answers on ${expected.at(-1)}`, async () => {
+      journal = await readJournal((this.#managers()[0] as LocalNode).address);
+      return journal.at(-1) === expected.at(-1);
+    });
+    if (!expected.every((name) => journal.includes(name)))
+      throw new Error(
+        `data is lost: the volume should have lines of ${expected.join(', ')}, but has ${journal.join(', ')}`,
+      );
+  }
+
+  #setAvailability({ name }: LocalNode, Availability: 'active' | 'drain'): Promise<ApiNode> {
+    return this.#observer.any(async (client) => {
+      const node = await client.call<ApiNode>('GET', `/nodes/${name}`);
+      await updateNode(client, node, { Availability });
+      return node;
+    });
   }
 
   /** Updates the service's spec through any manager, and retries if another update came first. */
