@@ -228,6 +228,6 @@ function withoutSizes(volume: Volume | undefined): object | undefined {
     version: 0,
     updatedAtMs: 0,
     copies: copies.map((copy) => ({ ...copy, folder: copy.folder && { ...copy.folder, sizeBytes: 0 } })),
-    operation: operation && { ...operation, status },
+    operation: operation && { ...operation, status, progressAtMs: 0 },
   };
 }

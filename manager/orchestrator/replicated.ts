@@ -31,7 +31,9 @@ function planService(state: ServiceState): { replacing: Change[]; scaling: Chang
   const missing = allowedSlots(mode.replicas, state.slotKeys.length) - state.slotKeys.length;
   const removed = missing < 0 ? slotsToRemove(state, -missing) : [];
   const removedKeys = new Set(removed.map(({ key }) => key));
-  const vacant = state.slotsToCheck.filter((slot) => !removedKeys.has(slot.key) && isVacant(slot));
+  const vacant = state.slotsToCheck.filter(
+    (slot) => !removedKeys.has(slot.key) && (isVacant(slot) || state.wasStoppedAtData(slot)),
+  );
   const scaling = [...removed.flatMap(remove), ...firstTasks(state, missing)];
   return { replacing: vacant.map((slot) => replacementTask(state, slot)), scaling };
 }

@@ -3,7 +3,7 @@ import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
-import type { Node, Revision, Service, UpdateStatus } from '#proto/types/objects.ts';
+import type { Node, Revision, Service, Task, UpdateStatus } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { TaskShare } from '#proto/types/settings/value-types.ts';
 import {
@@ -21,7 +21,16 @@ import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/sl
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
 import { type PlacementCheck, placementCheckOf } from './placement.ts';
-import { decodeSlot, groupBySlot, isGone, newestOf, type Slot } from './slots.ts';
+import {
+  activeOf,
+  decodeSlot,
+  endedByItself,
+  groupBySlot,
+  isGone,
+  lastToLeave,
+  newestOf,
+  type Slot,
+} from './slots.ts';
 import { Deadline } from './updates/deadline.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
 
@@ -119,7 +128,7 @@ export class ServiceState {
     const isWaiting = this.#waitingSlots.has(slotKeyOf(task)) || this.awaitsMove(task.slot);
     // While a slot waits for the update's canaries or for a move, it keeps the old spec, so that placement applies to it.
     const specVersion = isWaiting ? task.specVersion : undefined;
-    if (node !== undefined && node.id !== this.#dataNodeOf(task.slot, specVersion)?.id) {
+    if (node !== undefined && !this.#hasDataOn(node, task.slot, specVersion)) {
       if (node.spec.availability === 'drain') return 'drained';
       if (!this.suits(node, specVersion)) return 'unsuitable';
     }
@@ -141,16 +150,15 @@ export class ServiceState {
     });
   }
 
-  #dataNodeOf(slot: SlotKey, specVersion?: number): Node | undefined {
-    if (!this.hasVolumes) return undefined;
-    const { nodeId } =
-      this.volumesOf(slot, specVersion).find(({ data }) => data?.state !== 'new')?.data ?? {};
-    return nodeId && this.view.nodes.get(nodeId);
+  #hasDataOn(node: Node, slot: SlotKey, specVersion: number | undefined): boolean {
+    return this.hasVolumes && this.volumesOf(slot, specVersion).some(({ data }) => data?.nodeId === node.id);
   }
 
   /** Whether a slot's data is on a node that the current placement excludes. Until it has moved, the slot keeps its spec. */
   awaitsMove(slot: SlotKey): boolean {
-    const node = this.#dataNodeOf(slot);
+    if (!this.hasVolumes) return false;
+    const { nodeId } = this.volumesOf(slot).find(({ data }) => data?.state !== 'new')?.data ?? {};
+    const node = nodeId && this.view.nodes.get(nodeId);
     return node !== undefined && !this.suits(node);
   }
 
@@ -162,10 +170,32 @@ export class ServiceState {
     return node !== undefined && this.suits(node) && !this.suits(node, specVersion);
   }
 
+  /**
+   * Whether the successor of a bound task gets the same spec: the data has yet to move, or the task was stopped for a backup or
+   * a move while an update is paused, and the update's spec may not run at all.
+   */
+  #keepsSpecAtData(task: Task): boolean {
+    if (this.awaitsMove(task.slot)) return true;
+    return (
+      isPaused(this.service) &&
+      !endedByItself(task) &&
+      this.volumesOf(task.slot, task.specVersion).length > 0 &&
+      this.isOutdated(task)
+    );
+  }
+
+  /** Whether a bound slot has no task because its last was stopped, whatever successors have failed before. */
+  wasStoppedAtData(slot: Slot): boolean {
+    const last = this.hasVolumes && activeOf(slot).length === 0 ? lastToLeave(slot) : undefined;
+    return (
+      last !== undefined && !endedByItself(last) && this.volumesOf(last.slot, last.specVersion).length > 0
+    );
+  }
+
   /** Whether an operation on a volume keeps the tasks of a slot from running. */
   isHeld(slot: Slot): boolean {
     if (!this.hasVolumes) return false;
-    return this.volumesOf(slot.key, newestOf(slot).specVersion).some(({ operation }) =>
+    return this.volumesOf(slot.key, lastToLeave(slot)?.specVersion).some(({ operation }) =>
       holdsTasks(operation),
     );
   }
@@ -192,9 +222,9 @@ export class ServiceState {
    * means the current version.
    */
   versionFor(slot?: Slot): { readonly specVersion?: number } {
-    const newest = isJob(this.service.spec.mode) ? undefined : slot?.tasks.at(-1);
-    if (newest !== undefined && this.awaitsMove(newest.slot)) return { specVersion: newest.specVersion };
-    if (newest !== undefined && this.#needsCurrentSpec(newest)) return {};
+    const last = slot && this.hasVolumes && !isJob(this.service.spec.mode) ? lastToLeave(slot) : undefined;
+    if (last !== undefined && this.#needsCurrentSpec(last)) return {};
+    if (last !== undefined && this.#keepsSpecAtData(last)) return { specVersion: last.specVersion };
     const waiting = this.#waitingSlots;
     const like = slot === undefined ? [...waiting.values()].at(-1) : waiting.get(slot.key);
     return like === undefined ? {} : { specVersion: newestOf(like).specVersion };
@@ -270,8 +300,12 @@ export class ServiceState {
 
 const NO_VOLUMES: readonly Volume[] = [];
 
+/** Returns the volumes to which tasks of a service are bound. */
 function volumesUsedBy({ volumes }: StoreView, { id }: Service): readonly Volume[] {
-  return volumes.size === 0 ? NO_VOLUMES : volumes.byService(id);
+  if (volumes.size === 0) return NO_VOLUMES;
+  return volumes
+    .byService(id)
+    .filter(({ users }) => users.some((user) => user.serviceId === id && user.isBound));
 }
 
 type Difference = 'none' | 'placement' | 'all';
@@ -329,6 +363,11 @@ export function openCanaryOf({ spec, update }: Pick<Service, 'spec' | 'update'>)
  */
 export function currentUpdateOf({ update, specVersion }: Service): UpdateStatus | undefined {
   return update?.targetVersion === specVersion ? update : undefined;
+}
+
+export function isPaused(service: Service): boolean {
+  const state = currentUpdateOf(service)?.state;
+  return state === 'paused' || state === 'rollback_paused';
 }
 
 export function isRollback(status: UpdateStatus | undefined): boolean {

@@ -66,6 +66,13 @@ export function newestOf(slot: Slot): Task {
   return slot.tasks.at(-1) as Task;
 }
 
+/** Returns the task that was asked to stop last, or has not been asked yet. An old task can outlast successors that failed. */
+export function lastToLeave({ tasks }: Slot): Task | undefined {
+  const leftAt = (task: Task): number => task.leavingVersion ?? Number.POSITIVE_INFINITY;
+  const last = Math.max(...tasks.map(leftAt));
+  return tasks.findLast((task) => leftAt(task) === last);
+}
+
 /** Tasks that should run and have not ended. There are several while one replaces another. */
 export function activeOf(slot: Slot): readonly Task[] {
   return slot.tasks.filter(isActive);

@@ -2,8 +2,8 @@ import { isJob } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { stateOf } from '../../in-scope.ts';
-import { currentUpdateOf, type ServiceState } from '../../service-state.ts';
-import { newestOf } from '../../slots.ts';
+import { isPaused, type ServiceState } from '../../service-state.ts';
+import { lastToLeave } from '../../slots.ts';
 import { outdatedSlots, replaceableSlots } from '../../update-progress.ts';
 import { hasLiveData, type Placed } from './begin.ts';
 import { nextTasksOf } from './group.ts';
@@ -35,12 +35,11 @@ function reasonOf(view: StoreView, volume: Placed): string | undefined {
 /** Whether the slot can keep its old spec where it is, and the update may not replace it: it is paused, or has its canaries. */
 function isHeldBack(state: ServiceState, key: number, { data }: Placed): boolean {
   if (isJob(state.service.spec.mode)) return false;
-  const isPaused = currentUpdateOf(state.service)?.state.endsWith('paused') === true;
-  const replaceable = isPaused ? 0 : replaceableSlots(state);
+  const replaceable = isPaused(state.service) ? 0 : replaceableSlots(state);
   if (!Number.isFinite(replaceable)) return false;
   const slot = outdatedSlots(state)
     .slice(replaceable)
     .find((each) => each.key === key);
   const node = state.view.nodes.get(data.nodeId);
-  return slot !== undefined && node !== undefined && state.suits(node, newestOf(slot).specVersion);
+  return slot !== undefined && node !== undefined && state.suits(node, lastToLeave(slot)?.specVersion);
 }

@@ -61,12 +61,13 @@ export function endingOf(
   return peers.map((volume) => (isAutomatic ? withdrawn : failed)(volume, change, nowMs));
 }
 
-/** Returns why the leader's own operation is no longer needed. Once tasks have stopped, the operation goes on. */
+/** Returns why the leader's own operation is no longer needed. A move that has stopped tasks goes on. */
 function whyNeedless(view: StoreView, peers: readonly Operating[]): string | undefined {
   const { kind, step, reason } = (peers[0] as Operating).operation;
   if (kind === 'move' && step === 'copy' && reasonToMove(view, peers) === undefined)
     return `its cause is gone (${reason})`;
-  const returned = kind === 'restore' ? peers.find((volume) => hasLiveData(view, volume)) : undefined;
+  const returned =
+    kind === 'restore' || kind === 'reset' ? peers.find((volume) => hasLiveData(view, volume)) : undefined;
   return returned?.data?.nodeId && `node ${nodeNameOf(view, returned.data.nodeId)} has returned`;
 }
 

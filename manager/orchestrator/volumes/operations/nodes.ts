@@ -1,16 +1,15 @@
 import type { NodeId } from '#proto/types/ids.ts';
-import { isOlderEngine, releaseOf } from '#proto/types/version.ts';
+import { releaseOf } from '#proto/types/version.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
+import { SCHEMA } from '../../../store/schema.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { nodeNameOf as nameIn } from '../../slots.ts';
+import { knowsVolumes } from '../data.ts';
 
 /* Says why a node cannot take part in an operation on a volume. */
 
-/** The first release whose nodes work on volumes. */
-const RELEASE_MIN = '0.4.0';
-
-export function nodeNameOf(view: StoreView, id: NodeId): string {
-  const node = view.nodes.get(id);
-  return node?.spec.name || node?.description?.hostname || id;
+export function nodeNameOf({ nodes }: StoreView, id: NodeId): string {
+  return nameIn(nodes, id);
 }
 
 /** Returns a sentence such as `node a is down`; undefined if the node is neither down nor removed. */
@@ -22,10 +21,10 @@ export function lossOf(view: StoreView, id: NodeId): string | undefined {
 
 /** Returns the remedy for a node whose release ignores volumes; undefined for other nodes. */
 export function upgradeNeededBy(view: StoreView, id: NodeId): string | undefined {
-  const version = view.nodes.get(id)?.description?.engine.version ?? '';
-  if (!isOlderEngine(version, RELEASE_MIN)) return undefined;
-  const name = nodeNameOf(view, id);
-  return `node ${name} runs Shoal ${releaseOf(version)}: upgrade ${name} to ${RELEASE_MIN} or later`;
+  const node = view.nodes.get(id);
+  if (node === undefined || knowsVolumes(node)) return undefined;
+  const [name, release] = [nodeNameOf(view, id), releaseOf(node.description?.engine.version ?? '')];
+  return `node ${name} runs Shoal ${release}: upgrade ${name} to ${SCHEMA.volume.since.release} or later`;
 }
 
 /** Returns why the data of a volume cannot be read for a move or a backup; undefined if it can. */

@@ -15,6 +15,7 @@ import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { ChangeOf } from '../../../store/changes.ts';
 import { sameValue } from '../../../store/same.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { rowOf } from '../records.ts';
 
 /* The changes of a volume's row when an operation begins, reaches another step, and ends. */
 
@@ -35,8 +36,7 @@ export function isOperating(volume: Volume): volume is Operating {
 }
 
 export function put(volume: VolumeRow): PutVolume {
-  const { version: _, createdAtMs: _created, updatedAtMs: _updated, ...row } = volume as Volume;
-  return { kind: 'putVolume', volume: row };
+  return { kind: 'putVolume', volume: rowOf(volume as Volume) };
 }
 
 /**

@@ -157,6 +157,17 @@ test('demotion: concurrent requests cannot demote the last manager', async (t) =
   t.deepEqual(results.sort(), ['attempting to demote the last manager of the swarm', 'demoted']);
 });
 
+test('node rm: a node that has the data of a volume needs --force', async (t) => {
+  await using lab = await ApiLab.open();
+  const data = { stamp: { uid: 'uid', generation: 1 }, state: 'ready', nodeId: 'n1' as NodeId } as const;
+  const volume = { id: 'orders', users: [], copies: [], outcomes: [], data };
+  await lab.write(node('n1', { status: { state: 'down' } }), { kind: 'putVolume', volume });
+  const { status, body } = await lab.call('DELETE', '/nodes/n1');
+  t.is(status, 400);
+  t.regex(JSON.stringify(body), /has the data of volume orders: .*--force/);
+  t.is((await lab.call('DELETE', '/nodes/n1?force=1')).status, 200);
+});
+
 test('node rm: requires a node that is down or --force, and a manager to be demoted first', async (t) => {
   await using lab = await ApiLab.open();
   await lab.write(node('n1', { hostname: 'east' }), node('n2', { status: { state: 'down' } }));

@@ -104,3 +104,15 @@ test('schedule: an expression that is invalid or never due is refused', (t) => {
       message: /^invalid label shoal.backup.schedule=/,
     });
 });
+
+test('backup: while an update is paused, the task that it stops returns with the spec that worked', (t) => {
+  const cluster = new OperatedCluster();
+  const db = cluster.database(['data'], HOURLY);
+  cluster.outcome = (_task, { container }) => (container.image === 'missing' ? 'fails' : 'works');
+  cluster.image(db, 'missing');
+  cluster.settle();
+  t.is(cluster.get(db).update?.state, 'paused');
+  untilDue(cluster);
+  t.is(cluster.outcomeOf('data', 'backup')?.failures, 0);
+  t.is(cluster.describeTasks(db), '1:db:1@a');
+});

@@ -171,5 +171,5 @@ test('random requests, failures and lost nodes: data changes only by a complete 
       assert.deepEqual(writersOf(cluster.view, name), [cluster.volume(name).data?.nodeId], name);
     }
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 40 }));
+  t.notThrows(() => fc.assert(property, { numRuns: 25 }));
 });

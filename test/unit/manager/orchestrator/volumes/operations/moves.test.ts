@@ -247,3 +247,26 @@ test('move: a refusal names the cause and the remedy', (t) => {
   cluster.lose('a');
   refuses('d', /node a is down: .*shoal volume restore data/);
 });
+
+test('drain: a task that waits for its new folder starts first, and then moves', (t) => {
+  const cluster = new OperatedCluster();
+  const db = cluster.service('db', { task: { container: { image: 'db:1', mounts: [mount('data')] } } });
+  cluster.reconcile();
+  t.is(cluster.describe('data'), 'a 1 new');
+  cluster.drain('a');
+  t.is(cluster.describeTasks(db), '1:db:1@b');
+  t.is(cluster.tasks(db).length, 2);
+});
+
+test('drain: the move waits for a running job of the volume', (t) => {
+  const cluster = new OperatedCluster();
+  const db = cluster.database();
+  const mode = { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 } as const;
+  const job = cluster.deploy('job', [mount('data')], { mode });
+  cluster.drain('a');
+  t.is(cluster.describe('data'), 'a 1 ready, move copy b');
+  cluster.outcome = (task, _spec, step) => (task.serviceId === job && step === 'run' ? 'completes' : 'works');
+  cluster.settle();
+  t.is(cluster.describeTasks(db), '1:db:1@b');
+  t.is(cluster.tasks(job).length, 1);
+});
