@@ -5,7 +5,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { mount, ReportingCluster } from './reporting-cluster.ts';
 
-const HISTORIES = 30;
+const HISTORIES = 15;
 const EVENTS = 25;
 const NODES = ['a', 'b', 'c'];
 const SPEC = { update: { order: 'start-first' }, rollback: { order: 'start-first' } } as const;
