@@ -61,6 +61,7 @@ const NO_DEMAND = {
   maxReplicas: 0,
   preferences: [],
   binpack: false,
+  volumePlugins: [],
   clusterVolumes: false,
 } satisfies Demand;
 

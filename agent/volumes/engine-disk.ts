@@ -17,7 +17,7 @@ import { StagingFolders } from './staging-folders.ts';
 
 export interface EngineDiskModules
   extends Pick<CoreModules, 'volumes' | 'containers' | 'events' | 'helpers' | 'clock' | 'random'> {
-  readonly volumeDrivers: Pick<CoreModules['volumeDrivers'], 'isInPlugin' | 'driverOf'>;
+  readonly volumeDrivers: Pick<CoreModules['volumeDrivers'], 'create' | 'isInPlugin' | 'driverOf'>;
 }
 
 /** Leaves room for the suffix of an aside within the 255 bytes of a file name. */

@@ -27,7 +27,11 @@ export class RealDisk implements Disposable {
     const claims = new VolumeClaims(tables.facts);
     const modules = { ...shared, claims, table: tables.volumes, log: nullLog, usedBy: () => [] };
     this.volumes = new LocalVolumes({ folder: join(root, 'volumes') }, modules);
-    const volumeDrivers = { isInPlugin: () => false, driverOf: async () => undefined };
+    const volumeDrivers = {
+      isInPlugin: () => false,
+      driverOf: async () => undefined,
+      create: () => Promise.reject(new Error('there are no plugins')),
+    };
     this.disk = new EngineDisk({
       ...shared,
       volumes: this.volumes,
