@@ -13,6 +13,7 @@ import { PartialPassError } from './rsync.ts';
 /** Long enough for a restart of the source's daemon. */
 const UNREACHABLE_MS_MAX = 30_000;
 const RETRY_MS = 1_000;
+const SYNC_EVERY_MS = 1_000;
 /** Attempts of one pass that may begin and then break off, or leave files out. */
 const BROKEN_MAX = 5;
 
@@ -54,11 +55,26 @@ async function syncedPass(
   const { clock, log } = modules;
   const { volume, stagingPath, signal } = pass.job;
   const startedAtMs = clock.monotonicMs();
-  const figures = await retriedPass(pass, opts, modules);
-  await untilAborted(syncFileSystem(stagingPath), signal);
+  const received = new AbortController();
+  const syncing = pass.isLast ? undefined : syncUntil(received.signal, stagingPath, modules);
+  // Awaited below: the kernel reports a write error to only one sync.
+  syncing?.catch(() => undefined);
+  const figures = await retriedPass(pass, opts, modules).finally(() => received.abort());
+  await untilAborted(Promise.all([syncing, syncFileSystem(stagingPath)]), signal);
   const report = { ...figures, durationMs: clock.monotonicMs() - startedAtMs };
   log.debug('pass of a volume copy ended', { volume: volume.id, isLast: pass.isLast, ...report });
   return report;
+}
+
+/** Syncs a file system at intervals, so that the disk writes while data arrives, and not only afterwards. */
+async function syncUntil(ended: AbortSignal, path: string, { clock }: TransferModules): Promise<void> {
+  for (;;) {
+    const due = Promise.withResolvers<void>();
+    const cancel = clock.timer(SYNC_EVERY_MS, due.resolve);
+    await untilAborted(due.promise, ended).catch(cancel);
+    if (ended.aborted) return;
+    await syncFileSystem(path);
+  }
 }
 
 async function retriedPass(

@@ -11,13 +11,13 @@ const BLOCK_ITEMS = 256;
 /** Enough for BLOCK_ITEMS paths of 4,096 bytes that are all escaped. */
 const BLOCK_BYTES_MAX = 8 * 1024 * 1024;
 
-/** Writes one list to all of the descriptors. */
+/** Writes one list. */
 export class ListWriter<Item> {
-  readonly #fds: readonly number[];
+  readonly #fd: number;
   #items: Item[] = [];
 
-  constructor(...fds: readonly number[]) {
-    this.#fds = fds;
+  constructor(fd: number) {
+    this.#fd = fd;
   }
 
   add(item: Item): void {
@@ -35,8 +35,7 @@ export class ListWriter<Item> {
   }
 
   #write(text: string): void {
-    const frame = frameOf(Buffer.from(text, 'latin1'));
-    for (const fd of this.#fds) writeFileSync(fd, frame);
+    writeFileSync(this.#fd, frameOf(Buffer.from(text, 'latin1')));
   }
 }
 

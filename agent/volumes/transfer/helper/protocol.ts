@@ -39,7 +39,6 @@ export interface Entry {
   readonly allocatedBytes: number;
   /** Hard links to the inode; 1 for a folder. */
   readonly links: number;
-  readonly inode: number;
 }
 
 /** Free space that a copy may use. */

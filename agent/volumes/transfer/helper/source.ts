@@ -1,4 +1,4 @@
-import { openSync, type Stats, statfsSync, writeFileSync } from 'node:fs';
+import { appendFileSync, type Stats, statfsSync, writeFileSync } from 'node:fs';
 import { syncFileSystemNow } from '../../../core/linux/sys.ts';
 import { ListWriter, readList } from './blocks.ts';
 import { BASE, type Entry, FILES_FROM, type SourceInput, TOP } from './protocol.ts';
@@ -6,8 +6,7 @@ import { entryOf, walk } from './walk.ts';
 
 const [STDIN, STDOUT] = [0, 1];
 const VOLUME = `${BASE}/${TOP}`;
-const LISTING = '/tmp/listing';
-const FLUSH_CHARS = 65_536;
+const PATHS_PER_WRITE = 10_000;
 
 /**
  * The file systems, by their numbers in statfs(2), that set a file's ctime at the first write through mmap(2) after a sync:
@@ -15,29 +14,37 @@ const FLUSH_CHARS = 65_536;
  */
 const TRACK_MAPPED_WRITES: readonly number[] = [0xef53, 0x58465342, 0x9123683e, 0xf2f52010];
 
+/** What the source remembers of an entry until the target has answered. */
+interface Listed {
+  readonly path: string;
+  /** Only of a file with several hard links. */
+  readonly inode: number | undefined;
+}
+
 /** Sends the listing, and writes the paths that the target asks for to FILES_FROM. */
 export function prepareSource(input: SourceInput): void {
-  const count = sendListing(input);
+  const listed = sendListing(input);
   // A write to a mapped page that is dirty already changes no time. After the sync all pages are clean, so rsync sees each
   // earlier write, and each later one gives its file a new version.
   if (!input.isLast) syncFileSystemNow(VOLUME);
-  const isWanted = new Uint8Array(count);
+  const isWanted = new Uint8Array(listed.length);
   for (const position of readList<number>(STDIN)) isWanted[position] = 1;
-  writePaths(isWanted);
+  writePaths(withAllLinks(listed, isWanted));
 }
 
-/** Returns the number of entries. */
-function sendListing({ isLast, settleMs }: SourceInput): number {
+function sendListing({ isLast, settleMs }: SourceInput): Listed[] {
   const comparesAllFiles = isLast && !TRACK_MAPPED_WRITES.includes(statfsSync(VOLUME).type);
-  const listing = new ListWriter<Entry>(STDOUT, openSync(LISTING, 'w'));
-  let count = 0;
+  const listing = new ListWriter<Entry>(STDOUT);
+  const listed: Listed[] = [];
   for (const found of walk()) {
-    const hasVersion = !(comparesAllFiles && found.stats.isFile()) && isSettled(found.stats, settleMs);
-    listing.add(entryOf(found, hasVersion ? `${found.stats.ino} ${found.stats.ctimeMs}` : ''));
-    count += 1;
+    const { path, stats } = found;
+    const hasVersion = !(comparesAllFiles && stats.isFile()) && isSettled(stats, settleMs);
+    const entry = entryOf(found, hasVersion ? `${stats.ino} ${stats.ctimeMs}` : '');
+    listing.add(entry);
+    listed.push({ path, inode: entry.links > 1 ? stats.ino : undefined });
   }
   listing.end();
-  return count;
+  return listed;
 }
 
 /** Whether the next change of the file will give it another ctime. After a step of the clock, a ctime may be in the future. */
@@ -45,18 +52,17 @@ function isSettled({ ctimeMs }: Stats, settleMs: number): boolean {
   return Math.abs(Date.now() - ctimeMs) >= settleMs;
 }
 
-/** rsync links only the paths that it sends together, so one wanted path of an inode brings all the others. */
-function writePaths(isWanted: Uint8Array): void {
-  const listed = (): Generator<Entry> => readList<Entry>(openSync(LISTING, 'r'));
-  const wantedLinks = listed().filter(({ links }, position) => links > 1 && isWanted[position] === 1);
-  const inodes = new Set(wantedLinks.map(({ inode }) => inode));
-  const fd = openSync(FILES_FROM, 'w');
-  let text = '';
-  for (const { path } of listed().filter(({ inode }, position) => isWanted[position] || inodes.has(inode))) {
-    text += `${path}\0`;
-    if (text.length < FLUSH_CHARS) continue;
-    writeFileSync(fd, text, 'latin1');
-    text = '';
+/** Returns the wanted entries, and all other paths of their inodes: rsync links only the paths that it sends together. */
+function withAllLinks(listed: readonly Listed[], isWanted: Uint8Array): Listed[] {
+  const inodes = new Set(listed.filter((_, position) => isWanted[position]).map(({ inode }) => inode));
+  inodes.delete(undefined);
+  return listed.filter(({ inode }, position) => isWanted[position] === 1 || inodes.has(inode));
+}
+
+function writePaths(entries: readonly Listed[]): void {
+  writeFileSync(FILES_FROM, '');
+  for (let at = 0; at < entries.length; at += PATHS_PER_WRITE) {
+    const paths = entries.slice(at, at + PATHS_PER_WRITE).map(({ path }) => `${path}\0`);
+    appendFileSync(FILES_FROM, paths.join(''), 'latin1');
   }
-  writeFileSync(fd, text, 'latin1');
 }

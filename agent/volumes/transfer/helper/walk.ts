@@ -38,7 +38,6 @@ export function entryOf({ path, stats }: Found, version: string): Entry {
     allocatedBytes: stats.blocks * STAT_BLOCK_BYTES,
     // A file that is being deleted may have no link.
     links: stats.isDirectory() ? 1 : Math.max(1, stats.nlink),
-    inode: stats.ino,
   };
 }
 
