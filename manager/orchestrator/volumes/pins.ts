@@ -43,13 +43,14 @@ export function pinOf(view: StoreView, task: Task): Pin | string | undefined {
   };
 }
 
-/** Whether the node of a volume is decided: the volume has data, or a task that is about to write to it. */
+/** Whether the node of a volume is decided: by its data, by a reset, or by a task that is about to write to it. */
 function isFixed(view: StoreView, volume: Volume): boolean {
-  const { state, nodeId } = volume.data ?? {};
+  const { state, nodeId, stamp } = volume.data ?? {};
   if (nodeId === undefined) return false;
   if (state !== 'new') return true;
-  const isReady = view.nodes.get(nodeId)?.status.state === 'ready';
-  return isReady && boundTasksOf(view, volume).some((task) => isOnNode(task) && task.nodeId === nodeId);
+  if (view.nodes.get(nodeId)?.status.state !== 'ready') return false;
+  const wasReset = stamp?.generation !== 1;
+  return wasReset || boundTasksOf(view, volume).some((task) => isOnNode(task) && task.nodeId === nodeId);
 }
 
 /** Whether a task's slot has had a task of the same spec at the volume's data. It may return there, as after a move that has failed. */
