@@ -37,7 +37,7 @@ function decide(view: StoreView, volume: Volume, context: DecisionContext): Deci
   return decideLoss(view, volume, context) ?? decideMove(view, volume, context);
 }
 
-export interface Obstacle {
+interface Obstacle {
   /** A sentence for users, with the cause and the remedy. */
   readonly reason: string;
   /** Nothing will happen until a user changes something. */

@@ -34,6 +34,8 @@ function decideFor(
   if (busy !== undefined) return { kind: 'wait', reason: busy };
   const unreadable = whyAnyUnreadable(view, live);
   if (unreadable !== undefined) return { kind: 'blocked', reason: unreadable };
+  if (view.nodes.get(source)?.status.state !== 'ready')
+    return { kind: 'wait', reason: 'the node has not reported yet' };
   const avoided = failedNodesOf(group, 'move');
   const possible = chooseTarget(view, usage, group, { excluded: [source], avoided });
   if ('reason' in possible) return { kind: 'blocked', ...possible };

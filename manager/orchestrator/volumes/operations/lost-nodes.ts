@@ -15,7 +15,7 @@ import { chooseTarget } from './target.ts';
 
 const FIRST_RETRY_MS = 30_000;
 
-export interface NodeLossPolicy {
+interface NodeLossPolicy {
   readonly action: 'wait' | 'restore' | 'empty';
   readonly delayMs: number;
 }

@@ -19,7 +19,7 @@ import {
   whyNoRepository,
 } from './begin.ts';
 import { groupOf } from './group.ts';
-import { lossOf, nodeNameOf, upgradeNeededBy, whyUnreadable } from './nodes.ts';
+import { nodeNameOf, upgradeNeededBy, whyUnreadable } from './nodes.ts';
 import {
   begun,
   failed,
@@ -47,12 +47,12 @@ export interface Started {
   readonly changes: readonly PutVolume[];
 }
 
-export interface TargetRequest {
+interface TargetRequest {
   /** If absent, the leader chooses. */
   readonly nodeId?: NodeId | undefined;
 }
 
-export interface MoveRequest extends TargetRequest {
+interface MoveRequest extends TargetRequest {
   readonly bytesPerSecondMax?: number | undefined;
 }
 
@@ -212,7 +212,7 @@ function repositoryLabelsOf(source: Volume | undefined): LabelMap {
 
 /**
  * Returns the node for a restore or reset: that of the volumes that share tasks with this one, else the volume's own. If
- * these are lost, the scheduler chooses, and the group's other volumes follow when they are restored or reset.
+ * these are not ready, the scheduler chooses, and the group's other volumes follow when they are restored or reset.
  */
 function nodeForNewData(
   view: StoreView,
@@ -241,11 +241,11 @@ function nodeForNewData(
   return nodeId;
 }
 
-/** Returns the node that has a volume's data, or will have it after the operation; undefined if that node is lost. */
+/** Returns the node that has a volume's data, or will have it after the operation; undefined unless that node is ready. */
 function liveNodeOf(view: StoreView, { operation, data }: Volume): NodeId | undefined {
   const nodeId =
     operation?.kind === 'restore' || operation?.kind === 'reset' ? operation.nodeId : data?.nodeId;
-  return nodeId !== undefined && lossOf(view, nodeId) === undefined ? nodeId : undefined;
+  return nodeId !== undefined && view.nodes.get(nodeId)?.status.state === 'ready' ? nodeId : undefined;
 }
 
 /** Ends the operation of a volume, and of the volumes that began it together. The data stays as it was. */

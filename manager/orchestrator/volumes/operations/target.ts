@@ -9,7 +9,7 @@ import { nodeNameOf, upgradeNeededBy, whyNoTarget } from './nodes.ts';
 
 /* Chooses and checks the node to which a group of volumes goes. */
 
-export interface TargetOpts {
+interface TargetOpts {
   /** Never chosen. */
   readonly excluded?: readonly NodeId[];
   /** Chosen only if no other node fits, and then in this order. */

@@ -203,3 +203,24 @@ test('remove: data on a node that is down is forgotten only with force', (t) => 
   remove(cluster, 'data', { force: true });
   t.is(cluster.describeTasks(cluster.deploy('db', [mount('data')])), '1:db:1@b');
 });
+
+test('restore: an update that began while the node was lost starts no task of the old spec', (t) => {
+  for (const state of ['down', 'unknown'] as const)
+    for (const constraints of [['node.hostname==c'], ['node.hostname!=a', 'node.hostname!=b']]) {
+      const cluster = new OperatedCluster();
+      const db = cluster.database(['data'], REPOSITORY);
+      cluster.nodeState('a', state);
+      cluster.settle();
+      const container = { ...cluster.get(db).spec.task.container, image: 'db:2' };
+      cluster.template(db, { container, placement: { constraints } });
+      cluster.settle();
+      restore(cluster, 'data');
+      cluster.lose('a');
+      const started = cluster.tasks(db).filter(({ nodeId }) => nodeId === c);
+      t.deepEqual(
+        started.map((task) => cluster.imageOf(task)),
+        ['db:2'],
+        `${state} ${constraints.join()}`,
+      );
+    }
+});
