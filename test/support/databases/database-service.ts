@@ -50,6 +50,7 @@ export class DatabaseService implements AsyncDisposable {
   /** Prepares the database and starts the clients. Resolves after their first commit. */
   async startWriting(): Promise<void> {
     await waitFor(`${this.name} is prepared`, () => this.#database.prepare(this.#at).then(() => true));
+    await waitFor(`${this.name} takes its load`, () => this.#database.load(this.#at).then(() => true));
     this.#isWriting = true;
     this.#clients.push(
       this.#repeat(() => this.#commitSome()),

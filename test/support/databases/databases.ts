@@ -22,7 +22,7 @@ export interface Database {
   prepare(at: Endpoint): Promise<unknown>;
   /** Commits each number in a transaction of its own, and returns those that the database has confirmed. Never fails. */
   commit(at: Endpoint, numbers: readonly number[]): Promise<number[]>;
-  /** Rewrites other data for a moment. */
+  /** Rewrites other data for a moment. Fails if the database does not answer. */
   load(at: Endpoint): Promise<unknown>;
   /** Returns the numbers in the ledger. */
   read(at: Endpoint): Promise<number[]>;
@@ -33,6 +33,7 @@ export interface Database {
 export const DATABASE_PORT = 5000;
 /** A write to a task that has stopped may never be answered. */
 const WRITE_MS_MAX = 5_000;
+const LOAD_MS_MAX = 20_000;
 const READ_MS_MAX = 120_000;
 
 function numbersIn(output: string): number[] {
@@ -105,10 +106,10 @@ export const POSTGRES: Database = {
   ],
   script: `set -e
 if [ ! -d "$PGDATA" ]; then
-  initdb --auth trust --data-checksums --no-locale "$PGDATA"
+  initdb --auth trust --data-checksums --no-locale --wal-segsize 1 "$PGDATA"
   echo 'host all all all trust' >>"$PGDATA/pg_hba.conf"
 fi
-exec postgres -h 0.0.0.0 -k /data -c jit=off -c shared_buffers=16MB -c max_wal_size=48MB -c min_wal_size=32MB`,
+exec postgres -h 0.0.0.0 -k /data -c jit=off -c shared_buffers=16MB -c max_wal_size=8MB -c min_wal_size=2MB`,
   stopSignal: 'SIGINT',
   async prepare(at) {
     await psql(at, ['CREATE TABLE IF NOT EXISTS ledger (n integer PRIMARY KEY)']);
@@ -119,8 +120,7 @@ exec postgres -h 0.0.0.0 -k /data -c jit=off -c shared_buffers=16MB -c max_wal_s
     const output = psql(at, commands, WRITE_MS_MAX);
     return numbersIn(await output.catch((error: unknown) => (error as { stdout?: string }).stdout ?? ''));
   },
-  load: (at) =>
-    runClient(at, 'pgbench', ['--no-vacuum', '--client=2', '--rate=100', '--time=1'], WRITE_MS_MAX),
+  load: (at) => runClient(at, 'pgbench', ['--no-vacuum', '--client=2', '--rate=50', '--time=2'], LOAD_MS_MAX),
   read: async (at) => numbersIn(await psql(at, ['SELECT n FROM ledger'])),
   async damage(at) {
     const checks = ['--install-missing', '--heapallindexed', '--parent-check'];
@@ -160,13 +160,17 @@ exec nc -ll -p ${DATABASE_PORT} -e /usr/bin/sqlite3 -bail /data/db`,
     const statements = numbers.map((n) => `INSERT INTO ledger VALUES (${n}); SELECT ${n};`);
     return numbersIn(await sqlite(at, statements, WRITE_MS_MAX));
   },
-  load: (at) => sqlite(at, ['REPLACE INTO pages VALUES (random() % 50, randomblob(50000));'], WRITE_MS_MAX),
+  load: async (at) =>
+    before(
+      'end',
+      await sqlite(at, ['REPLACE INTO pages VALUES (random() % 50, randomblob(50000));'], LOAD_MS_MAX),
+    ),
   read: async (at) => numbersIn(before('end', await sqlite(at, ['SELECT n FROM ledger;']))),
   damage: async (at) => before('end', await sqlite(at, ['PRAGMA integrity_check;'])).replace(/^ok\n/, ''),
 };
 
-async function askRedis(at: Endpoint, command: string): Promise<string> {
-  const output = before('+OK', await exchange(at, [command, 'QUIT'], READ_MS_MAX));
+async function askRedis(at: Endpoint, command: string, timeoutMs = READ_MS_MAX): Promise<string> {
+  const output = before('+OK', await exchange(at, [command, 'QUIT'], timeoutMs));
   if (output.startsWith('-')) throw new Error(output);
   return output;
 }
@@ -185,7 +189,7 @@ exec /tmp/redis-server --port ${DATABASE_PORT} --protected-mode no --dir /data -
     const commands = numbers.map((n) => `EVAL "redis.call('sadd', 'ledger', ARGV[1]) return ARGV[1]" 0 ${n}`);
     return numbersIn(await exchange(at, [...commands, 'QUIT'], WRITE_MS_MAX));
   },
-  load: (at) => exchange(at, [`SET page ${'x'.repeat(5_000)}`, 'QUIT'], WRITE_MS_MAX),
+  load: (at) => askRedis(at, `GETSET page ${'x'.repeat(5_000)}`, LOAD_MS_MAX),
   read: async (at) => numbersIn(await askRedis(at, 'SMEMBERS ledger')),
   damage: async (at) => /aof_last_\w+_status:err/.exec(await askRedis(at, 'INFO persistence'))?.[0] ?? '',
 };
