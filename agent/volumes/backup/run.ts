@@ -5,12 +5,12 @@ import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { type ConfinedEnd, ConfinedProcess } from '../../core/linux/processes/confined/confined-process.ts';
 import type { ConfinedSpec } from '../../core/linux/processes/confined/spec.ts';
-import { ioBytesOf, signalPid } from '../../core/linux/processes/process.ts';
+import { cpuMsOf, ioBytesOf, signalPid } from '../../core/linux/processes/process.ts';
 import { isHopeless } from './failures.ts';
 
 /** When a run is given up. By itself, restic waits for a silent server for ever, and retries for up to 15 minutes. */
 export interface Patience {
-  /** Longest time without reading or writing. */
+  /** Longest time without reading, writing or computing. */
   readonly silenceMsMax: number;
   /** Longest pause between two attempts of one request. */
   readonly retryDelayMsMax: number;
@@ -36,6 +36,8 @@ export interface RunResult extends ConfinedEnd {
 const WATCH_PERIOD_MS = 1_000;
 /** An idle Go program reads and writes a few bytes to wake its threads. */
 const IDLE_BYTES_MAX = 4_096;
+/** On a busy machine, deriving the key from the password takes long, without any I/O. */
+const IDLE_CPU_SHARE_MAX = 0.005;
 /** Time for restic to remove its lock after SIGINT. */
 const CLEANUP_MS = 3_000;
 /** The largest output is the managers' state. */
@@ -48,8 +50,8 @@ export class ResticRun {
   readonly #process = new ConfinedProcess();
   readonly #output: Buffer[] = [];
   #outputBytes = 0;
-  /** When restic last made progress, and its I/O until then. */
-  #active: { readonly atMs: number; readonly bytes: number };
+  /** When restic last made progress, and its I/O and processor time until then. */
+  #active: { readonly atMs: number; readonly bytes: number; readonly cpuMs: number };
   #stop: { readonly gaveUp?: 'silence' | 'errors'; readonly error?: unknown } | undefined;
   #cancelTimer: () => void = () => undefined;
 
@@ -62,7 +64,7 @@ export class ResticRun {
   private constructor(opts: RunOpts, clock: Clock) {
     this.#opts = opts;
     this.#clock = clock;
-    this.#active = { atMs: clock.monotonicMs(), bytes: 0 };
+    this.#active = { atMs: clock.monotonicMs(), bytes: 0, cpuMs: 0 };
   }
 
   async #run(spec: ConfinedSpec): Promise<RunResult> {
@@ -125,13 +127,15 @@ export class ResticRun {
   #isSilent(): boolean {
     const { pid } = this.#process;
     const io = pid === undefined ? undefined : ioBytesOf(pid);
-    if (io === undefined) return false;
+    if (pid === undefined || io === undefined) return false;
     this.#opts.onWritten?.(io.written);
     // restic writes status lines also while it waits.
     const bytes = io.read + io.written - this.#outputBytes;
-    const nowMs = this.#clock.monotonicMs();
-    if (bytes - this.#active.bytes > IDLE_BYTES_MAX) this.#active = { atMs: nowMs, bytes };
-    return nowMs - this.#active.atMs > this.#opts.patience.silenceMsMax;
+    const now = { atMs: this.#clock.monotonicMs(), bytes, cpuMs: cpuMsOf(pid) };
+    const { silenceMsMax } = this.#opts.patience;
+    const hasComputed = now.cpuMs - this.#active.cpuMs > silenceMsMax * IDLE_CPU_SHARE_MAX;
+    if (hasComputed || bytes - this.#active.bytes > IDLE_BYTES_MAX) this.#active = now;
+    return now.atMs - this.#active.atMs > silenceMsMax;
   }
 
   #interrupt(stop: { readonly gaveUp?: 'silence' | 'errors'; readonly error?: unknown }): void {

@@ -63,6 +63,15 @@ export function ioBytesOf(pid: number): { readonly read: number; readonly writte
   return read === undefined ? undefined : { read: Number(read), written: Number(written) };
 }
 
+/** The kernel's USER_HZ is 100 on all machines that Shoal runs on. */
+const TICK_MS = 10;
+
+/** Returns the processor time that a process has used; 0 if there is no process with this pid. */
+export function cpuMsOf(pid: number): number {
+  const [user = 0, system = 0] = statFields(pid)?.slice(11, 13).map(Number) ?? [];
+  return (user + system) * TICK_MS;
+}
+
 /** Returns the path of a process's namespace (net, pid, ipc …). */
 export function namespaceFile(pid: number, kind: string): string {
   return `/proc/${pid}/ns/${kind}`;
