@@ -9,7 +9,7 @@ import { batchesOf, writeTo } from './streams.ts';
 const SETTLE_MS = 2_000;
 const NO_DATA = new Uint8Array();
 
-export interface SourcePass {
+interface SourcePass {
   /** The folder to read. */
   readonly dataPath: string;
   readonly isLast: boolean;

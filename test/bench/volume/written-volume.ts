@@ -13,8 +13,8 @@ const POLL_MS = 20;
 /** The writer runs this long before a measurement, in which the new files also age. */
 const SETTLE_MS = 3_000;
 
-export interface WrittenVolumeOpts {
-  /** Of the service and of its volume. */
+interface WrittenVolumeOpts {
+  /** The name of both the service and its volume. */
   readonly name: string;
   /** A manager and a worker. */
   readonly nodes: readonly LocalNode[];

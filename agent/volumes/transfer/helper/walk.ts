@@ -2,7 +2,7 @@ import { constants, lstatSync, readdirSync, type Stats } from 'node:fs';
 import { unlessMissing } from '../../../core/linux/files/handle.ts';
 import { BASE, type Entry, TOP } from './protocol.ts';
 
-export interface Found {
+interface Found {
   /** See Entry. */
   readonly path: string;
   readonly stats: Stats;

@@ -3,8 +3,9 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { unmountIfMounted } from '#agent/core/linux/files/mounts.ts';
-import { signalPid } from '#agent/core/linux/processes/process.ts';
+import { rootOf, signalPid } from '#agent/core/linux/processes/process.ts';
 import { mount, setXattr } from '#agent/core/linux/sys.ts';
+import { BASE, TOP } from '#agent/volumes/transfer/helper/protocol.ts';
 import { TransferHelpers } from '#agent/volumes/transfer/helpers.ts';
 import { findProgram } from '#deploy/node/find-program.ts';
 import { systemClock } from '#proto/base/clock.ts';
@@ -20,7 +21,7 @@ function processesAt(folder: string): number[] {
   const { dev, ino } = fs.statSync(folder);
   return runningProcesses().flatMap(({ pid }) => {
     try {
-      const seen = fs.statSync(`/proc/${pid}/root/volume/data`);
+      const seen = fs.statSync(join(rootOf(Number(pid)), BASE, TOP));
       return seen.dev === dev && seen.ino === ino ? [Number(pid)] : [];
     } catch {
       return [];
@@ -99,8 +100,7 @@ test('abort: leaves no process on either side, and a repeated step completes the
   t.true(processesAt(lab.staging).length > 1);
   stop.abort(new Error('cancelled'));
   await t.throwsAsync(running, { message: 'cancelled' });
-  t.deepEqual(processesAt(lab.staging), []);
-  await waitFor('the source has no process', () => processesAt(lab.data).length === 0);
+  await waitFor('no process is left', () => [lab.data, lab.staging].flatMap(processesAt).length === 0);
   await lab.run('copy');
   t.deepEqual(describeTree(lab.staging), describeTree(lab.data));
 });
