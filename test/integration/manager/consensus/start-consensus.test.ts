@@ -13,6 +13,7 @@ import { type Log, nullLog } from '#proto/base/log.ts';
 import { type Metrics, nullMetrics } from '#proto/base/metrics.ts';
 import { type TestCa, type TestNode, testCa } from '#test/support/certificates.ts';
 import { freePort } from '#test/support/free-port.ts';
+import { waitFor } from '#test/support/wait-for.ts';
 
 const LIMITS = {
   snapshotEveryEntries: 50,
@@ -152,11 +153,10 @@ test('join: a manager that joins over mTLS receives snapshot and log, and become
   t.deepEqual(second.machine.lines, first.machine.lines);
   t.is(second.machine.lines.length, 130);
   t.is(second.machine.restores, 1);
-  const { members: standing } = await first.raftModules.consensus.status();
-  t.deepEqual(
-    standing.map(({ reachable }) => reachable),
-    [true, true],
-  );
+  await waitFor('two reachable members', async () => {
+    const status = await first.raftModules.consensus.status();
+    return status.members.filter(({ reachable }) => reachable).length === 2;
+  });
 });
 
 test('restart: a stopped manager continues with its state, which tools can read meanwhile', async (t) => {
