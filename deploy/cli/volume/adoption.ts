@@ -12,7 +12,10 @@ const { label } = INHERITED_SETTINGS.onNodeLoss;
  */
 export function checkAdoption(volumes: readonly VolumeView[], services: readonly ApiService[]): Finding[] {
   const adopted = volumes
-    .filter(({ Adopted, Settings, Users }) => Adopted && Settings[label] === undefined && Users.length > 0)
+    .filter(
+      ({ OnNodeLoss, Settings, Users }) =>
+        OnNodeLoss === 'empty' && Settings[label] === undefined && Users.length > 0,
+    )
     .map(({ Name, Users }) => `${Name} (${Users.map(({ Service }) => Service).join(', ')})`);
   const known = new Set(volumes.map(({ Name }) => Name));
   const upcoming = services.flatMap((service) =>

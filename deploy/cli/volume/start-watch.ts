@@ -7,7 +7,7 @@ const UNPLACED_MS_MAX = 30_000;
 /** Enough to pull an image, and for a database to recover until it is healthy. */
 const START_MS_MAX = 600_000;
 
-export interface StartWatchOpts {
+interface StartWatchOpts {
   /** The node that has the volume's data. */
   readonly nodeId: string | undefined;
   readonly replicas: number;

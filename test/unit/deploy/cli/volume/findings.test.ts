@@ -53,11 +53,16 @@ test('doctor: names the copies that only a user deletes', (t) => {
 test('adoption: a volume is listed before and after the upgrade, until the operator opts in', (t) => {
   const services = [serviceWith(replicas(1), { Source: 'data' })];
   t.regex(checkVolumes([], services, 0)[0]?.what ?? '', /will be adopted.*: data \(db\)$/);
-  const [adopted, ...others] = checkVolumes([volumeView({ Adopted: true })], services, 0);
+  const [adopted, ...others] = checkVolumes(
+    [volumeView({ Adopted: true, OnNodeLoss: 'empty' })],
+    services,
+    0,
+  );
   t.regex(adopted?.what ?? '', /were adopted.*: data \(db\)$/);
   t.regex(adopted?.advice ?? '', /shoal swarm update --label-add shoal.volume.on-node-loss=wait/);
   t.deepEqual(others, []);
-  t.deepEqual(findings({ Adopted: true, Settings: { 'shoal.volume.on-node-loss': 'wait' } }), OK);
+  t.deepEqual(findings({ Adopted: true, OnNodeLoss: 'wait' }), OK);
+  t.deepEqual(findings({ OnNodeLoss: 'empty', Settings: { 'shoal.volume.on-node-loss': 'empty' } }), OK);
 });
 
 test('adoption: covers the named folders of a single replica, and those with the slot in the name', (t) => {
