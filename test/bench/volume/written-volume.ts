@@ -2,6 +2,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
+import { pathsIn } from '#agent/core/linux/files/mounts.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { runCommand } from '#deploy/local/run.ts';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
@@ -83,7 +84,7 @@ export class WrittenVolume implements AsyncDisposable {
     const asides = (await this.#view())?.Copies.flatMap(({ Path }) => Path ?? []) ?? [];
     await this.#api.call('DELETE', `/services/${name}`);
     await this.#api.until('an unused volume', async () => (await this.#view())?.Users.length === 0);
-    for (const path of [...asides, ...nodes.map((node) => this.#folderOn(node))])
+    for (const path of [...asides, ...nodes.flatMap((node) => pathsIn(this.#folderOn(node)))])
       rmSync(path, { recursive: true, force: true });
     await runCommand(['sync']);
   }
