@@ -83,8 +83,7 @@ function amountText({ CopiedBytes, TotalBytes }: OperationView): string {
   return `, ${humanSize(CopiedBytes)} of ${humanSize(TotalBytes)} (${percent}%)`;
 }
 
-/** Names the data of a volume in a question, such as `the data of volume db (1.2GB on w1)`. */
-export function dataText({ Name, Node, SizeBytes }: VolumeView): string {
-  const size = SizeBytes === undefined ? '' : `${humanSize(SizeBytes)} `;
-  return `the data of volume ${Name}${Node === undefined ? '' : ` (${size}on ${Node})`}`;
+/** Names the data of a volume in a question. Without its size: an old measurement would understate what is lost. */
+export function dataText({ Name, Node }: VolumeView): string {
+  return `the data of volume ${Name}${Node === undefined ? '' : ` on ${Node}`}`;
 }
