@@ -13,6 +13,7 @@ import {
 import { type Chosen, FAULTS, type Fault, type FaultKind } from './faults.ts';
 import type { Lab } from './lab.ts';
 import { NODES, type Round } from './plan.ts';
+import { StoredData } from './stored-data.ts';
 import { PORT, Workload } from './workload.ts';
 import { Writer } from './writer.ts';
 
@@ -30,29 +31,32 @@ export class ChaosRun implements AsyncDisposable {
   readonly #lab: Lab;
   readonly #workload: Workload;
   readonly #writer: Writer;
+  readonly #data: StoredData;
   #usualWarnings: ReadonlySet<string> = new Set();
   #idle: Belongings = {};
   #answered = 0;
   #failed = 0;
+  #generation: number | undefined;
 
   constructor(lab: Lab) {
     this.#lab = lab;
     this.#workload = new Workload(lab.cluster);
     this.#writer = new Writer(this.#managers());
+    this.#data = new StoredData(lab.cluster);
   }
 
   get summary(): string {
     const { acknowledged, failed } = this.#writer;
-    return `${acknowledged} writes acknowledged, ${failed} refused; ${this.#answered} requests answered, ${this.#failed} failed during faults`;
+    return `${acknowledged} writes acknowledged, ${failed} refused; ${this.#answered} requests answered, ${this.#failed} failed during faults; ${this.#data.records} records kept up to generation ${this.#generation} of their volume`;
   }
 
   /** Runs the services once, so that the nodes have what they keep after any service, and records that. */
   async prepare(): Promise<void> {
     const { cluster } = this.#lab;
     await this.#workload.prepare();
-    await this.#createService();
+    await this.#createServices();
     await this.#restartUnderLoad('m1');
-    await this.#workload.remove();
+    await this.#removeServices();
     // The first container outside services creates the default bridge.
     for (const node of NODES) await cluster.docker(node, 'run', '--rm', 'web:1', 'true');
     for (const node of NODES)
@@ -64,33 +68,47 @@ export class ChaosRun implements AsyncDisposable {
   /** Returns the milliseconds from the end of the fault until every node was ready and served. */
   async round(round: Round<FaultKind>): Promise<number> {
     const { cluster } = this.#lab;
-    await this.#createService();
+    await this.#createServices();
     const healMs = await this.#faultUnderLoad(round);
     await this.#converged();
     await this.#checkWrites();
+    await this.#checkData();
     await this.#restartUnderLoad(round.operator);
-    await this.#workload.remove();
+    await this.#removeServices();
     await waitFor('nothing has leaked', () => checkNothingLeaked(cluster, this.#idle), REMOVAL_MS_MAX);
     return healMs;
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#writer[Symbol.asyncDispose]();
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([this.#writer[Symbol.asyncDispose](), this.#data[Symbol.asyncDispose]()]);
   }
 
-  async #createService(): Promise<void> {
+  async #createServices(): Promise<void> {
     await this.#workload.create();
+    await this.#data.create();
     await this.#converged();
+    await this.#checkData();
+  }
+
+  async #removeServices(): Promise<void> {
+    await this.#workload.remove();
+    await this.#data.remove();
+  }
+
+  async #checkData(): Promise<void> {
+    await waitFor('the volume has every acknowledged record', () => this.#data.check(), CONVERGE_MS_MAX);
+    this.#generation = await this.#data.generation();
   }
 
   async #faultUnderLoad(round: Round<FaultKind>): Promise<number> {
     const fault: Fault = FAULTS[round.kind];
     const nodes = fault.nodesOf(round.targets.nodes) as Chosen;
     const change = await this.#workload.prepareChange(round);
+    const move = await this.#data.prepareMove(round.operator);
     const spared = fault.sparesOthers ? NODES.filter((node) => !nodes.includes(node)) : [];
     await using toSpared = this.#traffic(spared);
     await using toOthers = this.#traffic(NODES.filter((node) => !spared.includes(node)));
-    const changed = sleep(Math.max(round.changeDelayMs, 0)).then(change);
+    const changed = sleep(Math.max(round.changeDelayMs, 0)).then(() => Promise.all([change(), move()]));
     await sleep(Math.max(-round.changeDelayMs, 0));
     {
       await using end = new AsyncDisposableStack();
