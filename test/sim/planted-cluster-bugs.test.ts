@@ -6,6 +6,12 @@ import {
   withoutController,
   withoutShiftedTimes,
 } from '../support/sim/faults/cluster-bugs.ts';
+import {
+  withHastyShutdown,
+  withoutGate,
+  withoutStopForMoves,
+  withoutWaitingForLostNodes,
+} from '../support/sim/faults/volume-bugs.ts';
 import { findViolation } from '../support/sim/find-violation.ts';
 
 const PLANTED = [
@@ -41,10 +47,32 @@ const PLANTED = [
   },
 ] as const;
 
-for (const { what, plant, sign } of PLANTED)
+const PLANTED_WITH_VOLUMES = [
+  { what: 'a task starts before its folder is the data', plant: withoutGate, sign: /^empty start: / },
+  {
+    what: 'a task starts while the one before it still writes',
+    plant: withHastyShutdown,
+    sign: /^two writers: /,
+  },
+  { what: 'a move misses the last writes', plant: withoutStopForMoves, sign: /^write lost: / },
+  {
+    what: 'the data of a lost node is given up unasked',
+    plant: withoutWaitingForLostNodes,
+    sign: /^generation lost: /,
+  },
+] as const;
+
+const ALL = [
+  ...PLANTED.map((bug) => ({ ...bug, hasVolumes: false })),
+  ...PLANTED_WITH_VOLUMES.map((bug) => ({ ...bug, hasVolumes: true })),
+];
+
+for (const { what, plant, sign, hasVolumes } of ALL)
   test.serial(`planted bug found: ${what}`, async (t) => {
     using _ = plant();
-    const { seed, violation } = await findViolation({ sign }, (seed) => simulateCluster({ seed }));
+    const { seed, violation } = await findViolation({ sign }, (seed) =>
+      simulateCluster({ seed, hasVolumes }),
+    );
     t.log(`seed ${seed}: ${violation}`);
     t.regex(violation, sign);
   });

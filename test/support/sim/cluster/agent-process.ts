@@ -1,17 +1,24 @@
-import type { Executor, TaskController } from '#agent/exec/executor.ts';
+import type { Executor, TaskContext, TaskController } from '#agent/exec/executor.ts';
 import { DataPlaneUpdater } from '#agent/session/applied-version.ts';
+import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-calls.ts';
 import { Managers } from '#agent/session/managers.ts';
 import { Session } from '#agent/session/session.ts';
+import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
+import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import { Worker } from '#agent/worker/worker.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
+import { reportedVolume } from '#proto/convert/volume.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
 import { type Owner, type SkewedClock, whileAlive } from '../time.ts';
+import { startWithVolumes } from '../volumes/containers.ts';
+import { diskFor } from '../volumes/process-disk.ts';
+import { type RunnerModules, simulatedRunners } from '../volumes/runners.ts';
 import type { SimNode } from './node.ts';
 
-export interface AgentModules {
+export interface AgentModules extends Pick<RunnerModules, 'ledger' | 'reach'> {
   readonly owner: Owner;
   readonly clock: SkewedClock;
   readonly random: Random;
@@ -22,12 +29,18 @@ export interface AgentModules {
 /** Starts the agent of a node's daemon, connected as in deploy/node/swarm/agent.ts. It ends with its owner. */
 export function startAgent(node: SimNode, modules: AgentModules): void {
   const { owner, clock, random, log, dialer } = modules;
-  const executor = executorFor(node, owner);
+  const executor = executorFor(node, modules);
   const { records } = node;
+  const write = async (known: SimNode['managers']): Promise<void> => {
+    if (!owner.gone) node.managers = known;
+  };
+  const managers = new Managers(node.managers, { random, write });
+  const { volumes, gate } = startVolumes(node, modules, (avoid) => {
+    const current = session?.status().manager;
+    return current !== undefined && current !== avoid ? current : managers.pick(avoid);
+  });
   const worker = new Worker({
-    clock,
-    log,
-    executor,
+    ...{ clock, log, executor, gate },
     hostname: node.name,
     records: {
       all: () => [...records.values()],
@@ -39,20 +52,18 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
   let session: Session | undefined;
   worker.resume();
   const dataPlane = new DataPlaneUpdater(executor, clock, log);
-  const write = async (managers: SimNode['managers']): Promise<void> => {
-    if (!owner.gone) node.managers = managers;
-  };
   const description = { ...descriptionOf(node.name), dataPathAddr: node.address, addresses: [node.address] };
   session = new Session(description, {
     clock,
     random,
     log,
     dialer,
-    managers: new Managers(node.managers, { random, write }),
+    managers,
     consumer: {
       onAssigned(assigned: NodeAssignments) {
         if (!owner.gone) node.assigned = assigned;
         dataPlane.update(assigned, (version) => session?.setAppliedVersion(version));
+        volumes.assign(assigned);
         worker.assign(assigned);
       },
     },
@@ -63,25 +74,49 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
   });
 }
 
+/** As in deploy/node/swarm/volumes/open.ts. */
+function startVolumes(
+  node: SimNode,
+  modules: AgentModules,
+  manager: ManagerCallsModules['manager'],
+): { volumes: NodeVolumes; gate: VolumeGate } {
+  const callManager = managerCalls('Volumes', { ...modules, manager });
+  const volumes: NodeVolumes = new NodeVolumes({
+    ...modules,
+    disk: diskFor(node.disk, modules),
+    runners: simulatedRunners(node, modules),
+    send: async (reported, signal) => {
+      const report = { volumes: reported.map((each) => reportedVolume.toWire(each)) };
+      await callManager(signal, (client, opts) => client.report(report, opts));
+    },
+    fetchImage: async () => undefined,
+    stopTasks: (volume, signal) => gate.stopTasks(volume, signal),
+  });
+  const gate = new VolumeGate({ volumes });
+  node.volumes = volumes;
+  return { volumes, gate };
+}
+
 /** The machine's executor as one process sees it: calls never return after the end of the process. */
-function executorFor(node: SimNode, owner: Owner): Executor {
-  const { executor } = node;
+function executorFor(node: SimNode, modules: AgentModules): Executor {
+  const [{ executor }, { owner }] = [node, modules];
   return {
     describe: () => executor.describe(),
     provideSecretsAndConfigs: () => executor.provideSecretsAndConfigs(),
     measure: () => executor.measure(),
     sweep: (keep) => whileAlive(owner, executor.sweep(keep)),
-    controller: (context) => controllerFor(executor.controller(context), owner),
+    controller: (context) => controllerFor(node, context, modules),
     applyNetwork: async (state) => {
       node.dataPlane = state;
     },
   };
 }
 
-function controllerFor(task: TaskController, owner: Owner): TaskController {
+function controllerFor(node: SimNode, context: TaskContext, { owner, ledger }: AgentModules): TaskController {
+  const task = node.executor.controller(context);
   return {
     prepare: (signal) => whileAlive(owner, task.prepare(signal)),
-    start: (signal) => whileAlive(owner, task.start(signal)),
+    start: (signal) => whileAlive(owner, startWithVolumes(context, task, { node, ledger, signal })),
     wait: (signal) => whileAlive(owner, task.wait(signal)),
     drain: (signal) => whileAlive(owner, task.drain(signal)),
     shutdown: (signal) => whileAlive(owner, task.shutdown(signal)),

@@ -26,6 +26,17 @@ export class ClusterFaults {
     this.#downMax = 1 + randomInt(this.#random, 3);
   }
 
+  /** Lets users work for this time while nodes fail, and ends all faults. */
+  async storm(ms: number, users: readonly Pick<ClusterFaults, 'work'>[]): Promise<void> {
+    const { time } = this.#cluster.group;
+    const untilMs = time.nowMs + ms;
+    const isOver = (): boolean => time.nowMs >= untilMs;
+    const working = Promise.all([...users, this].map((each) => each.work(isOver)));
+    await this.#cluster.run(ms);
+    this.end();
+    await this.#cluster.during(working);
+  }
+
   async work(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       await this.#cluster.group.time.sleep(this.#random.next() * PAUSE_MS_MAX);

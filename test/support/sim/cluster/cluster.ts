@@ -7,11 +7,13 @@ import { type Random, seededRandom } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { type NodeAvailability, taskStateName } from '#proto/types/states.ts';
+import { checkingControllers } from '../checks/controller-errors.ts';
 import { watchLeaderShortcuts } from '../checks/leader-shortcuts.ts';
 import { SimGroup } from '../group/group.ts';
-import type { ProcessState, SimManager } from '../group/manager.ts';
+import type { ProcessState, SimManager, SmallEntries } from '../group/manager.ts';
 import { type Owner, SkewedClock } from '../time.ts';
 import { TraceLog } from '../trace-log.ts';
+import { Ledger } from '../volumes/ledger.ts';
 import { startAgent } from './agent-process.ts';
 import { type CallProcess, SimCalls } from './calls.ts';
 import { type ControlPlane, startControlPlane } from './control-plane.ts';
@@ -26,6 +28,7 @@ export interface ClusterOpts {
   /** Nodes that only run tasks. Managers run tasks as well. */
   readonly agents: number;
   readonly seed?: number;
+  readonly smallEntries?: SmallEntries | undefined;
   /** Called with a line of text for each event. */
   readonly tell?: ((line: string) => void) | undefined;
 }
@@ -46,20 +49,21 @@ export class SimCluster {
   readonly calls: SimCalls;
   readonly nodes: SimNode[] = [];
   readonly random: Random;
+  readonly ledger = new Ledger((violation) => this.group.checker.violate(violation));
   readonly #log: Log;
   readonly #tell: ((line: string) => void) | undefined;
   readonly #planes = new WeakMap<ProcessState, ControlPlane>();
   readonly #clocks = new WeakMap<Owner, SkewedClock>();
   #workersMade = 0;
 
-  private constructor({ managers, seed = 1, tell }: ClusterOpts) {
+  private constructor({ managers, seed = 1, tell, smallEntries }: ClusterOpts) {
     this.random = seededRandom(seed);
     this.#tell = tell;
     const note = (text: string): void => this.note(text);
     this.#log = tell === undefined ? nullLog : new TraceLog(note, '');
     const { random } = this;
     this.group = new SimGroup(
-      { members: managers, limits: LIMITS, leaseReads: false, bug: {}, finishesTurns: true },
+      { members: managers, limits: LIMITS, smallEntries, leaseReads: false, bug: {}, finishesTurns: true },
       {
         ...{ random, note, log: nullLog },
         follower: {
@@ -228,25 +232,29 @@ export class SimCluster {
     return await promise;
   }
 
-  /** Advances time until the cluster is as its users asked; reports a violation if it does not get there. */
-  async converge(): Promise<void> {
+  /**
+   * Advances time until the cluster is as its users asked, and `more` finds no difference; reports a violation if it does not
+   * get there.
+   */
+  async converge(more?: (cluster: SimCluster) => string | undefined): Promise<void> {
     const { time, checker } = this.group;
     const untilMs = time.nowMs + CONVERGES_WITHIN_MS;
-    let difference = this.#difference();
+    let difference = this.#difference() ?? more?.(this);
     while (difference !== undefined && time.nowMs < untilMs && checker.violation === undefined) {
       await this.run(CHECK_EVERY_MS);
-      difference = this.#difference();
+      difference = this.#difference() ?? more?.(this);
     }
     if (difference !== undefined) checker.violate(`convergence: ${difference}`);
     if (difference !== undefined) this.#describe();
     this.note(difference ?? 'the cluster has converged');
   }
 
-  /** Tells the state of all nodes, services and tasks. */
+  /** Tells the state of all nodes, volumes, services and tasks. */
   #describe(): void {
     const view = this.view();
     for (const { id, spec, status } of view?.nodes.all() ?? [])
       this.note(`node ${id} ${spec.availability} ${JSON.stringify({ ...spec.labels, ...status })}`);
+    for (const volume of view?.volumes.all() ?? []) this.note(`volume ${JSON.stringify(volume)}`);
     for (const { id, spec, update, schedule } of view?.services.all() ?? []) {
       this.note(
         `service ${spec.name} ${JSON.stringify({ ...spec.mode, order: spec.update?.order, update, schedule })}`,
@@ -292,14 +300,16 @@ export class SimCluster {
   #managerStarted(raft: SimManager, life: ProcessState): void {
     const node = this.#nodeOf(raft);
     const process = { ...this.#processOf(node, life), owner: life };
-    const log = this.#log.child(node.name);
+    const log = checkingControllers(this.#log.child(node.name), (text) => this.group.checker.violate(text));
     const { calls, random } = this;
     const answers = (address: string): Promise<boolean> => this.#answers(node, address);
     const plane = startControlPlane(node.controlAddr as string, process, { calls, random, log, answers });
     this.#planes.set(life, plane);
     watchLeaderShortcuts(plane.store, (violation) => this.group.checker.violate(violation));
     const kept = new KeptRunning((violation) => this.group.checker.violate(violation));
+    this.ledger.observe(plane.store.view());
     plane.store.subscribe((batch) => {
+      this.ledger.observe(plane.store.view());
       kept.check(plane.store.view(), batch);
       const broken = brokenJobRule(plane.store.view(), batch);
       if (broken !== undefined) this.group.checker.violate(broken);
@@ -327,7 +337,14 @@ export class SimCluster {
     if (node.managers.length === 0)
       node.managers = this.nodes.flatMap(({ controlAddr: addr }) => (addr === undefined ? [] : [{ addr }]));
     const dialer = this.calls.dialer(this.#processOf(node, owner));
-    startAgent(node, { owner, clock, dialer, random: this.random, log: this.#log.child(node.name) });
+    const { random, ledger } = this;
+    const reach = (id: NodeId | undefined): SimNode | undefined => this.#reach(node, id);
+    startAgent(node, { owner, clock, dialer, random, ledger, reach, log: this.#log.child(node.name) });
+  }
+
+  #reach(from: SimNode, id: NodeId | undefined): SimNode | undefined {
+    const to = this.nodes.find((node) => node.id === id && node.daemon !== undefined);
+    return to && !this.group.network.isCut(from.machine, to.machine) ? to : undefined;
   }
 
   #processOf({ id: nodeId, machine, raft }: SimNode, owner: Owner): CallProcess {

@@ -1,4 +1,8 @@
 import { leadWhenElected } from '#deploy/node/swarm/leader-duties.ts';
+import { controlService } from '#manager/api/forward.ts';
+import { handlersOf } from '#manager/api/handlers.ts';
+import type { ManagerApiModules } from '#manager/api/manager.ts';
+import { volumeCallRoutes, volumeService } from '#manager/api/volumes/node-calls.ts';
 import type { RaftModules } from '#manager/consensus/consensus.ts';
 import { type Control, openControl } from '#manager/control/control.ts';
 import { openDispatcher } from '#manager/dispatcher/open.ts';
@@ -7,6 +11,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
+import { administratorOnly } from '#proto/http/access.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import type { ProcessState } from '../group/manager.ts';
 import type { CallProcess, SimCalls } from './calls.ts';
@@ -40,9 +45,13 @@ export function startControlPlane(
   const dialer = calls.dialer(process);
   const dispatcher = openDispatcher({ ...shared, nodeId, dialer, metrics: nullMetrics });
   const { dispatcher: Dispatcher, leaderReports: LeaderReports } = dispatcher;
-  calls.serve(addr, process, { Dispatcher, LeaderReports });
   leadWhenElected({ ...shared, dispatcher }, { ...shared, answers, metrics: nullMetrics });
   const images = { resolve: () => Promise.reject(new ShoalError('UNAVAILABLE', 'there is no registry')) };
   const control = openControl({ pinImages: false }, { ...shared, images, identity: rootsOnlyIdentity('') });
+  // Reports of volumes need no logs, loads or copies of the store.
+  const manager = { nodeId, store, consensus, dialer, control } as unknown as ManagerApiModules;
+  const api = { manager: () => manager, clock: process.owner.clock, permits: administratorOnly };
+  const Control = controlService(manager, { ...api, routes: volumeCallRoutes(handlersOf(api)) });
+  calls.serve(addr, process, { Dispatcher, LeaderReports, Control, Volumes: volumeService(api) });
   return { store, control };
 }

@@ -21,6 +21,7 @@ export function differenceOf(view: StoreView, nodes: readonly SimNode[]): string
     if (difference !== undefined) return `service ${service.spec.name}: ${difference}`;
   }
   return (
+    operationInProgress(view) ??
     leftovers(view) ??
     addressDifference(view) ??
     nodes.map((node) => nodeDifference(view, node)).find((difference) => difference !== undefined) ??
@@ -117,6 +118,11 @@ function isUnfit({ nodes }: StoreView, nodeId: NodeId | undefined, { placement }
   const node = nodeId && nodes.get(nodeId);
   if (!node || node.spec.availability === 'drain' || node.status.state === 'down') return true;
   return !meetsConstraints(node, parseConstraints(placement?.constraints ?? []));
+}
+
+function operationInProgress({ volumes }: StoreView): string | undefined {
+  const { id, operation } = [...volumes.all()].find((volume) => volume.operation) ?? {};
+  return operation && `the ${operation.kind} of volume ${id} is in the step ${operation.step}`;
 }
 
 function leftovers(view: StoreView): string | undefined {

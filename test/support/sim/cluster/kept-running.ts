@@ -1,5 +1,6 @@
 import { updateOrderOf } from '#manager/orchestrator/service-state.ts';
 import { isUnplaced } from '#manager/orchestrator/slots.ts';
+import { mountsOf } from '#manager/orchestrator/volumes/bindings.ts';
 import type { EventBatch, StoreEvent, StoreView } from '#manager/store/view.ts';
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
@@ -33,6 +34,8 @@ export class KeptRunning {
       if (service === undefined || service.pendingDelete || isJustChanged(service)) continue;
       // Its node was removed, and its container with it.
       if (task.nodeId && view.nodes.get(task.nodeId) === undefined) continue;
+      // A task with a volume stops first whatever the update order is, and also for moves and backups.
+      if (mountsOf(view, task).length > 0) continue;
       const reason = this.#whyWrong(view, service, task, events);
       if (reason !== undefined)
         this.#violate(`kept running: service ${service.spec.name} slot ${task.slot}: ${reason}`);

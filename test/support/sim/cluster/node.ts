@@ -1,9 +1,11 @@
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
+import type { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import type { TaskRecord } from '#agent/worker/worker.ts';
 import type { NetworkState, NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
+import { MemoryDisk } from '#test/support/volumes/memory-disk.ts';
 import type { SimManager } from '../group/manager.ts';
 import { type Owner, type SimTime, SkewedClock } from '../time.ts';
 
@@ -18,6 +20,7 @@ export class SimNode {
   readonly raft: SimManager | undefined;
   readonly executor: MockExecutor;
   readonly records = new Map<TaskId, TaskRecord>();
+  readonly disk = new MemoryDisk();
   managers: readonly KnownManager[] = [];
   /** Its address for packets of containers. A daemon reports the one that the machine has at its start. */
   address: string;
@@ -28,6 +31,8 @@ export class SimNode {
   isOff = false;
   /** The running daemon. */
   daemon: Owner | undefined;
+  /** The volumes of its last daemon, which the targets of moves ask. */
+  volumes: NodeVolumes | undefined;
 
   constructor(name: string, raft: SimManager | undefined, time: SimTime) {
     this.name = name;

@@ -1,4 +1,5 @@
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
+import { volumeSteps } from '../volumes/steps.ts';
 import { SimCluster } from './cluster.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import type { SimNode } from './node.ts';
@@ -7,6 +8,8 @@ import { strandManager } from './partial-cuts.ts';
 
 export interface ClusterHistoryOpts {
   readonly seed: number;
+  /** Whether the services have volumes. By default the seed decides. */
+  readonly hasVolumes?: boolean;
   /** Called with a line of text for each event. */
   readonly tell?: (line: string) => void;
 }
@@ -14,7 +17,7 @@ export interface ClusterHistoryOpts {
 export interface ClusterHistoryReport {
   readonly seed: number;
   readonly violation: string | undefined;
-  readonly figures: Readonly<Record<'commands' | 'faults' | 'entries' | 'seconds', number>>;
+  readonly figures: Readonly<Record<'commands' | 'faults' | 'entries' | 'generations' | 'seconds', number>>;
 }
 
 /** Most histories are short: more of them find more in the same time. */
@@ -24,6 +27,9 @@ const stormMs = (random: Random): number => STORM_MS_MAX * random.next() ** 4;
 const DOWN_AFTER_MS = 40_000;
 /** Share of the histories in which a manager is cut from others for a long time. */
 const STRANDED_SHARE = 0.1;
+const WITH_VOLUMES_EVERY = 4;
+/** Rows of volumes are large and change often. In the usual tiny parts they would take most of a history's time. */
+const ENTRIES_WITH_VOLUMES = { entryBytesMax: 1_500, partBytes: 1_000 };
 /** Steps of less than ten seconds are not compensated, and several may add up. */
 const AHEAD_MS_MAX = 60_000;
 
@@ -32,14 +38,18 @@ const AHEAD_MS_MAX = 60_000;
  * services whose tasks fail, and the cluster must become what they asked for. At the end nothing may remain of removed
  * services. Never throws.
  */
-export async function simulateCluster({ seed, tell }: ClusterHistoryOpts): Promise<ClusterHistoryReport> {
+export async function simulateCluster(opts: ClusterHistoryOpts): Promise<ClusterHistoryReport> {
+  const { seed, tell, hasVolumes = seed % WITH_VOLUMES_EVERY === 0 } = opts;
   const random = seededRandom(seed);
   const managers = randomInt(random, 3) === 0 ? 1 : 3;
-  const cluster = await SimCluster.create({ managers, agents: 1 + randomInt(random, 3), seed, tell });
+  const agents = 1 + randomInt(random, 3);
+  const smallEntries = hasVolumes ? ENTRIES_WITH_VOLUMES : undefined;
+  const cluster = await SimCluster.create({ managers, agents, seed, tell, smallEntries });
   const operators = new Operators(cluster);
   const faults = new ClusterFaults(cluster);
-  const steps = [
-    () => storm(cluster, operators, faults),
+  const serviceSteps = [
+    () => cluster.during(operators.prepare()),
+    () => faults.storm(stormMs(cluster.random), [operators, operators]),
     async () => maybeStepLeader(cluster),
     () => cluster.during(operators.correctAll()),
     () => cluster.converge(),
@@ -47,6 +57,9 @@ export async function simulateCluster({ seed, tell }: ClusterHistoryOpts): Promi
     async () => operators.checkAwaited(),
     () => loseNode(cluster, operators),
     async () => (random.next() < STRANDED_SHARE ? strandManager(cluster) : undefined),
+  ];
+  const steps = [
+    ...(hasVolumes ? volumeSteps(cluster, operators, faults) : serviceSteps),
     () => cluster.during(operators.removeAll()),
     () => cluster.converge(),
     async () => checkEmpty(cluster),
@@ -59,7 +72,13 @@ export async function simulateCluster({ seed, tell }: ClusterHistoryOpts): Promi
   return {
     seed,
     violation,
-    figures: { commands: operators.commands, faults: faults.count, entries, seconds },
+    figures: {
+      commands: operators.commands,
+      faults: faults.count,
+      entries,
+      generations: cluster.ledger.commits,
+      seconds,
+    },
   };
 }
 
@@ -70,17 +89,6 @@ async function untilViolation(cluster: SimCluster, step: Promise<void>): Promise
     if (cluster.violation === undefined)
       cluster.group.checker.violate(`simulation: ${(error as Error).stack}`);
   }
-}
-
-async function storm(cluster: SimCluster, operators: Operators, faults: ClusterFaults): Promise<void> {
-  await cluster.during(operators.prepare());
-  const ms = stormMs(cluster.random);
-  const untilMs = cluster.group.time.nowMs + ms;
-  const isOver = (): boolean => cluster.group.time.nowMs >= untilMs;
-  const working = Promise.all([operators.work(isOver), operators.work(isOver), faults.work(isOver)]);
-  await cluster.run(ms);
-  faults.end();
-  await cluster.during(working);
 }
 
 /**

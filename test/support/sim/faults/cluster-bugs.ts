@@ -1,7 +1,7 @@
 import { AddressCounters } from '#manager/allocator/address-counters.ts';
 import { ClockSteps } from '#manager/leader/clock-steps.ts';
 import { CONTROLLERS } from '#manager/leader/controllers.ts';
-import type { Controller } from '#manager/orchestrator/controller.ts';
+import type { Controller, Plan } from '#manager/orchestrator/controller.ts';
 import { serviceStates } from '#manager/orchestrator/in-scope.ts';
 import { EMPTY_PLAN } from '#manager/orchestrator/plans.ts';
 import { activeOf } from '#manager/orchestrator/slots.ts';
@@ -27,11 +27,15 @@ export function withHastyHandover(): Disposable {
   });
 }
 
-function withPlan(name: string, plan: Controller['plan']): Disposable {
+/** Replaces what a controller plans. The replacement may call the correct function. */
+export function withPlan(
+  name: string,
+  plan: (...args: [...Parameters<Controller['plan']>, correct: Controller['plan']]) => Plan,
+): Disposable {
   const controllers = CONTROLLERS as Controller[];
   const at = controllers.findIndex((controller) => controller.name === name);
   const correct = controllers[at] as Controller;
-  controllers[at] = { ...correct, plan };
+  controllers[at] = { ...correct, plan: (view, context) => plan(view, context, correct.plan) };
   return {
     [Symbol.dispose]() {
       controllers[at] = correct;

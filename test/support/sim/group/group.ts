@@ -6,12 +6,13 @@ import { type Random, randomInt } from '#proto/base/random.ts';
 import { RaftChecker } from '../checks/raft-checker.ts';
 import { MemberChanges } from '../faults/member-changes.ts';
 import { SimTime } from '../time.ts';
-import { type Bug, type ProcessFollower, SimManager } from './manager.ts';
+import { type Bug, type ProcessFollower, SimManager, type SmallEntries } from './manager.ts';
 import { SimNetwork } from './network.ts';
 
 export interface SimGroupOpts {
   readonly members: number;
   readonly limits: Partial<ConsensusLimits>;
+  readonly smallEntries?: SmallEntries | undefined;
   readonly leaseReads: boolean;
   readonly bug: Bug;
   /** See TimeOpts. */
@@ -208,13 +209,14 @@ export class SimGroup {
   make(): SimManager {
     this.#named += 1;
     const { random, log, follower } = this.#modules;
-    const { bug, limits, leaseReads } = this.#opts;
+    const { bug, limits, leaseReads, smallEntries } = this.#opts;
     const spread = (random.next() - 0.5) * (leaseReads ? CLOCK_SPREAD_WITH_LEASES : CLOCK_SPREAD);
     const name = `m${this.#named}`;
     const manager = new SimManager(
       {
         name,
         clockRate: bug.clockRate?.(this.#named) ?? 1 + spread,
+        smallEntries,
         core: {
           limits: { ...DEFAULT_LIMITS, snapshotPauseMs: 0, ...limits },
           reads: leaseReads ? 'lease' : 'safe',

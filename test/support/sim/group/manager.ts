@@ -25,6 +25,7 @@ const WRITE_TIMEOUT_MS = 1500;
 
 /** Used by every other manager, so that many of its writes are split into parts. */
 const SMALL_ENTRIES = { entryBytesMax: 100, partBytes: 60 };
+export type SmallEntries = typeof SMALL_ENTRIES;
 
 /** Longest sync of a healthy disk. */
 const SYNC_MS_MAX = 2;
@@ -55,6 +56,8 @@ export interface Bug {
 export interface SimManagerOpts {
   readonly name: string;
   readonly clockRate: number;
+  /** Replaces `SMALL_ENTRIES`. */
+  readonly smallEntries?: SmallEntries | undefined;
   readonly core: Pick<ServerOpts, 'limits' | 'reads'>;
   readonly bug: Bug;
 }
@@ -314,7 +317,7 @@ export class SimManager {
   #openStore(life: ProcessState, raftModules: RaftModules): ReplicatedStore {
     const { checker, random } = this.#modules;
     const raftLog = this.#opts.bug.raftLog?.(raftModules) ?? raftModules.raftLog;
-    const entries = this.raftId % 2 === 0 ? SMALL_ENTRIES : {};
+    const entries = this.raftId % 2 === 0 ? (this.#opts.smallEntries ?? SMALL_ENTRIES) : {};
     const opts = { ...PROPOSER_OPTS, ...entries, timeoutMs: WRITE_TIMEOUT_MS };
     return new ReplicatedStore(opts, {
       machine: life.machine,

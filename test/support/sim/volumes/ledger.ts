@@ -1,0 +1,145 @@
+import type { StoreView } from '#manager/store/view.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import type { OperationKind, Volume, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type { Files } from '#test/support/volumes/memory-disk.ts';
+
+/** A running container with the folder that it got at its start. */
+export interface Writer {
+  readonly taskId: string;
+  readonly service: string;
+  readonly node: string;
+  readonly volume: string;
+  readonly stamp: VolumeStamp | undefined;
+  readonly files: Files;
+  readonly isRunning: () => boolean;
+}
+
+/** The generations of a volume that moves connect. A restore, a reset or a new volume begins another lineage. */
+interface Lineage {
+  /** Each write is a file. */
+  readonly writes: Set<string>;
+  readonly writers: Set<Writer>;
+}
+
+/**
+ * Records every write of every task, and checks the promises of volumes: never two writers, never an empty start after the
+ * first, no write lost. Only users may give up data, by a command or a label.
+ */
+export class Ledger {
+  /** The simulated repository: the files of the newest backup of each volume. */
+  readonly backups = new Map<string, Files>();
+  /** The files that each restore has read, by volume and operation. */
+  readonly restored = new Map<string, Files>();
+  /** Committed operations. */
+  commits = 0;
+  readonly #violate: (violation: string) => void;
+  readonly #lineages = new Map<string, Lineage>();
+  readonly #permits = new Set<string>();
+  #rows = new Map<string, Volume>();
+  #version = 0;
+  #writeCount = 0;
+
+  constructor(violate: (violation: string) => void) {
+    this.#violate = violate;
+  }
+
+  /** Records that a user has asked to replace or delete the data of a volume. */
+  permit(name: string, kind: OperationKind): void {
+    this.#permits.add(`${kind} ${name}`);
+  }
+
+  /** Records that a label lets the leader replace the data of all volumes. */
+  permitAll(kind: OperationKind): void {
+    this.#permits.add(kind);
+  }
+
+  /** Follows the generations in the store. Every manager calls this with each version. */
+  observe(view: StoreView): void {
+    if (view.version <= this.#version) return;
+    this.#version = view.version;
+    const before = this.#rows;
+    this.#rows = new Map([...view.volumes.all()].map((row) => [row.id, row]));
+    for (const name of new Set([...before.keys(), ...this.#rows.keys()]))
+      this.#rowChanged(name, before.get(name), this.#rows.get(name));
+  }
+
+  #rowChanged(name: string, before: Volume | undefined, after: Volume | undefined): void {
+    const [was, is] = [before?.data?.stamp, after?.data?.stamp];
+    if (isSameStamp(was, is)) return;
+    const lineage = was && this.#lineages.get(keyOf(name, was));
+    const isSameVolume = is !== undefined && was?.uid === is.uid;
+    const kind = isSameVolume ? lastCommitOf(after) : 'remove';
+    if (isSameVolume) this.commits += 1;
+    const isPermitted =
+      kind === 'move' || this.#permits.has(`${kind}`) || this.#permits.has(`${kind} ${name}`);
+    if (!isPermitted && lineage?.writes.size)
+      this.#violate(`generation lost: no user has asked for the ${kind} of volume ${name}`);
+    if (is === undefined) return;
+    const restored = kind === 'restore' ? this.restored.get(`${name} ${before?.operation?.id}`) : undefined;
+    const fresh: Lineage = { writes: new Set(restored?.keys()), writers: new Set() };
+    this.#lineages.set(keyOf(name, is), (kind === 'move' && lineage) || fresh);
+  }
+
+  /** Checks the folder of a container that has just started, and lets it write. */
+  started(writer: Writer): void {
+    const { taskId, service, node, volume } = writer;
+    const what = `task ${taskId} on ${node}, volume ${volume}`;
+    const lineage = this.#lineageOf(writer);
+    if (lineage === undefined)
+      return this.#violate(`empty start: ${what}: the folder is no generation of it`);
+    // Different services may share a folder.
+    const other = runningOf(lineage).find((each) => each.node !== node || each.service === service);
+    if (other !== undefined)
+      this.#violate(`two writers: ${what}: task ${other.taskId} runs on ${other.node}`);
+    this.#checkFiles(what, lineage, writer.files);
+    lineage.writers.add(writer);
+    this.#write(writer);
+  }
+
+  /** A database writes until its last moment. */
+  ended(writer: Writer): void {
+    this.#write(writer);
+    this.#lineageOf(writer)?.writers.delete(writer);
+  }
+
+  /** Lets all running containers write. Called right after files were read, when a write is most likely to be missed. */
+  writeAll(): void {
+    for (const lineage of new Set(this.#lineages.values()))
+      for (const writer of runningOf(lineage)) this.#write(writer);
+  }
+
+  /** Checks that a volume's data has every write. */
+  checkData(name: string, stamp: VolumeStamp, files: Files | undefined): void {
+    const lineage = this.#lineages.get(keyOf(name, stamp));
+    if (lineage !== undefined)
+      this.#checkFiles(`volume ${name}`, lineage, files ?? new Map<string, string>());
+  }
+
+  #checkFiles(what: string, { writes }: Lineage, files: Files): void {
+    const lost = [...writes].filter((id) => !files.has(id));
+    const kind = files.size === 0 ? 'empty start' : 'write lost';
+    if (lost.length > 0) this.#violate(`${kind}: ${what}: the folder lacks ${lost.join(', ')}`);
+  }
+
+  #write(writer: Writer): void {
+    const id = `write-${++this.#writeCount}`;
+    writer.files.set(id, writer.taskId);
+    this.#lineageOf(writer)?.writes.add(id);
+  }
+
+  #lineageOf({ volume, stamp }: Writer): Lineage | undefined {
+    return stamp && this.#lineages.get(keyOf(volume, stamp));
+  }
+}
+
+function keyOf(name: string, { uid, generation }: VolumeStamp): string {
+  return `${name} ${uid} ${generation}`;
+}
+
+function runningOf({ writers }: Lineage): Writer[] {
+  return [...writers].filter(({ isRunning }) => isRunning());
+}
+
+function lastCommitOf(volume: Volume | undefined): OperationKind | undefined {
+  return volume?.outcomes.findLast(({ kind, error }) => error === undefined && kind !== 'backup')?.kind;
+}

@@ -1,0 +1,135 @@
+import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { SimCluster } from '../cluster/cluster.ts';
+import type { Operators } from '../cluster/operators.ts';
+import { pick } from '../cluster/random-specs.ts';
+import {
+  corrected,
+  DATA_SERVICES,
+  PASSWORD_SECRET,
+  randomDataService,
+  randomScale,
+  randomVolumeLabels,
+} from './specs.ts';
+
+const PAUSE_MS_MAX = 3_000;
+
+/** Users of services with volumes. They send their commands through `operators`. */
+export class VolumeOperators {
+  readonly #cluster: SimCluster;
+  readonly #operators: Operators;
+  readonly #labels: LabelMap;
+
+  constructor(cluster: SimCluster, operators: Operators) {
+    this.#cluster = cluster;
+    this.#operators = operators;
+    this.#labels = randomVolumeLabels(cluster.random);
+    const policy = this.#labels['shoal.volume.on-node-loss'];
+    if (policy !== 'wait') cluster.ledger.permitAll(policy === 'restore' ? 'restore' : 'reset');
+  }
+
+  /** Creates the password of the backups and some services. */
+  async prepare(): Promise<void> {
+    const { random } = this.#cluster;
+    await this.#operators.try('password', ({ control }) =>
+      control.secrets.create({ name: PASSWORD_SECRET, data: Buffer.from('password') }),
+    );
+    for (const name of DATA_SERVICES.filter((each) => each === 'db' || random.next() < 0.5))
+      await this.#operators.put(randomDataService(name, this.#labels, random));
+  }
+
+  /** Sends commands one after the other until `isOver` returns true. */
+  async work(isOver: () => boolean): Promise<void> {
+    const { random, group, ledger } = this.#cluster;
+    while (!isOver()) {
+      await group.time.sleep(random.next() * PAUSE_MS_MAX);
+      ledger.writeAll();
+      if (isOver()) return;
+      const dice = random.next();
+      if (dice < 0.35) await this.#changeService();
+      else await (dice < 0.55 ? this.#changeNode() : this.#changeVolume());
+    }
+  }
+
+  /** Lets the tasks of all services run for ever, on any node. */
+  async correctAll(): Promise<void> {
+    for (const name of DATA_SERVICES) await this.#operators.change(name, 'corrected', corrected);
+  }
+
+  /** Restores or resets the volumes whose node is down or has left. */
+  async replaceLostData(): Promise<void> {
+    const view = this.#cluster.view();
+    for (const { id, data, lastBackup } of this.#volumes()) {
+      const isLost = data?.nodeId && (view?.nodes.get(data.nodeId)?.status.state ?? 'down') === 'down';
+      if (isLost) await this.#replace(id, lastBackup ? 'restore' : 'reset');
+    }
+  }
+
+  async backUpAll(): Promise<void> {
+    for (const { id } of this.#volumes())
+      await this.#operators.try(`back up ${id}`, ({ control }) => control.volumes.backUp(id));
+  }
+
+  async removeServices(): Promise<void> {
+    for (const name of DATA_SERVICES) await this.#operators.remove(name);
+  }
+
+  async removeVolumes(): Promise<void> {
+    for (const { id } of this.#volumes()) await this.#remove(id);
+  }
+
+  async #changeService(): Promise<void> {
+    const { random } = this.#cluster;
+    const name = pick(random, DATA_SERVICES);
+    const dice = random.next();
+    const scaled = (spec: ServiceSpec): ServiceSpec => ({ ...spec, mode: randomScale(name, random) });
+    if (dice < 0.6) await this.#operators.put(randomDataService(name, this.#labels, random));
+    else if (dice < 0.75) await this.#operators.change(name, 'scaled', scaled);
+    else await (dice < 0.85 ? this.#operators.rollBack(name) : this.#operators.remove(name));
+  }
+
+  /** Mostly drains a node that has data. */
+  async #changeNode(): Promise<void> {
+    const { random, nodes } = this.#cluster;
+    const withData = nodes.filter(({ id }) => this.#volumes().some(({ data }) => data?.nodeId === id));
+    const dice = random.next();
+    if (dice < 0.5 && withData.length > 0)
+      await this.#operators.setAvailability(pick(random, withData).name, 'drain');
+    else if (dice < 0.92) await this.#operators.setAvailability(pick(random, nodes).name, 'active');
+    else await this.#operators.replaceWorker();
+  }
+
+  async #changeVolume(): Promise<void> {
+    const { random, nodes } = this.#cluster;
+    if (this.#volumes().length === 0) return;
+    const { id } = pick(random, this.#volumes());
+    const node = random.next() < 0.7 ? pick(random, nodes).id : undefined;
+    const dice = random.next();
+    if (dice < 0.45)
+      await this.#operators.try(`move ${id} to ${node}`, ({ control }) => control.volumes.move(id, { node }));
+    else if (dice < 0.7)
+      await this.#operators.try(`back up ${id}`, ({ control }) => control.volumes.backUp(id));
+    else if (dice < 0.82)
+      await this.#operators.try(`cancel ${id}`, ({ control }) => control.volumes.cancel(id));
+    else if (dice < 0.95) await this.#replace(id, dice < 0.91 ? 'restore' : 'reset', node);
+    else await this.#remove(id);
+  }
+
+  async #replace(name: string, kind: 'restore' | 'reset', node?: string): Promise<void> {
+    this.#cluster.ledger.permit(name, kind);
+    await this.#operators.try(`${kind} ${name} on ${node}`, ({ control }) =>
+      control.volumes[kind](name, { node }),
+    );
+  }
+
+  async #remove(name: string): Promise<void> {
+    this.#cluster.ledger.permit(name, 'remove');
+    await this.#operators.try(`remove volume ${name}`, ({ control }) =>
+      control.volumes.remove(name, { force: true }),
+    );
+  }
+
+  #volumes(): Volume[] {
+    return [...(this.#cluster.view()?.volumes.all() ?? [])].filter(({ data }) => data !== undefined);
+  }
+}

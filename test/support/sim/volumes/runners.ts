@@ -1,0 +1,99 @@
+import type { StepRunners } from '#agent/volumes/step-run.ts';
+import type { StepJob, StepRunner } from '#agent/volumes/step-runner.ts';
+import type { Clock } from '#proto/base/clock.ts';
+import type { Random } from '#proto/base/random.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Files } from '#test/support/volumes/memory-disk.ts';
+import type { SimNode } from '../cluster/node.ts';
+import type { Ledger } from './ledger.ts';
+
+export interface RunnerModules {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly ledger: Ledger;
+  /** Returns a node whose daemon this node can reach now. */
+  readonly reach: (id: NodeId | undefined) => SimNode | undefined;
+}
+
+/** Long enough for faults and commands to meet a step. */
+const STEP_MS_MAX = 3_000;
+/** The source waits 10 seconds for its assignments. */
+const SOURCE_MS_MAX = 15_000;
+const FAILING_SHARE = 0.05;
+
+/** Returns the stand-ins for rsync and restic on one node. They read all files at once, and write them some time later. */
+export function simulatedRunners(node: SimNode, modules: RunnerModules): StepRunners {
+  const steps = new Steps(node, modules);
+  return {
+    move: { copy: steps.pull, finish: steps.pull },
+    backup: { copy: steps.stage, finish: steps.stage, upload: steps.upload },
+    restore: { copy: steps.download },
+  };
+}
+
+class Steps {
+  readonly #node: SimNode;
+  readonly #modules: RunnerModules;
+
+  constructor(node: SimNode, modules: RunnerModules) {
+    this.#node = node;
+    this.#modules = modules;
+  }
+
+  readonly pull: StepRunner = async (job) => {
+    const source = this.#modules.reach(job.volume.data?.nodeId);
+    const path = await this.#ask(source, job);
+    const files = await this.#read(source?.disk.files(path), job);
+    if (this.#modules.reach(source?.id) === undefined)
+      throw new Error('the connection to the source has broken');
+    return this.#fillStaging(files, job);
+  };
+
+  readonly stage: StepRunner = async (job) =>
+    this.#fillStaging(await this.#read(this.#node.disk.files(job.dataPath), job), job);
+
+  readonly upload: StepRunner = async (job) => {
+    const { ledger, clock } = this.#modules;
+    const staged = this.#node.disk.files(job.stagingPath);
+    const files = await this.#read(staged?.size ? staged : this.#node.disk.files(job.dataPath), job);
+    ledger.backups.set(job.volume.id, files);
+    return { backup: { id: job.operation.id.toString(16), atMs: clock.wallMs(), sizeBytes: files.size } };
+  };
+
+  readonly download: StepRunner = async (job) => {
+    const { backups, restored } = this.#modules.ledger;
+    const files = await this.#read(backups.get(job.volume.id), job);
+    restored.set(`${job.volume.id} ${job.operation.id}`, files);
+    return this.#fillStaging(files, job);
+  };
+
+  /** Returns the folder that the source lets this node read. A source that is killed meanwhile never answers. */
+  async #ask(source: SimNode | undefined, { volume, operation, signal }: StepJob): Promise<string> {
+    if (source?.volumes === undefined) throw new Error('the source cannot be reached');
+    const step = operation.step as 'copy' | 'finish';
+    const request = { volume: volume.id, operationId: operation.id, step, peer: this.#node.id };
+    const silent = this.#modules.clock.sleep(SOURCE_MS_MAX, signal).then(() => {
+      throw new Error('the source does not answer');
+    });
+    return (await Promise.race([source.volumes.source(request, signal), silent])).dataPath;
+  }
+
+  async #read(from: Files | undefined, { onProgress, signal }: StepJob): Promise<Files> {
+    const { clock, random, ledger } = this.#modules;
+    if (from === undefined) throw new Error('there is nothing to read');
+    const files = new Map(from);
+    ledger.writeAll();
+    onProgress({ copiedBytes: 0, totalBytes: files.size });
+    await clock.sleep(random.next() ** 2 * STEP_MS_MAX, signal);
+    if (random.next() < FAILING_SHARE) throw new Error('no space left on device');
+    return files;
+  }
+
+  #fillStaging(files: Files, { stagingPath }: StepJob): object {
+    const staging = this.#node.disk.files(stagingPath);
+    if (staging === undefined) throw new Error('the staging folder is gone');
+    staging.clear();
+    for (const [name, text] of files) staging.set(name, text);
+    return {};
+  }
+}

@@ -1,0 +1,110 @@
+import { TaskState } from '#proto/types/states.ts';
+import type { SimCluster } from '../cluster/cluster.ts';
+import type { ClusterFaults } from '../cluster/cluster-faults.ts';
+import type { SimNode } from '../cluster/node.ts';
+import type { Operators } from '../cluster/operators.ts';
+import { VolumeOperators } from './operators.ts';
+
+/** A move takes some seconds, and a node is down after 15. */
+const STORM_MS_MAX = 45_000;
+/** Three heartbeats, and the delay of the label `shoal.volume.on-node-loss.after`. */
+const LOST_AFTER_MS = 30_000;
+/** One in 20 steps of a restore fails. */
+const REPLACEMENTS_MAX = 8;
+
+/**
+ * Returns the steps of a history in which users move, back up and restore volumes, and change their services, while nodes fail.
+ * Then a node with data is drained, or is lost and returns. The ledger checks every start of a task.
+ */
+export function volumeSteps(
+  cluster: SimCluster,
+  operators: Operators,
+  faults: ClusterFaults,
+): (() => Promise<void>)[] {
+  const users = new VolumeOperators(cluster, operators);
+  return [
+    () => cluster.during(users.prepare()),
+    () => faults.storm(cluster.random.next() * STORM_MS_MAX, [users, users]),
+    () => cluster.during(operators.correctAll()),
+    () => cluster.during(users.correctAll()),
+    () => settle(cluster, users),
+    () => (cluster.random.next() < 0.5 ? drainData(cluster) : loseData(cluster, users)),
+    () => cluster.during(users.removeServices()),
+    () => cluster.converge(),
+    async () => checkData(cluster),
+    () => cluster.during(users.removeVolumes()),
+    () => cluster.converge(),
+    async () => checkRemoved(cluster),
+  ];
+}
+
+/** Waits until the cluster is at rest, and replaces lost data. Then all tasks must run. */
+async function settle(cluster: SimCluster, users: VolumeOperators): Promise<void> {
+  for (let tries = 0; tries < REPLACEMENTS_MAX && cluster.violation === undefined; tries++) {
+    await cluster.converge();
+    if (!hasLostData(cluster)) break;
+    await cluster.during(users.replaceLostData());
+  }
+  await cluster.converge(waitingTask);
+  checkData(cluster);
+}
+
+function hasLostData(cluster: SimCluster): boolean {
+  const up = cluster.nodes.filter(({ id }) => cluster.view()?.nodes.get(id)?.status.state === 'ready');
+  const volumes = [...(cluster.view()?.volumes.all() ?? [])];
+  return volumes.some(({ data }) => data?.nodeId !== undefined && !up.some(({ id }) => id === data.nodeId));
+}
+
+function waitingTask(cluster: SimCluster): string | undefined {
+  const tasks = [...(cluster.view()?.tasks.all() ?? [])];
+  const waiting = tasks.find(
+    ({ status, desired }) => desired <= TaskState.Running && status.state < TaskState.Running,
+  );
+  return waiting && `task ${waiting.id} still waits: ${waiting.status.error}`;
+}
+
+function nodeWithData(cluster: SimCluster, among: readonly SimNode[]): SimNode | undefined {
+  return among.find(({ id }) =>
+    cluster
+      .view()
+      ?.volumes.byNode(id)
+      .some(({ data }) => data?.nodeId === id),
+  );
+}
+
+async function drainData(cluster: SimCluster): Promise<void> {
+  const node = nodeWithData(cluster, cluster.nodes);
+  if (node === undefined) return;
+  await cluster.availability(node.name, 'drain');
+  const stays = (): string | undefined =>
+    node.executor.running().map((id) => `task ${id} stays on ${node.name}`)[0];
+  await cluster.converge(() => stays() ?? waitingTask(cluster));
+}
+
+/** The tasks of a node that is cut off go on writing, until it returns and learns that its data was replaced. */
+async function loseData(cluster: SimCluster, users: VolumeOperators): Promise<void> {
+  const node = nodeWithData(cluster, cluster.workers);
+  if (node === undefined) return;
+  await cluster.during(users.backUpAll());
+  await cluster.converge();
+  if (cluster.random.next() < 0.5) cluster.cutOff(node.name);
+  else cluster.crash(node.name, true);
+  await cluster.run(LOST_AFTER_MS);
+  if (cluster.random.next() < 0.7) await cluster.during(users.replaceLostData());
+  await cluster.run(cluster.random.next() ** 2 * LOST_AFTER_MS);
+  cluster.heal();
+  cluster.restart(node.name);
+  await settle(cluster, users);
+}
+
+function checkData(cluster: SimCluster): void {
+  for (const { id, data } of cluster.view()?.volumes.all() ?? []) {
+    const disk = cluster.nodes.find((node) => node.id === data?.nodeId)?.disk;
+    if (data && disk) cluster.ledger.checkData(id, data.stamp, disk.files(disk.dataPath(id)));
+  }
+}
+
+function checkRemoved(cluster: SimCluster): void {
+  const left = [...(cluster.view()?.volumes.all() ?? [])].find(({ data }) => data !== undefined);
+  if (left !== undefined) cluster.group.checker.violate(`leftovers: volume ${left.id} was not removed`);
+}
