@@ -16,39 +16,39 @@ const OPERATING: Readonly<Record<OperationKind, VolumeStateWord>> = {
 };
 
 /** Returns the state of a volume in a word, and what the operator has to know of it. */
-export function stateOf(view: StoreView, volume: Volume): State {
+export function stateOf(view: StoreView, volume: Volume, nowMs: number): State {
   const { data, operation } = volume;
   if (operation && !operation.sparesData) return { State: OPERATING[operation.kind] };
   return data
-    ? stateOfData(view, volume, data)
+    ? stateOfData(view, volume, data, nowMs)
     : { State: 'per node', Message: whyNotFollowed(view, volume) };
 }
 
-function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeData): State {
+function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeData, nowMs: number): State {
   if (state === 'new' || nodeId === undefined) return { State: 'new' };
   const waysOut = `run "shoal volume restore ${volume.id}" for the last backup, or "shoal volume reset ${volume.id}" to start empty`;
   const loss = lossOf(view, nodeId);
   if (loss !== undefined) return { State: 'node down', Message: `${loss}: bring it back, or ${waysOut}` };
   const upgrade = upgradeNeededBy(view, nodeId);
   if (upgrade !== undefined) return { State: state, Message: `it cannot move or be backed up: ${upgrade}` };
-  if (state === 'found' || dataFolderOf(volume) !== undefined || isJustCommitted(volume))
+  if (state === 'found' || dataFolderOf(volume) !== undefined || isJustCommitted(volume, nowMs))
     return { State: state };
   const found = `node ${nodeNameOf(view, nodeId)} has no folder with this generation of the data`;
   return { State: 'missing', Message: `${found}: put the folder back, or ${waysOut}` };
 }
 
-/** Whether the row's last change was the commit of a move or restore, after which the node reports its new folder. */
-function isJustCommitted({ outcomes, updatedAtMs }: Volume): boolean {
+/** Whether a move or restore has ended so recently that the node may not have reported its new folder yet. */
+function isJustCommitted({ outcomes }: Volume, nowMs: number): boolean {
   const { kind, error, endedAtMs = 0 } = outcomes.at(-1) ?? {};
-  return (
-    (kind === 'move' || kind === 'restore') && error === undefined && updatedAtMs - endedAtMs < REPORT_MS_MAX
-  );
+  return (kind === 'move' || kind === 'restore') && error === undefined && nowMs - endedAtMs < REPORT_MS_MAX;
 }
 
 const REPORT_MS_MAX = 10_000;
 
 function whyNotFollowed({ services }: StoreView, volume: Volume): string {
   if (!volumeSettingsOf(volume).follows) return 'it has the label shoal.volume.follow=false';
+  if (volume.copies.some(({ folder }) => folder?.hasDriver))
+    return 'a node has a volume of this name with mount options or a plugin';
   const specs = volume.users.flatMap(({ serviceId }) => services.get(serviceId)?.spec ?? []);
   const replicated = specs.find(({ mode }) => mode.kind === 'replicated' && mode.replicas > 1);
   if (replicated !== undefined)

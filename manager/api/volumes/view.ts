@@ -30,16 +30,16 @@ export async function volumeViews(
   const usage = waiting.size > 0 ? await countedUsage(view) : undefined;
   return volumes.map((volume) => {
     const obstacle = usage && waiting.has(volume) ? obstacleOf(view, volume, { nowMs, usage }) : undefined;
-    return { ...volumeView(view, volume), ...(obstacle && { CannotMove: obstacle.reason }) };
+    return { ...volumeView(view, volume, nowMs), ...(obstacle && { CannotMove: obstacle.reason }) };
   });
 }
 
-function volumeView(view: StoreView, volume: Volume): VolumeView {
+function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView {
   const nextBackupMs = nextBackupAtMs(view, volume);
   const { id, labels = {}, data, users, operation, outcomes, lastBackup, copies } = volume;
   return {
     Name: id,
-    ...stateOf(view, volume),
+    ...stateOf(view, volume, nowMs),
     Followed: data !== undefined,
     Adopted: data?.isAdopted ?? false,
     ...(data && dataView(view, volume, data)),
