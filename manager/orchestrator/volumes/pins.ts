@@ -20,8 +20,9 @@ const NAMES_MAX = 5;
 export function pinOf(view: StoreView, task: Task): Pin | string | undefined {
   if (view.volumes.size === 0) return undefined;
   const mounted = mountsOf(view, task).flatMap(({ source }) => view.volumes.get(source) ?? []);
-  const restored = mounted.find(({ data, operation }) => data === undefined && operation?.kind === 'restore');
-  if (restored !== undefined) return whyBusy(view, restored);
+  // A restore has not given the volume its data yet, or a removal still deletes its folders on other nodes.
+  const unsettled = mounted.find(({ data, operation }) => data === undefined && operation !== undefined);
+  if (unsettled !== undefined) return whyBusy(view, unsettled);
   const volumes = boundVolumesOf(view, task);
   const fixed = volumes.filter((volume) => isFixed(view, volume));
   const reason = whyNotAvailable(view, volumes, fixed) ?? whyInUse(view, task, fixed);
