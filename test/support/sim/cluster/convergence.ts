@@ -3,6 +3,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { isJob, type PortConfig, type TaskSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
+import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import { meetsConstraints, parseConstraints } from '#scheduler/constraints.ts';
 import { isDead, slotKeyOf } from '#scheduler/slots.ts';
 import { assignmentsDifference } from '../checks/assignments.ts';
@@ -21,7 +22,7 @@ export function differenceOf(view: StoreView, nodes: readonly SimNode[]): string
     if (difference !== undefined) return `service ${service.spec.name}: ${difference}`;
   }
   return (
-    operationInProgress(view) ??
+    volumeDifference(view) ??
     leftovers(view) ??
     addressDifference(view) ??
     nodes.map((node) => nodeDifference(view, node)).find((difference) => difference !== undefined) ??
@@ -120,9 +121,15 @@ function isUnfit({ nodes }: StoreView, nodeId: NodeId | undefined, { placement }
   return !meetsConstraints(node, parseConstraints(placement?.constraints ?? []));
 }
 
-function operationInProgress({ volumes }: StoreView): string | undefined {
-  const { id, operation } = [...volumes.all()].find((volume) => volume.operation) ?? {};
-  return operation && `the ${operation.kind} of volume ${id} is in the step ${operation.step}`;
+function volumeDifference(view: StoreView): string | undefined {
+  for (const volume of view.volumes.all()) {
+    const { id, data, operation } = volume;
+    if (operation !== undefined)
+      return `the ${operation.kind} of volume ${id} is in the step ${operation.step}`;
+    if (data?.state === 'ready' && isReady(view, data.nodeId) && dataFolderOf(volume) === undefined)
+      return `${data.nodeId} has not reported the data of volume ${id}`;
+  }
+  return undefined;
 }
 
 function leftovers(view: StoreView): string | undefined {

@@ -27,7 +27,8 @@ const stormMs = (random: Random): number => STORM_MS_MAX * random.next() ** 4;
 const DOWN_AFTER_MS = 40_000;
 /** Share of the histories in which a manager is cut from others for a long time. */
 const STRANDED_SHARE = 0.1;
-const WITH_VOLUMES_EVERY = 4;
+/** A history with volumes takes about twice the time of another. */
+const WITH_VOLUMES_EVERY = 8;
 /** Rows of volumes are large and change often. In the usual tiny parts they would take most of a history's time. */
 const ENTRIES_WITH_VOLUMES = { entryBytesMax: 1_500, partBytes: 1_000 };
 /** Steps of less than ten seconds are not compensated, and several may add up. */

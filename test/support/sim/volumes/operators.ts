@@ -65,6 +65,19 @@ export class VolumeOperators {
     }
   }
 
+  /** Whether the two volumes of `db` are on different nodes. That happens while no service mounts both. */
+  get areApart(): boolean {
+    const [data, wal] = ['data', 'wal'].map((name) => this.#nodeOf(name));
+    const isMounted = this.#cluster.view()?.services.byName('db') !== undefined;
+    return isMounted && data !== undefined && wal !== undefined && data !== wal;
+  }
+
+  /** Follows the advice of the task that waits for both volumes. */
+  async reunite(): Promise<void> {
+    const node = this.#nodeOf('data');
+    await this.#operators.try(`move wal to ${node}`, ({ control }) => control.volumes.move('wal', { node }));
+  }
+
   async backUpAll(): Promise<void> {
     for (const { id } of this.#volumes())
       await this.#operators.try(`back up ${id}`, ({ control }) => control.volumes.backUp(id));
@@ -127,6 +140,11 @@ export class VolumeOperators {
     await this.#operators.try(`remove volume ${name}`, ({ control }) =>
       control.volumes.remove(name, { force: true }),
     );
+  }
+
+  #nodeOf(name: string): string | undefined {
+    const data = this.#cluster.view()?.volumes.get(name)?.data;
+    return data?.state === 'ready' ? data.nodeId : undefined;
   }
 
   #volumes(): Volume[] {

@@ -9,8 +9,8 @@ import { VolumeOperators } from './operators.ts';
 const STORM_MS_MAX = 45_000;
 /** Three heartbeats, and the delay of the label `shoal.volume.on-node-loss.after`. */
 const LOST_AFTER_MS = 30_000;
-/** One in 20 steps of a restore fails. */
-const REPLACEMENTS_MAX = 8;
+/** One in 20 steps of a restore or move fails. */
+const REPAIRS_MAX = 8;
 
 /**
  * Returns the steps of a history in which users move, back up and restore volumes, and change their services, while nodes fail.
@@ -38,12 +38,13 @@ export function volumeSteps(
   ];
 }
 
-/** Waits until the cluster is at rest, and replaces lost data. Then all tasks must run. */
+/** Waits until the cluster is at rest, replaces lost data and reunites volumes. Then all tasks must run. */
 async function settle(cluster: SimCluster, users: VolumeOperators): Promise<void> {
-  for (let tries = 0; tries < REPLACEMENTS_MAX && cluster.violation === undefined; tries++) {
+  for (let tries = 0; tries < REPAIRS_MAX && cluster.violation === undefined; tries++) {
     await cluster.converge();
-    if (!hasLostData(cluster)) break;
-    await cluster.during(users.replaceLostData());
+    if (hasLostData(cluster)) await cluster.during(users.replaceLostData());
+    else if (users.areApart) await cluster.during(users.reunite());
+    else break;
   }
   await cluster.converge(waitingTask);
   checkData(cluster);
