@@ -62,13 +62,16 @@ export async function moveDatabases(
   for (const node of names) await setAvailability(cluster, node, 'active');
 }
 
+/** The kills go through the steps in turn, from a random one on, so that eight moves cover all steps. */
 function plannedMoves(nodes: readonly string[], count: number, random: Random): Move[] {
   const oneOf = <T>(items: readonly T[]): T => items[randomInt(random, items.length)] as T;
   const moves: Move[] = [];
+  const firstStep = randomInt(random, STEPS.length);
   for (let index = 0; index < count; index++) {
     const source = moves.at(-1)?.target ?? 'm1';
     const target = oneOf(nodes.filter((node) => node !== source));
-    const kill = { victim: oneOf(VICTIMS), step: oneOf(STEPS) };
+    const step = STEPS[(firstStep + Math.floor(index / 2)) % STEPS.length] ?? '';
+    const kill = { victim: oneOf(VICTIMS), step };
     moves.push({ source, target, ...(index % 2 === 1 && { kill }) });
   }
   return moves;
