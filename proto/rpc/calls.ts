@@ -20,7 +20,7 @@ export interface Calls {
 
 type AnyHandler = (request: unknown, call: CallInfo) => unknown;
 
-export interface Surroundings {
+interface Surroundings {
   /** Returns the active service. Throws if the server does not have it at the moment. */
   readonly calls: () => Calls;
   /** Returns the id of this node's cluster. */
@@ -30,7 +30,7 @@ export interface Surroundings {
 }
 
 /** Properties common to all kinds of calls in grpc-js. */
-export interface Incoming {
+interface Incoming {
   getPeer(): string;
   getAuthContext(): { readonly sslPeerCertificate?: PeerCertificate };
   once(event: 'cancelled', cancelled: () => void): unknown;
@@ -54,7 +54,7 @@ export function grpcHandlerOf(method: Method, around: Surroundings): grpc.Untype
 function unary(method: Method, around: Surroundings): grpc.handleUnaryCall<Buffer, Buffer> {
   return (call, reply) => {
     void answer(method, around, reply, async () => {
-      using open = await beginCall(method, call, around);
+      using open = await begin(method, call, around);
       const request = decodeRequest(method.request, call.request);
       return await untilAborted(Promise.resolve(open.handle(request)), open.info.signal);
     });
@@ -95,7 +95,7 @@ async function answerStream(
   run: (open: OpenCall) => unknown,
 ): Promise<void> {
   try {
-    using open = await beginCall(method, call, around);
+    using open = await begin(method, call, around);
     const answers = run(open) as AsyncIterable<unknown>;
     await sendAll(answers, call, (message) => method.response.encode(message), open.info.signal);
     call.end();
@@ -113,7 +113,7 @@ function requests(
 }
 
 /** Checks the caller's permission, then counts the call as running until the result is disposed. */
-export async function beginCall(method: Method, call: Incoming, around: Surroundings): Promise<OpenCall> {
+async function begin(method: Method, call: Incoming, around: Surroundings): Promise<OpenCall> {
   const ended = new AbortController();
   call.once('cancelled', () => ended.abort(new Error('the caller has disconnected')));
   await around.calls().admission.enter();
@@ -172,7 +172,7 @@ async function callerOf(
   return peer;
 }
 
-export function decodeRequest(codec: Codec, bytes: Buffer): unknown {
+function decodeRequest(codec: Codec, bytes: Buffer): unknown {
   try {
     return codec.decode(bytes);
   } catch (error) {
@@ -180,8 +180,7 @@ export function decodeRequest(codec: Codec, bytes: Buffer): unknown {
   }
 }
 
-/** Returns what the caller may learn of a failure, and logs an unexpected one. */
-export function failed(method: Method, around: Surroundings, error: unknown): grpc.ServiceError {
+function failed(method: Method, around: Surroundings, error: unknown): grpc.ServiceError {
   rethrowBug(error);
   if (!(error instanceof ShoalError)) around.log.error('call failed', { method: method.path, err: error });
   return Object.assign(new Error('failed'), toStatus(error)) as grpc.ServiceError;

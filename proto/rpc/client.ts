@@ -1,13 +1,9 @@
-import type { TLSSocket } from 'node:tls';
 import * as grpc from '@grpc/grpc-js';
-import { ShoalError } from '../base/errors.ts';
 import { LIMITS } from '../base/limits.ts';
 import type { NodeRole } from '../types/states.ts';
-import { callBulk } from './bulk/client.ts';
-import { isBulk } from './bulk/wire.ts';
 import { invoke } from './invoke.ts';
 import { methodsOf } from './methods.ts';
-import { channelCredentials, connectTls, serverName } from './tls.ts';
+import { channelCredentials, serverName } from './tls.ts';
 import type { Client, IdentitySource, RpcDialer, ServiceName } from './types.ts';
 
 export interface RpcDialerOpts {
@@ -112,12 +108,8 @@ class Channels implements RpcDialer, AsyncDisposable {
         const channel = this.#channel(addr, expect);
         return { client: channel.client, ended: channel.begin() };
       },
-      connect: () => this.#connectBulk(addr, expect),
     };
-    const calls = methodsOf(service).map((method) => [
-      method.name,
-      isBulk(method) ? callBulk.bind(undefined, method, route) : invoke(method, route),
-    ]);
+    const calls = methodsOf(service).map((method) => [method.name, invoke(method, route)]);
     return Object.fromEntries(calls) as Client<Name>;
   }
 
@@ -148,13 +140,6 @@ class Channels implements RpcDialer, AsyncDisposable {
       'grpc.keepalive_timeout_ms': this.#keepaliveMs,
       'grpc.ssl_target_name_override': serverName(expect),
     });
-  }
-
-  #connectBulk(addr: string, expect: Expect): TLSSocket {
-    const identity = this.#identity?.current();
-    if (identity === undefined || expect === 'anyone')
-      throw new ShoalError('UNAUTHENTICATED', 'a bulk call needs certificates on both sides');
-    return connectTls(this.#redirect(addr), identity, expect);
   }
 
   #retire(key: string): void {

@@ -22,14 +22,6 @@ export function frameOf(content: Uint8Array): Buffer {
   return frame;
 }
 
-/** Encodes a frame whose content is the byte `kind`, followed by `rest`. */
-export function frameOfKind(kind: number, rest: Uint8Array): Buffer {
-  const head = Buffer.allocUnsafe(LENGTH_BYTES + 1);
-  head.writeUInt32LE(1 + rest.length, 0);
-  head[LENGTH_BYTES] = kind;
-  return Buffer.concat([head, rest]);
-}
-
 /** Reassembles frames from chunks of a stream. */
 export class FrameReader {
   readonly #bytesMax: number;

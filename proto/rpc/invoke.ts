@@ -130,7 +130,7 @@ interface Limits extends Disposable {
 }
 
 /** Combines the signals that can cancel a call. Remove its listeners by disposing it. */
-export function combined(route: Pick<Route, 'closing'>, opts: CallOpts): Limits {
+function combined(route: Route, opts: CallOpts): Limits {
   const own = new AbortController();
   const parents = [route.closing, ...(opts.signal === undefined ? [] : [opts.signal])];
   const forward = (event: Event): void => own.abort((event.target as AbortSignal).reason);
@@ -156,7 +156,7 @@ function deadlineOf(opts: CallOpts): CallOptions {
   return opts.timeoutMs === undefined ? {} : { deadline: Date.now() + opts.timeoutMs };
 }
 
-export function decodeAnswer(method: Method, bytes: Buffer): unknown {
+function decodeAnswer(method: Method, bytes: Buffer): unknown {
   try {
     return method.response.decode(bytes);
   } catch (error) {

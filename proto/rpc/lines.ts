@@ -1,11 +1,12 @@
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
-import { createServer, type SecureContextOptions, type TLSSocket } from 'node:tls';
+import { connect, createServer, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import type { Clock } from '../base/clock.ts';
 import { messageOf, ShoalError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import type { NodeRole } from '../types/states.ts';
 import { type Line, type LineDialer, type LineEvents, type LineServer, SocketLine } from './line.ts';
-import { connectTls, identityOf, peerOf, refusalReason } from './tls.ts';
+import { identityOf, peerOf, refusalReason, serverName } from './tls.ts';
 import type { IdentitySource, TlsIdentity } from './types.ts';
 
 export interface LinesModules {
@@ -31,7 +32,7 @@ export function peerLineDialer({ identity, clock }: Pick<LinesModules, 'identity
   return {
     async dial(addr, expect, events, signal) {
       signal.throwIfAborted();
-      const socket = connectTls(addr, identity.current(), expect);
+      const socket = connect({ ...endpointOf(addr), ...expecting(identity.current(), expect) });
       // No other listener handles errors between the handshake and `open`.
       socket.on('error', () => undefined);
       const onAbort = (): unknown => socket.destroy(signal.reason as Error);
@@ -51,8 +52,24 @@ export function peerLineDialer({ identity, clock }: Pick<LinesModules, 'identity
   };
 }
 
+function expecting(identity: TlsIdentity, expect: NodeRole) {
+  const { clusterId } = identityOf(identity.certificate);
+  return {
+    ...contextOf(identity),
+    servername: serverName(expect),
+    checkServerIdentity: (_name: string, shown: Parameters<typeof peerOf>[0]) =>
+      refusalReason(shown, expect, clusterId),
+  };
+}
+
 function contextOf({ certificate, key, roots }: TlsIdentity): SecureContextOptions {
   return { minVersion: 'TLSv1.3', cert: certificate, key, ca: roots };
+}
+
+/** Splits host:port; IPv6 addresses are in brackets. */
+function endpointOf(addr: string): { host: string; port: number } {
+  const colon = addr.lastIndexOf(':');
+  return { host: addr.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(addr.slice(colon + 1)) };
 }
 
 /** Listens for lines from other managers. UNAVAILABLE if the address cannot be used. */

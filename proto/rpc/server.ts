@@ -1,5 +1,3 @@
-import type { EventEmitter } from 'node:events';
-import type { TLSSocket } from 'node:tls';
 import * as grpc from '@grpc/grpc-js';
 import type { Clock } from '../base/clock.ts';
 import { messageOf, ShoalError } from '../base/errors.ts';
@@ -7,9 +5,7 @@ import { LIMITS } from '../base/limits.ts';
 import type { Log } from '../base/log.ts';
 import type { ClusterId } from '../types/ids.ts';
 import { Admission } from './admission.ts';
-import { type BulkMethod, serveBulk } from './bulk/server.ts';
-import { isBulk } from './bulk/wire.ts';
-import { type Calls, grpcHandlerOf, type Surroundings } from './calls.ts';
+import { type Calls, grpcHandlerOf } from './calls.ts';
 import { methodsOf, SERVICE_NAMES } from './methods.ts';
 import { identityOf, serverCredentials } from './tls.ts';
 import type {
@@ -77,7 +73,6 @@ class GrpcServer implements RpcServer {
     'grpc.enable_channelz': 0,
   });
   readonly #services = new Map<ServiceName, Calls>();
-  readonly #bulkMethods = new Map<string, BulkMethod>();
   #port = 0;
   #clusterId: ClusterId;
   readonly #unfollow: () => void;
@@ -107,8 +102,6 @@ class GrpcServer implements RpcServer {
         else reject(new ShoalError('UNAVAILABLE', `can't listen on ${address}: ${messageOf(error)}`));
       });
     });
-    for (const server of http2ServersOf(this.#server))
-      server.on('unknownProtocol', (socket: TLSSocket) => void serveBulk(socket, this.#bulkMethods));
   }
 
   add<Name extends ServiceName>(
@@ -158,27 +151,20 @@ class GrpcServer implements RpcServer {
   #register(service: ServiceName): void {
     const definition: Record<string, grpc.MethodDefinition<Buffer, Buffer>> = {};
     const handlers: Record<string, grpc.UntypedHandleCall> = {};
-    const around: Surroundings = {
-      calls: () => {
-        const calls = this.#services.get(service);
-        if (calls === undefined) throw notOffered(service);
-        return calls;
-      },
-      clusterId: () => this.#clusterId,
-      ...this.#modules,
-    };
     for (const method of methodsOf(service)) {
       definition[method.name] = { ...method, ...AS_THEY_ARE };
-      handlers[method.name] = grpcHandlerOf(method, around);
-      if (isBulk(method)) this.#bulkMethods.set(method.path, { method, around });
+      handlers[method.name] = grpcHandlerOf(method, {
+        calls: () => {
+          const calls = this.#services.get(service);
+          if (calls === undefined) throw notOffered(service);
+          return calls;
+        },
+        clusterId: () => this.#clusterId,
+        ...this.#modules,
+      });
     }
     this.#server.addService(definition, handlers);
   }
-}
-
-/** Returns Node's servers below a server of grpc-js, which has no public way to them. */
-function http2ServersOf(server: grpc.Server): Iterable<EventEmitter> {
-  return (server as unknown as { http2Servers: ReadonlyMap<EventEmitter, unknown> }).http2Servers.keys();
 }
 
 /** grpc-js passes raw bytes, so that no request is decoded before its caller is authorised. */

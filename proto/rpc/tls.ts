@@ -1,11 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import {
-  connect,
-  createSecureContext,
-  type PeerCertificate,
-  type SecureContext,
-  type TLSSocket,
-} from 'node:tls';
+import { createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls';
 import { ChannelCredentials, experimental } from '@grpc/grpc-js';
 import { invalid, messageOf, ShoalError } from '../base/errors.ts';
 import type { ClusterId, NodeId } from '../types/ids.ts';
@@ -75,20 +69,6 @@ export function channelCredentials(
   }
   const { context, own } = clientContextOf(identity);
   return ChannelCredentials.createFromSecureContext(context, {
-    checkServerIdentity: (_name, shown) => refusalReason(shown, expect, own?.clusterId),
-  });
-}
-
-/** Begins an mTLS connection to host:port, without gRPC. It fails unless the peer has the expected role. */
-export function connectTls(addr: string, identity: TlsIdentity, expect: NodeRole | 'node'): TLSSocket {
-  const { context, own } = clientContextOf(identity);
-  const colon = addr.lastIndexOf(':');
-  return connect({
-    // IPv6 addresses are in brackets.
-    host: addr.slice(0, colon).replace(/^\[|\]$/g, ''),
-    port: Number(addr.slice(colon + 1)),
-    secureContext: context,
-    servername: serverName(expect),
     checkServerIdentity: (_name, shown) => refusalReason(shown, expect, own?.clusterId),
   });
 }

@@ -342,8 +342,7 @@ test('timeout: the call fails with DEADLINE_EXCEEDED and ends on the server', as
   const waits: Implementation<'Control'>['call'] = async (_request, call) => {
     started = true;
     call.signal.addEventListener('abort', () => ended.resolve());
-    await ended.promise;
-    return {};
+    return await new Promise<never>(() => undefined);
   };
   net.server.add('Control', 'manager', controlOf(waits));
   await repeatUntil(
