@@ -125,8 +125,9 @@ function detachOption(): Option {
   return new Option('-d, --detach', 'do not wait for the result').default(false);
 }
 
+/** Scripts are not asked, as with `docker volume rm`. */
 function yesOption(): Option {
-  return new Option('-y, --yes', 'do not ask').default(false);
+  return new Option('-y, --yes', 'do not ask').default(!process.stdin.isTTY, 'without a terminal');
 }
 
 function nodeOption(): Option {

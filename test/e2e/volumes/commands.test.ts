@@ -111,8 +111,7 @@ test.serial(
     t.like(await deploy(), { node, journal: [node, node] });
 
     await removeStack();
-    await t.throwsAsync(lab.shoal('volume rm shop_data'), { message: /use --yes/ });
-    t.is((await lab.shoal('volume rm --yes shop_data')).split('\n').at(-1), 'shop_data');
+    t.is((await lab.shoal('volume rm shop_data')).split('\n').at(-1), 'shop_data');
     t.notRegex(await lab.docker(node, 'volume', 'ls', '-q'), /shop_data/);
     const second = await deploy();
     t.deepEqual(second.journal, [second.node]);
