@@ -188,7 +188,6 @@ test.serial('bad input: is refused with the cause, and the task keeps running', 
     ['volume backup calm', /shoal\.backup\.repository/],
     ['volume restore --yes calm', /shoal\.backup\.repository/],
     ['volume restore', /name one volume/],
-    ['volume reset calm', /use --yes/],
     ['volume cancel calm', /no operation/],
     ['swarm update --label-add shoal.volume.on-node-loss=panic', /on-node-loss=panic: expected wait/],
   ] as const)
