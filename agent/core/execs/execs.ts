@@ -149,16 +149,19 @@ export class Execs {
 
   /**
    * Runs a command to completion and returns at most `outputBytesMax` bytes of its output. If the signal aborts, kills the
-   * command and its children. After a normal exit, kills any children that remain.
+   * command and its children. After a normal exit, kills any children that remain. A command with a `name` first kills
+   * an earlier one of that name, which may have outlived a killed daemon.
    */
   async runToEnd(
     container: Container,
     cmd: readonly string[],
     outputBytesMax: number,
     signal: AbortSignal,
+    name?: string,
   ): Promise<{ exitCode: number; output: string }> {
     const { clock, random } = this.#core;
-    const family = new ProcessFamily({ group: cgroupOf(this.#core, container), clock, random });
+    const family = new ProcessFamily({ group: cgroupOf(this.#core, container), clock, random }, name);
+    if (name !== undefined) await family.killPredecessors();
     const exec = this.create(container.id, {
       cmd,
       attachStdout: true,

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Clock } from '#proto/base/clock.ts';
 import { type Random, randomInt } from '#proto/base/random.ts';
@@ -28,15 +29,26 @@ export class ProcessFamily {
   readonly #modules: Modules;
   readonly #earlier: ReadonlySet<number>;
 
-  constructor(modules: Modules) {
+  /** Families with the same `name` have the same mark, also after a restart of the daemon. */
+  constructor(modules: Modules, name?: string) {
     this.#modules = modules;
-    this.mark = MARK_MIN + randomInt(modules.random, MARK_MIN);
+    this.mark =
+      MARK_MIN + (name === undefined ? randomInt(modules.random, MARK_MIN) : hashOf(name) % MARK_MIN);
     this.#earlier = new Set(modules.group.processes());
   }
 
   /** Kills all processes of the family. */
   killAll(): Promise<void> {
-    return this.#kill(() => true);
+    return this.#kill(() => this.#members());
+  }
+
+  /** Kills earlier commands of the same name that still run, with all their descendants except daemons. */
+  killPredecessors(): Promise<void> {
+    // Only the command itself has a parent outside the container.
+    const commands = this.#marked([...this.#earlier]).filter(({ parent }) => !this.#earlier.has(parent));
+    const sessions = new Set(commands.map(({ session }) => session));
+    const { group } = this.#modules;
+    return this.#kill(() => this.#marked(group.processes()).filter(({ session }) => sessions.has(session)));
   }
 
   /**
@@ -44,13 +56,15 @@ export class ProcessFamily {
    * daemons that other commands may use, such as the `epmd` that RabbitMQ's tools start.
    */
   killLeftovers(pid: number): Promise<void> {
-    return this.#kill(({ session }) => session <= pid && pid - session <= SESSION_DISTANCE_MAX);
+    return this.#kill(() =>
+      this.#members().filter(({ session }) => session <= pid && pid - session <= SESSION_DISTANCE_MAX),
+    );
   }
 
   /** Kills children first, so that their parents reap them: in many containers, PID 1 does not reap orphans. */
-  async #kill(isMeant: (process: ProcessStat) => boolean): Promise<void> {
+  async #kill(find: () => ProcessStat[]): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX; round++) {
-      const members = this.#members().filter(isMeant);
+      const members = find();
       if (members.length === 0) return;
       const parents = new Set(round < LEAF_ROUNDS ? members.map(({ parent }) => parent) : []);
       for (const member of members) if (!parents.has(member.pid)) signalProcess(member, 'SIGKILL');
@@ -59,9 +73,16 @@ export class ProcessFamily {
   }
 
   #members(): ProcessStat[] {
-    const pids = this.#modules.group.processes().filter((pid) => !this.#earlier.has(pid));
+    return this.#marked(this.#modules.group.processes().filter((pid) => !this.#earlier.has(pid)));
+  }
+
+  #marked(pids: readonly number[]): ProcessStat[] {
     return pids.flatMap((pid) => (markOf(pid) === this.mark && processStat(pid)) || []);
   }
+}
+
+function hashOf(name: string): number {
+  return createHash('sha256').update(name).digest().readUInt32BE();
 }
 
 /** Returns a process's mark: its hard RLIMIT_LOCKS, which it cannot raise without privileges. */

@@ -41,6 +41,8 @@ function taskOf(volume: AssignedVolume, { engine, disk, assigned }: Modules): Ta
   if (found === undefined) return undefined;
   return {
     name: found.name,
-    run: (...call) => engine.execs.runToEnd(engine.containers.find(found.id), ...call),
+    // Two runs of the command at once would write to the same dump.
+    run: (...call) =>
+      engine.execs.runToEnd(engine.containers.find(found.id), ...call, `backup of ${volume.id}`),
   };
 }

@@ -278,6 +278,19 @@ test('health: a check ends before its children, they are killed unless they have
   t.deepEqual(await living(), ['sleep 1000', 'sleep 73', 'sleep 74']);
 });
 
+test('named command: kills an earlier one that still runs, but no daemon that one has started', async (t) => {
+  const { containers, execs } = lab.engine;
+  const id = await lab.run({ Cmd: ['sleep', '1000'] });
+  const run = (script: string) =>
+    execs.runToEnd(containers.find(id), ['sh', '-c', script], 1000, timeLimit(), 'dump');
+  const sleeps = async () => (await commandsIn(id)).filter((line) => /^sleep 7\d$/.test(line));
+  const earlier = run('(setsid sleep 77 >/dev/null 2>&1 &); sleep 78 | cat');
+  await waitFor('the children of the first command', async () => (await sleeps()).length === 2);
+  t.notRegex((await run('ps -o args')).output, /sleep 78/);
+  await earlier;
+  t.deepEqual(await sleeps(), ['sleep 77']);
+});
+
 test('networks: a container joins the requested network and can be connected to others later', async (t) => {
   const { containers, membership, modules } = lab.engine;
   const request = { internal: false, attachable: false, options: {}, labels: {}, driver: 'bridge' };
