@@ -8,7 +8,8 @@ import { CHANNEL_FD, CONTROL_FD, type ConfinedSpec, LAUNCH_FAILED, type LaunchRe
 
 const PLAIN_LAUNCHER = fileURLToPath(new URL('main.ts', import.meta.url));
 const ERROR_CHARS_MAX = 16_000;
-const KILLED = 137;
+/** The exit code after SIGKILL. */
+export const KILLED = 137;
 
 export interface ConfinedEnd {
   /** The program's exit code, 128 plus the number of a signal, or LAUNCH_FAILED. */
@@ -53,7 +54,8 @@ export class ConfinedProcess implements Disposable {
 
   /** Starts the program. Call it once. */
   run(spec: ConfinedSpec, input?: unknown): void {
-    this.#control.write(`${JSON.stringify({ spec, input } satisfies LaunchRequest)}\n`);
+    const request: LaunchRequest = { spec, input, daemonPid: process.pid };
+    this.#control.write(`${JSON.stringify(request)}\n`);
   }
 
   /** The launcher's pid, which is also the program's with `isSingleProcess`. Undefined after its end. */

@@ -23,7 +23,9 @@ const NEWLINE = 0x0a;
 export function launch(prepare: (input: unknown) => readonly string[] = () => []): never {
   try {
     endWithDaemon(true);
-    const { spec, input } = readRequest();
+    const { spec, input, daemonPid } = readRequest();
+    // The kernel sends no signal for a daemon that ended before `endWithDaemon`, and its request can still be read.
+    if (process.ppid !== daemonPid) process.exit(LAUNCH_FAILED);
     const program = realpathSync(spec.program);
     unshare(CLONE.NEWNS | CLONE.NEWIPC | (spec.hasNetwork ? 0 : CLONE.NEWNET));
     if (spec.hostname !== undefined) useHostname(spec.hostname);

@@ -27,6 +27,7 @@ export interface LaunchRequest {
   readonly spec: ConfinedSpec;
   /** For the launcher's own work before it starts the program. */
   readonly input: unknown;
+  readonly daemonPid: number;
 }
 
 /** Carries the LaunchRequest. When the daemon's end closes, all confined processes are killed. */

@@ -1,13 +1,24 @@
-import { spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import { ConfinedProcess } from '#agent/core/linux/processes/confined/confined-process.ts';
 import { LAUNCH_FAILED } from '#agent/core/linux/processes/confined/spec.ts';
+import { processRef, signalPid } from '#agent/core/linux/processes/process.ts';
 import { runningProcesses } from '#test/support/processes.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+
+const MODULE = import.meta.resolve('#agent/core/linux/processes/confined/confined-process.ts');
 
 function newFolder(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-test-confined-'));
@@ -42,6 +53,22 @@ test('confined program: one that is missing ends with the reason', async (t) => 
   t.regex(stderr, /ENOENT.*missing/);
 });
 
+test('confined program: does not start if the daemon is killed while its launcher starts', async (t) => {
+  const folder = newFolder(t);
+  const mounts = [{ source: folder, target: '/out', isWritable: true }];
+  const spec = { program: '/bin/sh', args: ['-c', ': >/out/ran'], mounts, isSingleProcess: true };
+  const script = `const { ConfinedProcess } = await import('${MODULE}');
+  const confined = new ConfinedProcess();
+  process.kill(confined.pid, 'SIGSTOP');
+  confined.run(${JSON.stringify(spec)});
+  process.stdout.write(String(confined.pid), () => process.kill(process.pid, 'SIGKILL'));`;
+  const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' });
+  t.regex(stdout, /^\d+$/);
+  signalPid(Number(stdout), 'SIGCONT');
+  await waitFor('the launcher has ended', () => processRef(Number(stdout)) === undefined);
+  t.false(existsSync(join(folder, 'ran')));
+});
+
 // With children, two shells supervise and two are the program's.
 for (const [what, commands, isSingleProcess, processes] of [
   ['it and its children end', '(sleep 600; :) & sleep 600; :', false, 4],
@@ -50,8 +77,7 @@ for (const [what, commands, isSingleProcess, processes] of [
   test(`confined program: ${what} when the daemon is killed`, async (t) => {
     const mark = basename(newFolder(t));
     const spec = { program: '/bin/sh', args: ['-c', commands, mark], mounts: [], isSingleProcess };
-    const module = import.meta.resolve('#agent/core/linux/processes/confined/confined-process.ts');
-    const script = `const { ConfinedProcess } = await import('${module}');
+    const script = `const { ConfinedProcess } = await import('${MODULE}');
     new ConfinedProcess().run(JSON.parse(process.env.SPEC));`;
     const env = { ...process.env, SPEC: JSON.stringify(spec) };
     const daemon = spawn(process.execPath, ['--input-type=module', '-e', script], { env, stdio: 'ignore' });
