@@ -21,10 +21,14 @@ const DISK_FULL = /no space left on device|quota exceeded|insufficient storage|\
 /** Answers of a server that restic repeats its request after, although they do not change. */
 const REFUSED = /\(40[13]\)|bucket does not exist/;
 
+/** Another restic has removed its lock after this one listed it. restic 0.14 tries to read the lock for a minute. */
+const LOCK_VANISHED = /Load\(<lock\/.*(no such file or directory|does not exist)/;
+
 /** The first match counts. */
 const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
   ['password', /wrong password or no key found/],
   ['locked', /repository is already locked/],
+  ['locked', LOCK_VANISHED],
   ['full', DISK_FULL],
   [
     'denied',
@@ -100,7 +104,8 @@ export function detailOf(stderr: string): string {
 
 /** Whether a line of the error output shows that further attempts are in vain, or have taken too long. */
 export function isHopeless(line: string, retryDelayMsMax: number): boolean {
-  return DISK_FULL.test(line) || REFUSED.test(line) || (retryDelayMsIn(line) ?? 0) > retryDelayMsMax;
+  const isFinal = [DISK_FULL, REFUSED, LOCK_VANISHED].some((pattern) => pattern.test(line));
+  return isFinal || (retryDelayMsIn(line) ?? 0) > retryDelayMsMax;
 }
 
 /** Returns the delay that a line announces before restic repeats a request. It grows with each failure of that request. */

@@ -37,7 +37,9 @@ export async function whenUnlocked<T>(
       // The second attempt is always made, because the lock may be stale.
       if (!hasFailed(error, 'locked') || (attempt > 0 && clock.monotonicMs() >= untilMs)) throw error;
     }
-    await restic.call(access, { args: ['unlock'], patience: BRIEF, signal });
+    await restic.call(access, { args: ['unlock'], patience: BRIEF, signal }).catch((error: unknown) => {
+      if (!hasFailed(error, 'locked')) throw error;
+    });
     await clock.sleep(backoffMs(BACKOFF, attempt, random), signal);
   }
 }

@@ -3,7 +3,11 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { type ConfinedEnd, ConfinedProcess } from '../../core/linux/processes/confined/confined-process.ts';
+import {
+  type ConfinedEnd,
+  ConfinedProcess,
+  KILLED,
+} from '../../core/linux/processes/confined/confined-process.ts';
 import type { ConfinedSpec } from '../../core/linux/processes/confined/spec.ts';
 import { cpuMsOf, ioBytesOf, signalPid } from '../../core/linux/processes/process.ts';
 import { isHopeless } from './failures.ts';
@@ -40,6 +44,8 @@ const IDLE_BYTES_MAX = 4_096;
 const IDLE_CPU_SHARE_MAX = 0.005;
 /** Time for restic to remove its lock after SIGINT. */
 const CLEANUP_MS = 3_000;
+/** A killed restic ends at once, unless it waits for a file system that does not answer. */
+const KILL_WAIT_MS_MAX = 5_000;
 /** The largest output is the managers' state. */
 const OUTPUT_BYTES_MAX = 2 * 1024 ** 3;
 
@@ -48,6 +54,7 @@ export class ResticRun {
   readonly #opts: RunOpts;
   readonly #clock: Clock;
   readonly #process = new ConfinedProcess();
+  readonly #abandoned = Promise.withResolvers<ConfinedEnd>();
   readonly #output: Buffer[] = [];
   #outputBytes = 0;
   /** When restic last made progress, and its I/O and processor time until then. */
@@ -76,7 +83,7 @@ export class ResticRun {
     this.#readOutput();
     this.#watch();
     void this.#writeInput();
-    const end = await restic.ended;
+    const end = await Promise.race([restic.ended, this.#abandoned.promise]);
     this.#cancelTimer();
     signal.removeEventListener('abort', abort);
     if (this.#stop && 'error' in this.#stop) throw this.#stop.error;
@@ -145,7 +152,13 @@ export class ResticRun {
     this.#cancelTimer();
     if (pid === undefined) return;
     signalPid(pid, 'SIGINT');
-    this.#cancelTimer = this.#clock.timer(CLEANUP_MS, () => this.#process.kill());
+    this.#cancelTimer = this.#clock.timer(CLEANUP_MS, () => this.#kill());
+  }
+
+  #kill(): void {
+    const end = { code: KILLED, stderr: 'restic does not end, because a file system does not answer' };
+    this.#process.kill();
+    this.#cancelTimer = this.#clock.timer(KILL_WAIT_MS_MAX, () => this.#abandoned.resolve(end));
   }
 }
 

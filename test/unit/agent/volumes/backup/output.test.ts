@@ -40,6 +40,13 @@ test('retries: are given up when their delay is long, or the server refuses the 
   );
 });
 
+test('a lock that vanishes while restic reads it: ends the run at once, which is repeated as for any lock', (t) => {
+  for (const cause of ['open /repository/locks/7a: no such file or directory', '<lock/7a> does not exist']) {
+    const line = `Load(<lock/7a>, 0, 0) returned error, retrying after 552.3ms: ${cause}`;
+    t.deepEqual([isHopeless(line, 3_000), failureKindOf(line)], [true, 'locked']);
+  }
+});
+
 test('snapshots: are sorted by time across zones, without those of other programs', (t) => {
   const tags = ['shoal', 'cluster=one', 'epoch=0', 'managers'];
   const snapshots = [
