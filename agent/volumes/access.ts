@@ -1,6 +1,7 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import type { OperationStep } from '#proto/types/volumes/volume.ts';
+import { DATA } from '../core/files/volume-state.ts';
 import type { VolumeContainer, VolumeDisk } from './disk.ts';
 import { lostData } from './plan/admission.ts';
 import { hasData } from './plan/next-change.ts';
@@ -9,7 +10,7 @@ const NAMES_SHOWN_MAX = 5;
 
 /**
  * Returns the folder that a step of a move or backup reads. Throws FAILED_PRECONDITION if it does not have the volume's data,
- * or if a container writes to it during `finish`.
+ * if another file system is mounted inside it, or if a container writes to it during `finish`.
  */
 export async function readableData(
   { id: name, data }: AssignedVolume,
@@ -21,6 +22,12 @@ export async function readableData(
   const [local, path] = [await disk.read(name), disk.dataPath(name)];
   if (!hasData(local, data.stamp))
     throw new ShoalError('FAILED_PRECONDITION', lostData(name, data, local, path));
+  const mountPoint = local.folder?.mountPoint;
+  if (mountPoint?.includes(`/${name}/${DATA}/`))
+    throw new ShoalError(
+      'FAILED_PRECONDITION',
+      `volume ${name}: a copy would lack the files of the file system that is mounted at ${mountPoint}: unmount it, or make it a volume of its own`,
+    );
   const writers =
     step === 'finish' ? disk.containers(name).filter((each) => each.isRunning && each.writes) : [];
   if (writers.length === 0) return path;

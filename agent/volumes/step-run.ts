@@ -6,6 +6,7 @@ import type { OperationKind, OperationStatus, OperationStep } from '#proto/types
 import { readableData } from './access.ts';
 import type { VolumeDisk } from './disk.ts';
 import { replacementObstacle } from './plan/admission.ts';
+import { isStagingOf } from './plan/next-change.ts';
 import { removeFolders } from './removal.ts';
 import type { StepJob, StepRunner } from './step-runner.ts';
 
@@ -89,7 +90,7 @@ export class StepRun implements AsyncDisposable {
     const [name, { id, kind, step, stamp }] = [this.#volume.id, this.#operation];
     const local = await disk.read(name);
     // A complete folder never changes again: the managers may have committed it already.
-    if (local.staging?.isComplete) return local.staging;
+    if (local.staging?.isComplete && isStagingOf(local.staging, this.#operation)) return local.staging;
     const obstacle = replacementObstacle(name, local);
     if (obstacle !== undefined) throw new ShoalError('FAILED_PRECONDITION', obstacle);
     if (step === 'copy') await this.#fetchImages(signal);

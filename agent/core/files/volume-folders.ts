@@ -45,11 +45,11 @@ export class VolumeFolders {
     return join(realpathSync(this.of(name)), DATA);
   }
 
-  /** Returns a mount point in the volume's folder; undefined if there is none. */
+  /** Returns the newest mount point in the volume's folder; undefined if there is none. */
   mountIn(name: string): string | undefined {
     if (!existsSync(this.of(name))) return undefined;
     const folder = realpathSync(this.of(name));
-    return readMounts().find(({ target }) => isWithin(target, folder))?.target;
+    return readMounts().findLast(({ target }) => isWithin(target, folder))?.target;
   }
 
   /**

@@ -62,9 +62,9 @@ export class MemoryDisk implements VolumeDisk {
     this.#files.delete(this.dataPath(name));
   }
 
-  mountAt(name: string): void {
+  mountAt(name: string, subfolder = ''): void {
     const entry = this.#entry(name);
-    entry.folder = { ...entry.folder, mountPoint: this.dataPath(name) };
+    entry.folder = { ...entry.folder, mountPoint: this.dataPath(name) + subfolder };
   }
 
   /** Creates a volume with mount options. */

@@ -143,6 +143,28 @@ test('source: `finish` is refused while a container writes, and any step if the 
   await t.throwsAsync(finish, { message: /its data is missing/ });
 });
 
+test('backup: fails if a file system is mounted inside the data, but not if the data is one', async (t) => {
+  await using lab = await new NodeLab().withData();
+  lab.disk.mountAt('db');
+  await lab.assign(here(operationOf('backup', 'copy')));
+  t.true(lab.reported?.status?.isDone);
+  lab.disk.mountAt('db', '/wal');
+  await lab.assign(here(operationOf('backup', 'copy', { id: 2 })));
+  t.regex(
+    lab.reported?.status?.error ?? '',
+    /would lack the files .* mounted at \S+\/_data\/wal: unmount it/,
+  );
+});
+
+test('restore: does not take the complete staging folder of an earlier operation for its own', async (t) => {
+  await using lab = await new NodeLab().withData();
+  await lab.assign(here(operationOf('restore', 'copy')));
+  lab.disk.mountAt('db');
+  const operation = operationOf('restore', 'copy', { id: 2, stamp: dataOf(3).stamp });
+  await lab.assign(volumeOf(dataOf(2), { operation }));
+  t.regex(lab.reported?.status?.error ?? '', /a file system is mounted/);
+});
+
 test('remove: waits for the task of a removed service, and ignores its ended container', async (t) => {
   await using lab = await new NodeLab().withData();
   lab.disk.setContainers('db', [TASK]);
