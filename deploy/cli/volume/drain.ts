@@ -7,8 +7,11 @@ import { openStatusDisplay } from './status-display.ts';
 import { followTasks } from './tasks.ts';
 import { isLost, statusText } from './text.ts';
 
-/** The leader begins a move in its next pass. If none has begun after this time, the remaining volumes stay. */
-const IDLE_MS_MAX = 5_000;
+/**
+ * The leader begins a move in its next pass. If this many answers in a row show none, the remaining volumes stay. An election
+ * or a busy machine delays the answers, too.
+ */
+const IDLE_POLLS_MAX = 5_000 / POLL_MS;
 
 /** Returns the volumes whose data is on a node. */
 export async function volumesOn(client: Client, nodeId: string): Promise<VolumeView[]> {
@@ -54,12 +57,12 @@ async function whyInUse(client: Client, { Users, NodeID = '' }: VolumeView): Pro
 
 async function waitForMoves(client: Client, drain: DrainWatch): Promise<VolumeView[]> {
   using display = await openStatusDisplay();
-  for (let activeAtMs = performance.now(); ; await sleep(POLL_MS)) {
+  for (let idlePolls = 0; ; await sleep(POLL_MS)) {
     const volumes = (await readKnownVolumes(client)).filter((volume) => drain.concerns(volume));
     const awaited = volumes.filter((volume) => drain.isAwaited(volume));
     const active = awaited.filter(({ Operation }) => Operation !== undefined);
-    if (active.length > 0) activeAtMs = performance.now();
-    if (awaited.length === 0 || performance.now() - activeAtMs > IDLE_MS_MAX) return volumes;
+    idlePolls = active.length > 0 ? 0 : idlePolls + 1;
+    if (awaited.length === 0 || idlePolls > IDLE_POLLS_MAX) return volumes;
     display.show(active.flatMap((volume) => statusText(volume) ?? []));
   }
 }
