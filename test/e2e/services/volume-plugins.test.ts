@@ -35,12 +35,15 @@ test('services: wait for a node with their volume plugin, and get the volumes th
       () => readFileSync(log('external'), 'utf8') === 'another node\ntask\n',
     );
 
+    await waitFor('both tasks run', async () => {
+      const replicas = await cluster.lines('m1', 'service', 'ls', '--format', '{{.Replicas}}');
+      return replicas.join() === '1/1,1/1';
+    });
     await cluster.kill('m1');
     await cluster.start('m1');
     t.deepEqual([...plugin.mounts.values()].sort(), ['external', 'new']);
-    await waitFor('the services are removed', () =>
-      cluster.docker('m1', 'service', 'rm', 'named', 'unnamed'),
-    );
+    for (const name of ['named', 'unnamed'])
+      await waitFor(`${name} is removed`, () => cluster.docker('m1', 'service', 'rm', name));
     await waitFor('all is unmounted', () => plugin.mounts.size === 0);
   });
 });

@@ -5,6 +5,7 @@ import { TASK_LABEL } from '#agent/exec/container/spec.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import { EngineLab } from '#test/support/engine/engine-lab.ts';
 import { stampOf } from '#test/support/volumes/assigned-volumes.ts';
+import { waitFor } from '#test/support/wait-for.ts';
 
 let lab: EngineLab;
 let disk: EngineDisk;
@@ -20,6 +21,11 @@ async function outputOf(line: string, bind: string): Promise<string> {
   return (await lab.shell(line, {}, { Binds: [bind] })).out.trim();
 }
 
+/** A container counts as ended a moment before it has released its volumes. */
+async function untilReleased(name: string): Promise<void> {
+  await waitFor(`${name} is released`, () => disk.containers(name).every(({ isRunning }) => !isRunning));
+}
+
 test('stamped volume: gets the files of the image when it is new', async (t) => {
   await disk.stamp('new', stampOf(1), undefined);
   t.is(await outputOf('ls -A /data', 'new:/data'), 'from-image');
@@ -32,7 +38,7 @@ for (const [what, deleted] of [
   test(`stamped volume: a container is refused, every time, if the data folder was ${what}`, async (t) => {
     await disk.stamp(what, stampOf(1), undefined);
     const id = await lab.run({ Cmd: ['touch', '/mnt/rows'] }, { Binds: [`${what}:/mnt`] });
-    await lab.engine.containers.wait(id, 'not-running');
+    await untilReleased(what);
     rmSync(join(disk.dataPath(what), deleted), { recursive: true });
     const refusal = { message: /its data is missing from .*"docker volume rm/ };
     await t.throwsAsync(lab.engine.containers.start(id), refusal);
@@ -43,7 +49,10 @@ for (const [what, deleted] of [
 
 test('stamped volume: a container may delete all its files', async (t) => {
   await disk.stamp('spool', stampOf(1), undefined);
-  for (const line of ['touch /mnt/job', 'rm /mnt/job']) await outputOf(line, 'spool:/mnt');
+  for (const line of ['touch /mnt/job', 'rm /mnt/job']) {
+    await outputOf(line, 'spool:/mnt');
+    await untilReleased('spool');
+  }
   t.is(await outputOf('ls -A /mnt; echo started', 'spool:/mnt'), 'started');
 });
 
@@ -62,6 +71,7 @@ test('moved volume: the container of an ended task keeps its log, and cannot bri
   const config = { Cmd: ['sh', '-c', 'touch /mnt/rows; echo done'], Labels: { [TASK_LABEL]: 't1' } };
   const id = await lab.run(config, { Binds: ['moved:/mnt'] }, 'db.1.t1');
   await lab.engine.containers.wait(id, 'not-running');
+  await untilReleased('moved');
   t.like(disk.containers('moved'), [{ id, name: 'db.1.t1', taskId: 't1', isRunning: false, writes: true }]);
   await disk.setAside('moved', { generation: 1, sinceMs: 5 });
   await t.throwsAsync(lab.engine.containers.start(id), { message: /no such volume/ });

@@ -146,7 +146,8 @@ test('frozen source: the copy fails when it has made no progress for two minutes
 
 test('volume that changes faster than it is copied: the copy fails after four passes', async (t) => {
   await using lab = await TransferLab.open();
-  const rewrite = (): void => fs.writeFileSync(join(lab.data, 'file'), randomBytes(100_000));
+  // Larger than all buffers on its way, so that rsync reports progress early in each pass.
+  const rewrite = (): void => fs.writeFileSync(join(lab.data, 'file'), randomBytes(4 * MB));
   const clock = new VirtualClock();
   // The rate limit's waits are the only time that passes, and each pass finds new contents.
   const modules = {
@@ -160,7 +161,7 @@ test('volume that changes faster than it is copied: the copy fails after four pa
       return findProgram('rsync');
     },
   };
-  await t.throwsAsync(lab.run('copy', { modules, bytesPerSecondMax: 1_000 }), {
+  await t.throwsAsync(lab.run('copy', { modules, bytesPerSecondMax: 40_000 }), {
     message: /^volume db changes faster than it can be copied: pass 4 .*higher rate.*scale its services to 0/,
   });
 });

@@ -12,7 +12,7 @@ function fill(folder: string): void {
   fs.writeFileSync(file, 'orders');
   fs.chownSync(file, 70, 71);
   fs.chmodSync(file, 0o4750);
-  setXattr(file, 'user.note', Buffer.from('kept'));
+  setXattr(file, 'trusted.note', Buffer.from('kept'));
   fs.linkSync(file, join(folder, 'link'));
   fs.symlinkSync('/etc/hostname', join(folder, 'outside'));
   fs.chownSync(folder, 70, 70);
@@ -39,7 +39,7 @@ test.serial(
     t.is(fs.readFileSync(at('rows'), 'utf8'), 'orders');
     t.like(fs.statSync(at('')), { uid: 70, gid: 70, mode: 0o40700 });
     t.like(fs.statSync(at('rows')), { uid: 70, gid: 71, mode: 0o104750, ino: fs.statSync(at('link')).ino });
-    t.is(getXattr(at('rows'), 'user.note')?.toString(), 'kept');
+    t.is(getXattr(at('rows'), 'trusted.note')?.toString(), 'kept');
     t.is(fs.readlinkSync(at('outside')), '/etc/hostname');
 
     lab.access = { ...lab.access, password: 'wrong horse' };
