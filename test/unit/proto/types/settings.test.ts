@@ -5,18 +5,23 @@ import { scheduleOf } from '#manager/orchestrator/schedules/settings.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { serviceSpec } from '#proto/convert/service.ts';
 import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
-import { nodeSettingsOf, settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { nodeSettingsOf, settingsOf, swarmSettingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { SETTINGS } from '#proto/types/settings/table.ts';
 import { duration } from '#proto/types/settings/value-types.ts';
 import type { ServiceMode, ServiceSpec } from '#proto/types/specs.ts';
 import { isOlder, SHOAL_VERSION } from '#proto/types/version.ts';
 import fc from '#test/support/fast-check.ts';
 
-const READERS = { service: settingsOf, node: nodeSettingsOf, swarm: swarmSettingsOf };
+const READERS = {
+  service: settingsOf,
+  node: nodeSettingsOf,
+  swarm: swarmSettingsOf,
+  volume: volumeSettingsOf,
+};
 
 test('table: names are unique, defaults are valid, and required labels and releases exist', (t) => {
   const labels = SETTINGS.map(({ label }) => label);
-  t.is(new Set(labels).size, labels.length);
+  t.is(new Set(SETTINGS.map(({ kind, label }) => `${kind} ${label}`)).size, labels.length);
   for (const { label, type, fallback, needs = label, since } of SETTINGS) {
     t.true(fallback === undefined || type.parse(fallback) !== undefined, label);
     t.true(labels.includes(needs), label);
