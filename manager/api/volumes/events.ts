@@ -1,6 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { OperationKind, VolumeOutcome } from '#proto/types/volumes/volume.ts';
-import { nodeNameOf } from '../../orchestrator/volumes/operations/nodes.ts';
+import { nodeNameOf } from '../../orchestrator/slots.ts';
 import type { RowEvent, StoreView } from '../../store/view.ts';
 
 /** An event of type `volume`. The filter `event=move` matches all actions that start with `move:`. */
@@ -18,7 +18,7 @@ export function volumeEvents({ id, row, previous }: RowEvent<'volume'>, view: St
     nodeId: NodeId,
     more: Record<string, string>,
   ): VolumeEvent => {
-    return { type: 'volume', action, id, attributes: { name: id, node: nodeNameOf(view, nodeId), ...more } };
+    return { type: 'volume', action, id, attributes: { name: id, node: nodeNameOf(view.nodes, nodeId), ...more } };
   };
   const last = previous?.operation;
   // The row goes in the same transaction as the last of its folders.

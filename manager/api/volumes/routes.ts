@@ -3,7 +3,7 @@ import { type Route, route } from '#proto/http/router.ts';
 import { type ApiHandler, type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
 import { BYTE_RATE } from '#proto/types/settings/value-types.ts';
 import type { Volumes } from '../../control/volumes/volumes.ts';
-import { nodeNameOf } from '../../orchestrator/volumes/operations/nodes.ts';
+import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { findVolume, type Started } from '../../orchestrator/volumes/operations/requests.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Handlers } from '../handlers.ts';
@@ -124,7 +124,7 @@ function startedView(view: StoreView, { operationId, nodeId, changes }: Started,
   const isDone = own?.operation === undefined && own?.outcomes.at(-1)?.kind === 'remove';
   return {
     Volume: own?.id ?? name,
-    ...(!isDone && { OperationID: operationId, Node: nodeNameOf(view, nodeId) }),
+    ...(!isDone && { OperationID: operationId, Node: nodeNameOf(view.nodes, nodeId) }),
     Together: rows.filter((row) => row !== own).map(({ id }) => id),
   };
 }

@@ -1,7 +1,8 @@
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
-import { lossOf, nodeNameOf, upgradeNeededBy } from '../../orchestrator/volumes/operations/nodes.ts';
+import { lossOf, upgradeNeededBy } from '../../orchestrator/volumes/operations/nodes.ts';
+import { nodeNameOf } from '../../orchestrator/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { VolumeStateWord, VolumeView } from './replies.ts';
 
@@ -33,7 +34,7 @@ function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeD
   if (upgrade !== undefined) return { State: state, Message: `it cannot move or be backed up: ${upgrade}` };
   if (state === 'found' || dataFolderOf(volume) !== undefined || isJustCommitted(volume, nowMs))
     return { State: state };
-  const found = `node ${nodeNameOf(view, nodeId)} has no folder with this generation of the data`;
+  const found = `node ${nodeNameOf(view.nodes, nodeId)} has no folder with this generation of the data`;
   return { State: 'missing', Message: `${found}: put the folder back, or ${waysOut}` };
 }
 

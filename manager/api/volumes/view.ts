@@ -13,7 +13,7 @@ import { countedUsage } from '../../leader/usage-counters.ts';
 import { awaitsRelocation, obstacleOf } from '../../orchestrator/volumes/operations/automatic.ts';
 import { nextBackupAtMs } from '../../orchestrator/volumes/operations/backup-schedule.ts';
 import { nodeLossPolicyOf } from '../../orchestrator/volumes/operations/lost-nodes.ts';
-import { nodeNameOf } from '../../orchestrator/volumes/operations/nodes.ts';
+import { nodeNameOf } from '../../orchestrator/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
 import type { CopyView, OperationView, OutcomeView, VolumeView } from './replies.ts';
@@ -64,7 +64,7 @@ function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<Vo
   const { nodeId, stamp } = data;
   const sizeBytes = dataFolderOf(volume)?.sizeBytes;
   return {
-    ...(nodeId && { Node: nodeNameOf(view, nodeId), NodeID: nodeId }),
+    ...(nodeId && { Node: nodeNameOf(view.nodes, nodeId), NodeID: nodeId }),
     Generation: stamp.generation,
     ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
     OnNodeLoss: nodeLossPolicyOf(view, volume).action,
@@ -77,7 +77,7 @@ function operationView(view: StoreView, operation: VolumeOperation): OperationVi
     ID: operation.id,
     Kind: operation.kind,
     Step: operation.step,
-    Node: nodeNameOf(view, operation.nodeId),
+    Node: nodeNameOf(view.nodes, operation.nodeId),
     Reason: operation.reason,
     StartedAt: timestamp(operation.startedAtMs),
     StepStartedAt: timestamp(operation.stepAtMs),
@@ -91,7 +91,7 @@ function outcomeView(view: StoreView, outcome: VolumeOutcome): OutcomeView {
   return {
     ID: outcome.id,
     Kind: outcome.kind,
-    Node: nodeNameOf(view, outcome.nodeId),
+    Node: nodeNameOf(view.nodes, outcome.nodeId),
     StartedAt: timestamp(outcome.startedAtMs),
     EndedAt: timestamp(outcome.endedAtMs),
     ...(outcome.error !== undefined && { Error: outcome.error }),
@@ -113,7 +113,7 @@ function copyViews(
   { data, users }: Volume,
   { nodeId, folder, asides }: VolumeCopy,
 ): CopyView[] {
-  const Node = nodeNameOf(view, nodeId);
+  const Node = nodeNameOf(view.nodes, nodeId);
   const others = asides.map((aside) => asideView(Node, aside));
   const isData =
     data?.nodeId === nodeId && (data.state === 'found' || isSameStamp(data.stamp, folder?.stamp));

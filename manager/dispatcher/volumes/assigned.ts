@@ -2,7 +2,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
-import { isTerminal, TaskState } from '#proto/types/states.ts';
+import { isOnNode } from '../../orchestrator/volumes/adoption.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import { nodesOf } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
@@ -24,10 +24,6 @@ export function volumesOfNode(view: StoreView, nodeId: NodeId, tasks: readonly T
 export function receiversOf(view: StoreView, volume: Volume): NodeId[] {
   const tasks = volume.data === undefined ? [] : boundTasksOf(view, volume).filter(isOnNode);
   return [...nodesOf(volume), ...tasks.flatMap(({ nodeId }) => nodeId ?? [])];
-}
-
-export function isOnNode({ state }: { readonly state: TaskState }): boolean {
-  return state >= TaskState.Assigned && !isTerminal(state);
 }
 
 /** Returns a volume as the node gets it; undefined if the node does not get it. */

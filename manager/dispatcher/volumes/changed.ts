@@ -6,7 +6,8 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
 import { sameValue } from '../../store/same.ts';
 import type { RowEvent, StoreEvent, StoreView } from '../../store/view.ts';
-import { imageOf, isOnNode, receiversOf, withoutProgress } from './assigned.ts';
+import { isOnNode } from '../../orchestrator/volumes/adoption.ts';
+import { imageOf, receiversOf, withoutProgress } from './assigned.ts';
 
 /** The volume `id` may have changed for a node. */
 export interface ChangedVolume {

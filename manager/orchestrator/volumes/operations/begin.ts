@@ -4,7 +4,8 @@ import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repositor
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { groupOf } from './group.ts';
-import { lossOf, nodeNameOf, whyUnreadable } from './nodes.ts';
+import { lossOf, whyUnreadable } from './nodes.ts';
+import { nodeNameOf } from '../../slots.ts';
 import {
   begun,
   isOperating,
@@ -50,7 +51,7 @@ export function whyBusy(view: StoreView, volumes: readonly Volume[]): string | u
   if (busy === undefined) return undefined;
   const { kind, nodeId } = busy.operation;
   const cancel = kind === 'remove' ? '' : `, or run "shoal volume cancel ${busy.id}"`;
-  const where = `${kind === 'move' ? 'to' : 'on'} node ${nodeNameOf(view, nodeId)}`;
+  const where = `${kind === 'move' ? 'to' : 'on'} node ${nodeNameOf(view.nodes, nodeId)}`;
   return `a ${kind === 'remove' ? 'removal' : kind} of volume ${busy.id} ${where} is in progress: wait for its end${cancel}`;
 }
 

@@ -7,7 +7,7 @@ import { lastToLeave } from '../../slots.ts';
 import { outdatedSlots, replaceableSlots } from '../../update-progress.ts';
 import { hasLiveData, type Placed } from './begin.ts';
 import { nextTasksOf } from './group.ts';
-import { nodeNameOf } from './nodes.ts';
+import { nodeNameOf } from '../../slots.ts';
 
 /* Decides whether the data of a volume has to leave its node. */
 
@@ -22,12 +22,12 @@ function reasonOf(view: StoreView, volume: Placed): string | undefined {
   const { nodeId } = volume.data;
   const node = view.nodes.get(nodeId);
   if (node === undefined) return undefined;
-  if (node.spec.availability === 'drain') return `node ${nodeNameOf(view, nodeId)} is drained`;
+  if (node.spec.availability === 'drain') return `node ${nodeNameOf(view.nodes, nodeId)} is drained`;
   for (const { serviceId, slot } of nextTasksOf(view, [volume])) {
     const service = view.services.get(serviceId);
     const state = service && stateOf(view, service);
     if (state !== undefined && !state.suits(node) && !isHeldBack(state, slot, volume))
-      return `node ${nodeNameOf(view, nodeId)} does not meet the placement of service ${state.service.spec.name}`;
+      return `node ${nodeNameOf(view.nodes, nodeId)} does not meet the placement of service ${state.service.spec.name}`;
   }
   return undefined;
 }

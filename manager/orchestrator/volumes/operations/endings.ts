@@ -7,7 +7,8 @@ import type { StoreView } from '../../../store/view.ts';
 import { hasLiveData } from './begin.ts';
 import { reasonToMove } from './causes.ts';
 import { groupOf } from './group.ts';
-import { lossOf, nodeNameOf } from './nodes.ts';
+import { lossOf } from './nodes.ts';
+import { nodeNameOf } from '../../slots.ts';
 import {
   failed,
   isDone,
@@ -68,7 +69,7 @@ function whyNeedless(view: StoreView, peers: readonly Operating[]): string | und
     return `its cause is gone (${reason})`;
   const returned =
     kind === 'restore' || kind === 'reset' ? peers.find((volume) => hasLiveData(view, volume)) : undefined;
-  return returned?.data?.nodeId && `node ${nodeNameOf(view, returned.data.nodeId)} has returned`;
+  return returned?.data?.nodeId && `node ${nodeNameOf(view.nodes, returned.data.nodeId)} has returned`;
 }
 
 /** Returns why the tasks could not run on the target after the commit. */
@@ -137,7 +138,7 @@ export function deadlineOf(view: StoreView, volume: Operating): number {
 function timeoutOf(view: StoreView, volume: Operating): string {
   const { step, nodeId } = volume.operation;
   if (step !== 'stop')
-    return `node ${nodeNameOf(view, nodeId)} has reported no progress in the step ${step} for ${silenceMsMax(volume.operation) / MINUTE_MS} minutes: see the log of its daemon`;
+    return `node ${nodeNameOf(view.nodes, nodeId)} has reported no progress in the step ${step} for ${silenceMsMax(volume.operation) / MINUTE_MS} minutes: see the log of its daemon`;
   const ids = writersOf(view, [volume]).map(({ task }) => task.id);
   return `task ${ids.join(', ')} has not stopped in time: see "docker service ps" and the log of its node's daemon`;
 }

@@ -3,27 +3,23 @@ import { releaseOf } from '#proto/types/version.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { SCHEMA } from '../../../store/schema.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { nodeNameOf as nameIn } from '../../slots.ts';
+import { nodeNameOf } from '../../slots.ts';
 import { knowsVolumes } from '../data.ts';
 
 /* Says why a node cannot take part in an operation on a volume. */
-
-export function nodeNameOf({ nodes }: StoreView, id: NodeId): string {
-  return nameIn(nodes, id);
-}
 
 /** Returns a sentence such as `node a is down`; undefined if the node is neither down nor removed. */
 export function lossOf(view: StoreView, id: NodeId): string | undefined {
   const node = view.nodes.get(id);
   if (node === undefined) return `node ${id} has left the swarm`;
-  return node.status.state === 'down' ? `node ${nodeNameOf(view, id)} is down` : undefined;
+  return node.status.state === 'down' ? `node ${nodeNameOf(view.nodes, id)} is down` : undefined;
 }
 
 /** Returns the remedy for a node whose release ignores volumes; undefined for other nodes. */
 export function upgradeNeededBy(view: StoreView, id: NodeId): string | undefined {
   const node = view.nodes.get(id);
   if (node === undefined || knowsVolumes(node)) return undefined;
-  const [name, release] = [nodeNameOf(view, id), releaseOf(node.description?.engine.version ?? '')];
+  const [name, release] = [nodeNameOf(view.nodes, id), releaseOf(node.description?.engine.version ?? '')];
   return `node ${name} runs Shoal ${release}: upgrade ${name} to ${SCHEMA.volume.since.release} or later`;
 }
 
@@ -33,7 +29,7 @@ export function whyUnreadable(view: StoreView, { id, data }: Volume): string | u
   const loss = lossOf(view, data.nodeId);
   if (loss !== undefined)
     return `${loss}: bring it back, or run "shoal volume restore ${id}" or "shoal volume reset ${id}"`;
-  const unconfirmed = `node ${nodeNameOf(view, data.nodeId)} has not confirmed the folder of volume ${id} yet: try again in a few seconds`;
+  const unconfirmed = `node ${nodeNameOf(view.nodes, data.nodeId)} has not confirmed the folder of volume ${id} yet: try again in a few seconds`;
   return upgradeNeededBy(view, data.nodeId) ?? (data.state === 'found' ? unconfirmed : undefined);
 }
 
@@ -41,7 +37,7 @@ export function whyUnreadable(view: StoreView, { id, data }: Volume): string | u
 export function whyNoTarget(view: StoreView, id: NodeId): string | undefined {
   const loss = lossOf(view, id);
   if (loss !== undefined) return `${loss}: choose another node`;
-  const name = nodeNameOf(view, id);
+  const name = nodeNameOf(view.nodes, id);
   const availability = view.nodes.get(id)?.spec.availability;
   if (availability === 'active') return upgradeNeededBy(view, id);
   return `node ${name} is ${availability === 'drain' ? 'drained' : 'paused'}: choose another node, or run "docker node update --availability active ${name}"`;

@@ -6,7 +6,8 @@ import type { StoreView } from '../../../store/view.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { whyBusy } from './begin.ts';
 import { nextTasksOf } from './group.ts';
-import { lossOf, nodeNameOf, upgradeNeededBy } from './nodes.ts';
+import { lossOf, upgradeNeededBy } from './nodes.ts';
+import { nodeNameOf } from '../../slots.ts';
 import {
   atStep,
   begun,
@@ -95,15 +96,15 @@ function nodeToClear(
 ): NodeId | undefined {
   if (nodeId === undefined) {
     const nodes = data === undefined ? copies.map((copy) => copy.nodeId) : [data.nodeId];
-    const names = copies.map((copy) => nodeNameOf(view, copy.nodeId)).join(', ');
+    const names = copies.map((copy) => nodeNameOf(view.nodes, copy.nodeId)).join(', ');
     if (nodes.length > (wasRemoved ? 0 : 1))
       check(`it has only copies, on ${names}: run "shoal volume rm ${id} --node NODE" for each that may go`);
     return nodes[0];
   }
   const copy = copies.find((each) => each.nodeId === nodeId);
-  if (copy === undefined) check(`node ${nodeNameOf(view, nodeId)} has no copy of it`);
+  if (copy === undefined) check(`node ${nodeNameOf(view.nodes, nodeId)} has no copy of it`);
   if (data?.nodeId === nodeId && copy?.asides.length === 0)
-    check(`node ${nodeNameOf(view, nodeId)} has its data, and no other copy: omit --node to delete the data`);
+    check(`node ${nodeNameOf(view.nodes, nodeId)} has its data, and no other copy: omit --node to delete the data`);
   return nodeId;
 }
 

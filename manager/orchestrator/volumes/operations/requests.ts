@@ -19,7 +19,8 @@ import {
   whyNoRepository,
 } from './begin.ts';
 import { groupOf } from './group.ts';
-import { nodeNameOf, upgradeNeededBy, whyUnreadable } from './nodes.ts';
+import { upgradeNeededBy, whyUnreadable } from './nodes.ts';
+import { nodeNameOf } from '../../slots.ts';
 import {
   begun,
   failed,
@@ -110,7 +111,7 @@ export function beginMove(
   const source = volume.data.nodeId as NodeId;
   const nodeId = request.nodeId ?? chosenNode(view, usage, group, [source], check);
   const moving = group.filter(hasData).filter(({ data }) => data.nodeId !== nodeId);
-  check(moving.length === 0 ? `its data is on node ${nodeNameOf(view, nodeId)} already` : undefined);
+  check(moving.length === 0 ? `its data is on node ${nodeNameOf(view.nodes, nodeId)} already` : undefined);
   check(whyAnyUnreadable(view, moving) ?? whyUnsuitable(view, usage, group, nodeId));
   return started(startMove(view, moving, nodeId, { reason: REQUESTED, nowMs }, request.bytesPerSecondMax));
 }
@@ -233,7 +234,7 @@ function nodeForNewData(
   const groupNode = other && liveNodeOf(view, other);
   if (groupNode !== undefined && requested !== undefined && requested !== groupNode)
     check(
-      `it shares a task with volume ${other?.id} on node ${nodeNameOf(view, groupNode)}: omit --node, or first run "shoal volume move ${other?.id} ${nodeNameOf(view, requested)}"`,
+      `it shares a task with volume ${other?.id} on node ${nodeNameOf(view.nodes, groupNode)}: omit --node, or first run "shoal volume move ${other?.id} ${nodeNameOf(view.nodes, requested)}"`,
     );
   const usual = groupNode ?? liveNodeOf(view, volume);
   const nodeId = requested ?? usual ?? chosenNode(view, usage, group, [], check);
@@ -259,7 +260,7 @@ export function cancelOperation(
     throw new ShoalError('FAILED_PRECONDITION', `volume ${name} has no operation in progress`);
   const { id, kind, step, nodeId } = volume.operation;
   if (kind === 'remove' && step === 'finish')
-    checkFor('cancel the removal of', name)(`node ${nodeNameOf(view, nodeId)} is already deleting it`);
+    checkFor('cancel the removal of', name)(`node ${nodeNameOf(view.nodes, nodeId)} is already deleting it`);
   const changes = peersOf(view, volume).map(({ operation: { isAutomatic: _, ...operation }, ...peer }) => {
     // Without `isAutomatic` in its outcome, a scheduled backup is not retried before its next time.
     const row: VolumeRow = { ...peer, operation };

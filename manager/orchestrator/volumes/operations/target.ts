@@ -5,7 +5,8 @@ import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { nextTasksOf } from './group.ts';
-import { nodeNameOf, upgradeNeededBy, whyNoTarget } from './nodes.ts';
+import { upgradeNeededBy, whyNoTarget } from './nodes.ts';
+import { nodeNameOf } from '../../slots.ts';
 
 /* Chooses and checks the node to which a group of volumes goes. */
 
@@ -59,5 +60,5 @@ export function whyUnsuitable(
   const choice = chooseNode(view, usage, arriving, (id) => id === nodeId);
   if ('nodeId' in choice) return undefined;
   const names = new Set(arriving.map(({ serviceId }) => view.services.get(serviceId)?.spec.name));
-  return `node ${nodeNameOf(view, nodeId)} cannot run ${[...names].join(', ') || 'tasks'}: ${choice.reason}`;
+  return `node ${nodeNameOf(view.nodes, nodeId)} cannot run ${[...names].join(', ') || 'tasks'}: ${choice.reason}`;
 }
