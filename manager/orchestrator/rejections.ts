@@ -5,6 +5,7 @@ import { runningSinceMs } from '#scheduler/slots.ts';
 import type { ServiceState } from './service-state.ts';
 import { endedByItself, isAccepting, type Slot } from './slots.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
+import { isUnusedAndRejected } from './volumes/unused.ts';
 
 /* A node may reject a task for a local reason, such as a missing directory. Another node is then tried at once. */
 
@@ -31,8 +32,10 @@ export function triesAnotherNode(state: ServiceState, slot: Slot, ended: Task): 
   // If a node was tried twice, the scheduler has found no other node.
   if (!isRejected(ended) || tried.size === 0 || tried.size < rejections.length || tried.size === TRIES_MAX)
     return false;
-  if (boundVolumesOf(state.view, ended).some(({ data }) => data?.state !== 'new')) return false;
-  for (const node of state.view.nodes.all()) {
+  const { view } = state;
+  if (boundVolumesOf(view, ended).some((row) => row.data?.state !== 'new' && !isUnusedAndRejected(view, row)))
+    return false;
+  for (const node of view.nodes.all()) {
     const isOpen = !tried.has(node.id) && isAccepting(node) && barringConditions(node).length === 0;
     if (isOpen && state.suits(node, ended.specVersion)) return true;
   }

@@ -1,6 +1,6 @@
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
-import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { pendingTasks } from '#scheduler/cluster-facts.ts';
 import { NodeLoads } from '#scheduler/node-loads.ts';
 import { type Pin, type Placement, place } from '#scheduler/place.ts';
@@ -10,6 +10,7 @@ import type { StoreView } from '../store/view.ts';
 import type { Controller, Plan } from './controller.ts';
 import { EMPTY_PLAN, indivisible, joinPlans } from './plans.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
+import { nextGeneration } from './volumes/operations/operation.ts';
 import { pinOf } from './volumes/pins.ts';
 import { rowOf } from './volumes/records.ts';
 
@@ -72,5 +73,11 @@ function assignments(view: StoreView, placed: Placement['placed']): Plan {
 
 function putOnNode(volume: Volume, nodeId: NodeId): Change {
   const { wasRemoved: _, data, ...row } = rowOf(volume);
-  return { kind: 'putVolume', volume: { ...row, ...(data && { data: { ...data, nodeId } }) } };
+  return { kind: 'putVolume', volume: { ...row, ...(data && { data: onNode(data, nodeId) }) } };
+}
+
+/** Only an unused volume changes its node when it is ready. The next generation makes the former node remove its empty folder. */
+function onNode(data: VolumeData, nodeId: NodeId): VolumeData {
+  if (data.state === 'new') return { ...data, nodeId };
+  return { ...data, nodeId, state: 'new', stamp: nextGeneration(data.stamp) };
 }

@@ -51,6 +51,7 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   nodeId: optional(nodeId),
   isAdopted: optional(flag),
   movedFrom: optional(nodeId),
+  isUnused: optional(flag),
 });
 
 const folder = messageConverter<types.VolumeFolder, wire.VolumeFolder>('folder of a volume', {

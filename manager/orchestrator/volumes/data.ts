@@ -7,22 +7,28 @@ import type { Volume, VolumeCopy, VolumeData, VolumeStamp } from '#proto/types/v
 import { SCHEMA } from '../../store/schema.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hasStarted, locate } from './adoption.ts';
+import { isUnused, uidPrefixOf } from './unused.ts';
 import { mayBeBound, needsFollowing } from './users.ts';
 import type { Use } from './uses.ts';
 
 /* Decides whether managers follow a volume, and where its data is. */
 
-type Row = Pick<Volume, 'users' | 'labels' | 'data' | 'copies' | 'operation' | 'wasRemoved'>;
+type Row = Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'copies' | 'operation' | 'wasRemoved'>;
 
 /** Returns the `data` of a volume from now on; undefined if it is not followed. */
 export function dataOf(view: StoreView, row: Row, uses: readonly Use[]): VolumeData | undefined {
-  const data = row.data && withReports(view, row, row.data, uses);
+  const data = row.data && withReports(view, row, withUse(view, row, row.data), uses);
   if (row.operation !== undefined) return data;
   if (!isFollowed(row, data, uses)) return undefined;
-  const known = data ?? { stamp: newStamp(view, row), state: 'new' };
+  const known = data ?? { stamp: newStamp(view, row), state: 'new', isUnused: true };
   const { isAdopted: _, ...located } =
     known.nodeId === undefined ? { ...known, ...locate(view, row, uses.filter(mayBeBound)) } : known;
   return isAdopted(row, uses) ? { ...located, isAdopted: true } : located;
+}
+
+function withUse(view: StoreView, row: Row, data: VolumeData): VolumeData {
+  const { isUnused: _, ...used } = data;
+  return isUnused(view, row) ? data : used;
 }
 
 function isFollowed(row: Row, data: VolumeData | undefined, uses: readonly Use[]): boolean {
@@ -31,17 +37,17 @@ function isFollowed(row: Row, data: VolumeData | undefined, uses: readonly Use[]
   if (row.copies.some(({ folder }) => folder?.hasDriver)) return false;
   if (uses.some(needsFollowing)) return true;
   // A new volume has nothing to protect, unless it was reset or a task is about to start with it.
-  const isUnused =
+  const isNeedless =
     data?.state === 'new' &&
     (data.stamp.generation === 1 || row.wasRemoved) &&
     (!data.nodeId || uses.length === 0);
-  return data !== undefined && !isUnused;
+  return data !== undefined && !isNeedless;
 }
 
 /** Returns a stamp that no other volume of this name has had: a cluster commits one plan per version in each epoch. */
-function newStamp({ cluster, version }: StoreView, { wasRemoved }: Row): VolumeStamp {
+function newStamp(view: StoreView, { wasRemoved }: Row): VolumeStamp {
   // In the first generation, a node would use a folder that it has already.
-  return { uid: `${cluster?.id}-${cluster?.epoch}-${version}`, generation: wasRemoved ? 2 : 1 };
+  return { uid: `${uidPrefixOf(view)}${view.version}`, generation: wasRemoved ? 2 : 1 };
 }
 
 /** Returns the data as its node, or a node with a newer generation, has reported it. */

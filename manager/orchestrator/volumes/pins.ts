@@ -9,6 +9,7 @@ import { nodeNameOf } from '../slots.ts';
 import { isOnNode, nodesWithFolder } from './adoption.ts';
 import { boundTasksOf, boundVolumesOf, mountsOf, tasksByVolume } from './bindings.ts';
 import { rejoinedCopyOf } from './data.ts';
+import { isUnusedAndRejected } from './unused.ts';
 import { blockingWriterOf } from './writers.ts';
 
 /* Decides on which node a task with followed volumes must run, or why it must wait. */
@@ -37,17 +38,25 @@ export function pinOf(view: StoreView, task: Task): Pin | string | undefined {
     nodeId,
     required: {
       reason: `volume ${volume.id} is on ${nodeNameOf(view.nodes, nodeId)}`,
-      remedy: `"shoal volume move ${volume.id} NODE"`,
+      remedy: remedyOf(volume),
     },
     ignoresAvailability: mayStay,
     ignoresPlacement: mayStay && hadTaskOn(view, task, volume),
   };
 }
 
+function remedyOf({ id, users }: Volume): string {
+  const move = `"shoal volume move ${id} NODE"`;
+  const isShared = users.filter(({ isBound }) => isBound).length > 1;
+  return isShared
+    ? `${move}; or, if its services are not meant to share data, give each its own volume`
+    : move;
+}
+
 /** Whether the node of a volume is decided: by its data, by a reset, or by a task that is about to write to it. */
 function isFixed(view: StoreView, volume: Volume): boolean {
   const { state, nodeId, stamp } = volume.data ?? {};
-  if (nodeId === undefined) return false;
+  if (nodeId === undefined || isUnusedAndRejected(view, volume)) return false;
   if (state !== 'new') return true;
   if (view.nodes.get(nodeId)?.status.state !== 'ready') return false;
   const wasReset = stamp?.generation !== 1;

@@ -46,7 +46,7 @@ export interface VolumeUser {
 export interface VolumeStamp {
   /** Differs between volumes that had the same name one after the other, also in different clusters. */
   readonly uid: string;
-  /** From 1. Grows with each move, restore and empty start. */
+  /** From 1. Grows with each move, restore and empty start, and when an unused volume changes its node. */
   readonly generation: number;
 }
 
@@ -66,6 +66,8 @@ export interface VolumeData {
   readonly isAdopted?: boolean;
   /** This generation is a complete copy of the one before, which that node may therefore delete after a day. */
   readonly movedFrom?: NodeId;
+  /** No task has started since the volume was created empty. If its node rejects the task, the leader may choose another. */
+  readonly isUnused?: boolean;
 }
 
 /** The folders of one name on one node. */

@@ -18,7 +18,7 @@ const users = shortList(
 );
 const data = object<types.VolumeData>(
   { stamp, state: fc.constantFrom('new', 'found', 'ready') },
-  { nodeId, isAdopted: flag, movedFrom: nodeId },
+  { nodeId, isAdopted: flag, movedFrom: nodeId, isUnused: flag },
 );
 const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap, hasDriver: flag });
 const asides = shortList(

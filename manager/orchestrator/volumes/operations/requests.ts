@@ -6,6 +6,8 @@ import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { nodeNameOf } from '../../slots.ts';
+import { uidPrefixOf } from '../unused.ts';
 import {
   hasData,
   type Placed,
@@ -20,7 +22,6 @@ import {
 } from './begin.ts';
 import { groupOf } from './group.ts';
 import { upgradeNeededBy, whyUnreadable } from './nodes.ts';
-import { nodeNameOf } from '../../slots.ts';
 import {
   begun,
   failed,
@@ -174,7 +175,7 @@ export function beginRestore(
   check(whyNoRepository(view, view.volumes.get(name) ?? volume));
   const nodeId = nodeForNewData(view, volume, request, context, check);
   const id = nextOperationId(view, [volume]);
-  const uid = `${view.cluster?.id}-${view.cluster?.epoch}-restored-${id}`;
+  const uid = `${uidPrefixOf(view)}restored-${id}`;
   const stamp = volume.data === undefined ? { uid, generation: 1 } : nextGeneration(volume.data.stamp);
   const restoreFrom = { volume: name, ...(request.backupId && { backupId: request.backupId }) };
   const operation = { id, kind: 'restore', step: 'copy', nodeId, stamp, restoreFrom } as const;

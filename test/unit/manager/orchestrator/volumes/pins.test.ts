@@ -101,14 +101,14 @@ test('pin: services and jobs that share a volume run together, also when they ar
   t.like(sim.tasks(sim.deploy('dump', DATA, JOB)), [{ nodeId: 'a', status: { state: TaskState.Running } }]);
 });
 
-test('pin: a new volume joins the other volumes of its task; volumes on different nodes make it wait', (t) => {
+test('pin: a new volume joins the other volumes of its task; volumes on different nodes make a job wait', (t) => {
   const sim = new ReportingCluster();
   sim.folder('data', 'c');
   t.is(sim.describeTasks(sim.deploy('db', [mount('wal'), ...DATA])), '1:db:1@c');
   t.like(sim.volume('wal').data, { nodeId: 'c' });
-  sim.folder('x', 'a');
-  sim.folder('y', 'b');
-  const both = sim.deploy('both', [mount('x'), mount('y')]);
+  sim.deploy('x', [mount('x')], { on: 'a' });
+  sim.deploy('y', [mount('y')], { on: 'b' });
+  const both = sim.deploy('both', [mount('x'), mount('y')], JOB);
   t.regex(sim.reason(both), /^volume x is on a and volume y on b.*"shoal volume move y a"$/);
 });
 
@@ -121,4 +121,13 @@ test('pin: rebalancing ends without replacing tasks that are bound', (t) => {
   sim.advance(600_000);
   t.deepEqual(sim.running(db), before);
   t.falsy(sim.get(db).rebalancing);
+});
+
+test('pin: services with one volume name and constraints for different nodes are told to use two names', (t) => {
+  const sim = new ReportingCluster();
+  sim.deploy('one', DATA, { on: 'a' });
+  t.regex(
+    sim.reason(sim.deploy('two', DATA, { on: 'b' })),
+    /^volume data is on a: .*give each its own volume$/,
+  );
 });
