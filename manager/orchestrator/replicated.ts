@@ -5,7 +5,7 @@ import type { Change } from '../store/changes.ts';
 import type { Controller } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import type { ServiceState } from './service-state.ts';
-import { isRunning, isVacant, newestOf, type Slot } from './slots.ts';
+import { activeOf, isRunning, isVacant, newestOf, type Slot } from './slots.ts';
 import { replacementTask } from './succession.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
 
@@ -31,9 +31,9 @@ function planService(state: ServiceState): { replacing: Change[]; scaling: Chang
   const missing = allowedSlots(mode.replicas, state.slotKeys.length) - state.slotKeys.length;
   const removed = missing < 0 ? slotsToRemove(state, -missing) : [];
   const removedKeys = new Set(removed.map(({ key }) => key));
-  const vacant = state.slotsToCheck.filter(
-    (slot) => !removedKeys.has(slot.key) && (isVacant(slot) || state.wasStoppedAtData(slot)),
-  );
+  const needsTask = (slot: Slot): boolean =>
+    isVacant(slot) || (state.wasStoppedAtData(slot) && activeOf(slot).length === 0);
+  const vacant = state.slotsToCheck.filter((slot) => !removedKeys.has(slot.key) && needsTask(slot));
   const scaling = [...removed.flatMap(remove), ...firstTasks(state, missing)];
   return { replacing: vacant.map((slot) => replacementTask(state, slot)), scaling };
 }

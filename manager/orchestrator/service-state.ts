@@ -21,16 +21,7 @@ import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/sl
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
 import { type PlacementCheck, placementCheckOf } from './placement.ts';
-import {
-  activeOf,
-  decodeSlot,
-  endedByItself,
-  groupBySlot,
-  isGone,
-  lastToLeave,
-  newestOf,
-  type Slot,
-} from './slots.ts';
+import { decodeSlot, endedByItself, groupBySlot, isGone, lastToLeave, newestOf, type Slot } from './slots.ts';
 import { Deadline } from './updates/deadline.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
 
@@ -184,9 +175,10 @@ export class ServiceState {
     );
   }
 
-  /** Whether a bound slot has no task because its last was stopped, whatever successors have failed before. */
-  wasStoppedAtData(slot: Slot): boolean {
-    const last = this.hasVolumes && activeOf(slot).length === 0 ? lastToLeave(slot) : undefined;
+  /** Whether the last task that has left a bound slot was stopped, whatever successors have failed before. */
+  wasStoppedAtData({ key, tasks }: Slot): boolean {
+    if (!this.hasVolumes) return false;
+    const last = lastToLeave({ key, tasks: tasks.filter((task) => !isActive(task)) });
     return (
       last !== undefined && !endedByItself(last) && this.volumesOf(last.slot, last.specVersion).length > 0
     );

@@ -177,6 +177,8 @@ export function downUntilMs(state: ServiceState, slot: Slot): number {
   if (state.isHeld(slot)) return Number.POSITIVE_INFINITY;
   const active = activeOf(slot);
   if (active.length === 0 || isUp(slot) || hasNeverRun(slot) || !isReplaceable(state, slot)) return 0;
-  if (active.some((task) => task.attempt || isUnplaced(task))) return 0;
+  // The successor of a task that a move or backup has stopped keeps the count of earlier restarts.
+  const isFailing = active.some(({ attempt }) => attempt) && !state.wasStoppedAtData(slot);
+  if (isFailing || active.some(isUnplaced)) return 0;
   return Math.max(...active.map((task) => overdueAtMs(state, task)));
 }
