@@ -2,10 +2,10 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
-import { isOnNode } from '../../orchestrator/volumes/adoption.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import { nodesOf } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import { isOnNode } from '../../orchestrator/volumes/adoption.ts';
 import { boundTasksOf, boundVolumesOf } from '../../orchestrator/volumes/bindings.ts';
 import type { StoreView } from '../../store/view.ts';
 
@@ -29,7 +29,9 @@ export function receiversOf(view: StoreView, volume: Volume): NodeId[] {
 /** Returns a volume as the node gets it; undefined if the node does not get it. */
 export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): AssignedVolume | undefined {
   const volume = view.volumes.get(name);
-  if (volume === undefined || !receiversOf(view, volume).includes(nodeId)) return undefined;
+  if (volume === undefined) return undefined;
+  // `receiversOf` reads all tasks of the volume's services.
+  if (!nodesOf(volume).includes(nodeId) && !receiversOf(view, volume).includes(nodeId)) return undefined;
   const { id, users, labels, data, operation } = volume;
   return {
     id,

@@ -3,10 +3,10 @@ import type { Cluster, Service, Task } from '#proto/types/objects.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { isBoundTo, nodesOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
+import { isOnNode } from '../../orchestrator/volumes/adoption.ts';
 import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
 import { sameValue } from '../../store/same.ts';
 import type { RowEvent, StoreEvent, StoreView } from '../../store/view.ts';
-import { isOnNode } from '../../orchestrator/volumes/adoption.ts';
 import { imageOf, receiversOf, withoutProgress } from './assigned.ts';
 
 /** The volume `id` may have changed for a node. */

@@ -1,11 +1,12 @@
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { boundTasksOf, boundVolumesOf, type MountingTask, mountsOf } from '../bindings.ts';
+import { boundTasksOf, boundVolumesOf, type MountingTask, mountOf, tasksByVolume } from '../bindings.ts';
 
 /* Finds the volumes that must be on one node, and the tasks that will run there. */
 
@@ -24,24 +25,33 @@ export function groupOf(view: StoreView, volume: Volume): Volume[] {
  * counts, so that it can run again where the data is; a job counts only while it has a task.
  */
 export function nextTasksOf(view: StoreView, volumes: readonly Volume[]): MountingTask[] {
-  const tasks = volumes.flatMap((volume) => volume.users.flatMap((user) => nextTaskOf(view, volume, user)));
+  const tasks = volumes.flatMap((volume) =>
+    volume.users.flatMap((user) => nextTaskOf(view, volume, user) ?? []),
+  );
   return [...new Map(tasks.map((task) => [`${task.serviceId} ${task.slot}`, task])).values()];
 }
 
-function nextTaskOf(view: StoreView, volume: Volume, user: VolumeUser): MountingTask[] {
+function nextTaskOf(view: StoreView, volume: Volume, user: VolumeUser): MountingTask | undefined {
   const service = view.services.get(user.serviceId);
-  if (!user.isBound || service === undefined || service.pendingDelete) return [];
-  const task = slotsOf(view, service, user)
-    .map((slot) => ({ serviceId: service.id, specVersion: taskVersionOf(service), slot }))
-    .find((each) => mountsOf(view, each).some(({ source }) => source === volume.id));
-  return task === undefined ? [] : [task];
+  if (!user.isBound || service === undefined || service.pendingDelete) return undefined;
+  const find = (slots: readonly number[]): MountingTask | undefined =>
+    slots
+      .map((slot) => ({ serviceId: service.id, specVersion: taskVersionOf(service), slot }))
+      .find((task) => mountOf(view, task, volume.id) !== undefined);
+  if (user.slot !== undefined) return find([user.slot]);
+  // A service may have a volume for each of many slots. All are searched only if no task mounts this one.
+  return (
+    find(slotsOf(service, tasksByVolume(view, service.id).get(volume.id) ?? [])) ??
+    find([
+      ...slotsOf(service, view.tasks.lazyByService(service.id)),
+      ...(isJob(service.spec.mode) ? [] : [1]),
+    ])
+  );
 }
 
-/** Returns the slots of a service that may mount the volume. */
-function slotsOf(view: StoreView, { id, spec }: Service, user: VolumeUser): number[] {
-  if (user.slot !== undefined) return [user.slot];
-  const tasks = view.tasks.lazyByService(id);
-  if (isJob(spec.mode))
-    return tasks.filter((task) => !isOver(task) && !isAskedToStop(task)).map(({ slot }) => slot);
-  return [...tasks.filter(({ desired }) => desired < TaskState.Remove).map(({ slot }) => slot), 1];
+/** Returns the slots of these tasks that will have a task again. */
+function slotsOf({ spec }: Service, tasks: readonly LazyTask[]): number[] {
+  const stays = (task: LazyTask): boolean =>
+    isJob(spec.mode) ? !isOver(task) && !isAskedToStop(task) : task.desired < TaskState.Remove;
+  return tasks.filter(stays).map(({ slot }) => slot);
 }
