@@ -39,6 +39,7 @@ export function checkVolumes(
   const findings = [
     ...volumes.flatMap((volume) => [
       ...checkData(volume),
+      ...checkUsers(volume),
       ...checkMove(volume, nowMs),
       ...checkBackup(volume, nowMs),
       ...volume.Copies.flatMap((copy) => checkCopy(volume.Name, copy)),
@@ -62,6 +63,10 @@ function checkData(volume: VolumeView): Finding[] {
       ...(Message && { advice: Message }),
     },
   ];
+}
+
+function checkUsers({ Users }: VolumeView): Finding[] {
+  return Users.flatMap(({ Warning }) => (Warning === undefined ? [] : { level: 'warning', what: Warning }));
 }
 
 function checkMove({ Name, Outcomes }: VolumeView, nowMs: number): Finding[] {

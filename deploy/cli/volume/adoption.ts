@@ -38,7 +38,7 @@ function warningFor(names: readonly string[], what: string, when: string): Findi
   return [
     {
       level: 'warning',
-      what: `these volumes ${what}; they move with a drain, but start empty if their node is lost: ${names.join(', ')}`,
+      what: `these volumes ${what}; they move with a drain, but without a backup they start empty if their node is lost: ${names.join(', ')}`,
       advice: `${when}let tasks wait for their data: shoal swarm update --label-add ${label}=wait, or give single volumes this label`,
     },
   ];

@@ -18,7 +18,12 @@ export function volumeEvents({ id, row, previous }: RowEvent<'volume'>, view: St
     nodeId: NodeId,
     more: Record<string, string>,
   ): VolumeEvent => {
-    return { type: 'volume', action, id, attributes: { name: id, node: nodeNameOf(view.nodes, nodeId), ...more } };
+    return {
+      type: 'volume',
+      action,
+      id,
+      attributes: { name: id, node: nodeNameOf(view.nodes, nodeId), ...more },
+    };
   };
   const last = previous?.operation;
   // The row goes in the same transaction as the last of its folders.

@@ -54,13 +54,15 @@ export type VolumeStateWord =
   | 'resetting'
   | 'removing';
 
-interface VolumeUserView {
+export interface VolumeUserView {
   readonly Service: string;
   readonly ServiceID: string;
   /** The service's tasks run where the data is. */
   readonly Bound: boolean;
   /** Only this slot is bound. */
   readonly Slot?: number;
+  /** Present if the service has other data under this name, which managers do not follow: the risk and the remedy. */
+  readonly Warning?: string;
 }
 
 export interface OperationView {

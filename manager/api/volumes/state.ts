@@ -1,8 +1,8 @@
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
-import { lossOf, upgradeNeededBy } from '../../orchestrator/volumes/operations/nodes.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
+import { lossOf, upgradeNeededBy } from '../../orchestrator/volumes/operations/nodes.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { VolumeStateWord, VolumeView } from './replies.ts';
 

@@ -10,13 +10,14 @@ import type {
   VolumeOutcome,
 } from '#proto/types/volumes/volume.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
+import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { awaitsRelocation, obstacleOf } from '../../orchestrator/volumes/operations/automatic.ts';
 import { nextBackupAtMs } from '../../orchestrator/volumes/operations/backup-schedule.ts';
 import { nodeLossPolicyOf } from '../../orchestrator/volumes/operations/lost-nodes.ts';
-import { nodeNameOf } from '../../orchestrator/slots.ts';
+import { ownFoldersOf } from '../../orchestrator/volumes/users.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
-import type { CopyView, OperationView, OutcomeView, VolumeView } from './replies.ts';
+import type { CopyView, OperationView, OutcomeView, VolumeUserView, VolumeView } from './replies.ts';
 import { stateOf } from './state.ts';
 
 /** Returns volumes as the API shows them. */
@@ -36,19 +37,14 @@ export async function volumeViews(
 
 function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView {
   const nextBackupMs = nextBackupAtMs(view, volume);
-  const { id, labels = {}, data, users, operation, outcomes, lastBackup, copies } = volume;
+  const { id, labels = {}, data, operation, outcomes, lastBackup, copies } = volume;
   return {
     Name: id,
     ...stateOf(view, volume, nowMs),
     Followed: data !== undefined,
     Adopted: data?.isAdopted ?? false,
     ...(data && dataView(view, volume, data)),
-    Users: users.map(({ serviceId, isBound, slot }) => ({
-      Service: view.services.get(serviceId)?.spec.name ?? serviceId,
-      ServiceID: serviceId,
-      Bound: isBound && data !== undefined,
-      ...(slot !== undefined && { Slot: slot }),
-    })),
+    Users: userViews(view, volume),
     Labels: labels,
     Settings: withSwarmDefaults(labels, view.cluster?.spec.labels),
     ...(operation && { Operation: operationView(view, operation) }),
@@ -58,6 +54,25 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     Copies: copies.flatMap((copy) => copyViews(view, volume, copy)),
     CreatedAt: timestamp(volume.createdAtMs),
   };
+}
+
+function userViews(view: StoreView, volume: Volume): VolumeUserView[] {
+  const { id, users, data } = volume;
+  const ownFolders = ownFoldersOf(view, volume);
+  return users.map(({ serviceId, isBound, slot }) => {
+    const name = view.services.get(serviceId)?.spec.name ?? serviceId;
+    const own = ownFolders.find(({ serviceName }) => serviceName === name);
+    const node = own && nodeNameOf(view.nodes, own.nodeId);
+    return {
+      Service: name,
+      ServiceID: serviceId,
+      Bound: isBound && data !== undefined,
+      ...(slot !== undefined && { Slot: slot }),
+      ...(node && {
+        Warning: `service ${name} has other data under the name ${id} on ${node}, which does not follow its task and gets no backup. Stop the service, copy that folder into a volume of another name on ${node}, and mount that one`,
+      }),
+    };
+  });
 }
 
 function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<VolumeView> {

@@ -1,10 +1,11 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { isJob } from '#proto/types/specs.ts';
 import type { Volume, VolumeData, VolumeUser } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { homeOf, isOnNode } from './adoption.ts';
-import type { Use } from './uses.ts';
+import { type Use, usesOf } from './uses.ts';
 
 /* Decides which users of a volume are bound to its data, and which labels it has. */
 
@@ -66,6 +67,21 @@ function hasOwnFolder(view: StoreView, use: Use, nodeId?: NodeId, before?: Volum
   return home !== undefined && nodeId !== undefined && home !== nodeId;
 }
 
+/** A service that keeps a folder of its own beside the data of a followed volume. */
+interface OwnFolder {
+  readonly serviceName: string;
+  readonly nodeId: NodeId;
+}
+
+/** Returns the services that would be bound to a volume, but have their data on another node. Managers do not follow that data. */
+export function ownFoldersOf(view: StoreView, { id, users, data }: Volume): OwnFolder[] {
+  return users.flatMap(({ serviceId, isBound }) => {
+    const use = isBound || data === undefined ? undefined : usesOf(view, serviceId).get(id);
+    const nodeId = use && needsFollowing(use) ? homeOf(view, use.tasks) : undefined;
+    return use && nodeId ? { serviceName: use.service.spec.name, nodeId } : [];
+  });
+}
+
 /** Returns the slot that is bound while a service has several: the one that was before, or whose task is at the data. */
 function slotAtData({ slots, tasks }: Use, nodeId: NodeId, before: number | undefined): number | undefined {
   if (before !== undefined && (slots.length === 0 || slots.includes(before))) return before;
@@ -79,7 +95,9 @@ export function labelsOf({ labels, data, copies }: Row, uses: readonly Use[]): L
   if (given.length > 0) return Object.fromEntries(given);
   const isInUse = inSpecs.some(({ service }) => !isJob(service.spec.mode));
   if (!isInUse && labels !== undefined) return labels;
-  const copy = copies.find(({ nodeId, folder }) => folder && nodeId === (data?.nodeId ?? nodeId));
+  const own = copies.filter(({ nodeId, folder }) => folder && nodeId === (data?.nodeId ?? nodeId));
+  // Until the data has a node, any folder can opt out. Otherwise following could find that folder, end, and begin again.
+  const copy = own.find(({ folder }) => !volumeSettingsOf(folder).follows) ?? own[0];
   // A folder that is not reported, as between a move and the target's report, must not change the settings.
   if (copy === undefined) return data?.state === 'ready' ? labels : undefined;
   return Object.keys(copy.folder?.labels ?? {}).length > 0 ? copy.folder?.labels : undefined;

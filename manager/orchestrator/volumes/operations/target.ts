@@ -3,10 +3,11 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { chooseNode, type NodeChoice } from '#scheduler/choose-node.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { nodeNameOf } from '../../slots.ts';
 import { boundTasksOf } from '../bindings.ts';
+import { ownFoldersOf } from '../users.ts';
 import { nextTasksOf } from './group.ts';
 import { upgradeNeededBy, whyNoTarget } from './nodes.ts';
-import { nodeNameOf } from '../../slots.ts';
 
 /* Chooses and checks the node to which a group of volumes goes. */
 
@@ -27,15 +28,17 @@ export function chooseTarget(
   { excluded = [], avoided = [], allowsOldRelease = false }: TargetOpts,
 ): NodeChoice {
   const tasks = nextTasksOf(view, group);
+  const taken = group.flatMap((volume) => ownFoldersOf(view, volume)).map(({ nodeId }) => nodeId);
+  const barred = new Set([...excluded, ...taken]);
   const chooseAmong = (isCandidate: (id: NodeId) => boolean): NodeChoice =>
-    chooseNode(view, usage, tasks, (id) => !excluded.includes(id) && isCandidate(id));
+    chooseNode(view, usage, tasks, (id) => !barred.has(id) && isCandidate(id));
   const isCurrent = (id: NodeId): boolean => upgradeNeededBy(view, id) === undefined;
   for (let from = 0; from <= avoided.length; from++) {
     const choice = chooseAmong((id) => isCurrent(id) && !avoided.includes(id, from));
     if ('nodeId' in choice) return choice;
   }
   const any = chooseAmong(() => true);
-  if ('reason' in any) return view.nodes.size > excluded.length ? any : { reason: NO_OTHER_NODE };
+  if ('reason' in any) return view.nodes.size > barred.size ? any : { reason: NO_OTHER_NODE };
   return allowsOldRelease ? any : { reason: `no other node fits, and ${upgradeNeededBy(view, any.nodeId)}` };
 }
 
@@ -48,7 +51,7 @@ export function whyUnsuitable(
   group: readonly Volume[],
   nodeId: NodeId,
 ): string | undefined {
-  const refusal = whyNoTarget(view, nodeId);
+  const refusal = whyNoTarget(view, nodeId) ?? whyTaken(view, group, nodeId);
   // A node that has yet to report to a new leader fails the scheduler's filters, although it most likely fits.
   if (refusal !== undefined || view.nodes.get(nodeId)?.status.state !== 'ready') return refusal;
   const present = group
@@ -61,4 +64,14 @@ export function whyUnsuitable(
   if ('nodeId' in choice) return undefined;
   const names = new Set(arriving.map(({ serviceId }) => view.services.get(serviceId)?.spec.name));
   return `node ${nodeNameOf(view.nodes, nodeId)} cannot run ${[...names].join(', ') || 'tasks'}: ${choice.reason}`;
+}
+
+/** The data would replace the folder that another service uses on this node. */
+function whyTaken(view: StoreView, group: readonly Volume[], nodeId: NodeId): string | undefined {
+  for (const volume of group) {
+    const own = ownFoldersOf(view, volume).find((folder) => folder.nodeId === nodeId);
+    if (own !== undefined)
+      return `service ${own.serviceName} has other data under the name ${volume.id} on node ${nodeNameOf(view.nodes, nodeId)}: choose another node`;
+  }
+  return undefined;
 }

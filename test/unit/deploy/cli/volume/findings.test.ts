@@ -37,6 +37,13 @@ test('doctor: names a failed move for a day, and failed or overdue backups', (t)
   t.deepEqual(findings({ NextBackupAt: AT }, 0.5), OK);
 });
 
+test('doctor: names a service whose data under the same name is not followed', (t) => {
+  const Users = [
+    { Service: 'other', ServiceID: 'id', Bound: false, Warning: 'service other has other data' },
+  ];
+  t.deepEqual(findings({ Users }), ['warning: service other has other data']);
+});
+
 test('doctor: names the copies that only a user deletes', (t) => {
   const Copies = [
     { Kind: 'stray', Node: 'w2' },

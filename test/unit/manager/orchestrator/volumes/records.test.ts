@@ -60,6 +60,14 @@ test('records: after follow=false, or when a node has the name from a driver, ta
   t.is(sim.volume('nfs').data, undefined);
 });
 
+test('records: if only one of several folders opts out, the volume is not followed', (t) => {
+  const sim = new ReportingCluster();
+  sim.folder('data', 'a');
+  sim.folder('data', 'b', { labels: { 'shoal.volume.follow': 'false' } });
+  t.is(sim.describeTasks(sim.deploy('db', DATA, { on: 'b' })), '1:db:1@b');
+  t.is(sim.volume('data').data, undefined);
+});
+
 test('records: data outlasts scaling to 0 and the removal of its service, and the next service gets it', (t) => {
   const sim = new ReportingCluster();
   const db = sim.deploy('db', DATA, { on: 'b' });
