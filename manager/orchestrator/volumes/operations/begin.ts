@@ -3,9 +3,9 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { nodeNameOf } from '../../slots.ts';
 import { groupOf } from './group.ts';
 import { lossOf, whyUnreadable } from './nodes.ts';
-import { nodeNameOf } from '../../slots.ts';
 import {
   begun,
   isOperating,

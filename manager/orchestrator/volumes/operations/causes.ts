@@ -2,32 +2,36 @@ import { isJob } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { stateOf } from '../../in-scope.ts';
+import { placementCheckOf } from '../../placement.ts';
 import { isPaused, type ServiceState } from '../../service-state.ts';
-import { lastToLeave } from '../../slots.ts';
+import { lastToLeave, nodeNameOf } from '../../slots.ts';
 import { outdatedSlots, replaceableSlots } from '../../update-progress.ts';
+import { reasonToJoin } from './apart.ts';
 import { hasLiveData, type Placed } from './begin.ts';
 import { nextTasksOf } from './group.ts';
-import { nodeNameOf } from '../../slots.ts';
 
 /* Decides whether the data of a volume has to leave its node. */
 
 /** Returns why one of these volumes has to leave its node; undefined if all may stay. */
 export function reasonToMove(view: StoreView, volumes: readonly Volume[]): string | undefined {
   return volumes
-    .flatMap((volume) => (hasLiveData(view, volume) ? reasonOf(view, volume as Placed) : undefined) ?? [])
+    .filter((volume): volume is Placed => hasLiveData(view, volume))
+    .flatMap((volume) => reasonToLeave(view, volume) ?? reasonToJoin(view, volume) ?? [])
     .at(0);
 }
 
-function reasonOf(view: StoreView, volume: Placed): string | undefined {
+/** Returns why the node of a volume does not suit it any more. */
+export function reasonToLeave(view: StoreView, volume: Placed): string | undefined {
   const { nodeId } = volume.data;
   const node = view.nodes.get(nodeId);
   if (node === undefined) return undefined;
   if (node.spec.availability === 'drain') return `node ${nodeNameOf(view.nodes, nodeId)} is drained`;
-  for (const { serviceId, slot } of nextTasksOf(view, [volume])) {
+  for (const { serviceId, specVersion, slot } of nextTasksOf(view, [volume])) {
     const service = view.services.get(serviceId);
-    const state = service && stateOf(view, service);
-    if (state !== undefined && !state.suits(node) && !isHeldBack(state, slot, volume))
-      return `node ${nodeNameOf(view.nodes, nodeId)} does not meet the placement of service ${state.service.spec.name}`;
+    const revision = view.revision(serviceId, specVersion);
+    if (service === undefined || placementCheckOf((revision ?? service.spec).task)(node)) continue;
+    if (!isHeldBack(stateOf(view, service), slot, volume))
+      return `node ${nodeNameOf(view.nodes, nodeId)} does not meet the placement of service ${service.spec.name}`;
   }
   return undefined;
 }

@@ -1,14 +1,16 @@
+import type { NodeId } from '#proto/types/ids.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { meetingNodeOf } from './apart.ts';
 import { hasLiveData, type Placed, startMove, whyAnyUnreadable, whyBusy } from './begin.ts';
-import { reasonToMove } from './causes.ts';
+import { reasonToLeave, reasonToMove } from './causes.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { groupOf, nextTasksOf } from './group.ts';
 import { failedNodesOf, outcomeOf, retryAtMs } from './operation.ts';
 import { chooseTarget } from './target.ts';
 
-/* Moves data off nodes that are drained or no longer meet the placement of its tasks. */
+/* Moves data off nodes that are drained or no longer meet the placement of its tasks, and to the other volumes of its tasks. */
 
 const FIRST_RETRY_MS = 10_000;
 
@@ -25,30 +27,57 @@ export function decideMove(view: StoreView, volume: Placed, context: DecisionCon
 function decideFor(
   view: StoreView,
   group: readonly Volume[],
-  { data: { nodeId: source } }: Placed,
+  volume: Placed,
   reason: string,
-  { usage, nowMs, transfers }: DecisionContext,
+  context: DecisionContext,
 ): Decision {
   const live = group.filter((each): each is Placed => hasLiveData(view, each));
   const busy = whyBusy(view, group);
   if (busy !== undefined) return { kind: 'wait', reason: busy };
   const unreadable = whyAnyUnreadable(view, live);
   if (unreadable !== undefined) return { kind: 'blocked', reason: unreadable };
-  if (view.nodes.get(source)?.status.state !== 'ready')
+  if (live.some(({ data }) => view.nodes.get(data.nodeId)?.status.state !== 'ready'))
     return { kind: 'wait', reason: 'the node has not reported yet' };
+  const target =
+    reasonToLeave(view, volume) === undefined
+      ? targetToMeet(view, group, live, context)
+      : targetToLeave(view, group, volume.data.nodeId, context);
+  if (typeof target === 'object') return { kind: 'blocked', ...target };
+  const retry = retryOf(view, live, context.nowMs);
+  if (retry !== undefined) return retry;
+  if (target === undefined) return { kind: 'wait', reason: 'other volumes move first' };
+  const moving = live.filter(({ data }) => data.nodeId !== target);
+  const origin = { reason, isAutomatic: true, nowMs: context.nowMs };
+  return { kind: 'begin', changes: startMove(view, moving, target, origin) };
+}
+
+/** The node to move to, or why there is none; undefined while other moves keep the nodes busy. */
+type Target = NodeId | { readonly reason: string } | undefined;
+
+function targetToLeave(
+  view: StoreView,
+  group: readonly Volume[],
+  source: NodeId,
+  { usage, transfers }: DecisionContext,
+): Target {
   const avoided = failedNodesOf(group, 'move');
   const possible = chooseTarget(view, usage, group, { excluded: [source], avoided });
-  if ('reason' in possible) return { kind: 'blocked', ...possible };
-  const retry = retryOf(view, live, nowMs);
-  if (retry !== undefined) return retry;
+  if ('reason' in possible) return possible;
+  if (transfers.isBusySource(source)) return undefined;
   const free = chooseTarget(view, usage, group, { excluded: [source, ...transfers.busyTargets], avoided });
   const isWorse = 'reason' in free || (avoided.includes(free.nodeId) && !avoided.includes(possible.nodeId));
-  if (isWorse || transfers.isBusySource(source)) return { kind: 'wait', reason: 'other volumes move first' };
-  const moving = live.filter(({ data }) => data.nodeId !== free.nodeId);
-  return {
-    kind: 'begin',
-    changes: startMove(view, moving, free.nodeId, { reason, isAutomatic: true, nowMs }),
-  };
+  return isWorse ? undefined : free.nodeId;
+}
+
+function targetToMeet(
+  view: StoreView,
+  group: readonly Volume[],
+  live: readonly Placed[],
+  { usage, transfers }: DecisionContext,
+): Target {
+  const choice = meetingNodeOf(view, usage, group, live);
+  if ('reason' in choice) return choice;
+  return transfers.busyTargets.includes(choice.nodeId) ? undefined : choice.nodeId;
 }
 
 /**

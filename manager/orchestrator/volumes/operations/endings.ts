@@ -4,11 +4,11 @@ import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { nodeNameOf } from '../../slots.ts';
 import { hasLiveData } from './begin.ts';
 import { reasonToMove } from './causes.ts';
 import { groupOf } from './group.ts';
 import { lossOf } from './nodes.ts';
-import { nodeNameOf } from '../../slots.ts';
 import {
   failed,
   isDone,

@@ -3,11 +3,11 @@ import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
 import type { Volume, VolumeCopy, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { nodeNameOf } from '../../slots.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { whyBusy } from './begin.ts';
 import { nextTasksOf } from './group.ts';
 import { lossOf, upgradeNeededBy } from './nodes.ts';
-import { nodeNameOf } from '../../slots.ts';
 import {
   atStep,
   begun,
@@ -104,7 +104,9 @@ function nodeToClear(
   const copy = copies.find((each) => each.nodeId === nodeId);
   if (copy === undefined) check(`node ${nodeNameOf(view.nodes, nodeId)} has no copy of it`);
   if (data?.nodeId === nodeId && copy?.asides.length === 0)
-    check(`node ${nodeNameOf(view.nodes, nodeId)} has its data, and no other copy: omit --node to delete the data`);
+    check(
+      `node ${nodeNameOf(view.nodes, nodeId)} has its data, and no other copy: omit --node to delete the data`,
+    );
   return nodeId;
 }
 

@@ -1,10 +1,10 @@
 import type { UpdateStatus } from '#proto/types/objects.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { ServiceState } from '../../service-state.ts';
+import { nodeNameOf } from '../../slots.ts';
 import { outdatedSlots } from '../../update-progress.ts';
 import { obstacleOf } from './automatic.ts';
 import { lossOf } from './nodes.ts';
-import { nodeNameOf } from '../../slots.ts';
 import { type OperationContext, outcomeOf } from './operation.ts';
 
 /** The move of a volume that an update waits for, because the new placement excludes the volume's node. */
@@ -40,7 +40,10 @@ function moveOf(
   const { id, operation, data } = volume;
   const never = Number.POSITIVE_INFINITY;
   if (operation?.kind === 'move')
-    return { message: `volume ${id} moves to node ${nodeNameOf(view.nodes, operation.nodeId)}`, failsAtMs: never };
+    return {
+      message: `volume ${id} moves to node ${nodeNameOf(view.nodes, operation.nodeId)}`,
+      failsAtMs: never,
+    };
   const last = outcomeOf(volume, 'move');
   if (last !== undefined && last.failures > 0 && last.startedAtMs >= status.startedAtMs)
     return { message: `the move of volume ${id} failed: ${last.error}`, failsAtMs: 0 };

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { volumeViews } from '#manager/api/volumes/view.ts';
 import { beginMove, cancelOperation } from '#manager/orchestrator/volumes/operations/requests.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -269,4 +270,53 @@ test('drain: the move waits for a running job of the volume', (t) => {
   cluster.settle();
   t.is(cluster.describeTasks(db), '1:db:1@b');
   t.is(cluster.tasks(job).length, 1);
+});
+
+test('drain: a replica that has crashed earlier counts as down while it starts on the target', (t) => {
+  const cluster = new OperatedCluster();
+  const db = cluster.database(['data-{{.Task.Slot}}'], undefined, {
+    mode: { kind: 'replicated', replicas: 2 },
+  });
+  for (const task of cluster.running(db)) cluster.report(task, { state: TaskState.Failed });
+  cluster.advance(MINUTE_MS);
+  t.true(cluster.running(db).every(({ attempt }) => attempt === 1));
+  cluster.invariant = () => t.true(cluster.running(db).length >= 1);
+  cluster.drain('a');
+  t.is(cluster.describeTasks(db), '1:db:1@b 2:db:1@c');
+});
+
+test('drain: the data does not replace the folder that another service has had since before the upgrade', async (t) => {
+  const cluster = new OperatedCluster();
+  cluster.release('c', '0.3.0', true);
+  cluster.database();
+  cluster.advance(MINUTE_MS);
+  cluster.deploy('other', [mount('data')], { on: 'b' });
+  cluster.release('c', '0.4.0');
+  cluster.deploy('busy', [], { on: 'c', mode: { kind: 'replicated', replicas: 3 } });
+  const [shown] = await volumeViews(cluster.view, [cluster.volume('data')], cluster.nowMs);
+  t.like(shown?.Users, [{ Service: 'db', Warning: undefined }, { Service: 'other' }]);
+  t.regex(shown?.Users[1]?.Warning ?? '', /^service other has other data under the name data on b/);
+  t.throws(() => move(cluster, 'data', 'b'), { message: /service other has other data/ });
+  cluster.drain('a');
+  t.is(cluster.describe('data'), 'c 2 ready');
+});
+
+test('a service that mounts the volumes of two others: the smaller volume moves to the larger', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database();
+  const web = cluster.deploy('web', [mount('uploads')]);
+  cluster.folder('uploads', 'b', { ...cluster.volume('uploads').copies[0]?.folder, sizeBytes: 100 });
+  const before = cluster.running(web);
+  t.is(cluster.describeTasks(cluster.deploy('archive', [mount('data'), mount('uploads')])), '1:archive:1@b');
+  t.is(cluster.describe('data'), 'b 2 ready');
+  t.deepEqual(cluster.running(web), before);
+});
+
+test('a service that mounts the volumes of two others: waits if their constraints keep them apart', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.deploy('db', [mount('data')], { on: 'a' });
+  cluster.deploy('web', [mount('uploads')], { on: 'b' });
+  const archive = cluster.deploy('archive', [mount('data'), mount('uploads')]);
+  t.regex(cluster.reason(archive), /^volume data is on a and volume uploads on b/);
+  t.regex(cluster.obstacle('data'), /also needs volume uploads.*node a cannot run .*node b cannot run/);
 });

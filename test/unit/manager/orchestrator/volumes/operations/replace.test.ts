@@ -224,3 +224,27 @@ test('restore: an update that began while the node was lost starts no task of th
       );
     }
 });
+
+test('restore: a volume on a node that returns does not move to the restored one by itself', (t) => {
+  const cluster = new OperatedCluster();
+  const db = cluster.database(['data', 'wal'], REPOSITORY);
+  cluster.lose('a');
+  restore(cluster, 'data', { nodeId: c });
+  cluster.nodeState('a', 'ready');
+  cluster.advance(MINUTE_MS);
+  t.regex(cluster.reason(db), /^volume data is on c and volume wal on a/);
+});
+
+test('remove: a new service waits until the copies that moves have left are deleted', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.removeService(cluster.database());
+  cluster.settle();
+  const left = { nodeId: b, asides: [{ path: '/aside', generation: 1, sinceMs: 1, untilMs: 2 }] };
+  cluster.changeVolume('data', ({ copies }) => ({ copies: [...copies, left] }));
+  cluster.isStalled = ({ nodeId }) => nodeId === b;
+  remove(cluster, 'data');
+  const next = cluster.deploy('next', [mount('data')]);
+  t.regex(cluster.reason(next), /^volume data is being removed/);
+  cluster.answer('data');
+  t.is(cluster.describeTasks(next), '1:next:1@a');
+});
