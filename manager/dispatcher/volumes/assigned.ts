@@ -5,8 +5,7 @@ import { withPinnedImage } from '#proto/types/specs.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import { nodesOf } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
-import { isOnNode } from '../../orchestrator/volumes/adoption.ts';
-import { boundTasksOf, boundVolumesOf } from '../../orchestrator/volumes/bindings.ts';
+import { boundTasksOf, boundVolumesOf, isOnNode } from '../../orchestrator/volumes/bindings.ts';
 import type { StoreView } from '../../store/view.ts';
 
 /*

@@ -2,13 +2,14 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
-import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { compareAge, runningSinceMs } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import { placementCheckOf } from '../placement.ts';
 import { isLost } from '../slots.ts';
+import { isOnNode } from './bindings.ts';
 import type { Use } from './uses.ts';
 
 /* Finds the data of a volume that managers begin to follow: after the upgrade, or when a node has a folder of its name. */
@@ -76,9 +77,4 @@ export function hasStarted(task: LazyTask): boolean {
   if (task.state < TaskState.Starting || task.state === TaskState.Rejected) return false;
   const isStopped = task.state === TaskState.Shutdown || task.state === TaskState.Orphaned;
   return !isStopped || task.task.status.startedAtMs !== undefined;
-}
-
-/** Whether a task was assigned to a node and has not ended. */
-export function isOnNode({ state }: Pick<LazyTask, 'state'>): boolean {
-  return state >= TaskState.Assigned && !isTerminal(state);
 }

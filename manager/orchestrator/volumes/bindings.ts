@@ -2,6 +2,7 @@ import { memoize } from '#proto/base/memoize.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Revision } from '#proto/types/objects.ts';
+import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { isBoundTo, isNamedFolder, type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
@@ -72,4 +73,9 @@ export function tasksByVolume(view: StoreView, id: ServiceId): TasksByVolume {
     return byName;
   };
   return memoize(view.cached(newIndexes), index)(view.tasks.lazyByService(id));
+}
+
+/** Whether a task was assigned to a node and has not ended. */
+export function isOnNode({ state }: Pick<LazyTask, 'state'>): boolean {
+  return state >= TaskState.Assigned && !isTerminal(state);
 }

@@ -4,7 +4,8 @@ import type { LabelMap } from '#proto/types/specs.ts';
 import { isJob } from '#proto/types/specs.ts';
 import type { Volume, VolumeData, VolumeUser } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
-import { homeOf, isOnNode } from './adoption.ts';
+import { homeOf } from './adoption.ts';
+import { isOnNode } from './bindings.ts';
 import { type Use, usesOf } from './uses.ts';
 
 /* Decides which users of a volume are bound to its data, and which labels it has. */

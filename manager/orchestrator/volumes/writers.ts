@@ -8,8 +8,7 @@ import { isDead } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type ServiceState, updateOrderOf } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
-import { isOnNode } from './adoption.ts';
-import { boundTasksOf, boundVolumesOf, type MountingTask, mountOf } from './bindings.ts';
+import { boundTasksOf, boundVolumesOf, isOnNode, type MountingTask, mountOf } from './bindings.ts';
 
 /* A task and its successor never run at the same time on one followed volume, if one of them can write to it. */
 
