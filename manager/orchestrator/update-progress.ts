@@ -92,8 +92,8 @@ function overdueAtMs(state: ServiceState, task: Task): number {
   const { status, desired, createdAtMs, startAfterMs = 0 } = task;
   const isHeld = status.state === TaskState.Ready && desired === TaskState.Ready;
   if (isHeld || status.state >= TaskState.Running) return Number.POSITIVE_INFINITY;
-  const sinceMs = status.state >= TaskState.Ready ? endedAtMs(task) : Math.max(createdAtMs, startAfterMs);
-  return state.deadlineOf(Math.max(sinceMs, releasedAtMs(state, task)));
+  if (status.state >= TaskState.Ready) return state.deadlineOf(endedAtMs(task));
+  return state.deadlineOf(Math.max(createdAtMs, startAfterMs, releasedAtMs(state, task)));
 }
 
 /**

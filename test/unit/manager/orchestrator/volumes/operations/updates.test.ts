@@ -3,7 +3,7 @@ import { beginMove } from '#manager/orchestrator/volumes/operations/requests.ts'
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { mount } from '../reporting-cluster.ts';
-import { MINUTE_MS, OperatedCluster } from './operated-cluster.ts';
+import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 
 /** Runs `db:1` on node a, then updates the service to `db:2` on another node. */
 function updateTo(
@@ -152,4 +152,15 @@ test('an update during the last copy does not miss its deadline for it', (t) => 
   cluster.advance(MINUTE_MS);
   t.is(statusOf(cluster, db), 'completed: update completed');
   t.is(cluster.describeTasks(db), '1:db:2@b');
+});
+
+test('frequent backups do not put off the deadline of a task that never becomes healthy', (t) => {
+  const cluster = new OperatedCluster();
+  const labels = { ...REPOSITORY, 'shoal.backup.mode': 'live', 'shoal.backup.schedule': '*/5 * * * *' };
+  const db = cluster.database(['data'], labels);
+  cluster.outcome = (_task, _spec, step) => (step === 'start' ? 'hangs' : 'works');
+  cluster.image(db, 'db:2');
+  cluster.advance(11 * MINUTE_MS);
+  t.is(cluster.outcomeOf('data', 'backup')?.failures, 0);
+  t.regex(statusOf(cluster, db), /^paused: .*was not healthy within 600 s/);
 });
