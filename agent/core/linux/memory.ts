@@ -35,19 +35,21 @@ export function parseDroppable(smaps: string, program: string): Mapping[] {
 const FREE_EVERY_BYTES = 4 * 1024 * 1024;
 /** The allocator is trimmed after this many streamed bytes. Otherwise it holds some 30 MiB of free pages after 64 MiB. */
 const TRIM_EVERY_BYTES = 32 * 1024 * 1024;
-let [freedAtBytes, trimmedAtBytes, streamedBytes] = [0, 0, 0];
+let [unfreedBytes, untrimmedBytes] = [0, 0];
 
 /**
  * Counts the bytes that streams on this thread have processed, and frees their used buffers at intervals. Call it for each
- * chunk: otherwise V8 lets every thread keep more than 60 MiB of unused buffers.
+ * chunk: otherwise V8 lets every thread keep more than 60 MiB of unused buffers. `copies` is the number of buffers that each
+ * byte passes: if these add up to half of the heap, V8 collects the whole heap.
  */
-export function countStreamed(bytes: number): void {
-  streamedBytes += bytes;
-  if (streamedBytes - freedAtBytes < FREE_EVERY_BYTES) return;
-  freedAtBytes = streamedBytes;
+export function countStreamed(bytes: number, copies = 1): void {
+  unfreedBytes += bytes * copies;
+  untrimmedBytes += bytes;
+  if (unfreedBytes < FREE_EVERY_BYTES) return;
+  unfreedBytes = 0;
   freeUnusedBuffers();
-  if (streamedBytes - trimmedAtBytes < TRIM_EVERY_BYTES) return;
-  trimmedAtBytes = streamedBytes;
+  if (untrimmedBytes < TRIM_EVERY_BYTES) return;
+  untrimmedBytes = 0;
   if (isMainThread) trimAllocatorAsync();
   else trimAllocator();
 }

@@ -5,6 +5,8 @@ import { countStreamed } from '../../core/linux/memory.ts';
 
 /** With one more read of 64 KiB, a batch stays below the 256 KiB from which the daemon's malloc(3) maps new pages. */
 const BATCH_BYTES = 160 * 1024;
+/** The socket, the batch, protobufjs and grpc-js each copy the data into a new buffer. */
+const COPIES = 4;
 
 /** Yields a socket's data with flow control. Joins what one turn of the event loop has read, because each message has a fixed cost. */
 export async function* batchesOf(socket: Readable): AsyncGenerator<Buffer, void, undefined> {
@@ -26,12 +28,12 @@ export async function* batchesOf(socket: Readable): AsyncGenerator<Buffer, void,
     bytes = 0;
     socket.resume();
     yield data;
-    countStreamed(data.length);
+    countStreamed(data.length, COPIES);
   }
 }
 
 /** Resolves when the kernel has taken the data, so that a slow helper slows the sender down. */
 export async function writeTo(socket: Writable, data: Uint8Array): Promise<void> {
   await new Promise((resolve) => socket.write(data, resolve));
-  countStreamed(data.length);
+  countStreamed(data.length, COPIES);
 }
