@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
+import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningContainers, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { fastWeb } from '#test/support/e2e/fast-web.ts';
@@ -17,44 +18,123 @@ const REPLICAS = 3;
 const ANSWERED_MIN = 100_000;
 /** Clients of each node. */
 const CLIENTS = 3;
+const JOURNAL_IMAGE = '127.0.0.1:1/journal:1';
+/** Each task appends the name of its node, so the file tells which tasks have had this data. */
+const JOURNAL = 'echo $NODE >>/data/journal; touch /started; exec sh /serve.sh';
 
-test('upgrade: no request fails and no container restarts while nodes change to a new release one by one, and one of them back', async (t) => {
+test.serial(
+  'upgrade: no request fails and no container restarts while nodes change to a new release one by one, and one of them back',
+  async (t) => {
+    t.timeout(15 * 60_000);
+    await withCluster(t, { managers: 3, workers: 1, program: OLD }, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await createWeb(cluster, REPLICAS, ['-p', '8080:80', '--update-monitor', '100ms', ...fastWeb(cluster)]);
+      const addresses = cluster.nodes.map(({ address }) => address);
+      await using traffic = new Traffic(addresses, 8080, CLIENTS);
+      const leader = await cluster.leader('m1');
+      const [first, second] = ['m1', 'm2', 'm3'].filter((name) => name !== leader) as [string, string];
+      const replace = async (name: string, program?: string): Promise<void> => {
+        const before = await runningContainers(cluster, name);
+        await cluster.stop(name);
+        await cluster.start(name, program);
+        t.deepEqual(await runningContainers(cluster, name), before, `containers of ${name}`);
+        await updateWeb(cluster, name.startsWith('m') ? name : 'm1');
+        t.log(`restart of ${name}: ${traffic.answered} requests answered, ${traffic.failures.length} failed`);
+      };
+      await replace(first);
+      await replace(first, OLD);
+      await replace(first);
+      // The stand-in is a release without configs.
+      if (FOLDER === undefined) {
+        const refused = await cluster.try(first, 'config', 'create', 'greeting', '/etc/hostname');
+        t.regex(refused.err, /cannot read secrets or configs: upgrade to Shoal/);
+      }
+      for (const name of [second, leader, 'w1']) await replace(name);
+      await waitFor('the new managers accept a config', async () => {
+        return (await cluster.try(first, 'config', 'create', 'greeting', '/etc/hostname')).code === 0;
+      });
+      await waitFor('enough requests are answered', () => {
+        return traffic.answered >= ANSWERED_MIN || traffic.failures.length > 0;
+      });
+      await traffic.stop();
+      t.log(`${traffic.answered} requests answered`);
+      t.deepEqual(traffic.failures, []);
+    });
+  },
+);
+
+test.serial('upgrade: a volume is adopted where its task runs, and then moves with a drain', async (t) => {
   t.timeout(15 * 60_000);
-  await withCluster(t, { managers: 3, workers: 1, program: OLD }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await createWeb(cluster, REPLICAS, ['-p', '8080:80', '--update-monitor', '100ms', ...fastWeb(cluster)]);
-    const addresses = cluster.nodes.map(({ address }) => address);
-    await using traffic = new Traffic(addresses, 8080, CLIENTS);
-    const leader = await cluster.leader('m1');
-    const [first, second] = ['m1', 'm2', 'm3'].filter((name) => name !== leader) as [string, string];
-    const replace = async (name: string, program?: string): Promise<void> => {
-      const before = await runningContainers(cluster, name);
-      await cluster.stop(name);
-      await cluster.start(name, program);
-      t.deepEqual(await runningContainers(cluster, name), before, `containers of ${name}`);
-      await updateWeb(cluster, name.startsWith('m') ? name : 'm1');
-      t.log(`restart of ${name}: ${traffic.answered} requests answered, ${traffic.failures.length} failed`);
-    };
-    await replace(first);
-    await replace(first, OLD);
-    await replace(first);
-    // The stand-in is a release without configs.
-    if (FOLDER === undefined) {
-      const refused = await cluster.try(first, 'config', 'create', 'greeting', '/etc/hostname');
-      t.regex(refused.err, /cannot read secrets or configs: upgrade to Shoal/);
-    }
-    for (const name of [second, leader, 'w1']) await replace(name);
-    await waitFor('the new managers accept a config', async () => {
-      return (await cluster.try(first, 'config', 'create', 'greeting', '/etc/hostname')).code === 0;
+  await withCluster(t, { managers: 2, workers: 1, program: OLD }, async (cluster) => {
+    await createJournal(cluster);
+    await checkWarnings(t, cluster, /will be adopted .*: data \(journal\)/);
+    for (const name of ['m1', 'm2']) await upgradeBesideJournal(t, cluster, name);
+    await waitFor('the volume is adopted', async () => (await volumeOf(cluster)).Node === 'w1');
+    t.deepEqual(await journalOn(cluster, 'w1'), ['w1']);
+
+    // From here on m2 suits the service, too. The worker still runs the old release.
+    await cluster.docker('m1', 'node', 'update', '--label-add', 'journal=yes', 'm2');
+    await cluster.docker('m1', 'service', 'update', '-q', '--force', 'journal');
+    t.deepEqual(await journalOn(cluster, 'w1'), ['w1', 'w1']);
+
+    await upgradeBesideJournal(t, cluster, 'w1');
+    await waitFor('the nodes have reported their folders', async () => {
+      const { State, Copies } = await volumeOf(cluster);
+      return State === 'ready' && Copies.length > 0;
     });
-    await waitFor('enough requests are answered', () => {
-      return traffic.answered >= ANSWERED_MIN || traffic.failures.length > 0;
-    });
-    await traffic.stop();
-    t.log(`${traffic.answered} requests answered`);
-    t.deepEqual(traffic.failures, []);
+    t.regex(await cluster.shoal('m2', ['volume', 'ls']), /^data +w1 +ready .* journal .* m2 \(stray\)$/m);
+    await checkWarnings(t, cluster, /were adopted .*: data \(journal\)/);
+    t.deepEqual(await journalOn(cluster, 'w1'), ['w1', 'w1']);
+
+    await cluster.shoal('m1', ['node', 'update', '--availability', 'drain', 'w1']);
+    t.deepEqual(await journalOn(cluster, 'm2'), ['w1', 'w1', 'm2']);
+    const [aside] = await cluster.lines('m2', 'volume', 'ls', '-q', '--filter', 'name=data.aside');
+    t.is(await runWithVolume(cluster, `${aside}`, 'cat /data/journal'), 'stray');
   });
 });
+
+/** Starts the service `journal` on w1, and leaves a folder with the name of its volume on m2. */
+async function createJournal(cluster: E2eCluster): Promise<void> {
+  await cluster.docker('m2', 'tag', await buildWebImage(cluster, 'm2', '1'), JOURNAL_IMAGE);
+  await runWithVolume(cluster, 'data', 'echo stray >/data/journal');
+  await cluster.docker('m1', 'node', 'update', '--label-add', 'journal=yes', 'w1');
+  const options = [
+    ...['--name', 'journal', '--mount', 'src=data,dst=/data', '--env', 'NODE={{.Node.Hostname}}'],
+    ...['--constraint', 'node.labels.journal==yes', '--update-monitor', '100ms'],
+  ];
+  await cluster.docker('m2', 'service', 'create', '-d', ...options, JOURNAL_IMAGE, 'sh', '-c', JOURNAL);
+  await journalOn(cluster, 'w1');
+}
+
+function runWithVolume(cluster: E2eCluster, volume: string, script: string): Promise<string> {
+  return cluster.docker('m2', 'run', '--rm', '-v', `${volume}:/data`, JOURNAL_IMAGE, 'sh', '-c', script);
+}
+
+/** Waits until the task runs on this node, and returns the lines of its journal. */
+function journalOn(cluster: E2eCluster, node: string): Promise<string[]> {
+  return waitFor(`the journal runs on ${node}`, async () => {
+    const [task] = await runningTasks(cluster, 'm1', 'journal');
+    return cluster.lines(node, 'exec', `journal.1.${task}`, 'cat', '/started', '/data/journal');
+  });
+}
+
+function volumeOf(cluster: E2eCluster): Promise<VolumeView> {
+  return cluster.get('m1', '/shoal/volumes/data');
+}
+
+async function upgradeBesideJournal(t: ExecutionContext, cluster: E2eCluster, node: string): Promise<void> {
+  const before = await runningContainers(cluster, 'w1');
+  await cluster.stop(node);
+  await cluster.start(node);
+  await waitFor('all nodes are ready', () => cluster.allReady('m1'));
+  t.deepEqual(await runningContainers(cluster, 'w1'), before, `containers after the upgrade of ${node}`);
+}
+
+async function checkWarnings(t: ExecutionContext, cluster: E2eCluster, warning: RegExp): Promise<void> {
+  t.regex(await cluster.shoal('m1', ['upgrade', 'plan']), warning);
+  // The doctor fails if it finds a fault of this machine. The error has its output.
+  t.regex(await cluster.shoal('m1', ['doctor']).catch(String), warning);
+}
 
 /** Checks that all nodes return, and that an update of the service works. */
 async function updateWeb(cluster: E2eCluster, by: string): Promise<void> {
