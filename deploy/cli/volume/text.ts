@@ -48,6 +48,11 @@ export function isLost({ State }: VolumeView): boolean {
   return State === 'node down' || State === 'missing';
 }
 
+/** Managers keep the record of a removed volume for a minute, so that clients can read how its last operation has ended. */
+export function isGone({ Followed, Users, Copies, Operation }: VolumeView): boolean {
+  return !Followed && Users.length === 0 && Copies.length === 0 && Operation === undefined;
+}
+
 /** Returns what the users of a volume wait for: its operation, or the reason why its data is lost. */
 export function statusText(volume: VolumeView): string | undefined {
   const { Name, Operation, Message, State } = volume;

@@ -4,7 +4,7 @@ import { printJson, printTable } from '../output.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
 import { type RestoreOpts, restore, restoreLost } from './restore.ts';
-import { ageOf, isLost, statusText, VOLUME_HEADINGS, volumeRow } from './text.ts';
+import { ageOf, isGone, isLost, statusText, VOLUME_HEADINGS, volumeRow } from './text.ts';
 
 const WAITS = `
 The command waits, and exits with 0 when the operation has succeeded and the volume's services run. If it is
@@ -138,7 +138,7 @@ function nodeOption(): Option {
 }
 
 async function listVolumes(client: Client, quiet: boolean): Promise<void> {
-  const volumes = await readVolumes(client);
+  const volumes = (await readVolumes(client)).filter((volume) => !isGone(volume));
   if (quiet) return void process.stdout.write(volumes.map(({ Name }) => `${Name}\n`).join(''));
   printTable(
     VOLUME_HEADINGS,

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { checkVolumes } from '#deploy/cli/doctor/volumes.ts';
 import { followedVolumesOf } from '#deploy/cli/volume/service-volumes.ts';
+import { isGone } from '#deploy/cli/volume/text.ts';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { AT, outcome, serviceWith, volumeView } from './support.ts';
 
@@ -79,4 +80,12 @@ test('adoption: covers the named folders of a single replica, and those with the
   t.deepEqual(followedVolumesOf(serviceWith(replicas(1), ...mounts)), ['data', 'part-1']);
   t.deepEqual(followedVolumesOf(serviceWith(replicas(2), ...mounts)), ['part-1', 'part-2']);
   t.deepEqual(followedVolumesOf(serviceWith({ Global: {} }, ...mounts)), []);
+});
+
+test('ls: a volume is gone when it has no data, user or copy', (t) => {
+  const removed = volumeView({ Followed: false, Users: [], Outcomes: [outcome('remove')] });
+  t.true(isGone(removed));
+  t.false(isGone({ ...removed, Followed: true }));
+  t.false(isGone({ ...removed, Users: volumeView({}).Users }));
+  t.false(isGone({ ...removed, Copies: [{ Kind: 'aside', Node: 'w1' }] }));
 });
