@@ -1,11 +1,12 @@
 import { Argument, Command, Option } from 'commander';
 import { labelWarnings } from '#proto/types/settings/check.ts';
-import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
-import { clientFor, collectValues, parseKeyValues } from './context.ts';
+import { INHERITED_SETTINGS, SWARM_SETTINGS } from '#proto/types/settings/table.ts';
+import { clientFor, collectValues, parseKeyValues, pathOf } from './context.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
 import { addBackup, addRestore } from './swarm-backup.ts';
 import { addRecover } from './swarm-recover.ts';
 import { addStatus } from './swarm-status.ts';
+import { type Client, unlessNotFound } from './volume/requests.ts';
 
 const DEFAULT_LISTEN = '0.0.0.0:2377';
 
@@ -160,9 +161,21 @@ async function updateSwarm({ workerImages, labelAdd, labelRm }: UpdateOpts, comm
   const labels: Record<string, string> = { ...Spec.Labels, ...added };
   for (const key of labelRm) delete labels[key];
   const body = { ...Spec, Labels: labels };
+  const warnings = [...labelWarnings('swarm', added), ...(await secretWarnings(client, added))];
   await client.call('POST', '/swarm/update', { query: { version: String(Version.Index) }, body });
-  for (const warning of labelWarnings('swarm', added)) console.error(warning);
+  for (const warning of warnings) console.error(warning);
   console.log('Swarm updated.');
+}
+
+/** A missing secret is no error, because it may be created afterwards. */
+async function secretWarnings(client: Client, labels: Readonly<Record<string, string>>): Promise<string[]> {
+  const warnings: string[] = [];
+  for (const { label } of [INHERITED_SETTINGS.backupPasswordSecret, INHERITED_SETTINGS.backupKeysSecret]) {
+    const name = labels[label];
+    if (name && (await unlessNotFound(client.call('GET', pathOf('secrets', name)))) === undefined)
+      warnings.push(`secret ${name} does not exist, so backups fail: run "shoal secret create ${name} FILE"`);
+  }
+  return warnings;
 }
 
 function addToken(swarm: Command): void {

@@ -195,6 +195,12 @@ test.serial('bad input: is refused with the cause, and the task keeps running', 
   t.deepEqual(await lab.running('calm'), before);
 });
 
+test.serial('swarm update: warns of a secret for backups that does not exist', async (t) => {
+  const label = 'shoal.backup.password-secret';
+  t.regex(await lab.shoal(`swarm update --label-add ${label}=typo`), /secret typo does not exist/);
+  t.is(await lab.shoal(`swarm update --label-rm ${label}`), 'Swarm updated.');
+});
+
 test.serial(
   'lost node: its task waits until a reset; when the node returns, it sets its copy aside',
   async (t) => {
