@@ -26,7 +26,7 @@ function checkManagersBackup(error: string | undefined): Finding[] {
     {
       level: 'warning',
       what: `the backup of the managers failed: ${error}`,
-      advice: 'see the last good one: shoal swarm status',
+      advice: 'remove the cause, then: shoal swarm backup. "shoal swarm status" shows the last good one',
     },
   ];
 }

@@ -40,7 +40,7 @@ export async function followDrain(client: Client, before: readonly VolumeView[])
   }
   if (obstacles.length > 0)
     throw new Error(
-      `${obstacles.join('\n')}\nThe node stays drained, and the managers keep trying: see "shoal volume ls".`,
+      `${obstacles.join('\n')}\nThe node stays drained, and the managers keep trying: see "shoal volume ls". To try at once: shoal volume move VOLUME`,
     );
 }
 

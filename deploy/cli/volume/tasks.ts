@@ -48,7 +48,7 @@ async function waitForStart(
         console.log(`Service ${Name} runs on ${Node}.`);
         return start.taskId;
       case 'starting':
-        display.show([`service ${Name}: starting on ${Node}`]);
+        display.show([`service ${Name}: waiting for its task on ${Node}`]);
         await sleep(POLL_MS);
     }
   }

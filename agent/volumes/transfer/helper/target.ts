@@ -62,10 +62,10 @@ function* copiedEntries(): Generator<Entry, void, undefined> {
 
 function checkRoom(need: Room, room: Room): void {
   const [bytes, inodes] = [Math.max(0, room.bytes), Math.max(0, room.inodes)];
-  const lack = (needed: string, free: number): Error =>
+  const lack = (needed: string, free: string): Error =>
     new Error(
-      `not enough space: the copy needs ${needed}, and the disk has ${free} to spare: free some there`,
+      `not enough space: the copy needs ${needed}, and the disk has ${free} to spare: free some there, or choose another node`,
     );
-  if (need.bytes > bytes) throw lack(`${Math.ceil(need.bytes / MB)} MB`, Math.floor(bytes / MB));
-  if (need.inodes > inodes) throw lack(`${need.inodes} inodes`, Math.floor(inodes));
+  if (need.bytes > bytes) throw lack(`${Math.ceil(need.bytes / MB)} MB`, `${Math.floor(bytes / MB)} MB`);
+  if (need.inodes > inodes) throw lack(`${need.inodes} inodes`, `${Math.floor(inodes)}`);
 }

@@ -72,7 +72,7 @@ test('target without room: the copy fails before it writes, or when the disk fil
   const withRoom = (bytes: number, inodes: number): Promise<void> =>
     lab.run('copy', { modules: { roomAt: async () => ({ bytes, inodes }) } });
   await t.throwsAsync(withRoom(MB, 10), {
-    message: /node node-2: not enough space.* needs 3 MB.* has 1 .*free/,
+    message: /node node-2: not enough space.* needs 3 MB.* has 1 MB .*free/,
   });
   await t.throwsAsync(withRoom(10 * MB, 0), { message: /needs 1 inodes/ });
   t.deepEqual(fs.readdirSync(lab.staging), []);
