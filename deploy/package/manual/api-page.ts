@@ -79,7 +79,7 @@ function reasonOf({ handle }: Route): string {
   throw new Error('a route of a missing feature must refuse requests');
 }
 
-/** Returns the routes of a manager. The routes are only listed, so a stub stands in for their modules. */
+/** Returns the routes of a manager. The routes are only listed, so their modules are never called. */
 function routesOfNode(): Route[] {
   const unused: never = new Proxy(() => undefined, {
     get: () => unused,

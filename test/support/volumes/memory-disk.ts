@@ -140,7 +140,7 @@ export class MemoryDisk implements VolumeDisk {
   async openStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<StagingPaths> {
     this.#entry(name).staging ??= { ...staging, isComplete: false };
     this.#filesAt(stagingPathOf(name));
-    return { stagingPath: stagingPathOf(name), workPath: `/work/${name}` };
+    return { stagingPath: stagingPathOf(name), workPath: `/staging/${name}/work` };
   }
 
   async completeStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<void> {
