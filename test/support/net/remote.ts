@@ -43,7 +43,8 @@ export class Remote {
     const id = ++this.#serial;
     const answer = await new Promise<Answer>((resolve, reject) => {
       this.#waiting.set(id, { resolve, reject });
-      this.#child.send({ id, verb, args });
+      // Without a callback, a helper that has ended causes an uncaught error, and the test does not clean up.
+      this.#child.send({ id, verb, args }, (error) => error && reject(error));
     });
     this.lastMs = answer.tookMs ?? 0;
     if (answer.error !== undefined) throw Object.assign(new Error(answer.error), { code: answer.code });
