@@ -1,5 +1,13 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import { type Filters, matchesFilter, parseFilters, parseMoment } from '#proto/http/filters.ts';
+import { invalid } from '#proto/base/errors.ts';
+import { preferredType } from '#proto/http/accept.ts';
+import {
+  type Filters,
+  matchesFilter,
+  matchesLabels,
+  parseFilters,
+  parseMoment,
+} from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, type Reply, streamReply } from '#proto/http/types.ts';
 import type { EngineEvent } from '../core/events.ts';
@@ -27,12 +35,20 @@ export function eventRoutes({ engine }: { engine: Engine }): Route[] {
   return [route('GET /events', 'view', (request) => events(engine, request))];
 }
 
-function events({ modules }: Engine, { query, signal }: ApiRequest): Reply {
-  const filters = parseFilters(query, KEYS);
-  const nowMs = modules.clock.wallMs();
-  const since = query.get('since') ? parseMoment(query.get('since') as string, nowMs) : undefined;
-  const until = query.get('until') ? parseMoment(query.get('until') as string, nowMs) : undefined;
-  return streamReply('application/json', lines(modules, { since, until, filters }, signal));
+/** From API 1.52 the client chooses the format of the stream, and events lack the fields `status`, `id` and `from`. */
+const NEW_FORMAT_SINCE_MINOR = 52;
+const JSON_SEQUENCE = 'application/json-seq';
+const STREAM_TYPES = ['application/jsonl', 'application/x-ndjson', JSON_SEQUENCE];
+/** Begins each text of a JSON sequence (RFC 7464). */
+const RECORD_SEPARATOR = '\x1e';
+
+function events({ modules }: Engine, { query, headers, version, signal }: ApiRequest): Reply {
+  const wanted = wantedEvents(query, modules.clock.wallMs());
+  const isOld = version.minor < NEW_FORMAT_SINCE_MINOR;
+  const type = (isOld ? undefined : preferredType(headers.accept, STREAM_TYPES)) ?? 'application/json';
+  const prefix = type === JSON_SEQUENCE ? RECORD_SEPARATOR : '';
+  const format = (event: EngineEvent): string => `${prefix}${eventJson(event, isOld)}\n`;
+  return streamReply(type, lines(modules, wanted, format, signal));
 }
 
 interface Wanted {
@@ -42,9 +58,18 @@ interface Wanted {
   readonly filters: Filters;
 }
 
+function wantedEvents(query: URLSearchParams, nowMs: number): Wanted {
+  const texts = [query.get('since'), query.get('until')];
+  const [since, until] = texts.map((text) => (text ? parseMoment(text, nowMs) : undefined));
+  if (since !== undefined && until !== undefined && since > until)
+    throw invalid(`\`since\` time (${texts[0]}) cannot be after \`until\` time (${texts[1]})`);
+  return { since, until, filters: parseFilters(query, KEYS) };
+}
+
 async function* lines(
   { events, clock }: Pick<Engine['modules'], 'events' | 'clock'>,
   { since, until, filters }: Wanted,
+  format: (event: EngineEvent) => string,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
   const over = new AbortController();
@@ -57,17 +82,17 @@ async function* lines(
     fitsFilters(event, filters) && (until === undefined || Number(event.timeNs) / NS_PER_MS <= until);
   try {
     const source = past ? events.since(fromNs ?? 0n) : events.stream(fromNs, stop);
-    for await (const event of source) if (chosen(event)) yield `${eventLine(event)}\n`;
+    for await (const event of source) if (chosen(event)) yield format(event);
   } finally {
     cancel?.();
   }
 }
 
 /** Inserts the time as text, because nanoseconds since 1970 exceed the exact range of JavaScript numbers. */
-function eventLine({ type, action, id, attributes, scope, timeNs }: EngineEvent): string {
-  const known = type === 'container' ? { status: action, id, from: attributes['image'] ?? '' } : {};
+function eventJson(event: EngineEvent, withOldFields: boolean): string {
+  const { type, action, id, attributes, scope, timeNs } = event;
   const body = {
-    ...known,
+    ...(withOldFields && oldFields(event)),
     Type: type,
     Action: action,
     Actor: { ID: id, Attributes: attributes },
@@ -75,6 +100,11 @@ function eventLine({ type, action, id, attributes, scope, timeNs }: EngineEvent)
     time: Number(timeNs / 1_000_000_000n),
   };
   return `${JSON.stringify(body).slice(0, -1)},"timeNano":${timeNs}}`;
+}
+
+function oldFields({ type, action, id, attributes }: EngineEvent): object {
+  if (type === 'container') return { status: action, id, from: attributes['image'] ?? '' };
+  return type === 'image' ? { status: action, id } : {};
 }
 
 function fitsFilters(event: EngineEvent, filters: Filters): boolean {
@@ -85,22 +115,21 @@ function fitsFilters(event: EngineEvent, filters: Filters): boolean {
       kind,
       (value) => type === kind && (id.startsWith(value) || attributes['name'] === value),
     );
-  const image = attributes['image'] ?? '';
+  const image = attributes[type === 'image' ? 'name' : 'image'] ?? '';
   return (
     matchesFilter(filters, 'type', (value) => type === value) &&
     matchesFilter(filters, 'event', (value) => action === value || action.startsWith(`${value}:`)) &&
     matchesFilter(filters, 'scope', (value) => event.scope === value) &&
     matchesFilter(filters, 'image', (value) =>
-      [image, image.split(':')[0], id, attributes['name']].includes(value),
+      [image, withoutTag(image), id, withoutTag(id)].includes(value),
     ) &&
     ['container', 'network', 'volume', 'daemon', 'service', 'node', 'secret', 'config', 'plugin'].every(
       isObject,
     ) &&
-    (filters.get('label') ?? []).every((label) => hasAttribute(attributes, label))
+    matchesLabels(filters, attributes)
   );
 }
 
-function hasAttribute(attributes: Readonly<Record<string, string>>, wanted: string): boolean {
-  const [name = '', value] = wanted.split('=', 2);
-  return name in attributes && (value === undefined || attributes[name] === value);
+function withoutTag(reference: string): string {
+  return reference.replace(/(:[^/@]+)?(@.*)?$/, '');
 }

@@ -162,7 +162,6 @@ function limits({ modules: { machine } }: Engine): Record<string, boolean> {
   return {
     MemoryLimit: has('memory'),
     SwapLimit: machine.swapLimit,
-    KernelMemoryTCP: false,
     CpuCfsPeriod: has('CPU time'),
     CpuCfsQuota: has('CPU time'),
     CPUShares: has('CPU shares'),

@@ -1,13 +1,11 @@
-import { invalid } from '#proto/base/errors.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import { API_MINOR_MAX, API_MINOR_MIN, ENGINE_VERSION, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Engine } from '../core/open-engine.ts';
-import { listView } from './containers/container-list.ts';
+import { diskUsage } from './disk-usage.ts';
 import type { ImageStoreInfo } from './images/image-facts.ts';
 import { type InfoOpts, infoView } from './info.ts';
 import { infoOfVersion } from './info-versions.ts';
-import { volumeView } from './volumes.ts';
 
 export interface SystemModules {
   readonly engine: Engine;
@@ -28,7 +26,7 @@ export function systemRoutes(modules: SystemModules): Route[] {
     route('GET /version', 'ping', () => json(versionView(modules.engine))),
     route('GET /info', 'ping', (request) => info(modules, request)),
     route('GET /plugins', 'view', () => json([])),
-    route('GET /system/df', 'view', (request) => df(modules, request)),
+    route('GET /system/df', 'view', async (request) => json(await diskUsage(modules, request))),
   ];
 }
 
@@ -89,45 +87,4 @@ async function info(
   const warnings = [...(opts.warnings ?? []), ...(Swarm?.Warnings ?? [])];
   const view = infoView(engine, { ...opts, warnings }, images?.count() ?? 0);
   return json(infoOfVersion({ ...view, Swarm: Swarm ?? INACTIVE }, version.minor));
-}
-
-const DF_TYPES = ['container', 'image', 'volume', 'build-cache'];
-
-async function df({ engine, images }: SystemModules, { query, version }: ApiRequest): Promise<Reply> {
-  const types = query.getAll('type');
-  const unknown = types.find((type) => !DF_TYPES.includes(type));
-  if (unknown !== undefined) throw invalid(`unknown object type: ${unknown}`);
-  const wants = (type: string): boolean => types.length === 0 || types.includes(type);
-  const usage = wants('image') ? images?.usage(version) : undefined;
-  return json({
-    LayersSize: usage?.LayersSize ?? 0,
-    Images: usage?.Images ?? [],
-    Containers: wants('container') ? await containerUsage(engine) : [],
-    Volumes: wants('volume') ? await volumeUsage(engine) : [],
-    BuildCache: (wants('build-cache') ? await images?.buildCache() : undefined) ?? [],
-  });
-}
-
-function containerUsage({ containers, modules }: Engine): Promise<Record<string, unknown>[]> {
-  const nowMs = modules.clock.wallMs();
-  return Promise.all(
-    containers.all().map(async (container) => {
-      const { id, imageId } = container.spec;
-      return {
-        ...listView(container, nowMs),
-        SizeRw: await modules.rootfs.changedBytes(id),
-        SizeRootFs: await modules.rootfs.totalBytes(id, imageId),
-      };
-    }),
-  );
-}
-
-function volumeUsage(engine: Engine): Promise<Record<string, unknown>[]> {
-  const { volumes, volumeDrivers } = engine.modules;
-  return Promise.all(
-    volumes.list().map(async (record) => ({
-      ...volumeView(volumeDrivers.localInfo(record)),
-      UsageData: { RefCount: volumes.users(record.name).length, Size: await volumes.bytes(record.name) },
-    })),
-  );
 }

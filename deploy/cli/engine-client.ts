@@ -1,6 +1,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
 import { addressOf, hostAndPort } from '../node/config/hosts.ts';
 import type { TlsSettings } from './endpoint.ts';
 import { connectBySsh, sshArguments } from './ssh-connection.ts';
@@ -26,7 +27,7 @@ export interface CallOpts {
   readonly signal?: AbortSignal;
 }
 
-const API_VERSION = '1.51';
+const API_VERSION = `1.${API_MINOR_OF_ALL_RELEASES}`;
 
 /** A client for the Engine API over a Unix socket, TCP, TLS or SSH, used by all of Shoal's tools. */
 export class EngineClient {

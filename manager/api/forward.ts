@@ -8,8 +8,10 @@ import { readAll, readJson } from '#proto/http/body.ts';
 import { callApi, streamOf } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { ApiHandler, ApiRequest, Reply } from '#proto/http/types.ts';
+import { withVersionAtMost } from '#proto/http/version.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
+import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
 import type { ManagerApiModules } from './manager.ts';
 import { noLeaderError } from './quorum.ts';
 
@@ -92,7 +94,9 @@ async function callOf({ method, target, caller, ...request }: ApiRequest): Promi
     if (typeof value === 'string') headers[name] = value;
   }
   const body = await readAll(request.body, LIMITS.httpBodyBytesMax);
-  return { method, target, headers, body, caller: caller.name };
+  // A leader of an older release refuses newer API versions. These treat no change of the cluster differently.
+  const accepted = withVersionAtMost(target, API_MINOR_OF_ALL_RELEASES);
+  return { method, target: accepted, headers, body, caller: caller.name };
 }
 
 function replyOf({ status, headers, body }: HttpReply): Reply {

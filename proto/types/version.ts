@@ -7,7 +7,7 @@ export const SHOAL_VERSION = '0.4.0';
 export const ENGINE_VERSION = engineVersionOf(SHOAL_VERSION);
 
 export function engineVersionOf(release: string): string {
-  return `28.3.3+shoal.${release}`;
+  return `29.3.1+shoal.${release}`;
 }
 
 /** Returns the release of Shoal in a node's engine version; undefined if it has none. */
@@ -43,5 +43,7 @@ export function isOlderEngine(engineVersion: string, release: string): boolean {
 }
 
 /** Newest and oldest supported versions of the Engine API, as minor numbers of 1.x. */
-export const API_MINOR_MAX = 51;
+export const API_MINOR_MAX = 54;
 export const API_MINOR_MIN = 24;
+/** Newest version of the Engine API that every release of Shoal accepts. Used for requests to other daemons. */
+export const API_MINOR_OF_ALL_RELEASES = 51;

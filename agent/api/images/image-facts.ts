@@ -9,8 +9,18 @@ import { summaryShape } from './image-shapes.ts';
 /** Information about the image store for `docker info` and `docker system df`. */
 export interface ImageStoreInfo {
   count(): number;
-  usage(version: ApiVersion): { readonly LayersSize: number; readonly Images: readonly unknown[] };
-  buildCache(): Promise<readonly unknown[]>;
+  usage(version: ApiVersion): { readonly LayersSize: number; readonly Images: readonly ImageUsage[] };
+  buildCache(): Promise<readonly CacheUsage[]>;
+}
+
+/** The fields of an image's summary that the totals of GET /system/df are computed from. */
+type ImageUsage = Readonly<Record<'Size' | 'SharedSize' | 'Containers', number>>;
+
+/** A record of the build cache as the API shows it. */
+interface CacheUsage extends Readonly<Record<string, unknown>> {
+  readonly Size: number;
+  readonly InUse: boolean;
+  readonly Shared: boolean;
 }
 
 const NO_FILTERS = new Map<string, string[]>();
@@ -24,15 +34,16 @@ export function imageStoreInfo(
     count: () => store.table.images().filter(({ removed, hidden }) => !removed && !hidden).length,
     usage: (version) => ({
       LayersSize: store.layerStore.all().reduce((sum, { size }) => sum + size, 0),
-      Images: listImages(store, NO_FILTERS, false).map(({ image, names }) =>
-        summaryShape(store, image, names, { version, sharedSize: true }),
-      ),
+      Images: listImages(store, NO_FILTERS, false).map(({ image, names }) => ({
+        ...(summaryShape(store, image, names, { version, sharedSize: true }) as ImageUsage),
+        Containers: store.users.containersOf(image.id).length,
+      })),
     }),
     buildCache: async () => (await cache.records()).map(cacheShape),
   };
 }
 
-function cacheShape(record: CacheRecord): object {
+function cacheShape(record: CacheRecord): CacheUsage {
   const { id, parents, kind, description, inUse, shared, bytes, createdAtMs, usedAtMs, useCount } = record;
   return {
     ID: id,

@@ -72,7 +72,7 @@ export function nodeView(node: Node, tls: TlsInfo, manager?: ManagerView): Recor
 }
 
 /**
- * Returns the node with its condition kinds appended to its engine version: `28.3.3+shoal.0.4.0-DiskFull`. No other column
+ * Returns the node with its condition kinds appended to its engine version: `29.3.1+shoal.0.4.0-DiskFull`. No other column
  * of `docker node ls` can show them: tools compare the state, and send the availability back in updates. Text after `+` is
  * build metadata, which version comparisons ignore (Semantic Versioning 2.0.0, item 10).
  */

@@ -64,7 +64,7 @@ async function inTerminal(command: string, typed: string): Promise<{ code: numbe
 test("version, info: print the server's version, storage driver and swarm state", async (t) => {
   t.regex(
     (await sh('docker version')).out,
-    /Server: Shoal[\s\S]*API version: +1\.51 \(minimum version 1\.24\)/,
+    /Server: Shoal[\s\S]*API version: +1\.5\d \(minimum version 1\.24\)/,
   );
   t.regex((await sh('docker info')).out, /Storage Driver: overlay2[\s\S]*Swarm: inactive/);
 });

@@ -61,6 +61,21 @@ test('follower: forwards a change to the leader and returns its reply', async (t
   t.deepEqual(calls.at(-1), { addr: 'leader:2377', target: '/services/web?x=1' });
 });
 
+test('follower: forwards a request of API 1.54 with a version that a leader of release 0.3.0 accepts', async (t) => {
+  const calls: Calls = [];
+  await using leader = await ApiLab.open();
+  await using lab = await follower(dialerTo({ 'leader:2377': leader }, calls));
+  const Resources = { Limits: { MemoryBytes: 1 << 26 }, SwapBytes: 1 << 20 };
+  const body = { Name: 'web', TaskTemplate: { ContainerSpec: { Image: 'nginx:1' }, Resources } };
+  t.like(await lab.call('POST', '/v1.54/services/create', body), { status: 201 });
+  t.is(leader.view.services.byName('web')?.spec.task.resources?.swapBytes, 1 << 20);
+  await lab.call('DELETE', '/v1.44/services/web?x=/v1.54/');
+  t.deepEqual(
+    calls.map(({ target }) => target),
+    ['/v1.51/services/create', '/v1.44/services/web?x=/v1.54/'],
+  );
+});
+
 test('follower: forwards network changes to the leader', async (t) => {
   await using leader = await ApiLab.open();
   await using lab = await follower(dialerTo({ 'leader:2377': leader }));

@@ -96,14 +96,14 @@ async function message(response: IncomingMessage): Promise<string> {
 
 test("response: contains Docker's headers and the configured ones", async (t) => {
   const { headers } = await ask('GET', '/thing/a');
-  t.is(headers['api-version'], '1.51');
+  t.is(headers['api-version'], '1.54');
   t.is(headers['ostype'], 'linux');
   t.regex(String(headers['server']), /^Docker\/.* \(linux\)$/);
   t.is(headers['docker-experimental'], 'false');
 });
 
 test('route: found with and without a version prefix', async (t) => {
-  t.deepEqual(JSON.parse(await text(await ask('GET', '/thing/a%20b'))), { name: 'a b', minor: 51 });
+  t.deepEqual(JSON.parse(await text(await ask('GET', '/thing/a%20b'))), { name: 'a b', minor: 54 });
   t.deepEqual(JSON.parse(await text(await ask('GET', '/v1.40/thing/x'))), { name: 'x', minor: 40 });
 });
 
@@ -116,7 +116,7 @@ test("version: unsupported ones are refused with Docker's message", async (t) =>
   );
   t.is(
     await message(await ask('GET', '/v1.99/thing/a')),
-    'client version 1.99 is too new. Maximum supported API version is 1.51',
+    'client version 1.99 is too new. Maximum supported API version is 1.54',
   );
 });
 

@@ -1,0 +1,131 @@
+import { invalid } from '#proto/base/errors.ts';
+import { type ApiRequest, type ApiVersion, boolQuery } from '#proto/http/types.ts';
+import type { Engine } from '../core/open-engine.ts';
+import { listView } from './containers/container-list.ts';
+import type { ImageStoreInfo } from './images/image-facts.ts';
+import { volumeView } from './volumes.ts';
+
+/** API 1.52 replaced the lists of objects by a summary for each type. That version alone has both. */
+const SUMMARIES_SINCE_MINOR = 52;
+
+const TYPES = ['container', 'image', 'volume', 'build-cache'];
+
+interface UsageModules {
+  readonly engine: Engine;
+  readonly images?: ImageStoreInfo;
+}
+
+/** One object as the API shows it, and the bytes that its removal would free. */
+interface Item {
+  readonly view: unknown;
+  readonly isActive: boolean;
+  readonly bytes: number;
+}
+
+/** The objects of one type. `bytes` also counts the data that several of them share. */
+interface Usage {
+  readonly items: readonly Item[];
+  readonly bytes: number;
+}
+
+/** The usage of each type that a request asks for. */
+type Usages = Readonly<Record<'images' | 'containers' | 'volumes' | 'buildCache', Usage | undefined>>;
+
+/** Returns the body of GET /system/df. */
+export async function diskUsage(modules: UsageModules, request: ApiRequest): Promise<object> {
+  const usages = await measure(modules, request);
+  const { minor } = request.version;
+  if (minor < SUMMARIES_SINCE_MINOR) return lists(usages);
+  const verbose = boolQuery(request.query, 'verbose');
+  return { ...summaries(usages, verbose), ...(minor === SUMMARIES_SINCE_MINOR && !verbose && lists(usages)) };
+}
+
+async function measure({ engine, images }: UsageModules, { query, version }: ApiRequest): Promise<Usages> {
+  const types = query.getAll('type');
+  const unknown = types.find((type) => !TYPES.includes(type));
+  if (unknown !== undefined) throw invalid(`unknown object type: ${unknown}`);
+  const wants = (type: string): boolean => types.length === 0 || types.includes(type);
+  return {
+    images: wants('image') ? imageUsage(images, version) : undefined,
+    containers: wants('container') ? usageOf(await containerItems(engine)) : undefined,
+    volumes: wants('volume') ? usageOf(await volumeItems(engine)) : undefined,
+    buildCache: wants('build-cache') ? usageOf(await cacheItems(images)) : undefined,
+  };
+}
+
+function lists({ images, containers, volumes, buildCache }: Usages): object {
+  const views = (usage: Usage | undefined): unknown[] | null => usage?.items.map(({ view }) => view) ?? null;
+  return {
+    LayersSize: images?.bytes ?? 0,
+    Images: views(images),
+    Containers: views(containers),
+    Volumes: views(volumes),
+    BuildCache: views(buildCache),
+  };
+}
+
+function summaries({ images, containers, volumes, buildCache }: Usages, verbose: boolean): object {
+  return {
+    ImageUsage: images && summary(images, verbose),
+    ContainerUsage: containers && summary(containers, verbose),
+    VolumeUsage: volumes && summary(volumes, verbose),
+    BuildCacheUsage: buildCache && summary(buildCache, verbose),
+  };
+}
+
+function summary({ items, bytes }: Usage, verbose: boolean): object {
+  const unused = items.filter(({ isActive }) => !isActive);
+  return {
+    ActiveCount: items.length - unused.length,
+    TotalCount: items.length,
+    Reclaimable: usageOf(unused).bytes,
+    TotalSize: bytes,
+    ...(verbose && { Items: items.map(({ view }) => view) }),
+  };
+}
+
+function usageOf(items: readonly Item[]): Usage {
+  return { items, bytes: items.reduce((sum, { bytes }) => sum + bytes, 0) };
+}
+
+function imageUsage(images: ImageStoreInfo | undefined, version: ApiVersion): Usage {
+  const { LayersSize = 0, Images = [] } = images?.usage(version) ?? {};
+  const items = Images.map((view) => ({
+    view,
+    isActive: view.Containers > 0,
+    bytes: view.Size - view.SharedSize,
+  }));
+  return { items, bytes: LayersSize };
+}
+
+function containerItems({ containers, modules }: Engine): Promise<Item[]> {
+  const nowMs = modules.clock.wallMs();
+  return Promise.all(
+    containers.all().map(async (container) => {
+      const { id, imageId } = container.spec;
+      const SizeRw = await modules.rootfs.changedBytes(id);
+      const SizeRootFs = await modules.rootfs.totalBytes(id, imageId);
+      const view = { ...listView(container, nowMs), SizeRw, SizeRootFs };
+      return { view, isActive: container.isRunning, bytes: SizeRw };
+    }),
+  );
+}
+
+function volumeItems({ modules: { volumes, volumeDrivers } }: Engine): Promise<Item[]> {
+  return Promise.all(
+    volumes.list().map(async (record) => {
+      const UsageData = {
+        RefCount: volumes.users(record.name).length,
+        Size: await volumes.bytes(record.name),
+      };
+      const view = { ...volumeView(volumeDrivers.localInfo(record)), UsageData };
+      return { view, isActive: UsageData.RefCount > 0, bytes: Math.max(UsageData.Size, 0) };
+    }),
+  );
+}
+
+async function cacheItems(images: ImageStoreInfo | undefined): Promise<Item[]> {
+  const records = (await images?.buildCache()) ?? [];
+  // The bytes of a shared record belong to an image.
+  return records.map((view) => ({ view, isActive: view.InUse, bytes: view.Shared ? 0 : view.Size }));
+}
