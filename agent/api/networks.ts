@@ -4,6 +4,7 @@ import {
   flagFilter,
   matchesFilter,
   matchesLabels,
+  matchesRegExp,
   parseFilters,
   pruneFilter,
 } from '#proto/http/filters.ts';
@@ -60,8 +61,8 @@ function isChosen(engine: Engine, network: NetworkView, filters: Filters): boole
   const used = (): boolean => engine.membership.members(network.Id).length > 0;
   return (
     matchesFilter(filters, 'driver', (value) => network.Driver === value) &&
-    matchesFilter(filters, 'id', (value) => network.Id.includes(value)) &&
-    matchesFilter(filters, 'name', (value) => network.Name.includes(value)) &&
+    matchesRegExp(filters, 'id', network.Id) &&
+    matchesRegExp(filters, 'name', network.Name) &&
     matchesFilter(filters, 'scope', (value) => network.Scope === value) &&
     matchesFilter(filters, 'type', (value) => isOfType(value, builtIn)) &&
     (dangling === undefined || dangling === (!builtIn && !used())) &&

@@ -1,3 +1,4 @@
+import { ShoalError } from '#proto/base/errors.ts';
 import { hasBody } from '#proto/http/body.ts';
 import {
   type Filters,
@@ -5,6 +6,7 @@ import {
   lacksLabels,
   matchesFilter,
   matchesLabels,
+  matchesRegExp,
   parseFilters,
 } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
@@ -54,7 +56,7 @@ async function list(engine: Engine, query: URLSearchParams): Promise<Reply> {
 function isChosen({ modules: { volumes } }: Engine, record: VolumeInfo, filters: Filters): boolean {
   const dangling = flagFilter(filters, 'dangling');
   return (
-    matchesFilter(filters, 'name', (value) => record.name.includes(value)) &&
+    matchesRegExp(filters, 'name', record.name) &&
     matchesFilter(filters, 'driver', (value) => value === record.driver) &&
     (dangling === undefined || dangling === (volumes.users(record.name).length === 0)) &&
     matchesLabels(filters, record.labels)
@@ -66,10 +68,13 @@ interface CreateBody {
   readonly Driver?: string;
   readonly DriverOpts?: Readonly<Record<string, string>> | null;
   readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly ClusterVolumeSpec?: object | null;
 }
 
 async function create(engine: Engine, request: ApiRequest): Promise<Reply> {
   const body = hasBody(request.headers) ? checkedBody(await request.json<CreateBody>(), VOLUME) : {};
+  if (body.ClusterVolumeSpec)
+    throw new ShoalError('NOT_IMPLEMENTED', 'ClusterVolumeSpec: cluster volumes are not implemented');
   const volume = await engine.modules.volumeDrivers.create({
     name: body.Name ?? '',
     driver: body.Driver ?? '',

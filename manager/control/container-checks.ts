@@ -18,6 +18,8 @@ export function checkHostSettings(spec: ContainerSpec): void {
   for (const rule of spec.deviceCgroupRules ?? []) splitDeviceRule(rule);
   for (const option of spec.securityOpt ?? []) checkSecurityOption(option);
   checkShmSize(spec.shmSize ?? 0);
+  if (/^(process|hyperv)$/i.test(spec.isolation ?? ''))
+    throw invalid(`ContainerSpec: invalid isolation "${spec.isolation}" on linux: leave it out`);
   const { pidMode = '', ipcMode = '', cgroupnsMode = '' } = spec;
   checkNamespaceModes({ PidMode: pidMode, IpcMode: ipcMode, CgroupnsMode: cgroupnsMode });
   for (const mode of [pidMode, ipcMode])

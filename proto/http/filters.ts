@@ -38,6 +38,19 @@ export function matchesFilter(filters: Filters, key: string, test: (value: strin
   return values === undefined || values.length === 0 || values.some(test);
 }
 
+/** Like `matchesFilter`, for values that are regular expressions. An invalid expression matches only an equal text. */
+export function matchesRegExp(filters: Filters, key: string, ...texts: readonly string[]): boolean {
+  return matchesFilter(filters, key, (pattern) => texts.some((text) => hasMatch(pattern, text)));
+}
+
+function hasMatch(pattern: string, text: string): boolean {
+  try {
+    return pattern === text || new RegExp(pattern).test(text);
+  } catch {
+    return false;
+  }
+}
+
 /** Whether the labels match all `label` filters (`name` or `name=value`). */
 export function matchesLabels(filters: Filters, labels: Labels, key = 'label'): boolean {
   return (filters.get(key) ?? []).every((wanted) => hasLabel(labels ?? {}, wanted));
@@ -54,7 +67,8 @@ export function pruneFilter(
   nowMs: number,
 ): (labels: Labels, createdAtMs: number) => boolean {
   const filters = parseFilters(query, ['label', 'label!', 'until']);
-  const [until] = filters.get('until') ?? [];
+  const [until, ...others] = filters.get('until') ?? [];
+  if (others.length > 0) throw invalid('more than one until filter specified');
   const beforeMs = until === undefined ? Number.POSITIVE_INFINITY : parseMoment(until, nowMs);
   return (labels, createdAtMs) =>
     createdAtMs < beforeMs && matchesLabels(filters, labels) && lacksLabels(filters, labels);
@@ -62,7 +76,7 @@ export function pruneFilter(
 
 function hasLabel(labels: Readonly<Record<string, string>>, wanted: string): boolean {
   const at = wanted.indexOf('=');
-  if (at < 0) return wanted in labels;
+  if (at < 0) return Object.hasOwn(labels, wanted);
   return labels[wanted.slice(0, at)] === wanted.slice(at + 1);
 }
 

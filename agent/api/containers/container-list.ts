@@ -1,5 +1,12 @@
 import { invalid } from '#proto/base/errors.ts';
-import { type Filters, flagFilter, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
+import {
+  type Filters,
+  flagFilter,
+  matchesFilter,
+  matchesLabels,
+  matchesRegExp,
+  parseFilters,
+} from '#proto/http/filters.ts';
 import { boolQuery } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
 import { linkNamesById } from '../../core/networks/links.ts';
@@ -131,7 +138,7 @@ function isChosen(container: Container, filters: Filters, engine: Engine): boole
   const isTask = flagFilter(filters, 'is-task');
   return (
     matchesFilter(filters, 'id', (value) => spec.id.startsWith(value)) &&
-    matchesFilter(filters, 'name', (value) => nameMatches(spec.name, value)) &&
+    matchesRegExp(filters, 'name', spec.name, `/${spec.name}`) &&
     matchesFilter(filters, 'status', (value) => run.status === value) &&
     matchesFilter(
       filters,
@@ -159,16 +166,6 @@ function isChosen(container: Container, filters: Filters, engine: Engine): boole
     (isTask === undefined || 'com.docker.swarm.task.id' in (spec.config.Labels ?? {}) === isTask) &&
     matchesLabels(filters, spec.config.Labels)
   );
-}
-
-/** Matches the name, with or without its leading slash, against a regular expression. */
-function nameMatches(name: string, pattern: string): boolean {
-  try {
-    const expression = new RegExp(pattern);
-    return expression.test(name) || expression.test(`/${name}`);
-  } catch {
-    return false;
-  }
 }
 
 function exitCodeOf(value: string): number {

@@ -131,4 +131,5 @@ export const NETWORK_MEMBER: BodyShape = { Container: 'string', Force: 'boolean'
 export const VOLUME: BodyShape = {
   ...all('string', 'Name', 'Driver'),
   ...all('map', 'DriverOpts', 'Labels'),
+  ClusterVolumeSpec: 'object',
 };

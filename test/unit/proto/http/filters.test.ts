@@ -4,8 +4,10 @@ import {
   lacksLabels,
   matchesFilter,
   matchesLabels,
+  matchesRegExp,
   parseFilters,
   parseMoment,
+  pruneFilter,
 } from '#proto/http/filters.ts';
 
 const parse = (filters: unknown, keys = ['label', 'name', 'dangling']) =>
@@ -34,6 +36,16 @@ test('filters: one value of a key must match, but all labels must match', (t) =>
   const without = parse({ 'label!': ['x=1'] }, ['label!']);
   t.true(lacksLabels(without, { x: '2' }));
   t.false(lacksLabels(without, { x: '1' }));
+});
+
+test('filters: a regular expression matches any part of a text; an invalid one matches nothing', (t) => {
+  const matches = (pattern: string): boolean => matchesRegExp(parse({ name: [pattern] }), 'name', 'web-1');
+  t.deepEqual(['eb', '^web-\\d$', '^eb', '('].map(matches), [true, true, false, false]);
+});
+
+test('prune filters: a second time limit is refused', (t) => {
+  const query = new URLSearchParams({ filters: '{"until":["1h","2h"]}' });
+  t.throws(() => pruneFilter(query, 0), { message: 'more than one until filter specified' });
 });
 
 test('filters: boolean values are parsed, others refused', (t) => {
