@@ -24,8 +24,9 @@ export function stepsFor(
 export function ownLayers(steps: readonly (readonly [string, StoredImage])[]): Descriptor[] {
   const layers = new Map<Digest, Descriptor>();
   for (const [, { config, content }] of steps) {
-    const top = content.layers.at(-1);
-    if (top && config.history?.at(-1)?.empty_layer !== true) layers.set(top.digest, ociLayerOf(top));
+    // The history of a step's result has one entry for each layer that a step has made.
+    const own = content.layers.slice(content.layers.length - (config.history?.length ?? 0));
+    for (const layer of own) layers.set(layer.digest, ociLayerOf(layer));
   }
   return [...layers.values()];
 }

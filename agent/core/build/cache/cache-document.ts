@@ -12,7 +12,7 @@ const CONFIGS_BYTES_MAX = 64 * 1024 * 1024;
 export interface PortableStep {
   /** The cache key of the step: 64 hex digits. */
   readonly key: string;
-  /** The image config as JSON. Its digest is the image id, on which the cache keys of later steps depend. */
+  /** The image config as JSON. */
   readonly config: string;
   /** The layers of the image, base first. */
   readonly layers: readonly Descriptor[];

@@ -1,35 +1,41 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
+import { EventEmitter, once } from 'node:events';
 import {
   chmodSync,
   chownSync,
   existsSync,
   mkdirSync,
-  readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { Mutex } from '#proto/base/mutex.ts';
+import { KeyedMutex } from '#proto/base/mutex.ts';
 import { replaceFile } from '../../linux/files/durable.ts';
+import { entryNames } from '../../linux/files/maybe-read.ts';
 import { syncFileSystem } from '../../linux/sys.ts';
 import type { KeptFolder, KeptFolders } from './build-cache.ts';
+import { chooseFolder, type FolderUse, type Sharing } from './folder-choice.ts';
 
-/** A folder for `RUN --mount=type=cache`, in use until it is released. */
-export interface UsedCache {
-  readonly path: string;
-  /** True if no step has used the folder before. */
-  readonly isNew: boolean;
-  release(): void;
-}
-
-export interface CacheOpts {
-  readonly sharing: 'shared' | 'private' | 'locked';
+/** A `RUN --mount=type=cache`. As in BuildKit, mounts share a cache if id, owner, mode and seed are equal. */
+export interface CacheRequest {
+  readonly id: string;
+  readonly sharing: Sharing;
   readonly owner: { readonly uid: number; readonly gid: number };
   readonly mode: number;
+  /** The first content of a new folder. */
+  readonly seed?: { readonly hash: string; copyTo(folder: string): Promise<void> } | undefined;
+  /** With `--no-cache`: the caches that the build has emptied. A cache that is not among them is emptied and added. */
+  readonly emptied?: Set<string> | undefined;
+}
+
+/** The folders of one step, in the order of its requests. Disposal releases them. */
+export interface UsedCaches extends Disposable {
+  readonly paths: readonly string[];
 }
 
 /** Saved beside a folder after each use. */
@@ -43,69 +49,131 @@ interface UseRecord {
 
 /** Length of BuildKit's ids. */
 const ID_LENGTH = 25;
+const DEFAULT_MODE = 0o755;
 const CONTENT = 'files';
 const USE_RECORD = 'use.json';
 /** Marker file that exists while the content may not be synced. Compilers would trust files that a power loss emptied. */
 const UNSYNCED = 'unsynced';
 
 /**
- * The folders of `RUN --mount=type=cache`, which outlive builds. With `private`, a step gets another folder while the
- * first is in use; with `locked`, it waits.
+ * The folders of `RUN --mount=type=cache`, which outlive builds. A step gets all its folders at once, and holds none while it
+ * waits, so steps never wait for each other in a circle.
  */
 export class CacheFolders implements KeptFolders {
   readonly kind = 'exec.cachemount';
   readonly #root: string;
   readonly #clock: Clock;
-  readonly #users = new Map<string, number>();
+  /** The folders in use, by name. */
+  readonly #uses = new Map<string, FolderUse>();
   /** The folders that this process has marked UNSYNCED, each with a token that identifies its latest use. */
   readonly #marked = new Map<string, symbol>();
-  readonly #marking = new Mutex();
-  readonly #locks = new Map<string, Mutex>();
+  readonly #preparing = new KeyedMutex();
+  /** Emits `release` when a step has released its folders. */
+  readonly #events = new EventEmitter().setMaxListeners(0);
 
   constructor(root: string, { clock }: { readonly clock: Clock }) {
     this.#root = root;
     this.#clock = clock;
   }
 
-  async use(id: string, opts: CacheOpts, signal: AbortSignal): Promise<UsedCache> {
-    const name = createHash('sha256').update(id).digest('hex').slice(0, ID_LENGTH);
-    const path = join(this.#root, opts.sharing === 'private' ? this.#unused(name) : name);
-    const unlock = opts.sharing === 'locked' ? await this.#lock(path, signal) : () => undefined;
-    const content = join(path, CONTENT);
-    this.#users.set(path, (this.#users.get(path) ?? 0) + 1);
-    const release = (): void => {
-      const others = (this.#users.get(path) ?? 1) - 1;
-      if (others === 0) this.#users.delete(path);
-      else this.#users.set(path, others);
-      unlock();
-      this.#recordUse(path, id);
-      if (others === 0) void this.#unmarkWhenSynced(path);
-    };
-    try {
-      return { path: content, isNew: await this.#marking.run(() => this.#prepare(path, opts)), release };
-    } catch (error) {
-      release();
-      throw error;
+  async use(requests: readonly CacheRequest[], signal: AbortSignal): Promise<UsedCaches> {
+    const caches = Map.groupBy(requests, cacheNameOf);
+    for (const [cache, [request]] of caches) this.#maybeEmpty(cache, request?.emptied);
+    using stack = new DisposableStack();
+    const chosen = await this.#take(caches, stack, signal);
+    const paths: string[] = [];
+    for (const request of requests) {
+      const path = join(this.#root, chosen.get(cacheNameOf(request)) as string);
+      await this.#preparing.run(path, () => this.#prepare(path, request));
+      paths.push(join(path, CONTENT));
+    }
+    const held = stack.move();
+    return { paths, [Symbol.dispose]: () => held.dispose() };
+  }
+
+  /** Waits until each cache has a folder for the step, and returns their names. They are in use until `stack` is disposed. */
+  async #take(
+    caches: ReadonlyMap<string, readonly CacheRequest[]>,
+    stack: DisposableStack,
+    signal: AbortSignal,
+  ): Promise<Map<string, string>> {
+    for (;;) {
+      signal.throwIfAborted();
+      const choices = [...caches].flatMap(([cache, requests]) => {
+        // As in BuildKit, the first mount of a cache decides how the step shares it.
+        const [{ id, sharing }] = requests as readonly [CacheRequest];
+        const name = chooseFolder(cache, sharing, this.#foldersOf(cache));
+        return name === undefined ? [] : [{ cache, name, id, sharing }];
+      });
+      if (choices.length === caches.size) {
+        for (const { name, id, sharing } of choices) stack.defer(this.#hold(name, id, sharing));
+        return new Map(choices.map(({ cache, name }) => [cache, name]));
+      }
+      await once(this.#events, 'release', { signal }).catch(() => undefined);
     }
   }
 
-  /** Marks a folder UNSYNCED; first empties it if an earlier daemon left the marker. Returns whether its content is new. */
-  async #prepare(path: string, opts: CacheOpts): Promise<boolean> {
+  #foldersOf(cache: string): Map<string, FolderUse | undefined> {
+    const names = [...entryNames(this.#root), ...this.#uses.keys()].filter((name) => name.startsWith(cache));
+    return new Map(names.sort().map((name) => [name, this.#uses.get(name)]));
+  }
+
+  /** Counts a user of a folder, and returns the function that releases it. */
+  #hold(name: string, id: string, sharing: Sharing): () => void {
+    const use = this.#uses.get(name) ?? { users: 0, isShared: sharing === 'shared', isDiscarded: false };
+    this.#uses.set(name, { ...use, users: use.users + 1 });
+    return () => {
+      const { users, ...now } = this.#uses.get(name) as FolderUse;
+      const path = join(this.#root, name);
+      this.#recordUse(path, id);
+      if (users > 1) return void this.#uses.set(name, { ...now, users: users - 1 });
+      this.#uses.delete(name);
+      this.#events.emit('release');
+      if (now.isDiscarded) this.#remove(path);
+      else void this.#unmarkWhenSynced(path);
+    };
+  }
+
+  /** Removes the folders of a cache, once for each build. Steps that use one keep it until they end. */
+  #maybeEmpty(cache: string, emptied: CacheRequest['emptied']): void {
+    if (emptied === undefined || emptied.has(cache)) return;
+    emptied.add(cache);
+    for (const [name, use] of this.#foldersOf(cache)) {
+      if (use) this.#uses.set(name, { ...use, isDiscarded: true });
+      else this.#remove(join(this.#root, name));
+    }
+  }
+
+  /** Renames a folder first, so that no step finds a part of it. Pruning removes what a failure leaves. */
+  #remove(path: string): void {
+    this.#marked.delete(path);
+    if (!existsSync(path)) return;
+    const removed = join(this.#root, `removed-${randomUUID()}`);
+    renameSync(path, removed);
+    rm(removed, { recursive: true, force: true }).catch(() => undefined);
+  }
+
+  /** Marks a folder UNSYNCED and creates its content. It is emptied first if an earlier daemon left the marker. */
+  async #prepare(path: string, request: CacheRequest): Promise<void> {
     const [content, mark] = [join(path, CONTENT), join(path, UNSYNCED)];
     const isMarked = existsSync(mark);
     if (isMarked && !this.#marked.has(path)) await rm(content, { recursive: true, force: true });
-    const isNew = !existsSync(content);
-    if (isNew) makeFolder(content, opts);
-    this.#marked.set(path, Symbol());
+    mkdirSync(path, { recursive: true });
     if (!isMarked) await replaceFile(mark, '');
-    return isNew;
+    // Until the seed is complete the mark has no token, so after a failure the next step begins again.
+    if (!existsSync(content)) {
+      this.#marked.delete(path);
+      makeFolder(content, request);
+      await request.seed?.copyTo(content);
+    }
+    this.#marked.set(path, Symbol());
   }
 
   async #unmarkWhenSynced(path: string): Promise<void> {
     const use = this.#marked.get(path);
     try {
       await syncFileSystem(path);
-      if (use === undefined || use !== this.#marked.get(path) || this.#users.has(path)) return;
+      if (use === undefined || use !== this.#marked.get(path) || this.#uses.has(basename(path))) return;
       rmSync(join(path, UNSYNCED), { force: true });
       this.#marked.delete(path);
     } catch {
@@ -114,13 +182,12 @@ export class CacheFolders implements KeptFolders {
   }
 
   list(): KeptFolder[] {
-    if (!existsSync(this.#root)) return [];
-    return readdirSync(this.#root).map((name) => {
+    return entryNames(this.#root).map((name) => {
       const path = join(this.#root, name);
       const { mount, ...use } = recordIn(path);
       const paths = { path, content: join(path, CONTENT) };
       const description = `cached mount ${mount}`;
-      return { id: name, ...paths, description, ...use, inUse: this.#users.has(path) };
+      return { id: name, ...paths, description, ...use, inUse: this.#uses.has(name) };
     });
   }
 
@@ -138,33 +205,16 @@ export class CacheFolders implements KeptFolders {
       // If the record cannot be written, as on a full disk, this use of the folder is not counted.
     }
   }
-
-  #unused(name: string): string {
-    let number = 0;
-    const numbered = (): string => (number === 0 ? name : `${name}.${number}`);
-    while (this.#users.has(join(this.#root, numbered()))) number++;
-    return numbered();
-  }
-
-  /** Waits until no other step has locked the folder, and returns the function that unlocks it. */
-  async #lock(path: string, signal: AbortSignal): Promise<() => void> {
-    const mutex = this.#locks.get(path) ?? new Mutex();
-    this.#locks.set(path, mutex);
-    const [locked, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const cancel = (): void => locked.reject(signal.reason);
-    signal.addEventListener('abort', cancel, { once: true });
-    void mutex.run(async () => {
-      signal.removeEventListener('abort', cancel);
-      if (signal.aborted) return cancel();
-      locked.resolve();
-      await released.promise;
-    });
-    await locked.promise;
-    return () => released.resolve();
-  }
 }
 
-function makeFolder(path: string, { owner, mode }: CacheOpts): void {
+/** Returns the name of a cache, with which the names of its folders begin. */
+function cacheNameOf({ id, owner: { uid, gid }, mode, seed }: CacheRequest): string {
+  const isPlain = uid === 0 && gid === 0 && mode === DEFAULT_MODE && seed === undefined;
+  const text = isPlain ? id : [id, uid, gid, mode, seed?.hash].join('\0');
+  return createHash('sha256').update(text).digest('hex').slice(0, ID_LENGTH);
+}
+
+function makeFolder(path: string, { owner, mode }: CacheRequest): void {
   mkdirSync(path, { recursive: true });
   chownSync(path, owner.uid, owner.gid);
   // Unlike mkdir, chmod ignores the umask.
@@ -176,7 +226,7 @@ function recordIn(path: string): UseRecord {
   try {
     return JSON.parse(readFileSync(join(path, USE_RECORD), 'utf8')) as UseRecord;
   } catch {
-    const createdAtMs = Math.round(statSync(path).birthtimeMs);
+    const createdAtMs = Math.round(statSync(path, { throwIfNoEntry: false })?.birthtimeMs ?? 0);
     return { mount: '', createdAtMs, usedAtMs: createdAtMs, useCount: 0 };
   }
 }

@@ -11,6 +11,12 @@ export interface ImportedCache {
   readonly source: ContentSource;
 }
 
+/** The base image of a step's stage, and the number of layers that the step's result has. */
+interface StepPlace {
+  readonly origin: StoredImage | undefined;
+  readonly layers: number;
+}
+
 interface Modules {
   readonly images: Images;
   readonly signal: AbortSignal;
@@ -32,19 +38,15 @@ export class ImportedCaches {
     this.#steps = new Map(entries.reverse());
   }
 
-  /** Returns the result of a step that starts from `base`; undefined if no cache has it complete and undamaged. */
-  async find(
-    key: string,
-    base: StoredImage | undefined,
-    progress: ProgressSink,
-  ): Promise<StoredImage | undefined> {
+  /** Returns the result of a step; undefined if no cache has it complete and undamaged. */
+  async find(key: string, place: StepPlace, progress: ProgressSink): Promise<StoredImage | undefined> {
     const found = this.#steps.get(key);
     if (!found) return undefined;
     const { images, signal, onFailure } = this.#modules;
     try {
-      if (!continues(found.step, base)) return undefined;
+      if (!fits(found.step, place)) return undefined;
       // A cache does not contain the layers of base images.
-      const below = (base?.content.layers ?? []).map(ociLayerOf);
+      const below = (place.origin?.content.layers ?? []).map(ociLayerOf);
       const layers = [...below, ...found.step.layers.slice(below.length)];
       return await images.fetchStep({ ...found.step, layers }, { source: found.source, progress, signal });
     } catch (error) {
@@ -55,9 +57,9 @@ export class ImportedCaches {
   }
 }
 
-/** True if the step has all layers of the image that it starts from, and at most one more. */
-function continues({ config }: PortableStep, base: StoredImage | undefined): boolean {
-  const below = base?.config.rootfs.diff_ids ?? [];
+/** True if the step has the expected number of layers, and begins with those of its base image. */
+function fits({ config }: PortableStep, { origin, layers: count }: StepPlace): boolean {
+  const below = origin?.config.rootfs.diff_ids ?? [];
   const layers = parseImageConfig(Buffer.from(config)).rootfs.diff_ids;
-  return layers.length <= below.length + 1 && below.every((diffId, index) => layers[index] === diffId);
+  return layers.length === count && below.every((diffId, index) => layers[index] === diffId);
 }

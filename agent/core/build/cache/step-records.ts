@@ -17,9 +17,13 @@ export function stepRecords(store: ImageStore): StepRecord[] {
   const steps = images.filter(({ hidden }) => hidden);
   const shared = new Set(images.filter(({ hidden }) => !hidden).flatMap(({ chain }) => chain));
   const byHistory = new Map(steps.map((step) => [historyKey(step, historyOf(step).length), step]));
+  const made = new Set(steps.flatMap((step) => (step.cacheKey === undefined ? [] : step.chain.slice(-1))));
   return steps.map((image) => {
     const last = historyOf(image).at(-1);
-    const layer = last?.empty_layer ? undefined : image.chain.at(-1);
+    const top = image.chain.at(-1);
+    // The image of a finished stage repeats the layer of its last step.
+    const isRepeated = last?.empty_layer === true || (image.cacheKey === undefined && top && made.has(top));
+    const layer = isRepeated ? undefined : top;
     const parent = parentOf(image, byHistory);
     return {
       image,
@@ -32,7 +36,7 @@ export function stepRecords(store: ImageStore): StepRecord[] {
       useCount: image.useCount ?? 0,
       parents: parent ? [recordId(parent)] : [],
       inUse: isUsed(store, image),
-      shared: layer === undefined || shared.has(layer),
+      shared: top === undefined || shared.has(top),
     };
   });
 }

@@ -1,57 +1,44 @@
-import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import { codeOf, invalid } from '#proto/base/errors.ts';
-import type { PackedFile } from '../../image/write.ts';
-import { settleBoth } from '../../settle-both.ts';
 import { withInvalidArgument } from '../build.ts';
+import { keyOf, unkeyed } from '../cache/step-key.ts';
+import { type CopyInput, type CopySource, executeCopy } from '../execute/copy.ts';
 import { checkOut } from '../git/checkout.ts';
 import { parseGitUrl } from '../git/git-url.ts';
 import type { CopyInstruction } from '../language/instructions.ts';
 import { copiedPaths } from '../needed.ts';
 import { contextFolder, filesFrom } from '../sources.ts';
 import type { StageBuild } from '../stage-build.ts';
-import type { CopySourceFile } from '../tree/tree-copy.ts';
 import type { HashedSource, HashSource } from '../tree/tree-hash.ts';
 import { download } from './download.ts';
 import { isRemote } from './remote.ts';
 import { destinationIn } from './workdir.ts';
 
-interface SourceFiles {
-  readonly files: readonly CopySourceFile[];
-  readonly hashes: readonly string[];
-  /** Number of files, including those inside source folders, and their total size. */
-  readonly count: number;
-  readonly bytes: number;
-}
-
-/** From this number of files on, two threads copy a folder: one packs the layer, the other writes its files. */
-const SHARED_FILES_MIN = 1_000;
-/** At this average file size, compressing the files takes as long as writing them. */
-const SMALL_FILE_BYTES = 6 * 1024;
-
 /** Runs a COPY or ADD instruction. Its files come from the build context, another stage, an image or a heredoc. */
 export async function copyStep(stage: StageBuild, instruction: CopyInstruction): Promise<void> {
   const name = instruction.kind.toUpperCase();
-  const { folders, style } = stage.build;
+  const { style } = stage.build;
   const source = await sourceRoot(stage, instruction);
   try {
     const found = await findSources(stage, instruction, source.root, name);
     const dest = destinationIn(stage.run.WorkingDir, instruction.dest);
-    if (style === 'classic' && found.files.length > 1 && !dest.endsWith('/')) {
+    if (style === 'classic' && found.sources.length > 1 && !dest.endsWith('/')) {
       throw invalid(
         `When using ${name} with more than one source file, the destination must be a directory and end with a /`,
       );
     }
-    const command = stage.metadataCommand(`#(nop) ${name} ${historyTextOf(instruction, found)}`);
-    if (await stage.fromCache(command)) return;
-    const { upper, ...files } = await folders.writable(stage.image);
-    let packed: PackedFile | undefined;
-    if (found.files.length > 0) {
-      const root = folders.mount(files.lowers, { ...files, upper });
-      packed = await copyInto(stage, instruction, { root, upper, dest, ...found });
-      folders.unmount(root);
-    }
-    await stage.commitFiles(command, `${name} ${writtenForm(instruction)} # buildkit`, upper, packed);
+    const { from, chown, chmod } = instruction;
+    const input: CopyInput = {
+      ...found,
+      dest,
+      style,
+      keepOwners: keepsOwners(stage, from, chown),
+      ...(chown !== undefined && { chown }),
+      ...(chmod !== undefined && { chmod }),
+    };
+    const command = stage.metadataCommand(`#(nop) ${name} ${historyTextOf(instruction, input)}`);
+    const text = `${name} ${writtenForm(instruction)} # buildkit`;
+    await stage.commitFiles({ input, command, text, hasContainer: false }, executeCopy);
   } finally {
     source.release();
   }
@@ -82,15 +69,13 @@ async function findSources(
   instruction: CopyInstruction,
   root: string,
   name: string,
-): Promise<SourceFiles> {
+): Promise<Pick<CopyInput, 'sources' | 'size'>> {
   const { sources, from, chown, kind, exclude, parents, unpack, dest } = instruction;
-  const files: CopySourceFile[] = [];
-  const hashes: string[] = [];
+  const files: CopySource[] = [];
   let [count, bytes] = [0, 0];
   for (const { path, heredoc } of sources) {
     if (heredoc) {
       files.push({ name: heredoc.name, content: heredoc.content });
-      hashes.push(`file:${sha256(JSON.stringify([heredoc.name, heredoc.content]))}`);
       continue;
     }
     const isElsewhere = kind === 'add' && isRemote(path);
@@ -100,18 +85,18 @@ async function findSources(
     const ref = stage.build.style === 'buildkit' ? { ref: from ?? 'context' } : {};
     for (const found of await hashSource(stage, { ...source, ...ref }, name)) {
       files.push({
-        root: source.root,
+        root: unkeyed(source.root),
+        hash: source.key ?? found.hash,
         path: found.path,
         unpack: kind === 'add' && (unpack ?? !isElsewhere),
         exclude,
         ...(parents && { dest: destinationIn(stage.run.WorkingDir, `${dest}/${folderOf(path, found)}`) }),
       });
-      hashes.push(source.key ?? found.hash);
       count += found.files;
       bytes += found.bytes;
     }
   }
-  return { files, hashes, count, bytes };
+  return { sources: files, size: unkeyed({ count, bytes }) };
 }
 
 /**
@@ -205,10 +190,14 @@ function writtenForm({ chown, chmod, sources, dest }: CopyInstruction): string {
   return [...flags, ...sources.map(({ path, heredoc }) => (heredoc ? `<<${path}` : path)), dest].join(' ');
 }
 
-/** Returns the history text of the step. It contains the hash of the copied content. */
-function historyTextOf({ chown, chmod, dest }: CopyInstruction, { hashes }: SourceFiles): string {
-  const [first = 'nothing', ...more] = hashes;
-  const hash = more.length === 0 ? first : `multi:${sha256(hashes.join(','))}`;
+/**
+ * Returns the step's text in the history of a classic image. `--cache-from` recognizes the step by this text, so the hash in it
+ * covers the whole input.
+ */
+function historyTextOf({ chown, chmod, dest }: CopyInstruction, input: CopyInput): string {
+  const [first, ...more] = input.sources;
+  const isFolder = first !== undefined && 'hash' in first && first.hash.startsWith('dir:');
+  const hash = `${more.length > 0 ? 'multi' : isFolder ? 'dir' : 'file'}:${keyOf(input)}`;
   const flags = [
     chown === undefined ? '' : `--chown=${chown} `,
     chmod === undefined ? '' : `--chmod=${chmod} `,
@@ -219,49 +208,4 @@ function historyTextOf({ chown, chmod, dest }: CopyInstruction, { hashes }: Sour
 /** True if copied files keep their owners: in BuildKit, those of stages and images. */
 function keepsOwners({ build }: StageBuild, from: string | undefined, chown: string | undefined): boolean {
   return build.style === 'buildkit' && from !== undefined && chown === undefined;
-}
-
-interface CopyTarget extends Omit<SourceFiles, 'hashes'> {
-  /** Mount point of the overlay that the files are copied to. */
-  readonly root: string;
-  readonly upper: string;
-  readonly dest: string;
-}
-
-async function copyInto(
-  stage: StageBuild,
-  { from, chown, chmod }: CopyInstruction,
-  { root, upper, dest, files, count, bytes }: CopyTarget,
-): Promise<PackedFile | undefined> {
-  const { modules, signal, style, folders } = stage.build;
-  const file = folders.fresh('layer');
-  const args = {
-    root,
-    dest,
-    style,
-    keepOwners: keepsOwners(stage, from, chown),
-    sources: files,
-    layer: { upper, archive: file },
-    isShared: count >= SHARED_FILES_MIN,
-    mtime: Math.floor(modules.clock.wallMs() / 1000),
-    ...(chown !== undefined && { chown }),
-    ...(chmod !== undefined && { chmod }),
-  };
-  const { pool } = modules.images.store;
-  const copied = await pool.run('copy', args, { signal });
-  if (copied === undefined) return undefined;
-  if ('packed' in copied) return { ...copied.packed, file };
-  const folder = copied.prepared;
-  const archive = pool.run('copyPart', { folder, part: 'archive' }, { signal });
-  // No later step reads these small files, so only pack the layer. It is unpacked after the build has returned.
-  if (!stage.areFilesNeeded && bytes < count * SMALL_FILE_BYTES) {
-    const packed = await archive;
-    return packed && { ...packed, file, isAlone: true };
-  }
-  const [packed] = await settleBoth(archive, pool.run('copyPart', { folder, part: 'files' }, { signal }));
-  return packed && { ...packed, file };
-}
-
-function sha256(text: string): string {
-  return createHash('sha256').update(text).digest('hex');
 }

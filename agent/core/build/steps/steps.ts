@@ -1,5 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
 import { withInvalidArgument } from '../build.ts';
+import { executeWorkdir } from '../execute/copy.ts';
 import { expandInstruction } from '../language/expand.ts';
 import { parseInstruction } from '../language/instruction-parser.ts';
 import type { Instruction } from '../language/instructions.ts';
@@ -52,18 +53,10 @@ async function workdirStep(stage: StageBuild, requested: string): Promise<void> 
   stage.change({ WorkingDir: path });
   if (stage.build.style === 'buildkit' && path === '/') return await stage.commitMetadata(`WORKDIR ${path}`);
   const command = stage.metadataCommand(`#(nop) WORKDIR ${path}`);
-  if (await stage.fromCache(command)) return;
-  await stage.withContainerMessages(async () => {
-    const { folders, modules, signal, style } = stage.build;
-    const { store } = modules.images;
-    const files = await folders.writable(stage.image);
-    const root = folders.mount(files.lowers, files);
-    const user = stage.run.User ?? '';
-    const owner = style === 'buildkit' && user !== '' ? { chown: user } : {};
-    await store.pool.run('copy', { root, dest: path, sources: [], mtime: 0, style, ...owner }, { signal });
-    folders.unmount(root);
-    await stage.commitFiles(command, `WORKDIR ${path}`, files.upper);
-  });
+  const { style } = stage.build;
+  const user = stage.run.User ?? '';
+  const input = { dest: path, style, ...(style === 'buildkit' && user !== '' && { chown: user }) };
+  await stage.commitFiles({ input, command, text: `WORKDIR ${path}`, hasContainer: true }, executeWorkdir);
 }
 
 /** Runs the ONBUILD instructions of the base image. */

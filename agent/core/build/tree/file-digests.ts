@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 
-/** Inode, times of birth and modification, and size, each as a 64-bit number. Together they identify unchanged content. */
-const FIELDS = ['ino', 'birthtimeMs', 'mtimeMs', 'size'] as const;
+/** Inode, times of the last change and modification, and size, each as a 64-bit number. Together they identify unchanged content. */
+const FIELDS = ['ino', 'ctimeMs', 'mtimeMs', 'size'] as const;
 const NUMBER_BYTES = 8;
 const FACTS_BYTES = FIELDS.length * NUMBER_BYTES;
 const DIGEST_BYTES = 32;
@@ -10,8 +10,8 @@ const RECORD_BYTES = FACTS_BYTES + DIGEST_BYTES;
 const RECORDS_MIN = 64;
 
 /**
- * Caches the SHA-256 digests of files, so that files hashed for an earlier build are not read again. Only for files that
- * are replaced and never modified in place, such as those of a received build context.
+ * Caches the SHA-256 digests of files, so that files hashed for an earlier build are not read again. A program can set a
+ * file's modification time, but not that of its last change.
  */
 export class FileDigests {
   readonly #known: Buffer;
@@ -32,11 +32,8 @@ export class FileDigests {
     const at = this.#add(stats);
     const known = this.#places.get(stats.ino);
     const end = at + FACTS_BYTES;
-    // If the file system has no birth times (0), the inode may have been reused for another file: ignore the cache.
     const isKnown =
-      known !== undefined &&
-      stats.birthtimeMs > 0 &&
-      this.#records.compare(this.#known, known, known + FACTS_BYTES, at, end) === 0;
+      known !== undefined && this.#records.compare(this.#known, known, known + FACTS_BYTES, at, end) === 0;
     if (isKnown) this.#known.copy(this.#records, end, known + FACTS_BYTES, known + RECORD_BYTES);
     else this.#records.set(digestOf(content()), end);
     return this.#records.toString('hex', end, end + DIGEST_BYTES);

@@ -23,6 +23,8 @@ export interface HashSource {
   /** Path or pattern as written in the Dockerfile. */
   readonly path: string;
   readonly isContext: boolean;
+  /** Whether `path` has no wildcards, whatever its characters are. */
+  readonly isLiteral?: boolean;
   /** Patterns of files in a source folder that are left out of the hash. */
   readonly exclude?: readonly string[];
   /** Whether the hash covers owners. */
@@ -59,8 +61,8 @@ export interface HashResult {
 }
 
 /**
- * Resolves the sources of a COPY or ADD instruction and hashes them. The hash covers names, types, modes, capabilities
- * and content, but not times. NOT_FOUND with Docker's message for a missing source. BuildKit accepts patterns without
+ * Resolves the sources of a COPY or ADD instruction and hashes them. The hash covers names, types, modes, extended
+ * attributes and content, but not times. NOT_FOUND with Docker's message for a missing source. BuildKit accepts patterns without
  * matches.
  */
 export function hashSources({ sources, digests: known }: HashArgs, context: JobContext): HashResult {
@@ -73,9 +75,9 @@ export function hashSources({ sources, digests: known }: HashArgs, context: JobC
   return { found, ...(digests && { digests: digests.records() }) };
 }
 
-function pathsOf({ root, path }: HashSource): string[] {
+function pathsOf({ root, path, isLiteral }: HashSource): string[] {
   const wanted = insideOf(path);
-  if (!/[*?[]/.test(wanted)) return [wanted];
+  if (isLiteral || !/[*?[]/.test(wanted)) return [wanted];
   const regex = patternOf(wanted);
   if (!regex) throw invalid(`syntax error in pattern: ${path}`);
   return matching(root, '', wanted.split('/').length, regex).sort();
@@ -129,6 +131,7 @@ function hashOne(
     const excluded = new IgnorePatterns(exclude.join('\n'));
     const buffer = Buffer.allocUnsafe(READ_BYTES);
     let [files, bytes] = [0, 0];
+    add({ entry: entryOf('', name, stats, 'directory'), path: name, stats });
     for (const item of itemsOf(name, { whiteouts: false })) {
       if (!excluded.isEmpty && excluded.matches(item.entry.name)) continue;
       add(item, buffer);
@@ -164,11 +167,11 @@ function addItem(
   context: JobContext,
 ): void {
   context.check();
-  const { name, type, mode, size, linkName, major, minor } = entry;
-  const capability = entry.xattrs.get('security.capability')?.toString('hex') ?? '';
-  const facts = [name, type, mode, size, linkName, major, minor, capability];
-  if (owners) facts.push(entry.uid, entry.gid);
-  const hasContent = type === 'file' && size > 0;
+  // Every property of the entry counts, except those named here.
+  const { mtime: _, uid, gid, xattrs, ...described } = entry;
+  const attributes = [...xattrs].map(([name, value]) => `${name}=${value.toString('hex')}`).sort();
+  const facts: unknown[] = [...Object.values(described), attributes, ...(owners ? [uid, gid] : [])];
+  const hasContent = entry.type === 'file' && entry.size > 0;
   const content = (): Iterable<Buffer> => checked(contentOf({ entry, path }, buffer), context);
   if (digests && hasContent) facts.push(digests.of(stats, content));
   hash.update(`${JSON.stringify(facts)}\n`);

@@ -105,16 +105,18 @@ test('power loss: an image with a short blob counts as missing', async (t) => {
 
 test('power loss: a cache mount that a build was writing is emptied', async (t) => {
   const disk = losingDisk(t);
-  const opts = { sharing: 'shared', owner: { uid: 0, gid: 0 }, mode: 0o755 } as const;
-  const use = () =>
-    new CacheFolders(disk.path, { clock: new VirtualClock() }).use('go', opts, new AbortController().signal);
-  const { path } = await use();
+  const request = { id: 'go', sharing: 'shared', owner: { uid: 0, gid: 0 }, mode: 0o755 } as const;
+  const use = async (): Promise<string> => {
+    const caches = new CacheFolders(disk.path, { clock: new VirtualClock() });
+    return (await caches.use([request], new AbortController().signal)).paths.join();
+  };
+  const path = await use();
   writeFileSync(join(path, 'object'), CONTENT);
   await syncToDisk(path);
   disk.losePower();
   disk.boot();
   t.is(statSync(join(path, 'object')).size, 0);
-  t.deepEqual(readdirSync((await use()).path), []);
+  t.deepEqual(readdirSync(await use()), []);
 });
 
 test('crash: the tree of a running container is kept while its layer is unpacked again', async (t) => {

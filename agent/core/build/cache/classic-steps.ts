@@ -1,0 +1,109 @@
+import { isDeepStrictEqual } from 'node:util';
+import { shortId } from '../../image/digest.ts';
+import type { StoredImage } from '../../image/image-table.ts';
+import { type NewImage, withoutEmptyFields, writeImage } from '../../image/write.ts';
+import { type Build, randomId } from '../build.ts';
+import type { StepReport } from '../report.ts';
+import { type StageConfig, shellOf } from '../steps/metadata.ts';
+import type { LayerStep, StageState, StageSteps } from './stage-steps.ts';
+import { keyOf } from './step-key.ts';
+
+/**
+ * The steps of a stage in Docker's classic builder. Every instruction has an image, and its key covers the image before it
+ * and the whole configuration. So any change executes all later steps.
+ */
+export class ClassicSteps implements StageSteps {
+  image: StoredImage | undefined;
+  readonly #build: Build;
+  /** False with `--no-cache`, and after a step that was not in the cache. */
+  #usesCache: boolean;
+
+  constructor(build: Build, base: StoredImage | undefined, usesCache: boolean) {
+    this.#build = build;
+    this.image = base;
+    this.#usesCache = usesCache;
+  }
+
+  async addMetadata(text: string, stage: StageState): Promise<void> {
+    const command = [...shellOf(stage.config.run), '#(nop) ', text];
+    const execute = (): Promise<undefined> => Promise.resolve(undefined);
+    await this.addFiles({ input: {}, command, text, hasContainer: true, execute }, stage);
+  }
+
+  async addFiles(step: LayerStep, { config, report }: StageState): Promise<void> {
+    const { input, command } = step;
+    const { author } = config;
+    const key = keyOf({ image: this.image?.id, author, run: withoutEmptyFields(config.run), command, input });
+    const createdBy = command.join(' ');
+    const found = this.#usesCache ? await this.#find(key, createdBy, config) : undefined;
+    if (found) {
+      this.#advanceTo(found, key);
+      return await report.cached();
+    }
+    this.#usesCache = false;
+    await this.#withContainer(step.hasContainer ? report : undefined, async (id) => {
+      using lease = this.#build.modules.images.store.lease();
+      const history = { created_by: createdBy, ...(author !== '' && { author }) };
+      this.#advanceTo(await this.#write(key, config, { layer: await step.execute(id, lease), history }), key);
+    });
+  }
+
+  finish(): Promise<StoredImage | undefined> {
+    return Promise.resolve(this.image);
+  }
+
+  /** Searches the local images, then the history of the images that `--cache-from` names. */
+  async #find(key: string, createdBy: string, config: StageConfig): Promise<StoredImage | undefined> {
+    const { modules, cacheSources } = this.#build;
+    const local = modules.images.store.table
+      .images()
+      .findLast((image) => image.cacheKey === key && !image.removed && cacheSources.allows(image));
+    if (local) return local;
+    const step = cacheSources.step(this.image, createdBy);
+    if (!step) return undefined;
+    // A history does not show quotes, so an equal history may belong to another configuration.
+    const runs = [step.image.config.config ?? {}, config.run].map(withoutEmptyFields);
+    if (step.isLast && isDeepStrictEqual(runs[0], runs[1])) return await this.#markAsStep(key, step.image);
+    const { history, layer } = step;
+    return await this.#write(key, config, { layer, history, created: history.created });
+  }
+
+  /** Adds the key to a `--cache-from` image that is the result of this step, so that later builds find it directly. */
+  async #markAsStep(cacheKey: string, image: StoredImage): Promise<StoredImage> {
+    if (image.cacheKey !== undefined) return image;
+    const parent = this.image?.id;
+    const known = { ...image, cacheKey, ...(parent !== undefined && { parent }) };
+    await this.#build.modules.images.store.table.change((edit) => edit.put(known));
+    return known;
+  }
+
+  /** Prints the messages about a step's intermediate container. `--rm` and `--force-rm` decide whether it is removed. */
+  async #withContainer(report: StepReport | undefined, work: (id: string) => Promise<void>): Promise<void> {
+    const { options, modules, signal } = this.#build;
+    const id = randomId(modules.random);
+    await report?.note(` ---> Running in ${shortId(id)}\n`);
+    const removed = ` ---> Removed intermediate container ${shortId(id)}\n`;
+    try {
+      await work(id);
+    } catch (error) {
+      if (options.forceRemove && !signal.aborted) await report?.note(removed);
+      throw error;
+    }
+    if (options.remove || options.forceRemove) await report?.note(removed);
+  }
+
+  #write(
+    cacheKey: string,
+    { run }: StageConfig,
+    made: Pick<NewImage, 'layer' | 'history' | 'created'>,
+  ): Promise<StoredImage> {
+    const { modules, results } = this.#build;
+    const image = { base: this.image, run, cacheKey, lease: results.lease, ...made };
+    return writeImage(modules.images.store, image);
+  }
+
+  #advanceTo(image: StoredImage, key: string): void {
+    this.#build.results.add(key, image);
+    this.image = image;
+  }
+}

@@ -1,0 +1,122 @@
+import { invalid } from '#proto/base/errors.ts';
+import type { MountPoint } from '../../containers/record.ts';
+import type { MemoryFile } from '../../engine.ts';
+import { pathInRoot } from '../../linux/files/root-path.ts';
+import type { CacheRequest } from '../cache/folders.ts';
+import type { Unkeyed } from '../cache/step-key.ts';
+import type { RunMount, SecretMount, SshMount } from '../language/run-mounts.ts';
+import type { StepTools } from './step-tools.ts';
+
+/** Files of the context, a stage or an image. `hash` identifies them, wherever they are. */
+export interface MountedFiles {
+  readonly hash: string;
+  readonly root: Unkeyed<string>;
+  readonly path: Unkeyed<string>;
+}
+
+type WithoutSource<Type> = Omit<Extract<RunMount, { type: Type }>, 'from' | 'source'>;
+
+type BindMount = WithoutSource<'bind'> & { readonly files: MountedFiles };
+
+type CacheMount = WithoutSource<'cache'> & {
+  /** The first content of the cache. */
+  readonly files: MountedFiles | undefined;
+  /** The caches that the build has emptied. Set with `--no-cache`, which looks up no key. */
+  readonly emptied: Unkeyed<Set<string> | undefined>;
+};
+
+/** A `--mount` with an absolute target, and with its files in place of `from` and `source`. */
+export type ResolvedMount = BindMount | CacheMount | Exclude<RunMount, { type: 'bind' | 'cache' }>;
+
+/** The mounts of a RUN step, ready for its container. Disposal unmounts and releases them. */
+export interface PreparedMounts extends Disposable {
+  readonly mounts: readonly MountPoint[];
+  readonly files: readonly MemoryFile[];
+  readonly env: readonly string[];
+}
+
+export async function prepareMounts(
+  mounts: readonly ResolvedMount[],
+  tools: StepTools,
+): Promise<PreparedMounts> {
+  using stack = new DisposableStack();
+  const caches = mounts.filter((mount) => mount.type === 'cache');
+  const requests = caches.map((mount) => cacheRequestOf(mount, tools));
+  const { paths } = stack.use(await tools.modules.caches.use(requests, tools.signal));
+  const points: MountPoint[] = [];
+  const files: MemoryFile[] = [];
+  const env: string[] = [];
+  for (const mount of mounts) {
+    switch (mount.type) {
+      case 'bind':
+        points.push(bindOf(mount, tools, stack));
+        break;
+      case 'cache':
+        points.push(pointOf(paths[caches.indexOf(mount)] as string, mount.target, mount.writable));
+        break;
+      case 'tmpfs': {
+        const options = mount.sizeBytes === undefined ? [] : [`size=${mount.sizeBytes}`];
+        points.push({ ...pointOf('', mount.target, true), type: 'tmpfs', options });
+        break;
+      }
+      case 'secret': {
+        const data = await secretOf(mount, tools);
+        const { target: destination, uid, gid, mode } = mount;
+        if (data && destination !== undefined) files.push({ destination, data, uid, gid, mode });
+        if (data && mount.env !== undefined) env.push(`${mount.env}=${Buffer.from(data).toString()}`);
+        break;
+      }
+      case 'ssh': {
+        const socket = await agentOf(mount, tools);
+        if (socket !== undefined) points.push(pointOf(socket, mount.target, true));
+        // As in BuildKit, SSH_AUTH_SOCK names the first ssh mount, and is set even if the client offers no agent.
+        if (!env.some((item) => item.startsWith('SSH_AUTH_SOCK='))) env.push(`SSH_AUTH_SOCK=${mount.target}`);
+        break;
+      }
+    }
+  }
+  const mountStack = stack.move();
+  return { mounts: points, files, env, [Symbol.dispose]: () => mountStack.dispose() };
+}
+
+function pointOf(source: string, destination: string, rw: boolean): MountPoint {
+  return { type: 'bind', source, destination, mode: '', rw, propagation: 'rprivate' };
+}
+
+function bindOf(
+  { files, target, writable }: BindMount,
+  { folders }: StepTools,
+  stack: DisposableStack,
+): MountPoint {
+  const path = pathInRoot(files.root.value, files.path.value);
+  if (!writable) return pointOf(path, target, false);
+  const view = folders.discardedView(path);
+  stack.defer(() => folders.unmount(view));
+  return pointOf(view, target, true);
+}
+
+function cacheRequestOf({ files, emptied, ...mount }: CacheMount, tools: StepTools): CacheRequest {
+  const seed = files && { hash: files.hash, copyTo: (folder: string) => copySeed(files, folder, tools) };
+  return { ...mount, seed, emptied: emptied.value };
+}
+
+async function copySeed(files: MountedFiles, root: string, { modules, signal }: StepTools): Promise<void> {
+  const source = { root: files.root.value, path: files.path.value, unpack: false, exclude: [] };
+  const args = { root, dest: '/', sources: [source], mtime: 0, keepOwners: true, style: 'buildkit' } as const;
+  await modules.images.store.pool.run('copy', args, { signal });
+}
+
+async function secretOf(
+  { id, required }: SecretMount,
+  { client }: StepTools,
+): Promise<Uint8Array | undefined> {
+  const data = await client.secret(id);
+  if (data === undefined && required) throw invalid(`secret ${id}: not found`);
+  return data;
+}
+
+async function agentOf({ id, required }: SshMount, { client }: StepTools): Promise<string | undefined> {
+  const socket = await client.sshAgent(id);
+  if (socket === undefined && required) throw invalid(`unset ssh forward key ${id}`);
+  return socket;
+}
