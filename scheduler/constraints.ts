@@ -74,13 +74,15 @@ function check({ key, operator, values }: Comparison): void {
     throw invalid(`value '${values[0]}' is invalid: ${operator} expects a number or a version such as 1.10`);
 }
 
-/** Throws INVALID_ARGUMENT for a constraint with an unknown key, because its tasks would stay pending for ever. */
-export function checkConstraintKeys(constraints: readonly Constraint[]): void {
-  const unknown = constraints.flat().find(({ key }) => !isKnownKey(key));
-  if (unknown === undefined) return;
-  throw invalid(
-    `placement constraint '${constraintText([unknown])}': unknown key '${unknown.key}': expected one of ${KEYS.join(', ')}`,
-  );
+/** Returns a warning for each comparison with an unknown key. As in Docker, it is false on every node, even with `!=`. */
+export function unknownKeyWarnings(constraints: readonly Constraint[]): string[] {
+  return constraints
+    .flat()
+    .filter(({ key }) => !isKnownKey(key))
+    .map(
+      (unknown) =>
+        `placement constraint '${constraintText([unknown])}' matches no node: unknown key '${unknown.key}': expected one of ${KEYS.join(', ')}`,
+    );
 }
 
 /** The constraint as users write it: `node.labels.zone == east`. */

@@ -1,5 +1,7 @@
 import { messageOf } from '#proto/base/errors.ts';
-import { LABEL_WARNINGS_MAX, labelWarnings, serviceLabelWarnings } from '#proto/types/settings/check.ts';
+import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
+import { numberWarnings } from '../control/cluster-numbers.ts';
+import { serviceSpecWarnings } from '../control/service-checks.ts';
 import type { StoreView } from '../store/view.ts';
 import { clusterView } from './convert/swarm-spec.ts';
 import type { LocalSwarmInfo } from './lifecycle.ts';
@@ -63,7 +65,7 @@ async function ofManager(manager: ManagerApiModules): Promise<Record<string, unk
   const remote = [...managers].map(([nodeId, { addr }]) => ({ nodeId, addr }));
   const warnings = [
     ...(managers.size === 2 ? [TWO_MANAGERS] : []),
-    ...ignoredLabels(view).take(LABEL_WARNINGS_MAX),
+    ...specWarnings(view).take(LABEL_WARNINGS_MAX),
   ];
   return {
     ...(manager.diskFull?.() && { Error: DISK_FULL }),
@@ -78,8 +80,9 @@ async function ofManager(manager: ManagerApiModules): Promise<Record<string, unk
   };
 }
 
-/** Yields label warnings for `docker info`: Docker's client shows none when it updates a node or creates stack services. */
-function* ignoredLabels({ cluster, nodes, services }: StoreView): Generator<string, void> {
+/** Yields warnings for `docker info`: Docker's client shows none when it updates the swarm or a node, or deploys a stack. */
+function* specWarnings({ cluster, nodes, services }: StoreView): Generator<string, void> {
+  if (cluster !== undefined) yield* numberWarnings(cluster.spec);
   yield* labelWarnings('swarm', cluster?.spec.labels);
   for (const { id, spec, description } of nodes.all())
     for (const warning of [
@@ -88,7 +91,7 @@ function* ignoredLabels({ cluster, nodes, services }: StoreView): Generator<stri
     ])
       yield `node ${description?.hostname ?? id}: ${warning}`;
   for (const { spec } of services.all())
-    for (const warning of serviceLabelWarnings(spec)) yield `service ${spec.name}: ${warning}`;
+    for (const warning of serviceSpecWarnings(spec)) yield `service ${spec.name}: ${warning}`;
 }
 
 function remoteManagers(managers: LocalSwarmInfo['managers']): unknown {

@@ -15,11 +15,11 @@ export interface NewClusterState extends IssuedCertificate {
 /** Creates the initial state of a cluster from the signing request (PEM) of its first manager. Stores nothing. */
 export async function newClusterState(
   request: string,
-  opts: { readonly lifetimeMs: number },
+  opts: { readonly lifetimeMs: number; readonly rootCa?: RootCa },
   modules: IssuerModules,
 ): Promise<NewClusterState> {
   const key = await requestedKey(request);
-  const rootCa = await createRootCa(modules);
+  const rootCa = opts.rootCa ?? (await createRootCa(modules));
   const subject = {
     nodeId: nodeIdOf(key),
     role: 'manager',

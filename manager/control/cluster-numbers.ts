@@ -1,8 +1,15 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import { CLUSTER_DEFAULTS } from './cluster-defaults.ts';
+
+/*
+ * Docker accepts any value of these settings, so they are stored and shown as given. Values that would fill the managers'
+ * disks or make the cluster lose its nodes are not applied, and `docker info` says which value applies.
+ */
+
+/** The stored value for a negative TaskHistoryRetentionLimit, which means no limit in Docker. The store has no negative counts. */
+export const UNLIMITED_HISTORY = Number.MAX_SAFE_INTEGER;
 
 /** The limit of each setting, with its name in the Engine API. */
 const MAXIMA = [
@@ -12,19 +19,35 @@ const MAXIMA = [
   ['keepOldSnapshots', 'KeepOldSnapshots', LIMITS.oldSnapshotsMax],
 ] as const;
 
+/** Returns the settings with each count reduced to its limit. */
+export function withinLimits(spec: ClusterSpec): ClusterSpec {
+  return { ...spec, ...Object.fromEntries(MAXIMA.map(([key, , max]) => [key, Math.min(spec[key], max)])) };
+}
+
 /**
- * Throws INVALID_ARGUMENT for settings that would fill the managers' disks or make the cluster lose contact with its
- * nodes.
+ * Returns the time between two heartbeats of an agent. A period below the minimum gives the default: it is usually a
+ * number of seconds that was read as nanoseconds, and at the minimum a busy node would be declared down.
  */
-export function checkClusterNumbers(spec: ClusterSpec): void {
-  for (const [key, name, max] of MAXIMA)
-    if (spec[key] > max) throw invalid(`invalid ${name} ${spec[key]}: it can be at most ${max}`);
-  const { heartbeatPeriodMsMin, heartbeatPeriodMsMax } = LIMITS;
-  const periodMs = spec.heartbeatPeriodNs / NS_PER_MS;
-  if (periodMs !== 0 && (periodMs < heartbeatPeriodMsMin || periodMs > heartbeatPeriodMsMax))
-    throw invalid(
-      `invalid HeartbeatPeriod ${periodMs}ms: expected ${heartbeatPeriodMsMin}ms to ${heartbeatPeriodMsMax}ms`,
-    );
+export function heartbeatPeriodMsOf({ heartbeatPeriodNs }: Pick<ClusterSpec, 'heartbeatPeriodNs'>): number {
+  const periodMs = heartbeatPeriodNs / NS_PER_MS;
+  if (periodMs < LIMITS.heartbeatPeriodMsMin) return LIMITS.heartbeatPeriodMs;
+  return Math.min(periodMs, LIMITS.heartbeatPeriodMsMax);
+}
+
+/** Returns a warning for each number that is not applied as given. */
+export function numberWarnings(spec: ClusterSpec): string[] {
+  const counts = MAXIMA.filter(([key, , max]) => spec[key] > max).map(
+    ([, name, max]) => `${name} is unlimited or above ${max}: ${max} applies`,
+  );
+  return [...counts, ...heartbeatWarnings(spec), ...tickWarnings(spec)];
+}
+
+function heartbeatWarnings(spec: ClusterSpec): string[] {
+  const { heartbeatPeriodNs: givenNs } = spec;
+  const periodMs = heartbeatPeriodMsOf(spec);
+  if (givenNs === 0 || givenNs / NS_PER_MS === periodMs) return [];
+  const range = `${LIMITS.heartbeatPeriodMsMin}ms to ${LIMITS.heartbeatPeriodMsMax}ms`;
+  return [`HeartbeatPeriod is ${givenNs}ns, outside of ${range}: ${periodMs}ms applies`];
 }
 
 /*
@@ -45,7 +68,7 @@ export interface RequestedRaftTimes {
   readonly heartbeatMs: number;
 }
 
-/** Returns the Raft timing that the settings request. Clamps the values, which earlier releases stored unchecked. */
+/** Returns the Raft timing that the settings request. The election takes longer than a heartbeat, and at most 300 ticks. */
 export function requestedRaftTimes(spec: RaftTicks): RequestedRaftTimes {
   const { electionTicks, heartbeatTicks } = withDefaults(spec);
   const isHeartbeatChosen = heartbeatTicks !== CLUSTER_DEFAULTS.heartbeatTicks;
@@ -55,14 +78,15 @@ export function requestedRaftTimes(spec: RaftTicks): RequestedRaftTimes {
   return { electionMs, heartbeatMs };
 }
 
-/** Throws INVALID_ARGUMENT for invalid ticks. Unchanged values are accepted, because clients resend them in every update. */
-export function checkRaftTicks(spec: RaftTicks, stored: RaftTicks): void {
-  if (spec.electionTicks === stored.electionTicks && spec.heartbeatTicks === stored.heartbeatTicks) return;
+function tickWarnings(spec: RaftTicks): string[] {
   const { electionTicks, heartbeatTicks } = withDefaults(spec);
-  if (electionTicks > heartbeatTicks && electionTicks <= ELECTION_TICKS_MAX) return;
-  throw invalid(
-    `invalid ElectionTick ${electionTicks}: expected more than HeartbeatTick (${heartbeatTicks}) and at most ${ELECTION_TICKS_MAX}; a tick is one second`,
-  );
+  if (electionTicks > heartbeatTicks && electionTicks <= ELECTION_TICKS_MAX) return [];
+  const { electionMs, heartbeatMs } = requestedRaftTimes(spec);
+  const heartbeats =
+    heartbeatMs === 0 ? 'the managers choose the heartbeats' : `heartbeats every ${heartbeatMs}ms`;
+  return [
+    `ElectionTick ${electionTicks} should be more than HeartbeatTick (${heartbeatTicks}) and at most ${ELECTION_TICKS_MAX}: elections after ${electionMs}ms, ${heartbeats}`,
+  ];
 }
 
 function withDefaults({ electionTicks, heartbeatTicks }: RaftTicks): RaftTicks {

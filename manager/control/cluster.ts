@@ -15,7 +15,6 @@ import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
-import { checkClusterNumbers, checkRaftTicks } from './cluster-numbers.ts';
 import { retryOutOfSequence } from './retry.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
 import { withoutStoredFields } from './unstored.ts';
@@ -127,9 +126,11 @@ function requireEnforcingManagers({ nodes }: StoreView): void {
 const HOUR_NS = 3_600_000 * NS_PER_MS;
 /** The longest duration in Go, 2^63 ns. */
 const EXPIRY_HOURS_MAX = 2_562_047;
+/** Ticks are stored in 32 bits. */
+const TICKS_MAX = 2 ** 32 - 1;
 
 /**
- * Applies the requested settings to the default ones and checks the result. Throws INVALID_ARGUMENT or NOT_IMPLEMENTED
+ * Applies the requested settings to the default ones and checks the result. Throws INVALID_ARGUMENT
  * with Swarm's messages.
  */
 export function mergedSpec(
@@ -143,16 +144,10 @@ export function mergedSpec(
   if (spec.nodeCertExpiryNs > EXPIRY_HOURS_MAX * HOUR_NS)
     throw invalid(`maximum certificate expiry time is: ${EXPIRY_HOURS_MAX}h0m0s`);
   if (spec.heartbeatPeriodNs < 0) throw invalid('heartbeat time period cannot be a negative duration');
-  if (spec.taskHistoryPerSlot < 0)
-    throw notYet('an unlimited task history is not supported yet: set a limit');
+  if (Math.max(spec.electionTicks, spec.heartbeatTicks) > TICKS_MAX)
+    throw invalid(`ElectionTick and HeartbeatTick can be at most ${TICKS_MAX}`);
   checkSettings('swarm', spec.labels, stored.labels);
   const { label } = SWARM_SETTINGS.backupSchedule;
   if (spec.labels?.[label] !== stored.labels?.[label]) parseBackupSchedule(spec.labels);
-  checkClusterNumbers(spec);
-  checkRaftTicks(spec, stored);
   return spec;
-}
-
-function notYet(message: string): ShoalError {
-  return new ShoalError('NOT_IMPLEMENTED', message);
 }

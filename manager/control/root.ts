@@ -65,8 +65,8 @@ function withKeyOf({ key: _, ...root }: RootCa, { key }: RootCa): RootCa {
   return { ...root, ...(key !== undefined && { key }) };
 }
 
-/** Checks a supplied certificate and its key. */
-function suppliedRoot(certificate: string, key: string | undefined, nowMs: number): RootCa {
+/** Returns a supplied certificate and its key as a root. Throws INVALID_ARGUMENT if they are unusable. */
+export function suppliedRoot(certificate: string, key: string | undefined, nowMs: number): RootCa {
   const [parsed, ...others] = parsedCertificates(certificate);
   if (others.length > 0) throw invalid('the desired CA certificate cannot contain multiple certificates');
   if (parsed === undefined) throw invalid('could not parse the desired CA certificate');

@@ -3,6 +3,7 @@ import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { serviceLabelWarnings } from '#proto/types/settings/check.ts';
 import {
   type ContainerSpec,
   type EndpointSpec,
@@ -17,7 +18,7 @@ import {
   type UpdateConfig,
 } from '#proto/types/specs.ts';
 import { expandTemplates } from '#proto/types/task-template.ts';
-import { checkConstraintKeys, parseConstraints } from '#scheduler/constraints.ts';
+import { parseConstraints, unknownKeyWarnings } from '#scheduler/constraints.ts';
 import { checkHostSettings, checkMountOptions, checkSwap } from './container-checks.ts';
 import { parseImageName } from './image-name.ts';
 import { checkName } from './names.ts';
@@ -47,6 +48,15 @@ export function checkServiceSpec(spec: ServiceSpec): void {
   checkTemplates(spec);
 }
 
+/** Returns warnings for the parts of a valid spec that have no effect, or keep its tasks from running. */
+export function serviceSpecWarnings(spec: ServiceSpec): string[] {
+  return [
+    ...serviceLabelWarnings(spec),
+    ...unknownKeyWarnings(parseConstraints(spec.task.placement?.constraints ?? [])),
+    ...(isJob(spec.mode) && spec.rollback ? ['the rollback configuration has no effect on a job'] : []),
+  ];
+}
+
 /**
  * Expands the templates for an example task, so that invalid ones are refused when the service is created, as in
  * Docker.
@@ -68,7 +78,7 @@ function checkTask({ resources, restart, placement, container, logDriver }: Task
     if ('count' in generic && generic.count < 0)
       throw invalid(`invalid generic resource ${generic.kind}=${generic.count}: it cannot be negative`);
   checkRestart(restart);
-  checkConstraintKeys(parseConstraints(placement?.constraints ?? []));
+  parseConstraints(placement?.constraints ?? []);
   checkContainer(container);
   checkSecretAndConfigReferences(container);
   if (logDriver?.name === '') throw invalid('driver name: if driver is specified name is required');
@@ -131,9 +141,8 @@ function checkHealth({
   if (retries < 0) throw invalid('ContainerSpec: Retries in HealthConfig cannot be negative');
 }
 
-function checkJob({ mode, update, rollback }: ServiceSpec): void {
-  if (isJob(mode) && (update !== undefined || rollback !== undefined))
-    throw invalid('update and rollback configuration is not supported for jobs');
+function checkJob({ mode, update }: ServiceSpec): void {
+  if (isJob(mode) && update !== undefined) throw invalid('Jobs may not have an update config');
 }
 
 function checkUpdate({ delayNs = 0, monitorNs = 0, maxFailureRatio = 0 }: UpdateConfig = {}): void {

@@ -6,7 +6,6 @@ import type { Random } from '#proto/base/random.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import { newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { serviceLabelWarnings } from '#proto/types/settings/check.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import {
   networkIdsOf,
@@ -28,7 +27,7 @@ import { findService } from './lookup.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
 import { retryOutOfSequence } from './retry.ts';
 import { secretAndConfigExpectations } from './secrets-and-configs.ts';
-import { checkReplicas, checkServiceSpec } from './service-checks.ts';
+import { checkReplicas, checkServiceSpec, serviceSpecWarnings } from './service-checks.ts';
 import { findIngress, withNetworkIds } from './service-networks.ts';
 import { volumeWarnings } from './volumes/spec-checks.ts';
 
@@ -138,7 +137,7 @@ export class Services {
 
   #specWarnings(id: ServiceId, spec: ServiceSpec): Warnings {
     const { store, clock } = this.#modules;
-    return [...serviceLabelWarnings(spec), ...volumeWarnings(store.view(), id, spec, clock.wallMs())];
+    return [...serviceSpecWarnings(spec), ...volumeWarnings(store.view(), id, spec, clock.wallMs())];
   }
 
   async #pinned(

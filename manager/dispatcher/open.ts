@@ -1,11 +1,12 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Implementation, RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Consensus } from '../consensus/consensus.ts';
+import { CLUSTER_DEFAULTS } from '../control/cluster-defaults.ts';
+import { heartbeatPeriodMsOf } from '../control/cluster-numbers.ts';
 import type { StoreClock } from '../store/store-clock.ts';
 import type { Store } from '../store/view.ts';
 import { Dispatcher } from './dispatcher.ts';
@@ -42,8 +43,6 @@ export interface RunningDispatcher extends AsyncDisposable {
   readonly loads: Pick<MeasuredLoads, 'of' | 'nanoCpusOf' | 'isComplete'>;
 }
 
-const MS_NS = 1_000_000;
-
 /** Creates and starts the parts. Disposing the result stops them in reverse order. */
 export function openDispatcher(modules: DispatcherPartsModules): RunningDispatcher {
   const stack = new AsyncDisposableStack();
@@ -65,8 +64,5 @@ export function openDispatcher(modules: DispatcherPartsModules): RunningDispatch
 
 /** Returns the heartbeat period of agents in milliseconds, from the cluster's settings. */
 function periodOf(store: Pick<Store, 'view'>): number {
-  const periodNs = store.view().cluster?.spec.heartbeatPeriodNs ?? 0;
-  if (periodNs <= 0) return LIMITS.heartbeatPeriodMs;
-  // Older releases accepted any period and may have stored one outside these bounds.
-  return Math.min(Math.max(periodNs / MS_NS, LIMITS.heartbeatPeriodMsMin), LIMITS.heartbeatPeriodMsMax);
+  return heartbeatPeriodMsOf(store.view().cluster?.spec ?? CLUSTER_DEFAULTS);
 }

@@ -1,4 +1,3 @@
-import { invalid } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, Node } from '#proto/types/objects.ts';
@@ -7,6 +6,7 @@ import type { NodeAvailability } from '#proto/types/states.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { mergedSpec } from '../control/cluster.ts';
 import { CLUSTER_DEFAULTS } from '../control/cluster-defaults.ts';
+import type { SuppliedRoot } from '../control/root.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
 import { isOperating, put, withdrawn } from '../orchestrator/volumes/operations/operation.ts';
 import type { Change } from '../store/changes.ts';
@@ -36,26 +36,23 @@ const FIXED = [
 ] as const;
 
 /**
- * Throws INVALID_ARGUMENT for settings that are invalid, or that the cluster cannot change. `cluster` is undefined if this
- * manager has not read its state.
+ * Throws INVALID_ARGUMENT for invalid settings. Returns the names of the given settings that keep their stored value, as in
+ * Docker. `cluster` is undefined if this manager has not read its state.
  */
 export function checkForcedClusterSettings(
   cluster: Cluster | undefined,
-  named: ForcedClusterSettings & Partial<Pick<Cluster, (typeof FIXED)[number][0]>>,
-): void {
+  named: ForcedClusterSettings &
+    Partial<Pick<Cluster, (typeof FIXED)[number][0]>> & { readonly root?: SuppliedRoot },
+): string[] {
   mergedSpec(cluster?.spec ?? CLUSTER_DEFAULTS, named.spec);
-  for (const [key, flag] of FIXED) refuseChange(flag, named[key], cluster?.[key]);
-  refuseChange('ForceRotate', named.spec.forceRotate, cluster?.spec.forceRotate);
-}
-
-type Value = string | number | readonly string[] | undefined;
-
-function refuseChange(name: string, named: Value, stored: Value): void {
-  if (named === undefined || String(named) === String(stored)) return;
-  const from = stored === undefined ? '' : ` from ${String(stored)}`;
-  throw invalid(
-    `--force-new-cluster continues the existing swarm, and cannot change ${name}${from} to ${String(named)}: leave it out. Nothing was changed`,
-  );
+  const fixed = [
+    ...FIXED.map(([key, flag]) => [flag, named[key], cluster?.[key]] as const),
+    ['ForceRotate', named.spec.forceRotate, cluster?.spec.forceRotate],
+    ['SigningCACert', named.root?.certificate?.trim(), cluster?.rootCa.certificate.trim()],
+  ] as const;
+  return fixed
+    .filter(([, given, stored]) => given !== undefined && String(given) !== String(stored))
+    .map(([name]) => name);
 }
 
 /**
@@ -97,7 +94,11 @@ export function forceNewClusterWithSettings(
   return [...changes, { kind: 'setNodeSpec', nodeId: self, spec: { ...node.spec, availability } }];
 }
 
-function withSpec(cluster: Cluster, named: Partial<ClusterSpec>, random: Pick<Random, 'bytes'>): Cluster {
+function withSpec(
+  cluster: Cluster,
+  { forceRotate: _kept, ...named }: Partial<ClusterSpec>,
+  random: Pick<Random, 'bytes'>,
+): Cluster {
   if (Object.keys(named).length === 0) return cluster;
   const { settingsVersion: _outdated, ...rest } = cluster;
   const next = { ...rest, spec: { ...cluster.spec, ...named } };

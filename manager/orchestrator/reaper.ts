@@ -42,7 +42,8 @@ function planService(view: StoreView, service: Service, nowMs: number): Change[]
 function history(state: ServiceState, nowMs: number): Change[] {
   const { view, service } = state;
   const progress: Progress = { state, config: updateConfigOf(service), nowMs };
-  const limit = view.cluster?.spec.taskHistoryPerSlot ?? LIMITS.taskHistoryPerSlot;
+  const requested = view.cluster?.spec.taskHistoryPerSlot ?? LIMITS.taskHistoryPerSlot;
+  const limit = Math.min(requested, LIMITS.taskHistoryPerSlotMax);
   const slots = state.slotsWhere(
     (tasks) => state.isGlobal || (limit >= 0 && tasks.length > limit && tasks.filter(isOver).length > limit),
   );

@@ -5,7 +5,6 @@ import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const PORT = 8090;
-const UNKNOWN_KEY = /unknown key 'node\.rol': expected one of node\.id, node\.hostname, .*node\.role/;
 
 interface Refusal {
   readonly args: readonly string[];
@@ -17,15 +16,6 @@ const REFUSALS: readonly Refusal[] = [
     args: ['service', 'scale', '-d', 'web=100000000'],
     says: /invalid replicas 100000000: one service can have at most 20000/,
   },
-  {
-    args: ['swarm', 'update', '--task-history-limit', '99999999'],
-    says: /invalid TaskHistoryRetentionLimit 99999999: it can be at most 1000/,
-  },
-  {
-    args: ['swarm', 'update', '--dispatcher-heartbeat', '1ns'],
-    says: /invalid HeartbeatPeriod 0\.000001ms: expected 100ms/,
-  },
-  { args: ['service', 'update', '-d', '--constraint-add', 'node.rol==manager', 'web'], says: UNKNOWN_KEY },
   {
     args: ['service', 'create', '-d', '--publish', `${PORT}:80`, '--name', 'second', 'web:1'],
     says: /port '8090' is already in use by service 'web' \([a-z0-9]{25}\) as an ingress port/,
@@ -45,11 +35,20 @@ test('limits: numbers above the limits are refused, pending tasks name the missi
       t.is(code, 1, `${args.join(' ')}: ${out}`);
       t.regex(err, says);
     }
+    await warned(t, cluster);
     await lacking(t, cluster);
     await manyReplicas(t, cluster);
     t.is(await cluster.ask('w1', PORT), 'version 1');
   });
 });
+
+/** Values that Docker accepts are stored, and `docker info` says what applies instead. */
+async function warned(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
+  await cluster.docker('m1', 'swarm', 'update', '--task-history-limit=-1', '--dispatcher-heartbeat=1ns');
+  await create(cluster, 'typo', '--constraint', 'node.rol==manager');
+  const warnings = await cluster.docker('m1', 'info', '--format', '{{.Swarm.Warnings}}');
+  t.regex(warnings, /1000 applies.*5000ms applies.*service typo: .*unknown key 'node\.rol'/);
+}
 
 /** Tasks that no node can take say which resource or constraint is missing. */
 async function lacking(t: ExecutionContext, cluster: E2eCluster): Promise<void> {

@@ -134,17 +134,13 @@ test.serial('join: a node advertises its address on the network of the manager',
   );
 });
 
-test.serial(
-  '--force-new-cluster: applies --autolock, keeps it afterwards, and refuses another pool',
-  async (t) => {
-    const init = 'swarm init --force-new-cluster';
-    await t.throwsAsync(docker(first, `${init} --default-addr-pool 10.0.0.0/8`), {
-      message: /cannot change --default-addr-pool/,
-    });
-    const [key = 'no key'] =
-      /SWMKEY-\S+/.exec(await docker(first, `${init} --autolock --availability drain`)) ?? [];
-    await docker(first, init);
-    t.is(await docker(first, 'swarm unlock-key -q'), key);
-    t.is(await docker(first, 'node inspect self -f {{.Spec.Availability}}'), 'drain');
-  },
-);
+test.serial('--force-new-cluster: applies --autolock, keeps it afterwards, and keeps the pool', async (t) => {
+  const init = 'swarm init --force-new-cluster';
+  await docker(first, `${init} --default-addr-pool 10.0.0.0/8`);
+  t.not(await docker(first, 'info -f {{.Swarm.Cluster.DefaultAddrPool}}'), '[10.0.0.0/8]');
+  const [key = 'no key'] =
+    /SWMKEY-\S+/.exec(await docker(first, `${init} --autolock --availability drain`)) ?? [];
+  await docker(first, init);
+  t.is(await docker(first, 'swarm unlock-key -q'), key);
+  t.is(await docker(first, 'node inspect self -f {{.Spec.Availability}}'), 'drain');
+});

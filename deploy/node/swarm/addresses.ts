@@ -78,6 +78,7 @@ export function advertiseAddress(
 ): HostPort {
   if (requested !== '') {
     const [name, port = listen.port] = splitPort(requested);
+    if (port > PORT_MAX) throw invalid(`invalid --advertise-addr: ${requested}: ports end at ${PORT_MAX}`);
     return { host: addressOf(name, '--advertise-addr'), port };
   }
   const host = listen.host === ANYWHERE ? onlyAddress(ignored) : listen.host;

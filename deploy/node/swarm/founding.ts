@@ -5,6 +5,7 @@ import { newClusterState } from '#manager/ca/found.ts';
 import { unlockKeyFor } from '#manager/ca/unlock-key.ts';
 import { mergedSpec } from '#manager/control/cluster.ts';
 import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
+import { suppliedRoot } from '#manager/control/root.ts';
 import { initialNetworks } from '#manager/leader/bootstrap.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -33,12 +34,15 @@ export async function newSwarm(
   routes: readonly string[] = [],
 ): Promise<NewSwarm> {
   const spec = mergedSpec(CLUSTER_DEFAULTS, request.spec);
-  const { addressPools, subnetBits } = request;
+  const { addressPools, subnetBits, root } = request;
   const meshPool = chooseMeshPool(request.meshPool, { routes, addressPools });
   const key = newPrivateKey();
   const founded = await newClusterState(
     await signingRequest(key),
-    { lifetimeMs: spec.nodeCertExpiryNs / NS_PER_MS },
+    {
+      lifetimeMs: spec.nodeCertExpiryNs / NS_PER_MS,
+      ...(root && { rootCa: suppliedRoot(root.certificate, root.key, modules.clock.wallMs()) }),
+    },
     modules,
   );
   const { nodeId, rootCa, joinSecrets } = founded;

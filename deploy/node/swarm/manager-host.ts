@@ -34,7 +34,7 @@ export function machineHost(
   modules: MachineHostModules,
 ): ManagerHost {
   const { identity, folder } = modules;
-  const { listen, raftPort, advertiseHost, release } = settings;
+  const { listen, raftPort, advertiseHost, advertisePort, release } = settings;
   return {
     holdsState: () => hasRaftState(machineDisk, folder.raft, openingLock(identity, folder.raft)),
     async start(beginning, signal) {
@@ -46,6 +46,7 @@ export function machineHost(
         listen,
         raftPort,
         advertiseHost,
+        ...(advertisePort !== undefined && { advertisePort }),
         ...(release && { release }),
       };
       const manager = await startManager({ ...place, beginning, ...(lock && { lock }) }, modules, signal);

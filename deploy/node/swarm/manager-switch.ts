@@ -33,7 +33,7 @@ const RETRY = { firstMs: 500, maxMs: 4_000 };
 const ASK_MS_MAX = 5_000;
 
 /** Addresses and ports of this node's manager. */
-export type ManagerPlace = Pick<SwarmSettings, 'listen' | 'raftPort' | 'advertiseHost'>;
+export type ManagerPlace = Pick<SwarmSettings, 'listen' | 'raftPort' | 'advertiseHost' | 'advertisePort'>;
 
 /** Runs a manager on this node while the node's certificate has the role manager. */
 export class ManagerSwitch implements AsyncDisposable {

@@ -43,6 +43,8 @@ export interface ManagerOpts {
   readonly raftPort: number;
   /** Host that other nodes connect to. */
   readonly advertiseHost: string;
+  /** Port of the control service for other nodes; by default that of `listen`. */
+  readonly advertisePort?: number;
   readonly beginning: ManagerStart;
   /** Secret that encrypts the data keys, if they are locked. */
   readonly lock?: Uint8Array;
@@ -95,8 +97,9 @@ export interface LocalManager extends Omit<RaftModules, 'raftLog'> {
 export function controlAddrOf({
   advertiseHost,
   listen,
-}: Pick<ManagerOpts, 'advertiseHost' | 'listen'>): string {
-  return formatHostPort({ host: advertiseHost, port: listen.port });
+  advertisePort = listen.port,
+}: Pick<ManagerOpts, 'advertiseHost' | 'advertisePort' | 'listen'>): string {
+  return formatHostPort({ host: advertiseHost, port: advertisePort });
 }
 
 /** Starts all modules of a manager; disposing of the result stops them in reverse order. */

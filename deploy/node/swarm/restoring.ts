@@ -89,13 +89,13 @@ export async function restore(
   };
 }
 
-function addressesOf({ advertiseHost, listen, raftPort }: SwarmSettings): {
+function addressesOf(settings: SwarmSettings): {
   raftAddr: string;
   controlAddr: string;
 } {
   return {
-    raftAddr: formatHostPort({ host: advertiseHost, port: raftPort }),
-    controlAddr: controlAddrOf({ advertiseHost, listen }),
+    raftAddr: formatHostPort({ host: settings.advertiseHost, port: settings.raftPort }),
+    controlAddr: controlAddrOf(settings),
   };
 }
 

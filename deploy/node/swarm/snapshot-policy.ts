@@ -1,5 +1,6 @@
 import type { SnapshotPolicy, StorageControl } from '#manager/consensus/consensus.ts';
 import { DEFAULT_LIMITS } from '#manager/consensus/opts.ts';
+import { withinLimits } from '#manager/control/cluster-numbers.ts';
 import type { Store } from '#manager/store/view.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 
@@ -23,7 +24,7 @@ export function followSnapshotPolicy({ store, storage }: SnapshotPolicyModules):
 
 /** One older snapshot is always kept, for analysis if the newest is damaged. */
 function policyOf(spec: ClusterSpec): SnapshotPolicy {
-  const { snapshotEveryEntries, logEntriesForSlowFollowers, keepOldSnapshots } = spec;
+  const { snapshotEveryEntries, logEntriesForSlowFollowers, keepOldSnapshots } = withinLimits(spec);
   return {
     everyEntries: snapshotEveryEntries,
     entriesForSlowFollowers: logEntriesForSlowFollowers,

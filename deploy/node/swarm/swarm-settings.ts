@@ -7,7 +7,6 @@ import { MANAGERS_FILES } from '#agent/session/managers.ts';
 import type { Addresses } from '#manager/api/convert/swarm-requests.ts';
 import { SWARM_DEFAULTS } from '#manager/control/cluster-defaults.ts';
 import type { ForcedClusterSettings } from '#manager/leader/force-new-cluster.ts';
-import { invalid } from '#proto/base/errors.ts';
 import {
   addressTowards,
   advertiseAddress,
@@ -29,6 +28,8 @@ export interface SwarmSettings {
   readonly peerPort: number;
   /** Host that other nodes connect to. */
   readonly advertiseHost: string;
+  /** Port of the control service for other nodes, if a router forwards it to another port of `listen`. */
+  readonly advertisePort?: number;
   readonly dataPathAddr: string;
   /** The interfaces that have `advertiseHost` and `dataPathAddr`; unset for an address that is on no interface. */
   readonly advertiseDevice?: string;
@@ -63,24 +64,16 @@ export async function chooseSettings(
     advertiseAddr === ''
       ? await addressTowards(defaults.managers ?? [], listen, defaults.ignored)
       : undefined;
-  const host = routed ?? advertisedHost(advertiseAddr, listen, defaults.ignored);
+  const { host, port } = advertiseAddress(routed ?? advertiseAddr, listen, defaults.ignored);
   const settings = {
     listen,
     raftPort: await freePort(listen.host, listen.port + 1),
     peerPort: await freePort(listen.host, PEER_PORT),
     advertiseHost: host,
+    ...(port !== listen.port && { advertisePort: port }),
     dataPathAddr: dataPathAddr === undefined ? host : ownAddressOf(dataPathAddr, '--data-path-addr'),
   };
   return withCurrentAddresses(settings, interfaceAddresses());
-}
-
-/** Returns the host to advertise. Throws INVALID_ARGUMENT if the requested port differs from the port of `listen`. */
-function advertisedHost(requested: string, listen: HostPort, ignored?: ReadonlySet<string>): string {
-  const { host, port } = advertiseAddress(requested, listen, ignored);
-  if (port === listen.port) return host;
-  throw invalid(
-    `invalid --advertise-addr: ${requested}: this node listens on port ${listen.port}, and cannot advertise another: leave the port out, or add --listen-addr ${listen.host}:${port}`,
-  );
 }
 
 /** Returns the settings with the requested addresses. Other addresses change only if the machine no longer has them. */
@@ -92,7 +85,9 @@ export function withAddresses(
   const isDefault = listenAddr === '' || listenAddr === SWARM_DEFAULTS.listenAddr;
   const listen = isDefault ? settings.listen : listenAddress(listenAddr);
   const advertised =
-    advertiseAddr === '' ? settings : withAdvertisedHost(settings, advertisedHost(advertiseAddr, listen));
+    advertiseAddr === ''
+      ? settings
+      : withAdvertised({ ...settings, listen }, advertiseAddress(advertiseAddr, listen));
   const next = {
     ...advertised,
     listen,
@@ -111,10 +106,23 @@ export function isBehindNat({ dataPathAddr, dataPathDevice }: SwarmSettings): bo
  * routers lack hairpin NAT. The port must match, too: other ports of the router may lead to other nodes.
  */
 export function directAddress(settings: SwarmSettings, addr: string): string {
-  const { advertiseHost: host, advertiseDevice, listen, peerPort } = settings;
+  const { advertiseHost: host, advertisePort, advertiseDevice, listen, peerPort } = settings;
+  const local = listen.host === '0.0.0.0' ? '127.0.0.1' : listen.host;
+  if (advertisePort !== undefined && addr === formatHostPort({ host, port: advertisePort }))
+    return formatHostPort({ host: local, port: listen.port });
   const port = [listen.port, peerPort].find((own) => addr === formatHostPort({ host, port: own }));
   if (port === undefined || advertiseDevice !== undefined || host.startsWith('127.')) return addr;
-  return formatHostPort({ host: listen.host === '0.0.0.0' ? '127.0.0.1' : listen.host, port });
+  return formatHostPort({ host: local, port });
+}
+
+function withAdvertised(
+  { advertisePort: _former, ...settings }: SwarmSettings,
+  { host, port }: HostPort,
+): SwarmSettings {
+  return {
+    ...withAdvertisedHost(settings, host),
+    ...(port !== settings.listen.port && { advertisePort: port }),
+  };
 }
 
 /**

@@ -2,6 +2,7 @@ import { invalid } from '#proto/base/errors.ts';
 import { parseSubnet } from '#proto/base/ip.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
 import { SWARM_DEFAULTS } from '../../control/cluster-defaults.ts';
+import type { SuppliedRoot } from '../../control/root.ts';
 import {
   booleanField,
   countField,
@@ -11,7 +12,13 @@ import {
   textListField,
   word,
 } from './fields.ts';
-import { type SwarmSpecRequest, swarmSpec, ungroupedSpec, type WireSpec } from './swarm-spec.ts';
+import {
+  type SwarmSpecRequest,
+  suppliedRootOf,
+  swarmSpec,
+  ungroupedSpec,
+  type WireSpec,
+} from './swarm-spec.ts';
 
 const availability = word<NodeAvailability>(
   ['active', 'pause', 'drain'],
@@ -36,6 +43,8 @@ export interface InitRequest extends Addresses {
   /** Pool of the mesh addresses; chosen by the node if absent. */
   readonly meshPool?: string;
   readonly spec: SwarmSpecRequest;
+  /** The root certificate and its key (PEM); generated if absent. */
+  readonly root?: Required<SuppliedRoot>;
   /** Only with `forceNewCluster`: the settings to change in the existing cluster. No defaults are filled in. */
   readonly named?: NamedSettings;
 }
@@ -43,7 +52,7 @@ export interface InitRequest extends Addresses {
 /** Settings that the user gave explicitly. All other settings keep their values. */
 export interface NamedSettings
   extends Partial<
-    Pick<InitRequest, 'availability' | 'addressPools' | 'subnetBits' | 'dataPathPort' | 'meshPool'>
+    Pick<InitRequest, 'availability' | 'addressPools' | 'subnetBits' | 'dataPathPort' | 'meshPool' | 'root'>
   > {
   readonly spec: SwarmSpecRequest;
 }
@@ -98,7 +107,6 @@ const wireInit = objectField<WireInit>({
 /** Decodes the body of POST /swarm/init. */
 export function initRequest(body: unknown): InitRequest {
   const wire = decodeBody(wireInit, body);
-  refuseSuppliedRoot(wire.spec);
   const spec = {
     ...ungroupedSpec(wire.spec ?? {}),
     ...(wire.autoLockManagers && { autoLockManagers: true }),
@@ -111,14 +119,18 @@ export function initRequest(body: unknown): InitRequest {
     dataPathPort: checkedDataPathPort(wire.dataPathPort ?? SWARM_DEFAULTS.dataPathPort),
     ...(wire.meshPool !== undefined && { meshPool: wire.meshPool }),
     spec,
+    ...initialRoot(wire),
     ...(wire.forceNewCluster && { named: namedSettings(wire, spec) }),
   };
 }
 
-function refuseSuppliedRoot({ ca }: WireSpec = {}): void {
-  if (ca?.rootCertificate === undefined && ca?.rootKey === undefined) return;
+/** The first manager needs the key to sign its own certificate. */
+function initialRoot({ spec = {} }: WireInit): Pick<InitRequest, 'root'> {
+  const { certificate, key } = suppliedRootOf(spec);
+  if (certificate !== undefined && key !== undefined) return { root: { certificate, key } };
+  if (certificate === undefined && key === undefined) return {};
   throw invalid(
-    'swarm init takes no SigningCACert and no SigningCAKey: leave them out, then run "docker swarm ca --rotate --ca-cert FILE --ca-key FILE"',
+    'swarm init takes SigningCACert and SigningCAKey only together: for an external CA, leave them out, then run "docker swarm ca --rotate --ca-cert FILE --external-ca …"',
   );
 }
 
@@ -134,6 +146,7 @@ function namedSettings(
     ...(subnetBits !== SWARM_DEFAULTS.subnetBits && { subnetBits }),
     ...(dataPathPort !== undefined && { dataPathPort }),
     ...(meshPool !== undefined && { meshPool }),
+    ...initialRoot(wire),
     spec: {
       ...spec,
       ...(autoLockManagers && { autoLockManagers }),

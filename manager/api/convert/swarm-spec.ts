@@ -1,9 +1,8 @@
 import type { Cluster } from '#proto/types/objects.ts';
 import type { ClusterSpec, ExternalCa } from '#proto/types/specs.ts';
 import { joinToken } from '../../ca/tokens.ts';
-import { SWARM_DEFAULTS } from '../../control/cluster-defaults.ts';
+import { UNLIMITED_HISTORY } from '../../control/cluster-numbers.ts';
 import type { SuppliedRoot } from '../../control/root.ts';
-import { sameValue } from '../../store/same.ts';
 import {
   absentEncodedAs,
   countField,
@@ -15,6 +14,7 @@ import {
   givenTextMapField,
   integerField,
   listField,
+  mappedField,
   objectField,
   textField,
   textMapField,
@@ -60,13 +60,18 @@ const externalCa = objectField<ExternalCa>({
   caCert: ['CACert', textField],
 });
 
+const historyLimit = mappedField<number, number>(givenIntegerField, {
+  decode: (limit) => (limit < 0 ? UNLIMITED_HISTORY : limit),
+  encode: (limit) => (limit === UNLIMITED_HISTORY ? -1 : limit),
+});
+
 export const swarmSpec = objectField<WireSpec>({
   name: ['Name', textField],
   labels: ['Labels', absentEncodedAs(givenTextMapField, {})],
   orchestration: [
     'Orchestration',
     objectField<NonNullable<WireSpec['orchestration']>>({
-      taskHistoryPerSlot: ['TaskHistoryRetentionLimit', givenIntegerField],
+      taskHistoryPerSlot: ['TaskHistoryRetentionLimit', historyLimit],
     }),
   ],
   raft: [
@@ -119,11 +124,12 @@ export interface SwarmUpdateRequest {
 /** Decodes the body of POST /swarm/update. */
 export function swarmUpdateRequest(body: unknown): SwarmUpdateRequest {
   const wire = decodeBody(swarmSpec, body);
-  const { rootCertificate: certificate, rootKey: key } = wire.ca ?? {};
-  return {
-    spec: ungroupedSpec(wire),
-    root: { ...(certificate !== undefined && { certificate }), ...(key !== undefined && { key }) },
-  };
+  return { spec: ungroupedSpec(wire), root: suppliedRootOf(wire) };
+}
+
+export function suppliedRootOf({ ca = {} }: WireSpec): SuppliedRoot {
+  const { rootCertificate: certificate, rootKey: key } = ca;
+  return { ...(certificate !== undefined && { certificate }), ...(key !== undefined && { key }) };
 }
 
 /** Flattens the nested settings of the Engine API. */
@@ -177,15 +183,10 @@ export function clusterView(cluster: Cluster): Record<string, unknown> {
     Spec: swarmSpecView(cluster.spec),
     TLSInfo: clusterTls(cluster),
     RootRotationInProgress: cluster.rootRotation !== undefined,
-    DefaultAddrPool: isDefaultPool(cluster) ? null : [...cluster.addressPools],
+    DefaultAddrPool: cluster.addressPools,
     SubnetSize: cluster.subnetBits,
     DataPathPort: cluster.dataPathPort,
   };
-}
-
-/** Docker returns address pools only if the user has set them. */
-function isDefaultPool({ addressPools }: Cluster): boolean {
-  return sameValue(addressPools, SWARM_DEFAULTS.addressPools);
 }
 
 /** Converts the cluster for GET /swarm, with its join tokens. */

@@ -2,7 +2,7 @@ import type { Addresses, NamedSettings } from '#manager/api/convert/swarm-reques
 import { refusalOf } from '#manager/api/manager.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
 import { hasRaftState } from '#manager/consensus/state.ts';
-import { checkForcedClusterSettings } from '#manager/leader/force-new-cluster.ts';
+import { checkForcedClusterSettings, type ForcedClusterSettings } from '#manager/leader/force-new-cluster.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { openingLock } from '../manager-lock.ts';
@@ -22,23 +22,31 @@ export function recoverSwarm(
   named?: NamedSettings,
 ): Promise<NodeId> {
   return membership.change(async () => {
-    const { folder } = membership.modules;
+    const { folder, log } = membership.modules;
     if (membership.state.kind === 'locked') throw refusalOf('locked');
     const settings = await folder.read();
     const { certified } = membership;
     if (settings === undefined || certified === undefined || !holdsManager(membership))
       throw new ShoalError('NOT_MANAGER', NOT_MANAGER);
-    if (named) checkForcedClusterSettings(membership.services?.manager.current?.store.view().cluster, named);
+    const cluster = membership.services?.manager.current?.store.view().cluster;
+    const kept = named ? checkForcedClusterSettings(cluster, named) : [];
+    if (kept.length > 0)
+      log.warn('--force-new-cluster continues the existing swarm, which keeps some settings', { kept });
     const next = {
       ...withAddresses(settings, requested),
       alone: true,
-      ...(named && { aloneSettings: named }),
+      ...(named && { aloneSettings: changeable(named) }),
     };
     await folder.write(next);
     await membership.stop();
     await startAgain(membership, next);
     return certified.nodeId;
   });
+}
+
+/** Leaves out a supplied root, whose key must not be stored in clear text. */
+function changeable({ spec, availability }: NamedSettings): ForcedClusterSettings {
+  return { spec, ...(availability && { availability }) };
 }
 
 function holdsManager({ certified, modules: { identity, folder } }: SwarmMembership): boolean {

@@ -89,12 +89,19 @@ export class SwarmMembership implements AsyncDisposable {
     run: (settings: SwarmSettings) => Promise<T>,
   ): Promise<T> {
     if (this.#state.kind !== 'inactive') throw new ShoalError('UNAVAILABLE', ALREADY_MEMBER);
-    const { folder, machine } = this.modules;
+    const { folder, machine, log } = this.modules;
     const chosen = await chooseSettings(requested, {
       advertiseAddr: this.opts.swarmDefaultAdvertiseAddr,
       ignored: bridgeAddresses(machine),
       managers: (requested.remoteAddrs ?? []).map(managerAddress),
     });
+    const { advertisePort, listen, raftPort, peerPort } = chosen;
+    if (advertisePort !== undefined)
+      log.warn('the advertised port must be forwarded to the listen port, and the other ports unchanged', {
+        advertisePort,
+        listenPort: listen.port,
+        otherPorts: [raftPort, peerPort],
+      });
     const settings = { ...chosen, ...(founding && { founding }) };
     await folder.write(settings);
     this.apply({ kind: 'starting', settings });

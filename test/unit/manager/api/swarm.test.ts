@@ -36,7 +36,7 @@ test('swarm: returns settings and join tokens, but no keys', async (t) => {
   t.not(shown.JoinTokens.Worker, shown.JoinTokens.Manager);
   t.false(JSON.stringify(shown).includes('PRIVATE KEY'));
   t.like(shown, {
-    DefaultAddrPool: null,
+    DefaultAddrPool: ['10.0.0.0/8'],
     SubnetSize: 24,
     DataPathPort: 4789,
     RootRotationInProgress: false,
@@ -88,12 +88,35 @@ test('swarm update: certificates may be valid for ten years', async (t) => {
   t.like((await swarm(lab)).Spec, { CAConfig: { NodeCertExpiry } });
 });
 
+test('swarm update: numbers that Docker accepts are shown as given, so that a second run changes nothing', async (t) => {
+  await using lab = await ApiLab.open();
+  const { Version } = await swarm(lab);
+  const asked = {
+    Dispatcher: { HeartbeatPeriod: 10 },
+    Orchestration: { TaskHistoryRetentionLimit: -1 },
+    Raft: { ElectionTick: 2, HeartbeatTick: 3, KeepOldSnapshots: 5_000 },
+  };
+  t.is((await lab.call('POST', `/swarm/update?version=${Version.Index}`, asked)).status, 200);
+  t.like((await swarm(lab)).Spec, asked);
+});
+
+test('service create: a constraint with an unknown key is accepted with a warning', async (t) => {
+  await using lab = await ApiLab.open();
+  const TaskTemplate = { ContainerSpec: { Image: 'web' }, Placement: { Constraints: ['node.label != x'] } };
+  const { status, body } = await lab.call('POST', '/services/create', { Name: 'web', TaskTemplate });
+  t.is(status, 201);
+  t.regex(
+    JSON.stringify(body),
+    /'node.label != x' matches no node: unknown key 'node.label': expected one of node.id/,
+  );
+});
+
 const refused: readonly (readonly [asked: object, status: number, message: RegExp])[] = [
   [{ Name: 'mine' }, 400, /^swarm spec must be named "default"$/],
   [{ CAConfig: { NodeCertExpiry: 1 } }, 400, /^minimum certificate expiry time is: 1h0m0s$/],
   [{ CAConfig: { NodeCertExpiry: 9.3e18 } }, 400, /^maximum certificate expiry time is: 2562047h0m0s$/],
   [{ Dispatcher: { HeartbeatPeriod: -1 } }, 400, /^heartbeat time period cannot be a negative duration$/],
-  [{ Orchestration: { TaskHistoryRetentionLimit: -1 } }, 501, /not supported yet/],
+  [{ Raft: { ElectionTick: 2 ** 32 } }, 400, /can be at most 4294967295/],
   [
     { CAConfig: { SigningCAKey: 'k' } },
     400,

@@ -1,28 +1,28 @@
 import test from 'ava';
 import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
-import { checkClusterNumbers } from '#manager/control/cluster-numbers.ts';
-import { messageOf } from '#proto/base/errors.ts';
-import type { ClusterSpec } from '#proto/types/specs.ts';
+import { heartbeatPeriodMsOf, numberWarnings, withinLimits } from '#manager/control/cluster-numbers.ts';
 
-function whyNot(asked: Partial<ClusterSpec>): string {
-  try {
-    checkClusterNumbers({ ...CLUSTER_DEFAULTS, ...asked });
-    return '';
-  } catch (error) {
-    return messageOf(error);
-  }
-}
+test('cluster settings: the defaults apply as given, without a warning', (t) => {
+  t.deepEqual(withinLimits(CLUSTER_DEFAULTS), CLUSTER_DEFAULTS);
+  t.deepEqual(numberWarnings(CLUSTER_DEFAULTS), []);
+  t.deepEqual(numberWarnings({ ...CLUSTER_DEFAULTS, heartbeatPeriodNs: 0 }), []);
+});
 
-test('cluster settings: values beyond the limits are refused, and the error names the limit', (t) => {
-  t.is(whyNot({}), '');
-  t.is(whyNot({ heartbeatPeriodNs: 0 }), '', 'the default');
-  t.is(whyNot({ heartbeatPeriodNs: 1 }), 'invalid HeartbeatPeriod 0.000001ms: expected 100ms to 3600000ms');
-  t.is(
-    whyNot({ taskHistoryPerSlot: 1_000_000 }),
-    'invalid TaskHistoryRetentionLimit 1000000: it can be at most 1000',
+test('cluster settings: a count above its limit is reduced, with a warning', (t) => {
+  const spec = { ...CLUSTER_DEFAULTS, taskHistoryPerSlot: 1_000_000, snapshotEveryEntries: 2 ** 50 };
+  t.like(withinLimits(spec), { taskHistoryPerSlot: 1_000, snapshotEveryEntries: 1_000_000 });
+  t.deepEqual(numberWarnings(spec), [
+    'TaskHistoryRetentionLimit is unlimited or above 1000: 1000 applies',
+    'SnapshotInterval is unlimited or above 1000000: 1000000 applies',
+  ]);
+});
+
+test('cluster settings: a tiny heartbeat period gives the default, and a huge one an hour', (t) => {
+  const periodsMs = [10, 100e6, 7e9, 1e15].map((heartbeatPeriodNs) =>
+    heartbeatPeriodMsOf({ heartbeatPeriodNs }),
   );
-  t.is(
-    whyNot({ snapshotEveryEntries: 2 ** 50 }),
-    `invalid SnapshotInterval ${2 ** 50}: it can be at most 1000000`,
-  );
+  t.deepEqual(periodsMs, [5_000, 100, 7_000, 3_600_000]);
+  t.deepEqual(numberWarnings({ ...CLUSTER_DEFAULTS, heartbeatPeriodNs: 10 }), [
+    'HeartbeatPeriod is 10ns, outside of 100ms to 3600000ms: 5000ms applies',
+  ]);
 });

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { checkRaftTicks, requestedRaftTimes } from '#manager/control/cluster-numbers.ts';
+import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
+import { numberWarnings, requestedRaftTimes } from '#manager/control/cluster-numbers.ts';
 
 const ticks = (electionTicks: number, heartbeatTicks: number) => ({ electionTicks, heartbeatTicks });
 
@@ -13,12 +14,8 @@ test('Raft ticks: other values are seconds', (t) => {
   t.deepEqual(requestedRaftTimes(ticks(10, 2)), { electionMs: 10_000, heartbeatMs: 2_000 });
 });
 
-test('Raft ticks: values that cannot be applied are refused, unless they are stored already', (t) => {
-  for (const spec of [ticks(3, 3), ticks(10, 50), ticks(5_000, 1)]) {
-    t.throws(() => checkRaftTicks(spec, ticks(10, 1)), {
-      message: /^invalid ElectionTick \d+: expected more than/,
-    });
-    t.notThrows(() => checkRaftTicks(spec, spec));
-  }
+test('Raft ticks: values that cannot be applied are reduced, with a warning', (t) => {
+  for (const spec of [ticks(3, 3), ticks(10, 50), ticks(5_000, 1)])
+    t.regex(numberWarnings({ ...CLUSTER_DEFAULTS, ...spec }).join(), /^ElectionTick \d+ should be more than/);
   t.deepEqual(requestedRaftTimes(ticks(5_000, 9_000)), { electionMs: 300_000, heartbeatMs: 299_000 });
 });

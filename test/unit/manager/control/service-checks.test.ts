@@ -66,11 +66,6 @@ const refused: readonly (readonly [title: string, spec: ServiceSpec, message: st
       'constraint expected one operator from ==, !=, >=, <=, >, <, in (a, b), notin (a, b), like, notlike, exists, notexists',
     ],
     [
-      'a constraint on a key that no node has',
-      task({ placement: { constraints: ['node.rol==manager'] } }),
-      "placement constraint 'node.rol == manager': unknown key 'node.rol': expected one of node.id, node.hostname, node.ip, node.role, node.platform.os, node.platform.arch, node.labels.<name>, engine.labels.<name>",
-    ],
-    [
       'a negative generic resource',
       task({ resources: { reservations: { generic: [{ kind: 'gpu', count: -1 }] } } }),
       'invalid generic resource gpu=-1: it cannot be negative',
@@ -209,7 +204,7 @@ const refused: readonly (readonly [title: string, spec: ServiceSpec, message: st
     [
       'a job with an update configuration',
       spec({ mode: { kind: 'global-job' }, update: { parallelism: 1 } }),
-      'update and rollback configuration is not supported for jobs',
+      'Jobs may not have an update config',
     ],
     ['negative update delay', spec({ update: { delayNs: -1 } }), 'TaskSpec: update-delay cannot be negative'],
     [

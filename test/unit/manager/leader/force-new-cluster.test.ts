@@ -83,14 +83,20 @@ test('force new cluster: named settings are applied, and all others keep their v
   t.deepEqual(await continueWith({}), changed);
 });
 
-test('force new cluster: invalid settings, and new values of those that never change, are refused', async (t) => {
+test('force new cluster: invalid settings are refused, and those that never change are named', async (t) => {
   await using at = await openTestStoreWith([{ kind: 'putCluster', cluster: clusterRow(await testCa()) }]);
   const { cluster } = at.store.view();
-  const check = (body: object) => () => checkForcedClusterSettings(cluster, named(body));
-  t.notThrows(check({ DefaultAddrPool: cluster?.addressPools, DataPathPort: cluster?.dataPathPort }));
-  t.throws(check({ DataPathPort: 5000 }), { message: /cannot change --data-path-port from 4789 to 5000/ });
-  t.throws(check({ DefaultAddrPool: ['172.28.0.0/16'] }), { message: /cannot change --default-addr-pool / });
-  t.throws(check({ SubnetSize: 26 }), { message: /--default-addr-pool-mask-length from 24 to 26/ });
-  t.throws(check({ MeshAddrPool: '248.0.0.0/10' }), { message: /--mesh-addr-pool from 100.64.0.0\/10/ });
-  t.throws(check({ Spec: { CAConfig: { NodeCertExpiry: 1e9 } } }), { message: /minimum certificate expiry/ });
+  const kept = (body: object): string[] => checkForcedClusterSettings(cluster, named(body));
+  t.deepEqual(kept({ DefaultAddrPool: cluster?.addressPools, DataPathPort: cluster?.dataPathPort }), []);
+  t.deepEqual(kept({ DataPathPort: 5000, DefaultAddrPool: ['172.28.0.0/16'] }), [
+    '--default-addr-pool',
+    '--data-path-port',
+  ]);
+  t.deepEqual(kept({ SubnetSize: 26, MeshAddrPool: '248.0.0.0/10' }), [
+    '--default-addr-pool-mask-length',
+    '--mesh-addr-pool',
+  ]);
+  t.throws(() => kept({ Spec: { CAConfig: { NodeCertExpiry: 1e9 } } }), {
+    message: /minimum certificate expiry/,
+  });
 });

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { newSwarm } from '#deploy/node/swarm/founding.ts';
 import { type InitRequest, initRequest } from '#manager/api/convert/swarm-requests.ts';
+import { createRootCa } from '#manager/ca/root.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { seededRandom } from '#proto/base/random.ts';
 
@@ -36,6 +37,13 @@ test('a swarm is not made with settings that could not be updated to', async (t)
   });
 });
 
+test('a swarm begins with the root certificate that the user supplies', async (t) => {
+  const { certificate, key } = await createRootCa(modules);
+  const Spec = { CAConfig: { SigningCACert: certificate, SigningCAKey: key } };
+  const { identity } = await newSwarm(asked({ Spec }), modules);
+  t.is(identity.roots, certificate);
+});
+
 async function rangesOf(body: object, routes: readonly string[] = []): Promise<unknown> {
   const { changes } = await newSwarm(asked(body), modules, routes);
   const mesh = changes.find((change) => change.kind === 'putCluster')?.cluster.meshPool;
@@ -65,7 +73,7 @@ for (const [body, message] of [
   [{ MeshAddrPool: '192.168.0.0/16' }, /this machine has a route to 192.168.1.0\/24/],
   [{ MeshAddrPool: '10.0.0.0/8' }, /leaves no subnet in the default address pool/],
   [{ DefaultAddrPool: ['10.5.0.0/25'] }, /10.5.0.0\/25 is smaller than its subnets of \/24/],
-  [{ Spec: { CAConfig: { SigningCACert: 'PEM' } } }, /takes no SigningCACert/],
+  [{ Spec: { CAConfig: { SigningCACert: 'PEM' } } }, /SigningCACert and SigningCAKey only together/],
 ] as const)
   test(`init: refuses ${JSON.stringify(body)}`, async (t) => {
     await t.throwsAsync(rangesOf(body, ['192.168.1.0/24']), { message });

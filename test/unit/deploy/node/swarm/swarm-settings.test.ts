@@ -1,5 +1,6 @@
 import test from 'ava';
 import { interfaceAddresses } from '#deploy/node/swarm/addresses.ts';
+import { controlAddrOf } from '#deploy/node/swarm/manager.ts';
 import { directAddress, type SwarmSettings, withAddresses } from '#deploy/node/swarm/swarm-settings.ts';
 
 const SETTINGS: SwarmSettings = {
@@ -25,10 +26,11 @@ test('settings: behind NAT, the data path follows a new advertised address', (t)
   t.is(withAddresses(before, { listenAddr: '', advertiseAddr: '203.0.113.8' }).dataPathAddr, '203.0.113.8');
 });
 
-test('settings: an advertised port on which the node does not listen is refused', (t) => {
-  t.throws(() => withAddresses(SETTINGS, { listenAddr: '', advertiseAddr: '203.0.113.7:4000' }), {
-    message: /listens on port 2377.*--listen-addr 0.0.0.0:4000/,
-  });
+test('settings: an advertised port may differ from the listen port, which the node itself then dials', (t) => {
+  const forwarded = withAddresses(SETTINGS, { listenAddr: '', advertiseAddr: '203.0.113.7:4000' });
+  t.is(controlAddrOf(forwarded), '203.0.113.7:4000');
+  t.is(directAddress(forwarded, '203.0.113.7:4000'), '127.0.0.1:2377');
+  t.is(withAddresses(forwarded, { listenAddr: '', advertiseAddr: '203.0.113.7' }).advertisePort, undefined);
   t.is(
     withAddresses(SETTINGS, { listenAddr: '0.0.0.0:4000', advertiseAddr: '203.0.113.7:4000' }).listen.port,
     4000,
