@@ -207,10 +207,16 @@ export class CacheFolders implements KeptFolders {
   }
 }
 
+/** True if a cache mount asks for another owner or mode than the default. */
+export function hasOwnAttributes({ owner, mode }: Pick<CacheRequest, 'owner' | 'mode'>): boolean {
+  return owner.uid !== 0 || owner.gid !== 0 || mode !== DEFAULT_MODE;
+}
+
 /** Returns the name of a cache, with which the names of its folders begin. */
-function cacheNameOf({ id, owner: { uid, gid }, mode, seed }: CacheRequest): string {
-  const isPlain = uid === 0 && gid === 0 && mode === DEFAULT_MODE && seed === undefined;
-  const text = isPlain ? id : [id, uid, gid, mode, seed?.hash].join('\0');
+function cacheNameOf(request: CacheRequest): string {
+  const { id, owner, mode, seed } = request;
+  const isPlain = seed === undefined && !hasOwnAttributes(request);
+  const text = isPlain ? id : [id, owner.uid, owner.gid, mode, seed?.hash].join('\0');
   return createHash('sha256').update(text).digest('hex').slice(0, ID_LENGTH);
 }
 

@@ -1,3 +1,5 @@
+import { chmodSync, chownSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import type { MountPoint } from '../../containers/record.ts';
 import type { MemoryFile } from '../../engine.ts';
@@ -90,9 +92,17 @@ function bindOf(
 ): MountPoint {
   const path = pathInRoot(files.root.value, files.path.value);
   if (!writable) return pointOf(path, target, false);
-  const view = folders.discardedView(path);
+  const isFolder = statSync(path).isDirectory();
+  const view = folders.discardedView(isFolder ? path : dirname(path));
   stack.defer(() => folders.unmount(view));
-  return pointOf(view, target, true);
+  if (isFolder) copyOwnerAndMode(path, view);
+  return pointOf(isFolder ? view : join(view, basename(path)), target, true);
+}
+
+function copyOwnerAndMode(from: string, to: string): void {
+  const { uid, gid, mode } = statSync(from);
+  chownSync(to, uid, gid);
+  chmodSync(to, mode);
 }
 
 function cacheRequestOf({ files, emptied, ...mount }: CacheMount, tools: StepTools): CacheRequest {
@@ -101,6 +111,10 @@ function cacheRequestOf({ files, emptied, ...mount }: CacheMount, tools: StepToo
 }
 
 async function copySeed(files: MountedFiles, root: string, { modules, signal }: StepTools): Promise<void> {
+  const path = pathInRoot(files.root.value, files.path.value);
+  if (!statSync(path).isDirectory())
+    throw invalid(`source ${files.path.value} of a cache mount is a file: name the folder that contains it`);
+  copyOwnerAndMode(path, root);
   const source = { root: files.root.value, path: files.path.value, unpack: false, exclude: [] };
   const args = { root, dest: '/', sources: [source], mtime: 0, keepOwners: true, style: 'buildkit' } as const;
   await modules.images.store.pool.run('copy', args, { signal });

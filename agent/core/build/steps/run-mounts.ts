@@ -1,3 +1,4 @@
+import { hasOwnAttributes } from '../cache/folders.ts';
 import { unkeyed } from '../cache/step-key.ts';
 import type { MountedFiles, ResolvedMount } from '../execute/mounts.ts';
 import type { RunMount } from '../language/run-mounts.ts';
@@ -28,10 +29,14 @@ async function withFiles(stage: StageBuild, mount: RunMount, stack: DisposableSt
   if (mount.type !== 'cache') return mount;
   const { from, source, ...options } = mount;
   const { cacheNamespace } = stage.build.options;
+  const isWhole = workdirIn('/', source) === '/';
+  // As in BuildKit, an owner or a mode asks for a new folder, unless `source` names one.
+  const isSeeded = from !== undefined && !(isWhole && hasOwnAttributes(mount));
+  const id = isWhole ? mount.id : `${mount.id}:${workdirIn('/', source)}`;
   return {
     ...options,
-    id: cacheNamespace === undefined ? mount.id : `${cacheNamespace}/${mount.id}`,
-    files: from === undefined ? undefined : await filesOf(stage, from, source, stack),
+    id: cacheNamespace === undefined ? id : `${cacheNamespace}/${id}`,
+    files: isSeeded ? await filesOf(stage, from, source, stack) : undefined,
     emptied: unkeyed(stage.usesCache ? undefined : stage.build.results.emptiedCaches),
   };
 }
