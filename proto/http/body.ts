@@ -31,8 +31,28 @@ export async function readJson<T>(headers: IncomingHttpHeaders, body: AsyncItera
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     if (/after JSON/.test(reason)) throw invalid('unexpected content after JSON');
-    throw invalid(`invalid JSON: ${reason}`);
+    throw invalid(`invalid JSON: ${inGoWords(reason, text)}`);
   }
+}
+
+/** The beginnings of V8's syntax errors, and how Go's decoder names the same place. */
+const PLACES: readonly (readonly [RegExp, string])[] = [
+  [/^Expected (double-quoted )?property name/, 'looking for beginning of object key string'],
+  [/^Expected ':'/, 'after object key'],
+  [/^Expected ',' or '}'/, 'after object key:value pair'],
+  [/^Expected ',' or ']'/, 'after array element'],
+];
+
+/** Returns a syntax error of JSON.parse as Docker words it, which clients match; unchanged if it is a rare one. */
+function inGoWords(reason: string, text: string): string {
+  const token = /^Unexpected token '(.)'/su.exec(reason)?.[1];
+  if (token !== undefined) return `invalid character '${token}' looking for beginning of value`;
+  const position = Number(/ at position (\d+)/.exec(reason)?.[1] ?? text.length);
+  if (position >= text.length) return 'unexpected EOF';
+  const place = PLACES.find(([beginning]) => beginning.test(reason))?.[1];
+  return place === undefined
+    ? reason
+    : `invalid character '${text[position]}' ${place} (position ${position})`;
 }
 
 export async function readAll(body: AsyncIterable<Uint8Array>, bytesMax: number): Promise<Buffer> {

@@ -32,14 +32,11 @@ export function splitDeviceRule(rule: string): readonly string[] {
   return match.slice(1);
 }
 
-const SECURITY_OPTIONS = [
-  'seccomp',
-  'no-new-privileges',
-  'apparmor',
-  'label',
-  'systempaths',
-  'writable-cgroups',
-];
+const SECURITY_SWITCHES = ['no-new-privileges', 'writable-cgroups'] as const;
+const SECURITY_OPTIONS = ['seccomp', 'apparmor', 'label', 'disable', 'systempaths'];
+/** The words of Go's strconv.ParseBool. A switch without a value is on. */
+const SWITCH_ON = ['', '1', 't', 'T', 'true', 'True', 'TRUE'];
+const SWITCH_OFF = ['0', 'f', 'F', 'false', 'False', 'FALSE'];
 
 /** Returns name and value of a `--security-opt`, which `=` or `:` separates. */
 export function splitSecurityOption(option: string): readonly [name: string, value: string] {
@@ -47,10 +44,22 @@ export function splitSecurityOption(option: string): readonly [name: string, val
   return at < 0 ? [option, ''] : [option.slice(0, at), option.slice(at + 1)];
 }
 
-/** Throws INVALID_ARGUMENT for an unknown option or a seccomp profile that is not JSON. */
+/** Returns the last value that these `--security-opt` give a switch; undefined if they do not name it. */
+export function securitySwitch(
+  options: readonly string[] | null | undefined,
+  name: (typeof SECURITY_SWITCHES)[number],
+): boolean | undefined {
+  const found = options?.map(splitSecurityOption).findLast(([other]) => other === name);
+  return found && SWITCH_ON.includes(found[1]);
+}
+
+/** Throws INVALID_ARGUMENT for an unknown option, a switch that is neither on nor off, or a profile that is not JSON. */
 export function checkSecurityOption(option: string): void {
   const [name, value] = splitSecurityOption(option);
-  if (!SECURITY_OPTIONS.includes(name)) throw invalid(`invalid --security-opt 2: "${option}"`);
+  const isKnown = SECURITY_SWITCHES.some((other) => other === name)
+    ? [...SWITCH_ON, ...SWITCH_OFF].includes(value)
+    : SECURITY_OPTIONS.includes(name);
+  if (!isKnown) throw invalid(`invalid --security-opt 2: "${option}"`);
   if (name === 'seccomp') seccompProfile(value);
 }
 

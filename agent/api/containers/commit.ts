@@ -26,10 +26,10 @@ export function commitRoutes(modules: CommitModules): Route[] {
 
 async function commitContainer({ engine, store }: CommitModules, request: ApiRequest): Promise<Reply> {
   const { query, signal } = request;
-  const container = engine.containers.find(query.get('container') ?? '');
   const reference = referenceOf(query);
   const body = hasBody(request.headers) ? await request.json<Partial<ContainerConfig> | null>() : null;
   const givenConfig = body && checkedBody(body, CONTAINER);
+  const container = engine.containers.find(query.get('container') ?? '');
   const run = applyChanges({ ...container.spec.config, ...givenConfig }, query.getAll('changes'));
   const { spec } = container;
   const opts = {

@@ -7,15 +7,17 @@ import {
   matchesRegExp,
   parseFilters,
 } from '#proto/http/filters.ts';
-import { boolQuery } from '#proto/http/types.ts';
+import { type ApiRequest, boolQuery } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
+import { compareTimestamps } from '../../core/containers/record.ts';
 import { linkNamesById } from '../../core/networks/links.ts';
 import type { Engine } from '../../core/open-engine.ts';
-import { mountsView, networksView, portList } from './container-views.ts';
+import { manifestView, mountsView, networksView, portList } from './container-views.ts';
 import { humanDuration } from './duration.ts';
 
 const KEYS = [
   'ancestor',
+  'annotation',
   'before',
   'exited',
   'expose',
@@ -38,7 +40,7 @@ const HEALTHS = ['none', 'starting', 'healthy', 'unhealthy'];
 /** Returns the response of GET /containers/json: the selected containers, newest first. */
 export async function listContainers(
   engine: Engine,
-  query: URLSearchParams,
+  { query, version }: ApiRequest,
 ): Promise<Record<string, unknown>[]> {
   const filters = parseFilters(query, KEYS);
   const limit = Number(query.get('limit') ?? 0);
@@ -51,12 +53,33 @@ export async function listContainers(
   const chosen = engine.containers
     .all()
     .filter((container) => (all || container.isRunning) && isChosen(container, filters, engine))
-    .sort((a, b) => b.spec.createdAt.localeCompare(a.spec.createdAt));
+    .sort(compareAges)
+    .reverse();
   const shown = limit > 0 ? chosen.slice(0, limit) : chosen;
   const nowMs = engine.modules.clock.wallMs();
   const linkNames = linkNamesById(engine.modules.containers);
-  const views = shown.map((container) => listView(container, nowMs, linkNames.get(container.id)));
+  const views = shown.map((container) => ({
+    ...listView(container, nowMs, linkNames.get(container.id)),
+    ...newerFields(container, version.minor),
+  }));
   return boolQuery(query, 'size') ? withSizes(engine, shown, views) : views;
+}
+
+/** Negative if `a` was created before `b`. */
+function compareAges(a: Container, b: Container): number {
+  return compareTimestamps(a.spec.createdAt, b.spec.createdAt);
+}
+
+/** Returns the fields that API 1.46 to 1.52 have added to the list. */
+function newerFields(container: Container, minor: number): Record<string, unknown> {
+  const { NetworkMode = 'bridge', Annotations } = container.spec.hostConfig;
+  const { Status = 'none', FailingStreak = 0 } = container.state().Health ?? {};
+  return {
+    ...(minor >= 46 &&
+      Object.keys(Annotations ?? {}).length > 0 && { HostConfig: { NetworkMode, Annotations } }),
+    ...manifestView(container, minor),
+    ...(minor >= 52 && { Health: { Status, FailingStreak } }),
+  };
 }
 
 function checkWords(filters: Filters, key: string, known: readonly string[]): void {
@@ -147,16 +170,8 @@ function isChosen(container: Container, filters: Filters, engine: Engine): boole
     ) &&
     matchesFilter(filters, 'health', (value) => (run.health?.Status ?? 'none') === value) &&
     matchesFilter(filters, 'ancestor', (value) => isOfImage(container, value)) &&
-    matchesFilter(
-      filters,
-      'before',
-      (value) => spec.createdAt < engine.containers.find(value).spec.createdAt,
-    ) &&
-    matchesFilter(
-      filters,
-      'since',
-      (value) => spec.createdAt > engine.containers.find(value).spec.createdAt,
-    ) &&
+    matchesFilter(filters, 'before', (value) => compareAges(container, engine.containers.find(value)) < 0) &&
+    matchesFilter(filters, 'since', (value) => compareAges(container, engine.containers.find(value)) > 0) &&
     matchesFilter(filters, 'network', (value) => isOnNetwork(container, value)) &&
     matchesFilter(filters, 'volume', (value) =>
       spec.mounts.some(({ name, destination, source }) => [name, destination, source].includes(value)),
@@ -164,6 +179,7 @@ function isChosen(container: Container, filters: Filters, engine: Engine): boole
     matchesFilter(filters, 'publish', (value) => hasPort(container, value, true)) &&
     matchesFilter(filters, 'expose', (value) => hasPort(container, value, false)) &&
     (isTask === undefined || 'com.docker.swarm.task.id' in (spec.config.Labels ?? {}) === isTask) &&
+    matchesLabels(filters, spec.hostConfig.Annotations, 'annotation') &&
     matchesLabels(filters, spec.config.Labels)
   );
 }

@@ -5,30 +5,41 @@ import { type ContainerUsage, usageOf } from '../../core/execs/usage.ts';
 import type { Engine } from '../../core/open-engine.ts';
 
 const EVERY_MS = 1_000;
+const OS_TYPE_SINCE_MINOR = 52;
 
 interface Sample {
   readonly read: string;
   readonly usage: ContainerUsage | undefined;
 }
 
+type SampleView = (now: Sample, before: Sample | undefined) => Record<string, unknown>;
+
 /** Handles GET /containers/{id}/stats: returns one sample, or one per second until the client disconnects. */
-export async function stats(engine: Engine, { ref, query, signal }: ApiRequest): Promise<Reply> {
+export async function stats(engine: Engine, { ref, query, signal, version }: ApiRequest): Promise<Reply> {
   const container = engine.containers.find(ref);
+  const view: SampleView = (now, before) => ({
+    ...statsView(engine, container, now, before),
+    ...(version.minor >= OS_TYPE_SINCE_MINOR && { os_type: 'linux' }),
+  });
   if (boolQuery(query, 'stream', true))
-    return streamReply('application/json', samples(engine, container, signal));
+    return streamReply('application/json', samples(engine, container, view, signal));
   const first = sample(engine, container);
-  if (boolQuery(query, 'one-shot') || first.usage === undefined)
-    return json(statsView(engine, container, first, undefined));
+  if (boolQuery(query, 'one-shot') || first.usage === undefined) return json(view(first, undefined));
   await engine.modules.clock.sleep(EVERY_MS, signal);
-  return json(statsView(engine, container, sample(engine, container), first));
+  return json(view(sample(engine, container), first));
 }
 
-async function* samples(engine: Engine, container: Container, signal: AbortSignal): AsyncGenerator<string> {
+async function* samples(
+  engine: Engine,
+  container: Container,
+  view: SampleView,
+  signal: AbortSignal,
+): AsyncGenerator<string> {
   const { containers, clock } = engine.modules;
   let before: Sample | undefined;
   while (!signal.aborted && containers.get(container.id)) {
     const now = sample(engine, container);
-    yield `${JSON.stringify(statsView(engine, container, now, before))}\n`;
+    yield `${JSON.stringify(view(now, before))}\n`;
     before = now;
     await clock.sleep(EVERY_MS, signal).catch(() => undefined);
   }

@@ -93,8 +93,18 @@ export async function attach(engine: Engine, request: ApiRequest): Promise<Reply
   const tty = container.spec.config.Tty ?? false;
   const wants = readAttachOptions(query, !tty);
   await skipBody(request);
-  connectClient(engine, container, wants, () => request.hijack(streamMediaType(tty, version.minor)));
+  connectClient(engine, container, wants, () =>
+    closingWithClient(request.hijack(streamMediaType(tty, version.minor))),
+  );
   return { kind: 'hijacked' };
+}
+
+/**
+ * A client that has disconnected looks like one that has only ended its input, and would be kept until the container's next
+ * output. On a Unix socket an empty write tells them apart: it fails if the client is gone, which closes the connection.
+ */
+function closingWithClient(client: Duplex): Duplex {
+  return client.once('end', () => void writeTo(client, Buffer.alloc(0)));
 }
 
 /** The options of an attach request. */

@@ -69,10 +69,16 @@ const HOST_CONFIG_DEFAULTS: HostConfig & Readonly<Record<string, unknown>> = {
   CpuPercent: 0,
   IOMaximumIOps: 0,
   IOMaximumBandwidth: 0,
+  MaskedPaths: null,
+  ReadonlyPaths: null,
 };
 
 /** Since API 1.45, `Aliases` contains only the aliases given by the user. */
 const ALIASES_AS_GIVEN_MINOR = 45;
+
+const MANIFEST_SINCE_MINOR = 48;
+/** Since API 1.52, addresses appear only in `Networks`, and `Config` has no `MacAddress` and no empty `OnBuild`. */
+const WITHOUT_DEPRECATED_MINOR = 52;
 
 /** Returns the body of GET /containers/{id}/json for API 1.`minor`, without sizes. */
 export function inspectView(engine: Engine, container: Container, minor: number): Record<string, unknown> {
@@ -105,9 +111,17 @@ export function inspectView(engine: Engine, container: Container, minor: number)
     },
     GraphDriver: { Data: layersView(engine, container), Name: 'overlay2' },
     Mounts: mountsView(container),
-    Config: configView(container),
+    Config: configView(container, minor),
+    ...manifestView(container, minor),
     NetworkSettings: networkSettings(container, minor),
   };
+}
+
+/** Returns the field `ImageManifestDescriptor`, from which clients read a container's platform. */
+export function manifestView({ spec }: Container, minor: number): Record<string, unknown> {
+  return minor >= MANIFEST_SINCE_MINOR && spec.imageManifest
+    ? { ImageManifestDescriptor: spec.imageManifest }
+    : {};
 }
 
 /** Returns the requested port bindings, each with `HostIp` and `HostPort`, even if the client omitted one of them. */
@@ -143,7 +157,7 @@ function layersView({ modules: { rootfs, runtime } }: Engine, { spec }: Containe
   };
 }
 
-function configView({ spec }: Container): Record<string, unknown> {
+function configView({ spec }: Container, minor: number): Record<string, unknown> {
   const { config } = spec;
   const mac = requestedMacAddress(spec, Object.keys(spec.endpoints)[0] ?? '');
   return {
@@ -158,6 +172,10 @@ function configView({ spec }: Container): Record<string, unknown> {
     Entrypoint: config.Entrypoint ?? null,
     OnBuild: config.OnBuild ?? null,
     Labels: config.Labels ?? {},
+    ...(minor >= WITHOUT_DEPRECATED_MINOR && {
+      MacAddress: undefined,
+      OnBuild: config.OnBuild?.length ? config.OnBuild : undefined,
+    }),
   };
 }
 
@@ -185,12 +203,19 @@ function mountView(mount: MountPoint): Record<string, unknown> {
 function networkSettings(container: Container, minor: number): Record<string, unknown> {
   const { sandbox } = container.run;
   const networks = minor < ALIASES_AS_GIVEN_MINOR ? withOwnAliases(container) : networksView(container);
-  const main = networks['bridge'];
   return {
-    Bridge: '',
     SandboxID: sandbox ? derivedId(container.id, 'sandbox') : '',
     SandboxKey: sandbox?.netnsPath ?? '',
     Ports: container.hasProcess ? portsView(container) : {},
+    ...(minor < WITHOUT_DEPRECATED_MINOR && defaultBridgeFields(networks['bridge'])),
+    Networks: networks,
+  };
+}
+
+/** Returns the deprecated fields of `NetworkSettings`, which repeat the endpoint on the default bridge. */
+function defaultBridgeFields(main: NetworkOfContainer | undefined): Record<string, unknown> {
+  return {
+    Bridge: '',
     HairpinMode: false,
     LinkLocalIPv6Address: '',
     LinkLocalIPv6PrefixLen: 0,
@@ -204,7 +229,6 @@ function networkSettings(container: Container, minor: number): Record<string, un
     IPPrefixLen: main?.IPPrefixLen ?? 0,
     IPv6Gateway: main?.IPv6Gateway ?? '',
     MacAddress: main?.MacAddress ?? '',
-    Networks: networks,
   };
 }
 

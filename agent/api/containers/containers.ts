@@ -23,7 +23,7 @@ import { CONTAINER, HOST_CONFIG } from './container-shape.ts';
 import { stats } from './container-stats.ts';
 import { attach, logs } from './container-streams.ts';
 import { inspectView } from './container-views.ts';
-import { requestOfVersion } from './create-versions.ts';
+import { requestOfVersion, warningsOfVersion } from './create-versions.ts';
 
 /** Routes for the containers of this machine. */
 export function containerRoutes({ engine }: { readonly engine: Engine }): Route[] {
@@ -31,10 +31,10 @@ export function containerRoutes({ engine }: { readonly engine: Engine }): Route[
   const change = (verb: string, act: (request: ApiRequest) => Promise<void>): Route =>
     route(`POST /containers/{id}/${verb}`, 'engine', (request) => act(request).then(() => emptyReply()));
   return [
-    route('GET /containers/json', 'view', async ({ query }) => json(await listContainers(engine, query))),
+    route('GET /containers/json', 'view', async (request) => json(await listContainers(engine, request))),
     route('POST /containers/create', 'engine', (request) => create(engine, request)),
     route('POST /containers/prune', 'engine', (request) => prune(engine, request)),
-    route('GET /containers/{id}/json', 'view', (request) => inspect(engine, request)),
+    route('GET /containers/{id*}/json', 'view', (request) => inspect(engine, request)),
     route('GET /containers/{id}/top', 'view', (request) => top(engine, request)),
     route('GET /containers/{id}/logs', 'logs', (request) => logs(engine, request)),
     route('GET /containers/{id}/stats', 'view', (request) => stats(engine, request)),
@@ -61,7 +61,7 @@ type CreateBody = ContainerConfig & {
   } | null;
 };
 
-async function create({ containers }: Engine, request: ApiRequest): Promise<Reply> {
+async function create({ containers, modules }: Engine, request: ApiRequest): Promise<Reply> {
   const {
     HostConfig: hostConfig,
     NetworkingConfig: networking,
@@ -73,11 +73,12 @@ async function create({ containers }: Engine, request: ApiRequest): Promise<Repl
     endpoints: networking?.EndpointsConfig ?? {},
     platform: request.query.get('platform') ?? '',
   };
+  const { minor } = request.version;
   const { id, warnings } = await containers.create(
     request.query.get('name') || undefined,
-    requestOfVersion(createRequest, request.version.minor),
+    requestOfVersion(createRequest, minor, modules.machine),
   );
-  return json({ Id: id, Warnings: warnings }, 201);
+  return json({ Id: id, Warnings: [...warnings, ...warningsOfVersion(createRequest, minor)] }, 201);
 }
 
 async function inspect(engine: Engine, { ref, query, version }: ApiRequest): Promise<Reply> {
@@ -143,20 +144,30 @@ async function* waitBody(waiting: ReturnType<Container['wait']>, says: boolean):
 }
 
 function resize({ containers }: Engine, { ref, query }: ApiRequest): Reply {
-  containers.resize(ref, terminalSize(query, 'h'), terminalSize(query, 'w'));
+  containers.resize(ref, ...terminalSize(query));
   return emptyReply(200);
 }
 
-/** Reads the number of rows or columns of a terminal. */
-export function terminalSize(query: URLSearchParams, name: 'h' | 'w'): number {
-  const size = Number(query.get(name));
-  if (Number.isInteger(size) && size >= 0 && size < 65_536) return size;
-  throw invalid(`invalid resize ${name === 'h' ? 'height' : 'width'} "${query.get(name)}"`);
+/** The kernel stores the rows and the columns of a terminal in 16 bits. */
+const TERMINAL_SIZE_MAX = 65_535;
+
+/** Reads the size of a terminal. Throws INVALID_ARGUMENT with Docker's messages. */
+export function terminalSize(query: URLSearchParams): [rows: number, columns: number] {
+  const read = (name: string, text: string): number => {
+    if (!/^-?\d+$/.test(text)) throw invalid(`invalid resize ${name} "${text}": invalid syntax`);
+    if (Number(text) >= 0 && Number(text) <= TERMINAL_SIZE_MAX) return Number(text);
+    throw invalid(`invalid resize ${name} "${text}": value out of range`);
+  };
+  return [read('height', query.get('h') ?? ''), read('width', query.get('w') ?? '')];
 }
+
+/** Earlier clients send a `PidsLimit` of 0 with every update, which would remove the limit. */
+const PIDS_UPDATE_SINCE_MINOR = 40;
 
 async function update({ updater }: Engine, request: ApiRequest): Promise<Reply> {
   const changes = checkedBody(await request.json<HostConfigChanges>(), HOST_CONFIG);
-  const warnings = await updater.update(request.ref, changes);
+  const hasPids = request.version.minor >= PIDS_UPDATE_SINCE_MINOR;
+  const warnings = await updater.update(request.ref, hasPids ? changes : { ...changes, PidsLimit: null });
   return json({ Warnings: warnings.length > 0 ? warnings : null });
 }
 

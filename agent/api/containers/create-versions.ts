@@ -5,6 +5,7 @@ import type {
   HostConfig,
   MountConfig,
 } from '../../core/containers/container-types.ts';
+import type { Machine } from '../../core/linux/machine.ts';
 
 /*
  * Adapts requests of older API versions to the current one: newer fields are ignored, and defaults are those of
@@ -15,16 +16,49 @@ import type {
  * Returns the request in terms of the current API. Throws INVALID_ARGUMENT for fields that need a newer version and
  * cannot be ignored.
  */
-export function requestOfVersion(request: CreateRequest, minor: number): CreateRequest {
+export function requestOfVersion(
+  request: CreateRequest,
+  minor: number,
+  machine: Pick<Machine, 'cgroupVersion'>,
+): CreateRequest {
   const names = Object.keys(request.endpoints);
   if (minor < 44 && names.length > 1)
     throw invalid(`Container cannot be created with multiple network endpoints: ${names.join(', ')}`);
+  if (minor >= 52 && request.config.MacAddress)
+    throw invalid(
+      'container-wide MAC address no longer supported; use endpoint-specific MAC address instead (NetworkingConfig.EndpointsConfig)',
+    );
+  const usesHostCgroups = minor < 41 && machine.cgroupVersion === 1 && !request.hostConfig.CgroupnsMode;
   return {
     config: configOfVersion(request.config, minor),
-    hostConfig: hostConfigOfVersion(request.hostConfig, minor),
+    hostConfig: {
+      ...withAnyHostPorts(hostConfigOfVersion(request.hostConfig, minor)),
+      ...(usesHostCgroups ? { CgroupnsMode: 'host' } : {}),
+    },
+    ...(minor < 44 ? { writableSubmounts: true } : {}),
     endpoints: minor < 44 ? withoutMacAddresses(request.endpoints) : request.endpoints,
     ...(minor < 41 || request.platform === undefined ? {} : { platform: request.platform }),
   };
+}
+
+/** Returns warnings about parts of a request that are deprecated in its API version. */
+export function warningsOfVersion({ hostConfig }: CreateRequest, minor: number): string[] {
+  const ports = portsWithoutBinding(hostConfig).join(', ');
+  if (minor < 52 || ports === '') return [];
+  return [
+    `The ports ${ports} have an empty list of port-bindings, which is deprecated. Each gets a free port of the host.`,
+  ];
+}
+
+/** As in Docker, a port with an empty list of bindings is published on a free port of the host. */
+function withAnyHostPorts(config: HostConfig): HostConfig {
+  const added = portsWithoutBinding(config).map((port) => [port, [{}]] as const);
+  if (added.length === 0) return config;
+  return { ...config, PortBindings: { ...config.PortBindings, ...Object.fromEntries(added) } };
+}
+
+function portsWithoutBinding({ PortBindings }: HostConfig): string[] {
+  return Object.entries(PortBindings ?? {}).flatMap(([port, list]) => (list?.length ? [] : port));
 }
 
 function configOfVersion(config: ContainerConfig, minor: number): ContainerConfig {
@@ -49,9 +83,7 @@ function hostConfigOfVersion(config: HostConfig, minor: number): HostConfig {
     ...(minor < 43 || Annotations === undefined ? {} : { Annotations }),
     ...(minor < 42 || ConsoleSize === undefined ? {} : { ConsoleSize }),
     ...(minor < 40 && !config.IpcMode ? { IpcMode: 'shareable' } : {}),
-    ...(config.Mounts
-      ? { Mounts: config.Mounts.map((mount) => readOnlyOfVersion(mountOfVersion(mount, minor), minor)) }
-      : {}),
+    ...(config.Mounts ? { Mounts: config.Mounts.map((mount) => mountOfVersion(mount, minor)) } : {}),
   };
 }
 
@@ -68,12 +100,6 @@ function mountOfVersion(mount: MountConfig, minor: number): MountConfig {
     ...(volume && mount.Type === 'volume' ? { VolumeOptions: volume } : {}),
     ...(tmpfs && mount.Type === 'tmpfs' ? { TmpfsOptions: tmpfs } : {}),
   };
-}
-
-/** Before API 1.44, the submounts of a read-only bind mount stay writable. */
-function readOnlyOfVersion(mount: MountConfig, minor: number): MountConfig {
-  if (minor >= 44 || mount.Type !== 'bind' || !mount.ReadOnly) return mount;
-  return { ...mount, BindOptions: { ...mount.BindOptions, ReadOnlyNonRecursive: true } };
 }
 
 function bindOfVersion(

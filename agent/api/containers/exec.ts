@@ -55,18 +55,22 @@ async function create({ execs }: Engine, request: ApiRequest): Promise<Reply> {
     ...(body.ConsoleSize ? { consoleSize: body.ConsoleSize } : {}),
   };
   parseDetachKeys(config.detachKeys);
+  if (config.user) await execs.requireUser(request.ref, config.user);
   return json({ Id: execs.create(request.ref, config).id }, 201);
 }
 
 interface StartBody {
   readonly Detach?: boolean;
   readonly Tty?: boolean;
+  readonly ConsoleSize?: readonly [number, number] | null;
 }
 
 async function start(engine: Engine, request: ApiRequest): Promise<Reply> {
-  const exec = engine.execs.find(request.ref);
   const body = hasBody(request.headers) ? checkedBody(await request.json<StartBody>(), EXEC_START) : {};
+  const exec = engine.execs.findInRunning(request.ref);
   if (exec.started) throw new ShoalError('CONFLICT', `exec command ${exec.id} has already run`);
+  const [rows = 0, columns = 0] = body.ConsoleSize ?? [];
+  if (rows > 0 && columns > 0) engine.execs.resize(exec, rows, columns);
   if (body.Detach) {
     await startDetached(engine, exec);
     return emptyReply(200);
@@ -149,7 +153,8 @@ async function show(
 }
 
 function resize({ execs }: Engine, { ref, query }: ApiRequest): Reply {
-  execs.resize(execs.find(ref), terminalSize(query, 'h'), terminalSize(query, 'w'));
+  const size = terminalSize(query);
+  execs.resize(execs.findInRunning(ref), ...size);
   return emptyReply(200);
 }
 

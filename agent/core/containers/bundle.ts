@@ -1,6 +1,6 @@
 import { closeSync, constants, existsSync, fchownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
 import type { CoreModules } from '../core-modules.ts';
@@ -18,7 +18,7 @@ import { linkedHosts, linkVariables, requireRunningLinks, runningLinks } from '.
 import { machineResolvConf, RESOLV_CONF } from '../networks/resolv-conf.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { type ContainerPlan, ociConfig } from '../oci/config.ts';
-import { accessOption, bindMount, sharedMemory, tmpfsMount } from '../oci/mounts.ts';
+import { accessOption, bindMount, replacesDev, sharedMemory, tmpfsMount } from '../oci/mounts.ts';
 import { appArmorProfile, seccompChoice } from '../oci/security.ts';
 import type { OciConfig, OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
@@ -86,7 +86,7 @@ export class BundleWriter {
   ): OciConfig {
     const { opts, machine, containers } = this.#modules;
     const { config, hostConfig } = spec;
-    const withInit = hostConfig.Init ?? false;
+    const withInit = hostConfig.Init ?? opts.defaults?.container?.init ?? false;
     const command = [spec.path, ...spec.args];
     const propagation = rootPropagation(spec.mounts);
     const users = userNamespaceOf(spec, this.#modules);
@@ -138,14 +138,26 @@ export class BundleWriter {
     const options = ['rbind', 'rw', 'nosuid', 'noexec', 'nodev'];
     if (IpcMode === 'none') return [];
     if (IpcMode === 'host') return [bindMount('/dev/shm', '/dev/shm', options)];
-    if (other) return [bindMount(join(runtime.bundle(other.id), 'shm'), '/dev/shm', options)];
-    if (IpcMode !== 'shareable') return [sharedMemory(ShmSize)];
+    if (other) return [bindMount(this.#sharedMemoryOf(other.spec), '/dev/shm', options)];
+    if (IpcMode !== 'shareable') return replacesDev(spec.mounts) ? [] : [sharedMemory(ShmSize)];
     const folder = join(runtime.bundle(spec.id), 'shm');
     mkdirSync(folder);
     const owner = userNamespaceOf(spec, this.#modules)?.root ?? { uid: 0, gid: 0 };
     const data = `mode=1777,size=${ShmSize},uid=${owner.uid},gid=${owner.gid}`;
     mount('shm', folder, 'tmpfs', MS.NOSUID | MS.NODEV | MS.NOEXEC, data);
     return [bindMount(folder, '/dev/shm', options)];
+  }
+
+  /** Returns the host folder of a running container's /dev/shm. Throws INVALID_ARGUMENT if it does not share it. */
+  #sharedMemoryOf({ id, hostConfig: { IpcMode } }: ContainerSpec): string {
+    const { containers, runtime } = this.#modules;
+    if (IpcMode === 'host') return '/dev/shm';
+    if (IpcMode === 'shareable') return join(runtime.bundle(id), 'shm');
+    const other = containerToJoin(IpcMode, containers);
+    if (other) return this.#sharedMemoryOf(other.spec);
+    throw invalid(
+      `failed to join IPC namespace: container ${id}: non-shareable IPC (hint: create that container with --ipc=shareable)`,
+    );
   }
 
   #etcFiles(spec: ContainerSpec, sandbox: Sandbox | undefined): OciMount[] {

@@ -1,5 +1,5 @@
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
-import { checkNamespaceModes } from '#proto/types/container-rules.ts';
+import { checkNamespaceModes, securitySwitch } from '#proto/types/container-rules.ts';
 import type { ContainerConfig, CreateRequest, HostConfig } from './container-types.ts';
 
 type Check = readonly [
@@ -60,6 +60,10 @@ const IN_USER_NAMESPACE: readonly (readonly [is: (hostConfig: HostConfig) => unk
   [
     ({ PidMode }) => PidMode === 'host',
     'cannot share the host PID namespace when user namespaces are enabled',
+  ],
+  [
+    ({ SecurityOpt }) => securitySwitch(SecurityOpt, 'writable-cgroups'),
+    'option WritableCgroups conflicts with user namespaces: add --userns=host',
   ],
 ];
 

@@ -6,6 +6,7 @@ export interface ContainerDefaults {
   readonly shmBytes?: number;
   readonly ipcMode?: string;
   readonly cgroupnsMode?: string;
+  /** Applies at each start of a container that leaves `Init` out; `docker inspect` does not show it. */
   readonly init?: boolean;
   readonly noNewPrivileges?: boolean;
   /** `unconfined`, or the JSON text of a profile. */
@@ -15,7 +16,7 @@ export interface ContainerDefaults {
 /** Adds the engine's defaults for the settings that a container leaves out. */
 export function withContainerDefaults(
   config: HostConfig,
-  { ulimits = [], shmBytes, ipcMode, cgroupnsMode, init, ...security }: ContainerDefaults = {},
+  { ulimits = [], shmBytes, ipcMode, cgroupnsMode, ...security }: ContainerDefaults = {},
 ): HostConfig {
   const own = config.Ulimits ?? [];
   const missing = ulimits.filter(({ Name }) => !own.some((limit) => limit.Name === Name));
@@ -24,10 +25,7 @@ export function withContainerDefaults(
     ...(missing.length > 0 ? { Ulimits: [...own, ...missing] } : {}),
     ...(shmBytes !== undefined && !config.ShmSize ? { ShmSize: shmBytes } : {}),
     ...(ipcMode !== undefined && !config.IpcMode ? { IpcMode: ipcMode } : {}),
-    ...(cgroupnsMode !== undefined && !config.CgroupnsMode && !config.Privileged
-      ? { CgroupnsMode: cgroupnsMode }
-      : {}),
-    ...(init === true && typeof config.Init !== 'boolean' ? { Init: true } : {}),
+    ...(cgroupnsMode !== undefined && !config.CgroupnsMode ? { CgroupnsMode: cgroupnsMode } : {}),
     ...securityOf(config, security),
   };
 }

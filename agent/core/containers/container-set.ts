@@ -51,11 +51,17 @@ export class ContainerSet {
     return this.#byId.get(id);
   }
 
-  /** Finds a container by id, name or unique id prefix. Throws NOT_FOUND `No such container: X`. */
+  /** Finds a container by id, name, link name (`web/db`) or unique id prefix. Throws NOT_FOUND `No such container: X`. */
   find(idOrName: string): Container {
     const name = idOrName.startsWith('/') ? idOrName.slice(1) : idOrName;
     const exact = this.#byId.get(idOrName) ?? this.#byId.get(this.#idByName.get(name) ?? '');
-    return exact ?? this.#byPrefix(idOrName);
+    return exact ?? this.#byLinkName(name) ?? this.#byPrefix(idOrName);
+  }
+
+  #byLinkName(path: string): Container | undefined {
+    const [, name = '', alias] = /^([^/]+)\/([^/]+)$/.exec(path) ?? [];
+    const links = this.#byId.get(this.#idByName.get(name) ?? '')?.spec.links;
+    return this.#byId.get(links?.find((link) => link.alias === alias)?.containerId ?? '');
   }
 
   #byPrefix(prefix: string): Container {

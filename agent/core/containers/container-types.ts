@@ -181,6 +181,8 @@ export interface CreateRequest {
   readonly endpoints: Readonly<Record<string, EndpointConfig | null>>;
   /** Platform that the image must have: `os/arch[/variant]`. */
   readonly platform?: string;
+  /** The mounts below read-only bind mounts stay writable, as before API 1.44. */
+  readonly writableSubmounts?: boolean;
 }
 
 export type ContainerStatus =

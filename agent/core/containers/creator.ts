@@ -1,12 +1,12 @@
 import { lstatSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { storedCgroupParent } from '../defaults.ts';
 import type { TaskExtras } from '../engine.ts';
 import { ContainerIo } from '../execs/io.ts';
-import { isPluginMount, type PlannedMount } from '../files/mount-config.ts';
+import { checkPropagation, isPluginMount, type PlannedMount } from '../files/mount-config.ts';
 import { planMounts } from '../files/mount-points.ts';
 import { missingSource, subjectOf } from '../files/mount-sources.ts';
 import type { ImageForContainers } from '../files/rootfs.ts';
@@ -27,7 +27,7 @@ import { checkConflicts, checkUserNamespace } from './conflicts.ts';
 import { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import type { CreateRequest, EndpointConfig } from './container-types.ts';
-import { userNamespaceOf } from './namespaces.ts';
+import { userNamespaceOf, withJoinedIds } from './namespaces.ts';
 import {
   type ContainerRun,
   type ContainerSpec,
@@ -79,7 +79,7 @@ export class Creator {
     try {
       const spec = await this.#spec(id, bare, request, extras);
       const { platform } = await this.#modules.images.resolve(request.config.Image ?? '');
-      const container = await this.#make(spec);
+      const container = await this.#make(spec, request);
       emitContainer(events, container, 'create');
       const warnings = [
         ...platformWarnings(platform, request.platform),
@@ -128,7 +128,10 @@ export class Creator {
     if (userNamespaceOf(request, this.#modules)) checkUserNamespace(requestedHostConfig);
     const image = await this.#image(request);
     const merged = mergedConfig(requestedConfig, image.config);
-    const hostConfig = completedHostConfig(requestedHostConfig, machine, opts.defaults);
+    const hostConfig = withJoinedIds(
+      completedHostConfig(requestedHostConfig, machine, opts.defaults),
+      this.#modules.containers,
+    );
     const shared = /^(host|container:.*)$/.test(hostConfig.NetworkMode ?? '');
     const config = { ...merged, Hostname: merged.Hostname || (shared ? '' : id.slice(0, 12)) };
     publishedPorts(config, hostConfig);
@@ -138,6 +141,7 @@ export class Creator {
       name,
       createdAt: timestamp(clock.wallMs()),
       imageId: image.id,
+      ...(image.manifest && { imageManifest: image.manifest }),
       config,
       hostConfig,
       ...(limitWarnings.length > 0 && { limitWarnings }),
@@ -185,9 +189,9 @@ export class Creator {
   }
 
   /** Creates the container on disk. A failure leaves nothing behind except new volumes, which Docker keeps too. */
-  async #make(planned: ContainerSpec): Promise<Container> {
+  async #make(planned: ContainerSpec, request: CreateRequest): Promise<Container> {
     const { rootfs, state } = this.#modules;
-    const mounts = await this.#mounts(planned);
+    const mounts = await this.#mounts(planned, request);
     await this.#findBindSources(mounts);
     const spec = { ...planned, mounts: mounts.map(({ mount }) => mount) };
     try {
@@ -203,29 +207,36 @@ export class Creator {
     return this.restore(spec, NEW_RUN);
   }
 
-  async #mounts({ config, hostConfig }: ContainerSpec): Promise<PlannedMount[]> {
-    const { containers, images } = this.#modules;
+  async #mounts(
+    { config, hostConfig, extras }: ContainerSpec,
+    { writableSubmounts = false }: CreateRequest,
+  ): Promise<PlannedMount[]> {
+    const {
+      containers,
+      images,
+      opts: { dataRoot },
+    } = this.#modules;
     const ids = new Map<string, string>();
     for (const { Type, Source } of hostConfig.Mounts ?? [])
       if (Type === 'image' && Source) ids.set(Source, (await images.resolve(Source)).id);
     const planned = planMounts(config, hostConfig, {
       image: (reference) => ids.get(reference) ?? '',
       mountsOf: (name) => containers.find(name).spec.mounts,
+      dataRoot,
+      writableSubmounts,
     });
+    // Tasks are not refused: the managers have accepted their service without knowing this node's data root.
+    if (!extras) for (const one of planned) checkPropagation(one, dataRoot);
     const mounts: PlannedMount[] = [];
     for (const one of planned) mounts.push({ ...one, mount: await this.#withVolume(one) });
     return mounts;
   }
 
-  /** Finds or creates the volume of a mount. Never throws NOT_FOUND, which clients take for a missing image. */
+  /** Finds or creates the volume of a mount. Throws NOT_FOUND for a missing plugin, as Docker does. */
   async #withVolume({ mount, volume }: PlannedMount): Promise<MountPoint> {
     if (volume === undefined) return mount;
-    try {
-      const { name, driver, mountpoint } = await this.#modules.volumeDrivers.create(volume);
-      return { ...mount, name, driver, source: mountpoint };
-    } catch (cause) {
-      throw codeOf(cause) === 'NOT_FOUND' ? invalid(messageOf(cause), { cause }) : cause;
-    }
+    const { name, driver, mountpoint } = await this.#modules.volumeDrivers.create(volume);
+    return { ...mount, name, driver, source: mountpoint };
   }
 
   /** Checks that the sources of bind mounts exist. A missing source is created or refused, according to `ifMissing`. */
@@ -238,7 +249,7 @@ export class Creator {
     }
   }
 
-  /** Fills new volumes with the image's files at their mount points. */
+  /** Fills empty volumes, or their empty subpaths, with the image's files at their mount points. */
   async #copyUp(spec: ContainerSpec, planned: readonly PlannedMount[]): Promise<void> {
     const mounts = planned.filter(({ copyUp }) => copyUp).map(({ mount }) => mount);
     const { volumes, volumeDrivers } = this.#modules;
@@ -258,17 +269,19 @@ export class Creator {
 
   async #maybeFill(spec: ContainerSpec, mount: MountPoint): Promise<void> {
     const { rootfs, helpers, volumes, opts } = this.#modules;
-    const { name = '', source, destination } = mount;
-    if (isLocalPath(source) && !isEmptyFolder(source)) return;
+    const { name = '', source, destination, subpath } = mount;
+    if (subpath === undefined && isLocalPath(source) && !isEmptyFolder(source)) return;
     const views = join(opts.execRoot, 'v');
     mkdirSync(views, { recursive: true, mode: 0o700 });
     await rootfs.withImage(spec.imageId, join(views, spec.id), async (root) => {
       const from = pathInRoot(root, destination);
       if (!unlessMissing(() => lstatSync(from))?.isDirectory()) return;
-      const copy = (): Promise<void> => helpers.run(subjectOf(mount), 'fill', { from, volume: source });
+      const copy = (): Promise<void> =>
+        helpers.run(subjectOf(mount), 'fill', { from, volume: source, subpath });
       // For an empty image folder only owner and mode are copied, which needs no protection against a partial copy.
-      // A plugin's volume gets no such protection, because another node may write to it.
-      await (isEmptyFolder(from) || isPluginMount(mount) ? copy() : volumes.fill(name, copy));
+      // That protection empties the whole volume, so it is not for a subpath, nor for a plugin's volume, which other nodes use.
+      const isProtected = !isEmptyFolder(from) && !isPluginMount(mount) && subpath === undefined;
+      await (isProtected ? volumes.fill(name, copy) : copy());
     });
   }
 }

@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Sandbox } from '../../net/node-network.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { namespaceFile } from '../linux/processes/process.ts';
@@ -6,12 +6,30 @@ import type { UserNamespace } from '../linux/security/user-namespace.ts';
 import type { Namespaces } from '../oci/config.ts';
 import type { Container } from './container.ts';
 import type { ContainerSet } from './container-set.ts';
+import type { HostConfig } from './container-types.ts';
 import type { ContainerSpec } from './record.ts';
 
 /** Returns the container named by a mode such as `container:NAME`; undefined for other modes. */
 export function containerToJoin(mode: string | undefined, containers: ContainerSet): Container | undefined {
   const name = /^container:(.+)$/.exec(mode ?? '')?.[1];
   return name === undefined ? undefined : containers.find(name);
+}
+
+/**
+ * Replaces the name in modes such as `container:NAME` by the id, so that they survive a rename. As in Docker, only the
+ * container of the PID mode must exist already: throws INVALID_ARGUMENT otherwise.
+ */
+export function withJoinedIds(config: HostConfig, containers: ContainerSet): HostConfig {
+  const resolved = (['NetworkMode', 'IpcMode', 'PidMode'] as const).flatMap((key) => {
+    try {
+      const other = containerToJoin(config[key], containers);
+      return other ? [[key, `container:${other.id}`] as const] : [];
+    } catch (cause) {
+      if (key !== 'PidMode' && codeOf(cause) === 'NOT_FOUND') return [];
+      throw invalid(messageOf(cause), { cause });
+    }
+  });
+  return { ...config, ...Object.fromEntries(resolved) };
 }
 
 /** Returns the user namespace of a container; undefined if it uses the host's. */
@@ -28,10 +46,7 @@ export function needsSandbox({ hostConfig, extras }: ContainerSpec): boolean {
   return !/^(host|none|container:.*)$/.test(hostConfig.NetworkMode ?? '');
 }
 
-/**
- * Returns the namespaces of a container. Throws CONFLICT with Docker's message if a container to join is not
- * running.
- */
+/** Returns the namespaces of a container. Throws as Docker does if a container to join is not running. */
 export function namespacesOf(
   spec: ContainerSpec,
   sandbox: Sandbox | undefined,
@@ -39,7 +54,7 @@ export function namespacesOf(
   userNamespace?: Pick<UserNamespace, 'path'>,
 ): Namespaces {
   const { NetworkMode, PidMode, IpcMode, UTSMode, CgroupnsMode } = spec.hostConfig;
-  const joined = (mode: string | undefined, kind: string): 'own' | 'host' | { path: string } => {
+  const joined = (mode: string | undefined, kind: JoinedKind): 'own' | 'host' | { path: string } => {
     const other = containerToJoin(mode, containers);
     if (other) return { path: namespacePath(other, kind) };
     return mode === 'host' ? 'host' : 'own';
@@ -71,11 +86,15 @@ function sharedUserNamespace({ hostConfig }: ContainerSpec, containers: Containe
   return undefined;
 }
 
-function namespacePath(other: Container, kind: string): string {
+type JoinedKind = 'net' | 'pid' | 'ipc';
+
+function namespacePath(other: Container, kind: JoinedKind): string {
   const { init } = other.run;
-  if (!other.hasProcess || init === undefined) {
-    const what = kind === 'net' ? 'network' : kind === 'pid' ? 'PID' : 'IPC';
-    throw new ShoalError('CONFLICT', `cannot join ${what} namespace of a non running container: ${other.id}`);
-  }
-  return namespaceFile(init.pid, kind);
+  if (other.hasProcess && init !== undefined) return namespaceFile(init.pid, kind);
+  if (kind === 'net')
+    throw new ShoalError('CONFLICT', `cannot join network namespace of a non running container: ${other.id}`);
+  throw new ShoalError(
+    kind === 'pid' ? 'INTERNAL' : 'CONFLICT',
+    `failed to join ${kind.toUpperCase()} namespace: container ${other.id} is not running`,
+  );
 }

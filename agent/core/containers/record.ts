@@ -1,5 +1,6 @@
 import type { Sandbox } from '../../net/node-network.ts';
 import type { TaskExtras } from '../engine.ts';
+import type { Descriptor } from '../image/oci.ts';
 import type { ProcessRef } from '../linux/processes/process.ts';
 import type {
   ContainerConfig,
@@ -62,6 +63,8 @@ export interface ContainerSpec {
   readonly name: string;
   readonly createdAt: string;
   readonly imageId: string;
+  /** The image's manifest with its platform; absent for containers of releases before 0.4.0. */
+  readonly imageManifest?: Descriptor;
   readonly config: ContainerConfig;
   readonly hostConfig: HostConfig;
   /** The program to run. `path` and `args` are the entrypoint and command, merged from the image and the request. */
@@ -121,6 +124,12 @@ export function timestamp(wallMs: number): string {
     .padStart(6, '0');
   const digits = `${fraction}${micros}`.replace(/0+$/, '');
   return digits === '' ? `${seconds}Z` : `${seconds}.${digits}Z`;
+}
+
+/** Orders two results of `timestamp` by time. Their fractions differ in length, so the final `Z` must not take part. */
+export function compareTimestamps(a: string, b: string): number {
+  const [first, second] = [a.slice(0, -1), b.slice(0, -1)];
+  return Number(first > second) - Number(first < second);
 }
 
 /**

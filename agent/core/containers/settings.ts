@@ -1,6 +1,7 @@
+import { resolve } from 'node:path';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { checkShmSize } from '#proto/types/container-rules.ts';
+import { checkSecurityOption, checkShmSize } from '#proto/types/container-rules.ts';
 import { type EngineDefaults, logConfigOf } from '../defaults.ts';
 import type { Machine } from '../linux/machine.ts';
 import { signalNumber } from '../linux/processes/signals.ts';
@@ -48,7 +49,7 @@ export function mergedConfig(user: ContainerConfig, image: Partial<ContainerConf
     Env: mergedEnv(user.Env ?? [], image.Env ?? []),
     Cmd: ownEntrypoint || (user.Cmd ?? []).length > 0 ? (user.Cmd ?? null) : (image.Cmd ?? null),
     Entrypoint: entrypoint?.length === 1 && entrypoint[0] === '' ? null : entrypoint,
-    WorkingDir: user.WorkingDir || image.WorkingDir || '',
+    WorkingDir: user.WorkingDir ? resolve('/', user.WorkingDir) : (image.WorkingDir ?? ''),
     Labels: { ...image.Labels, ...user.Labels },
     Volumes: joined(image.Volumes, user.Volumes),
     ...optional('ExposedPorts', joined(image.ExposedPorts, user.ExposedPorts)),
@@ -86,7 +87,6 @@ function mergedHealth(
   image: HealthConfig | null | undefined,
 ): HealthConfig | null {
   if (!user) return image ?? null;
-  if (!image) return user;
   const entries = Object.entries(user).filter(
     ([, value]) => value !== 0 && value !== null && (value as []).length !== 0,
   );
@@ -96,7 +96,7 @@ function mergedHealth(
 /** Returns the command line: entrypoint followed by command. */
 export function commandLine(config: ContainerConfig): { path: string; args: string[] } {
   const [path, ...args] = [...(config.Entrypoint ?? []), ...(config.Cmd ?? [])];
-  if (path === undefined || path === '') throw invalid('no command specified');
+  if (path === undefined) throw invalid('no command specified');
   return { path, args };
 }
 
@@ -109,6 +109,12 @@ export function completedHostConfig(
   const config = withoutMissingLimits(withContainerDefaults(given, defaults?.container), machine);
   const privileged = config.Privileged ?? false;
   const mode = config.NetworkMode ?? '';
+  // With version 1, programs in a privileged container expect the host's control groups.
+  const cgroupns = privileged && machine.cgroupVersion === 1 ? given.CgroupnsMode : config.CgroupnsMode;
+  const systemPaths = (usual: readonly string[]): readonly string[] | null => {
+    if (privileged) return null;
+    return isUnconfined(config, 'systempaths') ? [] : usual;
+  };
   return {
     ...config,
     NetworkMode: mode === '' || mode === 'default' ? 'bridge' : mode,
@@ -119,11 +125,9 @@ export function completedHostConfig(
     LogConfig: logConfigOf(config.LogConfig, defaults),
     ShmSize: config.ShmSize || 64 * MIB,
     IpcMode: config.IpcMode || 'private',
-    CgroupnsMode: config.CgroupnsMode || (machine.cgroupVersion === 2 && !privileged ? 'private' : 'host'),
-    MaskedPaths:
-      config.MaskedPaths ?? (privileged || isUnconfined(config, 'systempaths') ? [] : MASKED_PATHS),
-    ReadonlyPaths:
-      config.ReadonlyPaths ?? (privileged || isUnconfined(config, 'systempaths') ? [] : READONLY_PATHS),
+    CgroupnsMode: cgroupns || (machine.cgroupVersion === 2 ? 'private' : 'host'),
+    MaskedPaths: config.MaskedPaths ?? systemPaths(MASKED_PATHS),
+    ReadonlyPaths: config.ReadonlyPaths ?? systemPaths(READONLY_PATHS),
     MemorySwap: config.Memory && !config.MemorySwap ? config.Memory * 2 : (config.MemorySwap ?? 0),
     PidsLimit: config.PidsLimit && config.PidsLimit > 0 ? config.PidsLimit : null,
     CgroupParent: config.CgroupParent ?? '',
@@ -146,7 +150,10 @@ export function checkConfig(config: ContainerConfig, hostConfig: HostConfig, mac
   checkPolicy(hostConfig);
   checkResources(hostConfig, machine);
   requestedCapabilities(hostConfig);
+  for (const option of hostConfig.SecurityOpt ?? []) checkSecurityOption(option);
   if (!machine.seccomp) refuseNamedSeccomp(hostConfig);
+  if ('' in (hostConfig.Annotations ?? {}))
+    throw invalid('invalid Annotations: the empty string is not permitted as an annotation key');
   const driver = hostConfig.LogConfig?.Type ?? '';
   if (driver !== '' && !LOG_DRIVERS.includes(driver))
     throw invalid(`logger: no log driver named '${driver}' is registered`);
@@ -213,6 +220,8 @@ export function checkResources(config: HostConfig, machine: Machine): void {
     throw invalid('Conflicting options: Nano CPUs and CPU Period cannot both be set');
   if (cpus > 0 && (config.CpuQuota ?? 0) > 0)
     throw invalid('Conflicting options: Nano CPUs and CPU Quota cannot both be set');
+  if ((config.CpuShares ?? 0) < 0)
+    throw invalid(`invalid CPU shares (${config.CpuShares}): value must be a positive integer`);
   checkBandwidth(config);
   checkCpuset('CPUs', 'cpus', config.CpusetCpus, machine.usable.cpus);
   checkCpuset('memory nodes', 'mems', config.CpusetMems, machine.usable.mems);

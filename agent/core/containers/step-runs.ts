@@ -106,7 +106,7 @@ export class StepRuns implements StepRunner {
         WorkingDir: step.workdir,
         Hostname: step.hostname ?? step.id.slice(0, 12),
       },
-      hostConfig: completedHostConfig({ ...step.host, NetworkMode, LogConfig }, machine),
+      hostConfig: completedHostConfig({ ...step.host, NetworkMode, LogConfig, Init: false }, machine),
       path,
       args,
       mounts: step.mounts,

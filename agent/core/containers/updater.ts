@@ -1,4 +1,4 @@
-import { invalid, type ShoalError } from '#proto/base/errors.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { changeLimits, type LimitChanges } from '../linux/cgroups/cgroup-update.ts';
 import type { Machine } from '../linux/machine.ts';
@@ -10,22 +10,25 @@ import type { HostConfig } from './container-types.ts';
 import { checkPolicy, checkResources, SWAP_DISCARDED, WEIGHT_DISCARDED } from './settings.ts';
 import type { Starter } from './starter.ts';
 
-/** The settings that `docker update` can change. */
-export type HostConfigChanges = Pick<
-  HostConfig,
-  | 'RestartPolicy'
-  | 'Memory'
-  | 'MemorySwap'
-  | 'MemoryReservation'
-  | 'NanoCpus'
-  | 'CpuShares'
-  | 'CpuPeriod'
-  | 'CpuQuota'
-  | 'CpusetCpus'
-  | 'CpusetMems'
-  | 'PidsLimit'
-  | 'BlkioWeight'
->;
+/** The settings that `docker update` can change. As in Docker, other fields of a request have no effect. */
+const CHANGEABLE = [
+  'RestartPolicy',
+  'Memory',
+  'MemorySwap',
+  'MemoryReservation',
+  'NanoCpus',
+  'CpuShares',
+  'CpuPeriod',
+  'CpuQuota',
+  'CpuRealtimePeriod',
+  'CpuRealtimeRuntime',
+  'CpusetCpus',
+  'CpusetMems',
+  'PidsLimit',
+  'BlkioWeight',
+] as const;
+
+export type HostConfigChanges = Pick<HostConfig, (typeof CHANGEABLE)[number]>;
 
 /** Changes limits and restart policies of containers, running or not. */
 export class Updater {
@@ -102,15 +105,16 @@ function bandwidthConflict(before: HostConfig, changes: HostConfigChanges): stri
 }
 
 function cannotUpdate(id: string, why: string): ShoalError {
-  return invalid(`Cannot update container ${id}: ${why}`);
+  return new ShoalError('CONFLICT', `Cannot update container ${id}: ${why}`);
 }
 
-/** Removes unset fields: clients send all of them, with 0 and '' for no change. */
+/** Removes unset fields: clients send all of them, with 0 and '' for no change. A `PidsLimit` of 0 removes the limit. */
 function withoutUnset(
   requested: HostConfigChanges,
   { blockWeight }: Pick<Machine, 'blockWeight'>,
 ): HostConfigChanges {
-  const entries = Object.entries(requested).filter(([key, value]) => {
+  const entries = CHANGEABLE.map((key) => [key, requested[key]] as const).filter(([key, value]) => {
+    if (key === 'PidsLimit') return typeof value === 'number';
     if (key === 'BlkioWeight' && !blockWeight) return false;
     if (key === 'RestartPolicy') return Boolean((value as HostConfig['RestartPolicy'])?.Name);
     return value !== undefined && value !== null && value !== 0 && value !== '';

@@ -107,6 +107,20 @@ export class Execs {
     return exec;
   }
 
+  /** Like `find`; throws CONFLICT unless the command's container is running. */
+  findInRunning(id: string): Exec {
+    const exec = this.find(id);
+    checkAcceptsExec(exec.container);
+    return exec;
+  }
+
+  /** Throws FAILED_PRECONDITION if a running container has no such user or group. */
+  async requireUser(idOrName: string, user: string): Promise<void> {
+    const container = this.#core.containers.find(idOrName);
+    checkAcceptsExec(container);
+    resolveUser(user, [], await this.#accountsOf(container));
+  }
+
   /** Forgets the commands of a removed container. */
   forget(container: Container): void {
     for (const id of container.execs) this.#byId.delete(id);
@@ -150,14 +164,14 @@ export class Execs {
   /**
    * Runs a command to completion and returns at most `outputBytesMax` bytes of its output. If the signal aborts, kills the
    * command and its children. After a normal exit, kills any children that remain. A command with a `name` first kills
-   * an earlier one of that name, which may have outlived a killed daemon.
+   * an earlier one of that name, which may have outlived a killed daemon. `onStart` is called once the command runs.
    */
   async runToEnd(
     container: Container,
     cmd: readonly string[],
     outputBytesMax: number,
     signal: AbortSignal,
-    name?: string,
+    { name, onStart }: { readonly name?: string; readonly onStart?: () => void } = {},
   ): Promise<{ exitCode: number; output: string }> {
     const { clock, random } = this.#core;
     const family = new ProcessFamily({ group: cgroupOf(this.#core, container), clock, random }, name);
@@ -170,6 +184,7 @@ export class Execs {
     });
     try {
       const process = await this.start(exec, signal);
+      onStart?.();
       const output = collect([process.stdout, process.stderr], outputBytesMax, signal);
       const exitCode = await exitOrAbort(process, signal);
       if (exitCode === undefined) await this.#kill(process, family, output);
@@ -228,7 +243,7 @@ export class Execs {
     return uid === undefined || gid === undefined ? undefined : { uid, gid };
   }
 
-  #process({ container, config: execConfig }: Exec, accounts: Accounts): OciProcess {
+  #process({ container, config: execConfig, size }: Exec, accounts: Accounts): OciProcess {
     const { config, hostConfig } = container.spec;
     const { machine } = this.#core;
     const user = resolveUser(execConfig.user || config.User || '', hostConfig.GroupAdd ?? [], accounts);
@@ -245,7 +260,7 @@ export class Execs {
     const wanted = execConfig.privileged
       ? CAPABILITIES.map((name) => `CAP_${name}`)
       : requestedCapabilities(hostConfig);
-    const [height = 0, width = 0] = execConfig.consoleSize ?? [];
+    const [height = 0, width = 0] = size ?? execConfig.consoleSize ?? [];
     const mapped = userNamespaceOf(container.spec, this.#core) !== undefined;
     const Ulimits = withMark(hostConfig.Ulimits ?? [], execConfig.mark);
     const rlimits = rlimitsOf({ Ulimits }, machine, { mapped });

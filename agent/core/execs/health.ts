@@ -97,10 +97,15 @@ class HealthMonitor {
     const Start = timestamp(clock.wallMs());
     const timeout = new AbortController();
     const exceeded = `Health check exceeded timeout (${goDuration(timeoutMs)})`;
-    const cancel = clock.timer(timeoutMs, () => timeout.abort(new Error(exceeded)));
+    using timers = new DisposableStack();
+    // As in Docker, the timeout begins when the command runs: on a busy machine its start alone can take longer.
+    const onStart = (): void =>
+      timers.defer(clock.timer(timeoutMs, () => timeout.abort(new Error(exceeded))));
     try {
       const signal = AbortSignal.any([timeout.signal, this.#signal]);
-      const { exitCode, output } = await execs.runToEnd(this.#container, command, OUTPUT_BYTES_MAX, signal);
+      const { exitCode, output } = await execs.runToEnd(this.#container, command, OUTPUT_BYTES_MAX, signal, {
+        onStart,
+      });
       const End = timestamp(clock.wallMs());
       if (!timeout.signal.aborted) return { Start, End, ExitCode: exitCode, Output: output };
       return {
@@ -111,8 +116,6 @@ class HealthMonitor {
       };
     } catch (error) {
       return { Start, End: timestamp(clock.wallMs()), ExitCode: TIMED_OUT, Output: messageOf(error) };
-    } finally {
-      cancel();
     }
   }
 

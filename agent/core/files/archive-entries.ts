@@ -45,8 +45,8 @@ function findFile(root: ContainerRoot, path: string): FoundFile {
   const last = basename(path);
   const inside = path.endsWith('/') || last === '.' || last === '..';
   using stack = new DisposableStack();
-  const folder = stack.use(unlessMissing(() => root.folder.inRoot(inside ? path : dirname(path))));
-  if (folder === undefined) throw notFound(root, path);
+  const folder = stack.use(openInRoot(root, inside ? path : dirname(path), path));
+  if (!folder.stat().isDirectory()) throw notDirectory(root, path);
   const below = `${folder.path}/${inside ? '.' : last}`;
   const file = stack.use(unlessMissing(() => Handle.openUnfollowed(below)));
   if (file === undefined) throw notFound(root, path);
@@ -57,11 +57,25 @@ function findFile(root: ContainerRoot, path: string): FoundFile {
 
 /** Opens a folder of a container. */
 export function folderAt(root: ContainerRoot, path: string): Handle {
-  const folder = unlessMissing(() => root.folder.inRoot(path));
-  if (folder === undefined) throw notFound(root, path);
+  const folder = openInRoot(root, path, path);
   if (folder.stat().isDirectory()) return folder;
   folder[Symbol.dispose]();
   throw invalid('extraction point is not a directory');
+}
+
+/** Opens a path of a container. Errors name `requested`. */
+function openInRoot(root: ContainerRoot, path: string, requested: string): Handle {
+  try {
+    return root.folder.inRoot(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOTDIR') throw notDirectory(root, requested);
+    throw code === 'ENOENT' || code === 'ELOOP' ? notFound(root, requested) : error;
+  }
+}
+
+function notDirectory({ container }: ContainerRoot, path: string): ShoalError {
+  return invalid(`${path} in container ${container}: not a directory`);
 }
 
 /** Resolves all symbolic links in a container path. Components that do not exist are kept unchanged. */
@@ -118,15 +132,17 @@ function* withContainerOwners(entries: Iterable<Located>, maps: IdMaps | undefin
 }
 
 /** Returns the tar archive of a whole root file system. */
-export function* archiveOfRoot(root: string): Generator<Buffer> {
-  yield* pieces(below(root, ''));
+export function* archiveOfRoot(root: string, idMaps?: IdMaps): Generator<Buffer> {
+  yield* pieces(withContainerOwners(below(root, ''), idMaps));
 }
 
 function* entriesOf({ name, file, path }: FoundFile, closed: ReadonlySet<string>): Generator<Located> {
   const stats = file.stat();
   const type = stats.isDirectory() ? 'directory' : typeOf(stats);
-  yield { entry: entryOf(nameOf(name), nameOf(path), stats, type), path: nameOf(path) };
-  if (stats.isDirectory()) yield* below(file.path, name === '/' ? name : `${name}/`, closed);
+  // The names of folders get a final slash in the archive.
+  const stem = name === '/' ? '' : name;
+  yield { entry: entryOf(nameOf(stem), nameOf(path), stats, type), path: nameOf(path) };
+  if (stats.isDirectory()) yield* below(file.path, `${stem}/`, closed);
 }
 
 interface Located {

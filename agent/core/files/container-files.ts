@@ -10,6 +10,7 @@ import type { CoreModules } from '../core-modules.ts';
 import { chunksOf } from '../image/blobs.ts';
 import { removeMountFolder, unmountIfMountedAsync } from '../linux/files/mounts.ts';
 import { freeingBuffers } from '../linux/memory.ts';
+import type { ProcessRef } from '../linux/processes/process.ts';
 import { randomId } from '../names.ts';
 import type { PathStat } from './archive-entries.ts';
 import type { ContainerView, ENDED } from './helpers/container-view.ts';
@@ -65,16 +66,28 @@ export class ContainerFiles {
 
   /** Returns the tar archive of a container's root file system, without its mounts. */
   async export(idOrName: string): Promise<AsyncIterable<Buffer>> {
-    const { containers, events, helpers, rootfs } = this.#modules;
+    const { containers, events } = this.#modules;
     const container = containers.find(idOrName);
-    const { id, imageId } = container.spec;
-    const { archive } = await this.#throughFile((file) =>
-      rootfs.withView(id, imageId, this.#view(), (root) =>
-        helpers.run(`files of container ${idOrName}`, 'export', { root, file }),
-      ),
-    );
+    const { archive } = await this.#throughFile((file) => this.#exportTo(file, container, idOrName));
     emitContainer(events, container, 'export');
     return archive;
+  }
+
+  async #exportTo(file: string, container: Container, name: string): Promise<void> {
+    const { helpers, rootfs } = this.#modules;
+    const {
+      spec,
+      run: { init },
+    } = container;
+    const subject = `files of container ${name}`;
+    if (!container.hasProcess || !init)
+      return await rootfs.withView(spec.id, spec.imageId, this.#view(), (root) =>
+        helpers.run(subject, 'export', { root, file }),
+      );
+    const idMaps = userNamespaceOf(spec, this.#modules)?.maps;
+    if ((await helpers.run(subject, 'exportRunning', { init, idMaps, file })) !== 'ended') return;
+    await exitRecorded(container, init, name);
+    await this.#exportTo(file, container, name);
   }
 
   /**
@@ -142,14 +155,7 @@ export class ContainerFiles {
     const result =
       container.hasProcess && init ? await run({ init }) : await this.#withMounted(container, run);
     if (result !== 'ended') return result;
-    // The process has ended, and the container's state does not show it yet.
-    const hasEnded = (): boolean => container.run.init !== init || !container.hasProcess;
-    await container.waitUntil(hasEnded, AbortSignal.timeout(END_MS_MAX)).catch(() => {
-      throw new ShoalError(
-        'CONFLICT',
-        `container ${name} is ending, and its files cannot be reached: try again`,
-      );
-    });
+    await exitRecorded(container, init, name);
     return await this.#inView(container, name, path, job);
   }
 
@@ -176,6 +182,17 @@ export class ContainerFiles {
       removeMountFolder(folder);
     }
   }
+}
+
+/** Resolves when the container's state shows that the process `init` has ended. */
+async function exitRecorded(container: Container, init: ProcessRef | undefined, name: string): Promise<void> {
+  const hasEnded = (): boolean => container.run.init !== init || !container.hasProcess;
+  await container.waitUntil(hasEnded, AbortSignal.timeout(END_MS_MAX)).catch(() => {
+    throw new ShoalError(
+      'CONFLICT',
+      `container ${name} is ending, and its files cannot be reached: try again`,
+    );
+  });
 }
 
 /** Yields the content of a file, then removes the file, even if the reader stops early. */

@@ -7,12 +7,16 @@ import {
 } from '#proto/types/container-rules.ts';
 import type { MountConfig } from '../containers/container-types.ts';
 import type { MountPoint } from '../containers/record.ts';
+import { isWithin } from '../linux/files/mounts.ts';
 import { normalizedPath } from '../oci/mounts.ts';
 import type { VolumeRequest } from './volumes.ts';
 
 export interface MountModules {
   /** Returns the id of an image of this machine. */
   readonly image: (reference: string) => string;
+  readonly dataRoot: string;
+  /** See `CreateRequest`. */
+  readonly writableSubmounts: boolean;
 }
 
 /** A mount point. `copyUp`: the image's files at that path are copied into the volume if it is empty. */
@@ -52,7 +56,7 @@ export function plannedMountOf(mount: MountConfig, modules: MountModules): Plann
   switch (mount.Type) {
     case 'bind':
       return {
-        mount: bindOf(mount, destination, rw),
+        mount: withBindDefaults(bindOf(mount, destination, rw), modules),
         copyUp: false,
         ifMissing: mount.BindOptions?.CreateMountpoint ? 'create' : 'refuse',
       };
@@ -77,7 +81,7 @@ function volumeOf(mount: MountConfig, destination: string, rw: boolean): Planned
     options: DriverConfig?.Options ?? null,
   };
   const point = volumeMount({ destination, mode: 'z', rw, anonymous: !mount.Source });
-  return { mount: Subpath ? { ...point, subpath: Subpath } : point, copyUp: !NoCopy && !Subpath, volume };
+  return { mount: Subpath ? { ...point, subpath: Subpath } : point, copyUp: !NoCopy, volume };
 }
 
 function imageOf(mount: MountConfig, destination: string, modules: MountModules): MountPoint {
@@ -113,11 +117,40 @@ function bindOf(mount: MountConfig, destination: string, rw: boolean): MountPoin
     destination,
     mode: '',
     rw,
-    propagation: Propagation || 'rprivate',
+    propagation: Propagation ?? '',
     ...(NonRecursive ? { nonRecursive: true } : {}),
     ...(ReadOnlyNonRecursive ? { submounts: 'writable' } : {}),
     ...(ReadOnlyForceRecursive ? { submounts: 'readonly' } : {}),
   };
+}
+
+/**
+ * Fills in what a new bind mount leaves open. A private mount of the data root would keep the daemon's mounts there
+ * alive after the daemon has unmounted them, so such a mount follows the host.
+ */
+export function withBindDefaults(
+  mount: MountPoint,
+  { dataRoot, writableSubmounts }: MountModules,
+): MountPoint {
+  return {
+    ...(writableSubmounts && !mount.rw ? { submounts: 'writable' } : {}),
+    ...mount,
+    propagation: mount.propagation || (overlaps(mount.source, dataRoot) ? 'rslave' : 'rprivate'),
+  };
+}
+
+/** Throws INVALID_ARGUMENT for a new bind mount of the data root that would not follow the host's unmounts. */
+export function checkPropagation({ mount, ifMissing }: PlannedMount, dataRoot: string): void {
+  const { source, propagation } = mount;
+  if (ifMissing === undefined || !overlaps(source, dataRoot) || ['rslave', 'rshared'].includes(propagation))
+    return;
+  throw invalid(
+    `invalid mount config: must use either propagation mode "rslave" or "rshared" when mount source is within the daemon root, daemon root: "${dataRoot}", bind mount source: "${source}", propagation: "${propagation}"`,
+  );
+}
+
+function overlaps(a: string, b: string): boolean {
+  return isWithin(a, b) || isWithin(b, a);
 }
 
 function tmpfsOptions({ TmpfsOptions: options }: MountConfig, rw: boolean): string[] {

@@ -10,6 +10,7 @@ import {
   plannedMountOf,
   tmpfs,
   volumeMount,
+  withBindDefaults,
 } from './mount-config.ts';
 
 /** Mode options that only other platforms use, or that have no effect on Linux. */
@@ -45,7 +46,7 @@ export function planMounts(
     add(
       /^\/[^:]*$/.test(bind)
         ? anonymous(checkedPlace(bind), hostConfig.VolumeDriver)
-        : fromBind(bind, hostConfig.VolumeDriver),
+        : fromBind(bind, modules, hostConfig.VolumeDriver),
     );
   for (const mount of hostConfig.Mounts ?? []) add(plannedMountOf(mount, modules));
   for (const [place, options] of Object.entries(hostConfig.Tmpfs ?? {}))
@@ -63,29 +64,26 @@ function anonymous(destination: string, driver = ''): PlannedMount {
 }
 
 /** Parses `source:destination[:mode]`. A source that begins with a slash is a host path; any other is a volume name. */
-function fromBind(bind: string, driver = ''): PlannedMount {
+function fromBind(bind: string, modules: MountModules, driver = ''): PlannedMount {
   const parts = bind.split(':');
   const [source = '', place = '', mode = ''] = parts;
   if (parts.length < 2 || parts.length > 3 || source === '' || place === '')
     throw invalid(`invalid volume specification: '${bind}'`);
   const destination = checkedPlace(place);
-  const { rw, propagation, noCopy } = parseMode(mode);
+  const { rw, propagation = '', noCopy } = parseMode(mode);
   if (!source.startsWith('/')) {
     const mount = volumeMount({ destination, mode: mode || 'z', rw });
     return { mount, copyUp: !noCopy, volume: { name: source, driver } };
   }
-  return {
-    mount: {
-      type: 'bind',
-      source: normalizedPath(source),
-      destination,
-      mode,
-      rw,
-      propagation: propagation ?? 'rprivate',
-    },
-    copyUp: false,
-    ifMissing: 'create',
+  const mount: MountPoint = {
+    type: 'bind',
+    source: normalizedPath(source),
+    destination,
+    mode,
+    rw,
+    propagation,
   };
+  return { mount: withBindDefaults(mount, modules), copyUp: false, ifMissing: 'create' };
 }
 
 function parseMode(mode: string): { rw: boolean; propagation?: string; noCopy: boolean } {

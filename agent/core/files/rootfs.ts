@@ -2,7 +2,7 @@ import { closeSync, existsSync, mkdirSync, openSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ContainerConfig } from '../containers/container-types.ts';
-import type { Platform } from '../image/oci.ts';
+import type { Descriptor, Platform } from '../image/oci.ts';
 import { syncToDisk } from '../linux/files/durable.ts';
 import { folderBytes } from '../linux/files/folder.ts';
 import { unmountIfMounted } from '../linux/files/mounts.ts';
@@ -17,6 +17,8 @@ export interface ImageForContainers {
   readonly config: Partial<ContainerConfig>;
   /** Platform of the image; absent if unknown. */
   readonly platform?: Platform;
+  /** The image's manifest with its platform; absent if unknown. */
+  readonly manifest?: Descriptor;
 }
 
 /** Provides images to containers. The image store implements it. */
@@ -140,7 +142,10 @@ export class RootFilesystems {
   ): Promise<T> {
     await this.#images.unpacked(imageId);
     mkdirSync(target, { recursive: true });
-    mountOverlay({ lowers: [this.upper(containerId), ...this.#images.layers(imageId)] }, target);
+    mountOverlay(
+      { lowers: [this.upper(containerId), ...this.#images.layers(imageId), this.mountPoints] },
+      target,
+    );
     try {
       return await work(target);
     } finally {

@@ -6,8 +6,10 @@ import { configPlatform } from './platform.ts';
 export function imagesForContainers(store: ImageStore): ImageSource {
   return {
     resolve: (reference) => {
-      const { id, config } = store.find(reference);
-      return { id, config: config.config ?? {}, platform: configPlatform(config) };
+      const { id, config, manifest } = store.find(reference);
+      const { mediaType, digest, size } = manifest;
+      const platform = configPlatform(config);
+      return { id, config: config.config ?? {}, platform, manifest: { mediaType, digest, size, platform } };
     },
     layers: (imageId) => store.layers(imageId),
     unpacked: async (imageId) => {

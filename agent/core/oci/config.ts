@@ -1,9 +1,10 @@
+import { securitySwitch } from '#proto/types/container-rules.ts';
 import type { ContainerConfig, HostConfig } from '../containers/container-types.ts';
 import type { Machine } from '../linux/machine.ts';
 import { type IdMaps, type IdRange, idCount } from '../linux/security/id-map.ts';
 import { requestedCapabilities } from './capabilities.ts';
 import { devicesOf, type PassedDevice } from './devices.ts';
-import { bindMount, defaultMounts, sortedMounts } from './mounts.ts';
+import { bindMount, defaultMounts, replacesDev, sortedMounts } from './mounts.ts';
 import { resourcesOf, rlimitsOf } from './resources.ts';
 import type { OciConfig, OciIdMapping, OciMount, OciNamespace, OciProcess } from './types.ts';
 import type { ResolvedUser } from './user.ts';
@@ -73,11 +74,7 @@ export function ociConfig(plan: ContainerPlan): OciConfig {
     root: { path: 'rootfs', readonly: hostConfig.ReadonlyRootfs ?? false },
     ...(ownUts ? { hostname: plan.hostname } : {}),
     ...(ownUts && config.Domainname ? { domainname: config.Domainname } : {}),
-    mounts: sortedMounts([
-      ...defaultMounts({ privileged: hostConfig.Privileged ?? false }),
-      ...bound,
-      ...plan.mounts,
-    ]),
+    mounts: sortedMounts([...systemMounts(plan), ...bound, ...plan.mounts]),
     linux: {
       cgroupsPath: plan.cgroupsPath,
       resources: resourcesOf(hostConfig, rules, plan.machine),
@@ -94,6 +91,14 @@ export function ociConfig(plan: ContainerPlan): OciConfig {
       ...(plan.seccomp === undefined ? {} : { 'run.oci.seccomp_bpf_data': plan.seccomp }),
     },
   };
+}
+
+function systemMounts({ hostConfig, mounts }: ContainerPlan): OciMount[] {
+  const usual = defaultMounts({
+    privileged: hostConfig.Privileged ?? false,
+    writableCgroups: securitySwitch(hostConfig.SecurityOpt, 'writable-cgroups'),
+  });
+  return replacesDev(mounts) ? usual.filter(({ destination }) => !destination.startsWith('/dev/')) : usual;
 }
 
 /**
@@ -143,7 +148,7 @@ export function capabilitySets(
 }
 
 export function hasNoNewPrivileges(hostConfig: HostConfig): boolean {
-  return (hostConfig.SecurityOpt ?? []).some((option) => /^no-new-privileges([=:]true)?$/.test(option));
+  return securitySwitch(hostConfig.SecurityOpt, 'no-new-privileges') ?? false;
 }
 
 /** Returns the environment of a container's processes: Docker's defaults, overridden by the image and the user. */
@@ -190,7 +195,7 @@ const GID_MAX = 2_147_483_647;
 function sysctls(plan: ContainerPlan): Record<string, string> {
   const { network } = plan.namespaces;
   const shared = plan.hostConfig.NetworkMode?.startsWith('container:') ?? false;
-  const open = network !== 'host' && !shared && !plan.hostConfig.Privileged;
+  const open = network !== 'host' && !shared;
   return {
     ...(open
       ? {

@@ -5,8 +5,14 @@ import type { OciMount } from './types.ts';
 const GUARDED = ['nosuid', 'noexec', 'nodev'];
 
 /** Returns the mounts that every container has. /dev/shm is added separately. */
-export function defaultMounts(opts: { privileged: boolean }): OciMount[] {
-  const system = opts.privileged ? 'rw' : 'ro';
+export function defaultMounts({
+  privileged,
+  writableCgroups = privileged,
+}: {
+  privileged: boolean;
+  writableCgroups?: boolean | undefined;
+}): OciMount[] {
+  const options = (isWritable: boolean): string[] => [...GUARDED, isWritable ? 'rw' : 'ro'];
   return [
     { destination: '/proc', type: 'proc', source: 'proc', options: GUARDED },
     {
@@ -21,10 +27,15 @@ export function defaultMounts(opts: { privileged: boolean }): OciMount[] {
       source: 'devpts',
       options: ['nosuid', 'noexec', 'newinstance', 'ptmxmode=0666', 'mode=0620', 'gid=5'],
     },
-    { destination: '/sys', type: 'sysfs', source: 'sysfs', options: [...GUARDED, system] },
-    { destination: '/sys/fs/cgroup', type: 'cgroup', source: 'cgroup', options: [...GUARDED, system] },
+    { destination: '/sys', type: 'sysfs', source: 'sysfs', options: options(privileged) },
+    { destination: '/sys/fs/cgroup', type: 'cgroup', source: 'cgroup', options: options(writableCgroups) },
     { destination: '/dev/mqueue', type: 'mqueue', source: 'mqueue', options: GUARDED },
   ];
+}
+
+/** Returns true if one of the mounts replaces /dev. The container then gets none of the usual mounts below /dev. */
+export function replacesDev(mounts: readonly { readonly destination: string }[]): boolean {
+  return mounts.some(({ destination }) => destination === '/dev');
 }
 
 /** Returns a private /dev/shm of the given size. */

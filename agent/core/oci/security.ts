@@ -1,10 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import {
-  checkSecurityOption,
-  invalidSeccompProfile,
-  seccompProfile,
-  splitSecurityOption,
-} from '#proto/types/container-rules.ts';
+import { invalidSeccompProfile, seccompProfile, splitSecurityOption } from '#proto/types/container-rules.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import type { SeccompProfile, SyscallArg, SyscallRule } from '../linux/security/seccomp-profile.ts';
 
@@ -16,7 +11,6 @@ export type SeccompChoice = 'default' | 'unconfined' | SeccompProfile;
  * modules are accepted and ignored.
  */
 export function seccompChoice(hostConfig: HostConfig, capabilities: readonly string[]): SeccompChoice {
-  for (const option of hostConfig.SecurityOpt ?? []) checkSecurityOption(option);
   const choice = seccompProfile(
     namedProfile(hostConfig, 'seccomp') || (hostConfig.Privileged ? 'unconfined' : ''),
   );

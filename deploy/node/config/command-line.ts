@@ -35,7 +35,9 @@ export interface CommandLine {
 /** Parses argv. For --help, --version or an invalid flag, prints the answer and ends the process. */
 export function readCommandLine(argv: readonly string[]): CommandLine {
   const { command, keyOf } = daemonCommand();
-  command.parse(argv as string[], { from: 'user' });
+  // dockerd reads `-H=ADDRESS` as `-H ADDRESS`; commander would keep the `=` as part of the value.
+  const words = argv.map((word) => word.replace(/^(-[A-Za-z])=(?=.)/, '$1'));
+  command.parse(words, { from: 'user' });
   const flags = command.opts<Record<string, unknown>>();
   const given = [...keyOf].filter(([name]) => command.getOptionValueSource(name) === 'cli');
   return {

@@ -28,7 +28,14 @@ import { BareNetwork } from './bare-network.ts';
 /** Names under which the only image is found. */
 const NAMES = ['busybox', 'busybox:latest', 'alpine:3.10'];
 
-type LabOpts = Pick<EngineOpts, 'fileSilenceMsMax'>;
+const MANIFEST = {
+  mediaType: 'application/vnd.oci.image.manifest.v1+json',
+  digest: `sha256:${'b'.repeat(64)}`,
+  size: 1,
+  platform: HOST_PLATFORM,
+} as const;
+
+type LabOpts = Pick<EngineOpts, 'fileSilenceMsMax' | 'defaults'>;
 
 /** One engine with its own folders, a busybox image, and a data plane without network devices. */
 export class EngineLab implements AsyncDisposable {
@@ -147,7 +154,7 @@ export class EngineLab implements AsyncDisposable {
     return {
       resolve: (reference) => {
         if (NAMES.includes(reference) || reference === 'sha256:busybox')
-          return { id: 'sha256:busybox', config, platform: HOST_PLATFORM };
+          return { id: 'sha256:busybox', config, platform: HOST_PLATFORM, manifest: MANIFEST };
         throw new ShoalError(
           'NOT_FOUND',
           `No such image: ${reference.includes(':') ? reference : `${reference}:latest`}`,

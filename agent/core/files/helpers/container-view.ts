@@ -2,6 +2,7 @@ import { nameOf } from '../../image/tar/entry.ts';
 import { FolderMap } from '../../image/tree/folder-map.ts';
 import { Handle, unlessMissing } from '../../linux/files/handle.ts';
 import { makeSlave } from '../../linux/files/mounts.ts';
+import { openRootMount } from '../../linux/files/root-mount.ts';
 import { isAlive, namespaceFile, type ProcessRef, rootOf } from '../../linux/processes/process.ts';
 import type { IdMaps } from '../../linux/security/id-map.ts';
 import { enterNewMountNamespace, MS, mount } from '../../linux/sys.ts';
@@ -49,6 +50,20 @@ export async function inView<T>(
   using namespace = ofProcess(namespaceFile(files.init.pid, 'mnt'));
   using folder = ofProcess(rootOf(files.init.pid));
   return namespace && folder && isAlive(files.init) ? await work({ ...view, folder }) : ENDED;
+}
+
+/** Gives `work` the root file system of a running container without its mounts. */
+export function inRootMount(
+  init: ProcessRef,
+  context: JobContext,
+  work: (root: string) => void,
+): undefined | typeof ENDED {
+  using namespace = ofProcess(namespaceFile(init.pid, 'mnt'));
+  if (!namespace || !isAlive(init)) return ENDED;
+  context.retire();
+  using root = openRootMount(namespace);
+  work(root.path);
+  return undefined;
 }
 
 /** Opens a file below /proc/PID; undefined if the process is ending, which the kernel reports with several errors. */

@@ -19,6 +19,8 @@ import {
 import { TreeWriter, type TreeWriterOpts } from '../../image/tree/tree-writer.ts';
 import { isEmptyFolder } from '../../linux/files/folder.ts';
 import { isWithin } from '../../linux/files/mounts.ts';
+import type { ProcessRef } from '../../linux/processes/process.ts';
+import type { IdMaps } from '../../linux/security/id-map.ts';
 import { resolveUser } from '../../oci/user.ts';
 import { accountsIn } from '../accounts.ts';
 import {
@@ -30,7 +32,8 @@ import {
   resolvedPath,
   withOwners,
 } from '../archive-entries.ts';
-import { type ContainerView, type ENDED, inView, type JobContext } from './container-view.ts';
+import { type ContainerView, type ENDED, inRootMount, inView, type JobContext } from './container-view.ts';
+import { openPart } from './path-jobs.ts';
 
 interface PathArgs {
   readonly view: ContainerView;
@@ -56,6 +59,14 @@ export function readPath(
 /** Writes the tar archive of a root file system to a new file. */
 export function exportRoot({ root, file }: { root: string; file: string }, context: JobContext): void {
   writeAll(file, archiveOfRoot(root), context);
+}
+
+/** Like `exportRoot` for a running container. Its writable layer is in use, so overlayfs must not mount it again. */
+export function exportRunning(
+  { init, idMaps, file }: { init: ProcessRef; idMaps: IdMaps | undefined; file: string },
+  context: JobContext,
+): undefined | typeof ENDED {
+  return inRootMount(init, context, (root) => writeAll(file, archiveOfRoot(root, idMaps), context));
 }
 
 /** Archives up to this size may use the disk reserve, so that an operator can copy a file from a nearly full disk. */
@@ -120,17 +131,23 @@ function requireWritable(mounts: readonly MountPoint[], readonlyRootfs: boolean,
   if (!volume && readonlyRootfs) throw new ShoalError('FORBIDDEN', 'container rootfs is marked read-only');
 }
 
-/** Copies a folder of an image into a volume, with owners, modes, links and attributes, if the volume is empty. */
+/** Copies a folder of an image into an empty volume or subpath, with owners, modes, links and attributes. */
 export function fillVolume(
-  { from, volume }: { from: string; volume: string },
+  { from, volume, subpath }: { from: string; volume: string; subpath?: string | undefined },
   { progress }: JobContext,
 ): void {
-  if (!isEmptyFolder(volume)) return;
+  using target = openPart(volume, subpath);
+  if (!target?.stat().isDirectory() || !isEmptyFolder(target.path)) return;
   const source = nameOf(from);
   const stats = lstatIfExists(source);
   if (!stats?.isDirectory()) return;
   // Skip the free space check: containers must also start on a nearly full disk, or one that reports no size.
-  using writer = new TreeWriter({ root: volume, whiteouts: false, usesReserve: true, onProgress: progress });
+  using writer = new TreeWriter({
+    root: target.path,
+    whiteouts: false,
+    usesReserve: true,
+    onProgress: progress,
+  });
   copyItem({ entry: entryOf('.', source, stats, 'directory'), path: source, stats }, writer);
   for (const item of itemsOf(source, { whiteouts: false })) copyItem(item, writer);
   writer.finish();

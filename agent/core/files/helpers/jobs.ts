@@ -1,7 +1,15 @@
 import { mountVolume, unmountVolume } from '../../linux/files/volume-mount.ts';
 import { accountsIn } from '../accounts.ts';
 import { inspectVolume } from '../volume-state.ts';
-import { changesOf, exportRoot, fillVolume, readPath, statPath, writeArchive } from './copy-jobs.ts';
+import {
+  changesOf,
+  exportRoot,
+  exportRunning,
+  fillVolume,
+  readPath,
+  statPath,
+  writeArchive,
+} from './copy-jobs.ts';
 import { measureFolder, mountPart, probePath } from './path-jobs.ts';
 
 /** The jobs of helper processes. Arguments and results must survive JSON. */
@@ -17,6 +25,7 @@ export const JOBS = {
   read: readPath,
   write: writeArchive,
   export: exportRoot,
+  exportRunning,
   changes: changesOf,
   fill: fillVolume,
 };

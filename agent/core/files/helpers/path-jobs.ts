@@ -1,4 +1,5 @@
 import { mkdirSync, statfsSync, statSync, writeFileSync } from 'node:fs';
+import { invalid } from '#proto/base/errors.ts';
 import { folderBytesSync } from '../../linux/files/folder.ts';
 import { Handle, unlessMissing } from '../../linux/files/handle.ts';
 import { makeSlave } from '../../linux/files/mounts.ts';
@@ -29,12 +30,20 @@ export function measureFolder(path: string, { progress }: { progress(bytes: numb
   return folderBytesSync(path, { check: () => progress(0), filesOnly: true });
 }
 
-/** Opens a volume or image, or a subpath of it. Symbolic links, which containers can create, cannot escape `source`. */
+/**
+ * Opens a volume or image, or a subpath of it. Throws INVALID_ARGUMENT if a symbolic link, which containers can create,
+ * leads out of `source`.
+ */
 export function openPart(source: string, subpath = '.'): Handle | undefined {
-  return unlessMissing(() => {
-    using root = Handle.open(source);
-    return root.inRoot(subpath);
-  });
+  try {
+    using root = unlessMissing(() => Handle.open(source));
+    return root && unlessMissing(() => root.beneath(subpath));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
+    throw invalid(
+      `path concatenation escapes the base directory: subpath ${subpath} has a symbolic link that is absolute or leads out of the volume or image`,
+    );
+  }
 }
 
 /**

@@ -52,6 +52,11 @@ export class Handle implements Disposable {
     return new Handle(this.#fd, path, 0, resolve);
   }
 
+  /** Opens a path below this folder. Throws EXDEV at a symbolic link that is absolute or leads out of the folder. */
+  beneath(path: SysPath): Handle {
+    return new Handle(this.#fd, path, 0, RESOLVE.BENEATH | RESOLVE.NO_MAGICLINKS);
+  }
+
   /** Opens a folder below this one; undefined if a path component is missing, a symbolic link or not a folder. */
   folderBelow(path: SysPath): Handle | undefined {
     const name = path.length === 0 ? '.' : path;

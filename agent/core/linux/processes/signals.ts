@@ -7,8 +7,8 @@ const SIGRTMAX = 64;
 /** Parses a signal such as `SIGTERM`, `term`, `15` or `RTMIN+3`. Throws INVALID_ARGUMENT for any other text. */
 export function signalNumber(signal: string): number {
   const name = signal.toUpperCase().replace(/^SIG/, '');
-  if (/^\d+$/.test(name)) {
-    const number = Number(name);
+  if (/^\d+$/.test(signal)) {
+    const number = Number(signal);
     if (number >= 1 && number <= SIGRTMAX) return number;
     throw invalidSignal(signal);
   }

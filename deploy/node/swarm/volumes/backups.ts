@@ -43,6 +43,6 @@ function taskOf(volume: AssignedVolume, { engine, disk, assigned }: Modules): Ta
     name: found.name,
     // Two runs of the command at once would write to the same dump.
     run: (...call) =>
-      engine.execs.runToEnd(engine.containers.find(found.id), ...call, `backup of ${volume.id}`),
+      engine.execs.runToEnd(engine.containers.find(found.id), ...call, { name: `backup of ${volume.id}` }),
   };
 }

@@ -79,7 +79,7 @@ test.serial(
 );
 
 test.serial('an unknown driver, or a folder that the daemon cannot see: the error says so', async (t) => {
-  await t.throwsAsync(docker('create --volume-driver nosuch -v other:/mnt busybox'), {
+  await t.throwsAsync(docker('create --pull never --volume-driver nosuch -v other:/mnt busybox'), {
     message: /plugin "nosuch" not found: start it/,
   });
   plugin.faults.set('Mount', (response, perform) => {

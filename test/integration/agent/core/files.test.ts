@@ -107,7 +107,7 @@ test('archive of the root: omits the content of /proc, /sys and /dev; a trailing
   );
   t.deepEqual(await namesIn((await files.read(id, '/link')).archive), ['link']);
   t.deepEqual(await namesIn((await files.read(id, '/link/')).archive), ['link/', 'link/f']);
-  await t.throwsAsync(files.stat('whole', '/a/f/'), { message: /find the file \/a\/f\/ in container whole/ });
+  await t.throwsAsync(files.stat('whole', '/a/f/'), { message: '/a/f/ in container whole: not a directory' });
 });
 
 test('writing an archive: read-only mounts refuse it, a writable volume of a read-only container accepts it', async (t) => {

@@ -282,7 +282,7 @@ test('named command: kills an earlier one that still runs, but no daemon that on
   const { containers, execs } = lab.engine;
   const id = await lab.run({ Cmd: ['sleep', '1000'] });
   const run = (script: string) =>
-    execs.runToEnd(containers.find(id), ['sh', '-c', script], 1000, timeLimit(), 'dump');
+    execs.runToEnd(containers.find(id), ['sh', '-c', script], 1000, timeLimit(), { name: 'dump' });
   const sleeps = async () => (await commandsIn(id)).filter((line) => /^sleep 7\d$/.test(line));
   const earlier = run('(setsid sleep 77 >/dev/null 2>&1 &); sleep 78 | cat');
   await waitFor('the children of the first command', async () => (await sleeps()).length === 2);

@@ -69,7 +69,7 @@ test.serial('volume: a part of it is mounted; links in the volume do not lead ou
   const outside = join(lab.folder, 'outside');
   mkdirSync(outside);
   writeFileSync(join(outside, 'file'), 'of the host');
-  const make = `mkdir -p /v/a/b && echo inside > /v/a/b/file && ln -s ${outside} /v/link && ln -s /a/b /v/part`;
+  const make = `mkdir -p /v/a/b && echo inside > /v/a/b/file && ln -s ${outside} /v/link && ln -s a/b /v/part`;
   await lab.shell(make, {}, { Binds: ['parts:/v'] });
   const mounted = (Subpath: string) => {
     const Mounts = [{ Type: 'volume', Source: 'parts', Target: '/m', VolumeOptions: { Subpath } }];
@@ -78,7 +78,7 @@ test.serial('volume: a part of it is mounted; links in the volume do not lead ou
   t.is((await mounted('a/b')).out, 'inside\n');
   t.is((await mounted('part')).out, 'inside\n');
   await t.throwsAsync(mounted('link'), {
-    message: 'cannot access path link of volume parts: no such file or directory',
+    message: /escapes the base directory: subpath link has a symbolic link/,
   });
 });
 

@@ -1,5 +1,11 @@
 import test from 'ava';
-import { type ContainerSpec, endedAtMs, type MountPoint, timestamp } from '#agent/core/containers/record.ts';
+import {
+  type ContainerSpec,
+  compareTimestamps,
+  endedAtMs,
+  type MountPoint,
+  timestamp,
+} from '#agent/core/containers/record.ts';
 import { restartDelayMs, shouldRestart, startsWithEngine } from '#agent/core/containers/restart.ts';
 import { healthCheckOf, nextCheckMs, nextHealth, STARTING } from '#agent/core/execs/health-state.ts';
 import { planMounts } from '#agent/core/files/mount-points.ts';
@@ -73,7 +79,14 @@ test('health: failures count only after the start period, and make the container
   t.is(many.Log.length, 5);
 });
 
+test('timestamps: are ordered by time, whatever the length of their fractions', (t) => {
+  const ordered = [1_000, 1_100, 1_120, 1_125, 2_000].map(timestamp);
+  t.deepEqual(ordered.toReversed().sort(compareTimestamps), ordered);
+});
+
 const modules = {
+  dataRoot: '/var/lib/shoal',
+  writableSubmounts: false,
   image: (reference: string) => `id of ${reference}`,
   mountsOf: (): MountPoint[] => [
     {

@@ -2,14 +2,18 @@ import test from 'ava';
 import { requestOfVersion } from '#agent/api/containers/create-versions.ts';
 import type { CreateRequest, HostConfig, MountConfig } from '#agent/core/containers/container-types.ts';
 
+function adapted(createRequest: CreateRequest, minor: number): CreateRequest {
+  return requestOfVersion(createRequest, minor, { cgroupVersion: 2 });
+}
+
 function request(hostConfig: HostConfig = {}, more: Partial<CreateRequest> = {}): CreateRequest {
   return { config: { Image: 'x' }, hostConfig, endpoints: {}, ...more };
 }
 
 test('create: before API 1.40 the default of IpcMode is shareable', (t) => {
-  t.is(requestOfVersion(request(), 39).hostConfig.IpcMode, 'shareable');
-  t.is(requestOfVersion(request({ IpcMode: 'private' }), 39).hostConfig.IpcMode, 'private');
-  t.is(requestOfVersion(request(), 40).hostConfig.IpcMode, undefined);
+  t.is(adapted(request(), 39).hostConfig.IpcMode, 'shareable');
+  t.is(adapted(request({ IpcMode: 'private' }), 39).hostConfig.IpcMode, 'private');
+  t.is(adapted(request(), 40).hostConfig.IpcMode, undefined);
 });
 
 test('create: the current API version keeps the request unchanged', (t) => {
@@ -23,7 +27,7 @@ test('create: the current API version keeps the request unchanged', (t) => {
   const createRequest = request(hostConfig, {
     endpoints: { a: { MacAddress: '02:00:00:00:00:01' }, b: null },
   });
-  t.deepEqual(requestOfVersion(createRequest, 51), createRequest);
+  t.deepEqual(adapted(createRequest, 51), createRequest);
 });
 
 test('create: fields newer than the requested API version are ignored', (t) => {
@@ -35,7 +39,7 @@ test('create: fields newer than the requested API version are ignored', (t) => {
     VolumeOptions: { NoCopy: true },
   };
   const hostConfig = { Mounts: [mount], Annotations: { a: 'b' }, ConsoleSize: [1, 2] as [number, number] };
-  const old = requestOfVersion(
+  const old = adapted(
     request(hostConfig, {
       config: { Image: 'x', Healthcheck: { Test: ['NONE'], StartInterval: 1e9 } },
       endpoints: { a: { MacAddress: '02:00:00:00:00:01', Aliases: ['b'] } },
@@ -50,21 +54,23 @@ test('create: fields newer than the requested API version are ignored', (t) => {
       Mounts: [{ Type: 'bind', Source: '/a', Target: '/b', BindOptions: { Propagation: 'rslave' } }],
     },
     endpoints: { a: { Aliases: ['b'] } },
+    writableSubmounts: true,
   });
 });
 
-test('create: before API 1.44, mounts below a read-only one stay writable', (t) => {
-  const bind = { Type: 'bind', Source: '/a', Target: '/b', ReadOnly: true };
-  const mountIn = (minor: number) =>
-    requestOfVersion(request({ Mounts: [bind] }), minor).hostConfig.Mounts?.[0];
-  t.deepEqual(mountIn(43), { ...bind, BindOptions: { ReadOnlyNonRecursive: true } });
-  t.deepEqual(mountIn(44), bind);
+test('create: before API 1.41, a machine with control groups version 1 shares its cgroup namespace', (t) => {
+  const modeOf = (minor: number, cgroupVersion: 1 | 2, hostConfig: HostConfig = {}) =>
+    requestOfVersion(request(hostConfig), minor, { cgroupVersion }).hostConfig.CgroupnsMode;
+  t.deepEqual(
+    [modeOf(40, 1), modeOf(41, 1), modeOf(40, 2), modeOf(40, 1, { CgroupnsMode: 'private' })],
+    ['host', undefined, undefined, 'private'],
+  );
 });
 
 test('create: fields that cannot be ignored safely are refused in older API versions', (t) => {
   const refused = (createRequest: CreateRequest, minor: number, message: RegExp): void => {
-    t.throws(() => requestOfVersion(createRequest, minor), { message });
-    t.notThrows(() => requestOfVersion(createRequest, 51));
+    t.throws(() => adapted(createRequest, minor), { message });
+    t.notThrows(() => adapted(createRequest, 51));
   };
   refused(request({}, { endpoints: { a: null, b: null } }), 43, /multiple network endpoints: a, b$/);
   const volume = { Type: 'volume', Target: '/v', VolumeOptions: { Subpath: 'x' } };

@@ -11,7 +11,7 @@ test('container defaults: used where a container has no value', (t) => {
   };
   t.deepEqual(withContainerDefaults({ Memory: 7 }, defaults), {
     ...{ Memory: 7, Ulimits: [NOFILE], ShmSize: 1024, IpcMode: 'shareable', CgroupnsMode: 'private' },
-    ...{ Init: true, SecurityOpt: ['no-new-privileges', 'seccomp=unconfined'] },
+    SecurityOpt: ['no-new-privileges', 'seccomp=unconfined'],
   });
 });
 

@@ -20,6 +20,13 @@ const machine = {
 } as unknown as Machine;
 const configOf = (config: Partial<ContainerConfig>): ContainerConfig => ({ Image: 'x', ...config });
 
+test("host config: a privileged container shares the host's cgroup namespace only with version 1", (t) => {
+  const defaults = { container: { cgroupnsMode: 'private' } };
+  const modeOf = (cgroupVersion: 1 | 2): string | undefined =>
+    completedHostConfig({ Privileged: true }, { ...machine, cgroupVersion }, defaults).CgroupnsMode;
+  t.deepEqual([modeOf(1), modeOf(2)], ['host', 'private']);
+});
+
 test("config: the user's values take precedence; environment and maps are merged", (t) => {
   const image = {
     Env: ['PATH=/i', 'A=image'],
@@ -82,7 +89,7 @@ test("host config: missing values get Docker's defaults", (t) => {
   t.is(config.CgroupnsMode, 'private');
   t.deepEqual(config.RestartPolicy, { Name: 'no', MaximumRetryCount: 0 });
   t.true((config.MaskedPaths ?? []).includes('/proc/kcore'));
-  t.deepEqual(completedHostConfig({ Privileged: true }, machine).MaskedPaths, []);
+  t.deepEqual(completedHostConfig({ Privileged: true }, machine).MaskedPaths, null);
   t.deepEqual(completedHostConfig({ MaskedPaths: [] }, machine).MaskedPaths, []);
   t.deepEqual(completedHostConfig({ SecurityOpt: ['systempaths=unconfined'] }, machine).ReadonlyPaths, []);
 });

@@ -31,7 +31,6 @@ test("seccomp option: default, unconfined or a user's profile; labels of other m
   t.throws(() => seccompChoice({ SecurityOpt: ['seccomp={'] }, []), {
     message: /Decoding seccomp profile failed/,
   });
-  t.throws(() => seccompChoice({ SecurityOpt: ['nosuch=1'] }, []), { message: /invalid --security-opt/ });
 });
 
 test('AppArmor: the last named profile applies, also to privileged containers', (t) => {

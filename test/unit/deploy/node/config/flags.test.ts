@@ -181,16 +181,7 @@ test('flags: values have the types that they have in the file', (t) => {
       '--live-restore',
       '--iptables=false',
     ],
-    ...[
-      '--containerd',
-      '/run/containerd/containerd.sock',
-      '-H',
-      'fd://',
-      '-H',
-      '0.0.0.0:2375',
-      '--mtu',
-      '1400',
-    ],
+    ...['--containerd', '/run/containerd/containerd.sock', '-H', 'fd://', '-H=0.0.0.0:2375', '--mtu', '1400'],
   );
   t.deepEqual(opts.labels, ['a=b', 'c=d']);
   t.deepEqual(opts.logOpts, { 'max-size': '5m' });
