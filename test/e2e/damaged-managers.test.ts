@@ -16,7 +16,9 @@ function swarmFolder(lab: SwarmLab, name: string): string {
 
 async function untilSays(lab: SwarmLab, name: string, words: RegExp): Promise<void> {
   await waitFor(`${name} says ${words}`, async () => {
-    return words.test((await lab.docker(name, 'info', '-f', '{{.Swarm.Error}}')).out);
+    const { out, err } = await lab.docker(name, 'info', '-f', '{{.Swarm.Error}}');
+    if (words.test(out)) return true;
+    throw new Error(`it says "${(out + err).trim()}"`);
   });
 }
 

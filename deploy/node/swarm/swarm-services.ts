@@ -6,7 +6,6 @@ import { taskLogs } from '#agent/exec/container/task-logs.ts';
 import { encryptionModes, encryptionOf } from '#agent/net/encryption/modes.ts';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
-import type { KnownManager } from '#agent/session/managers.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import type { ClusterEvent } from '#manager/api/events.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -23,6 +22,7 @@ import { type AgentModules, type RunningAgent, startAgent } from './agent.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 import { describeNode } from './describe.ts';
 import { keepGatewayNetwork } from './gateway-network.ts';
+import { knownManagers } from './known-managers.ts';
 import type { LocalManager, ManagerStart } from './manager.ts';
 import { machineHost } from './manager-host.ts';
 import { ManagerSwitch } from './manager-switch.ts';
@@ -167,16 +167,6 @@ function localManager(own: LocalManager | undefined): string | undefined {
 /** Returns a function that renews this node's certificate with its own manager's CA; undefined unless that manager leads. */
 function leadingCa(own: LocalManager | undefined): ReturnType<AgentModules['ownCa']> {
   return own?.consensus.leadership().leading ? (csr) => own.ca.renewOwn(csr) : undefined;
-}
-
-/** Returns the managers known before the first session: on a manager its Raft group, else the addresses given to `join`. */
-function knownManagers(own: LocalManager | undefined, remoteAddrs: readonly string[]): KnownManager[] {
-  if (own === undefined) return remoteAddrs.map((addr) => ({ addr }));
-  const others = own.consensus.members().filter(({ nodeId }) => nodeId !== own.nodeId);
-  return [
-    { nodeId: own.nodeId, addr: own.addr },
-    ...others.map(({ nodeId, controlAddr }) => ({ nodeId, addr: controlAddr })),
-  ];
 }
 
 /** Whether most other nodes, and at least two, report ClockOff. With only one, either clock may be wrong. */
