@@ -16,6 +16,9 @@ const AVA = join(REPO, 'node_modules/ava/entrypoints/cli.js');
 const MACHINE_FILES_AT_ONCE = Math.min(availableParallelism() + 1, 8);
 /** The beginning of ava's line for a failed test, an uncaught exception or a timeout. */
 const FAILURE = /^\s*(✘|Uncaught exception|Unhandled rejection)/;
+/** The line with which ava begins its summary, which has the details of failed tests. */
+const SUMMARY = /^\s*─$/;
+const DETAIL_LINES_MAX = 40;
 
 const UNITS = [
   'test/*.test.ts',
@@ -68,13 +71,21 @@ async function runAva(
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = once(ava, 'close');
-  const failures: string[] = [];
+  const lines: string[] = [];
   for await (const line of createInterface(ava.stdout)) {
     print(line);
-    if (FAILURE.test(line)) failures.push(line);
+    lines.push(line);
   }
   const [code, signal] = await ended;
-  return code === 0 ? [] : [`failed (${signal ?? `exit code ${code}`}): ava ${args.join(' ')}`, ...failures];
+  if (code === 0) return [];
+  return [`failed (${signal ?? `exit code ${code}`}): ava ${args.join(' ')}`, ...failuresIn(lines)];
+}
+
+/** Returns the lines of ava's output that name failures, and the first details. */
+function failuresIn(lines: readonly string[]): string[] {
+  const summaryAt = lines.findIndex((line) => SUMMARY.test(line));
+  const details = summaryAt < 0 ? [] : lines.slice(summaryAt + 1).filter((line) => line.trim() !== '');
+  return [...lines.filter((line) => FAILURE.test(line)), ...details.slice(0, DETAIL_LINES_MAX)];
 }
 
 function runSuite(name: string): Promise<string[]> {
