@@ -14,6 +14,8 @@ interface RunOpts {
   /** Text for the program's standard input. */
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
+  /** Time after which the program is killed. */
+  readonly timeoutMs?: number;
 }
 
 /** Folder in which `deploy/setup --test` installs the client if the machine has none, and its plugins. */
@@ -56,6 +58,11 @@ export class DockerCli implements Disposable {
     throw new Error(`docker ${args.join(' ')}: exit ${code}: ${err || out}`);
   }
 
+  /** Runs `docker buildx ARGS…` by starting the plugin itself, which takes half the processor time. */
+  runBuildx(socket: string, args: readonly string[], opts: RunOpts = {}): Promise<DockerAnswer> {
+    return this.#runProgram(join(PLUGINS, 'docker-buildx'), socket, args, opts);
+  }
+
   /** Runs `shoal ARGS…` in the same way. */
   runShoal(socket: string, args: readonly string[], opts: RunOpts = {}): Promise<DockerAnswer> {
     return this.#runProgram(SHOAL, socket, args, opts);
@@ -76,11 +83,11 @@ export class DockerCli implements Disposable {
     program: string,
     socket: string,
     args: readonly string[],
-    { input = '', env = {} }: RunOpts,
+    { input = '', env = {}, timeoutMs = COMMAND_MAX_MS }: RunOpts,
   ): Promise<DockerAnswer> {
     return new Promise((resolve, reject) => {
       // The docker client reports success when SIGTERM ends it.
-      const limit = { timeout: COMMAND_MAX_MS, killSignal: 'SIGKILL' } as const;
+      const limit = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
       const child = spawn(program, args, { env: { ...this.#env(socket), ...env }, ...limit });
       let out = '';
       let err = '';

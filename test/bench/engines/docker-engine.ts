@@ -26,6 +26,8 @@ export interface DockerOpts {
   readonly swarm: boolean;
   /** Part of every name that this engine uses: at most 8 letters. */
   readonly cluster?: string;
+  /** Further options of the daemon. */
+  readonly flags?: readonly string[];
 }
 
 /**
@@ -42,12 +44,14 @@ export class DockerEngine implements Engine {
   readonly #controlGroup: string;
   readonly #programs: Programs;
   readonly #swarm: boolean;
+  readonly #moreFlags: readonly string[];
   readonly #client: EngineClient;
   #daemon: ChildProcess | undefined;
 
-  constructor(programs: Programs, { swarm, cluster = 'benchd' }: DockerOpts = { swarm: true }) {
+  constructor(programs: Programs, { swarm, cluster = 'benchd', flags = [] }: DockerOpts = { swarm: true }) {
     this.#programs = programs;
     this.#swarm = swarm;
+    this.#moreFlags = flags;
     this.#cluster = cluster;
     this.#controlGroup = `shoal-${cluster}`;
     this.folder = `/var/lib/shoal/${cluster}-docker`;
@@ -95,6 +99,7 @@ export class DockerEngine implements Engine {
       ...['--data-root', join(this.folder, 'data'), '--exec-root', join(this.folder, 'exec')],
       ...['--pidfile', join(this.folder, 'pid'), '-H', `unix://${this.socket}`],
       ...['--cgroup-parent', `/${this.#controlGroup}`],
+      ...this.#moreFlags,
     ];
   }
 

@@ -10,3 +10,6 @@ export const DOCKERD: Peer = {
   machinePackages: ['runc'],
   needs: ['iptables', 'libseccomp2'],
 };
+
+/** The Docker engine of Debian 14, with BuildKit 0.25: it knows newer features of Dockerfiles. */
+export const NEWER_DOCKERD: Peer = { ...DOCKERD, name: 'dockerd-28', release: 'forky' };

@@ -1,16 +1,9 @@
-import { gzipSync } from 'node:zlib';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#agent/core/image/tar/writer.ts';
-import type { BuildCases } from '../build-case.ts';
+import type { BuildCases, CaseFiles } from '../build-case.ts';
 
-const OLD = Date.UTC(2010, 0) / 1000;
-
-function archive(): Buffer {
-  const folder = { ...EMPTY_FILE_ENTRY, name: 'packed', type: 'directory', mode: 0o711, mtime: OLD } as const;
-  const content = Buffer.from('packed\n');
-  const owner = { uid: 7, gid: 8, mode: 0o604, mtime: OLD };
-  const file = { ...EMPTY_FILE_ENTRY, ...owner, name: 'packed/file', size: content.length };
-  return Buffer.concat([headerOf(folder), headerOf(file), content, paddingOf(content.length), TAR_END]);
-}
+const PACKED: CaseFiles = {
+  packed: { folder: 0o711 },
+  'packed/file': { content: 'packed\n', mode: 0o604, owner: [7, 8] },
+};
 
 const TREE = {
   'one.txt': '1\n',
@@ -151,14 +144,18 @@ ADD --chmod=600 one.txt /added
 ADD a.tar one.txt /both/
 COPY a.tar /copied/
 `,
-    files: { 'a.tar': archive(), 'b.tar.gz': gzipSync(archive(), { level: 1 }), 'one.txt': '1\n' },
+    files: {
+      'a.tar': { archive: PACKED },
+      'b.tar.gz': { archive: PACKED, compression: 'gzip' },
+      'one.txt': '1\n',
+    },
   },
   'add --link': {
     dockerfile: `FROM scratch
 ADD --link a.tar /x/
 ADD --link one.txt /one
 `,
-    files: { 'a.tar': archive(), 'one.txt': '1\n' },
+    files: { 'a.tar': { archive: PACKED }, 'one.txt': '1\n' },
   },
   'copy with variables': {
     dockerfile: `FROM busybox

@@ -1,4 +1,4 @@
-import type { DockerAnswer } from '#test/support/docker-cli.ts';
+import type { DockerAnswer } from '../docker-cli.ts';
 
 /** How a client reports a failed build. */
 export interface BuildFailure {
