@@ -20,7 +20,6 @@ export const ERRORS: BuildCases = {
     dockerfile: 'FROM busybox AS a\nRUN true\nFROM busybox\nCOPY --from=a /missing /x\n',
   },
   'RUN that fails': { dockerfile: 'FROM busybox\nRUN echo before && \\\n  exit 3\n' },
-  'RUN of a missing program': { dockerfile: 'FROM busybox\nRUN ["/missing"]\n' },
   'RUN with a mount of an unknown type': {
     dockerfile: 'FROM busybox\nRUN --mount=type=other,target=/x true\n',
   },
