@@ -2,11 +2,21 @@ import { codeOf, type FailureCode } from '#proto/base/errors.ts';
 import type { Caller } from '#proto/http/access.ts';
 import type { NetworkView } from './network-views.ts';
 
+/** What the managers know about the users of a network. */
+export interface NetworkUsers {
+  /** Number of addresses that tasks, other containers and virtual IPs have. */
+  readonly addressCount: number;
+  readonly Peers: readonly { readonly Name: string; readonly IP: string }[];
+  /** The services with their tasks, by name; only if `verbose` was asked for. */
+  readonly Services?: Readonly<Record<string, unknown>>;
+}
+
 /** The cluster's networks, provided by this node's manager. */
 export interface ClusterNetworks {
   list(): Promise<readonly NetworkView[]> | readonly NetworkView[];
   /** Finds a network by id, name or id prefix; returns undefined if there is none. */
   find(idOrName: string): Promise<NetworkView | undefined> | NetworkView | undefined;
+  usersOf(id: string, verbose: boolean): Promise<NetworkUsers>;
   /** Handles POST /networks/create; `body` is the unchanged request body. */
   create(body: unknown, caller: Caller): Promise<{ Id: string; Warning: string }>;
   remove(id: string, caller: Caller): Promise<void>;

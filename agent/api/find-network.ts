@@ -15,8 +15,9 @@ export async function findLocal(
   cluster: KnownCluster,
   ref: string,
 ): Promise<NetworkRecord | undefined> {
-  const exact = networks.list().find(({ id, name }) => id === ref || name === ref);
-  const beginsId = (): boolean => networks.list().some(({ id }) => id.startsWith(ref));
+  const all = networks.list();
+  const exact = all.find(({ id }) => id === ref) ?? all.find(({ name }) => name === ref);
+  const beginsId = (): boolean => all.some(({ id }) => id.startsWith(ref));
   if (exact !== undefined || !beginsId() || (await findClusterNetworkByName(cluster, ref))) return exact;
   return networks.find(ref);
 }

@@ -1,4 +1,11 @@
-import type { IpamConfig, NetworkRecord } from '../core/networks/network-record.ts';
+import { isIpv6, macOf, subnetOf } from '#proto/base/ip.ts';
+import { subnetsOverlap } from '../core/networks/network-pools.ts';
+import {
+  type IpamConfig,
+  type NetworkRecord,
+  type PoolRecord,
+  poolRecordsOf,
+} from '../core/networks/network-record.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { derivedId } from './containers/container-views.ts';
 
@@ -11,7 +18,11 @@ export interface NetworkView {
   readonly Driver: string;
   readonly EnableIPv4?: boolean;
   readonly EnableIPv6: boolean;
-  readonly IPAM: unknown;
+  readonly IPAM: {
+    readonly Driver: string;
+    readonly Options: Readonly<Record<string, string>> | null;
+    readonly Config: readonly IpamConfig[] | null;
+  };
   readonly Internal: boolean;
   readonly Attachable: boolean;
   readonly Ingress: boolean;
@@ -39,14 +50,14 @@ export function localNetworkView(engine: Engine, record: NetworkRecord, members:
     Created: record.createdAt,
     Scope: 'local',
     Driver: record.driver,
-    EnableIPv4: true,
-    EnableIPv6: record.ipv6 !== undefined,
+    EnableIPv4: record.configOnly?.ipv4 ?? (record.subnet !== undefined || record.ipv6 === undefined),
+    EnableIPv6: record.configOnly?.ipv6 ?? record.ipv6 !== undefined,
     IPAM: { Driver: 'default', Options: record.ipamOptions ?? null, Config: ipamConfig(record) },
     Internal: record.internal,
     Attachable: record.attachable,
     Ingress: false,
-    ConfigFrom: { Network: '' },
-    ConfigOnly: false,
+    ConfigFrom: { Network: record.configFrom ?? '' },
+    ConfigOnly: record.configOnly !== undefined,
     Containers: members ? networkContainersView(engine, record.id) : {},
     Options: record.name === 'bridge' ? { ...DEFAULT_BRIDGE, ...record.options } : record.options,
     Labels: record.labels,
@@ -58,30 +69,29 @@ export function localNetworkView(engine: Engine, record: NetworkRecord, members:
  * allocated itself.
  */
 function ipamConfig(record: NetworkRecord): readonly IpamConfig[] | null {
-  const { subnet, gateway = '', ipRange, auxiliary, ipv6, ipamConfigs = [] } = record;
-  if (subnet === undefined) return null;
-  const chosen = [
-    {
-      Subnet: subnet,
-      ...(ipRange === undefined ? {} : { IPRange: ipRange }),
-      Gateway: gateway,
-      ...(auxiliary === undefined ? {} : { AuxiliaryAddresses: auxiliary }),
-    },
-    ...(ipv6 ? [{ Subnet: ipv6.subnet, Gateway: ipv6.gateway }] : []),
-  ];
+  const { ipamConfigs = [], configOnly } = record;
+  const pools = poolRecordsOf(record);
+  if (pools.length === 0) return configOnly ? ipamConfigs.map(withoutEmpty) : null;
+  const isOf = ({ Subnet }: IpamConfig, { subnet }: PoolRecord): boolean =>
+    Subnet ? isIpv6(Subnet) === isIpv6(subnet) && subnetsOverlap(Subnet, subnet) : !isIpv6(subnet);
   const sent = ipamConfigs.map((config) => {
-    const own = chosen.find((one) => isIpv6Config(one) === isIpv6Config(config));
-    return { ...own, ...withoutEmpty(config) };
+    const own = pools.find((pool) => isOf(config, pool));
+    return { ...(own && poolView(own)), ...withoutEmpty(config) };
   });
-  const unsent = chosen.filter((one) => !sent.some((config) => isIpv6Config(config) === isIpv6Config(one)));
-  const [ipv6Only = [], ipv4Only = []] = [true, false].map((is) =>
-    unsent.filter((one) => isIpv6Config(one) === is),
+  const unsent = pools.filter((pool) => !ipamConfigs.some((config) => isOf(config, pool)));
+  const { before = [], after = [] } = Object.groupBy(unsent, ({ subnet }) =>
+    isIpv6(subnet) ? 'after' : 'before',
   );
-  return [...ipv4Only, ...sent, ...ipv6Only];
+  return [...before.map(poolView), ...sent, ...after.map(poolView)];
 }
 
-function isIpv6Config({ Subnet = '' }: IpamConfig): boolean {
-  return Subnet.includes(':');
+function poolView({ subnet, gateway, ipRange, auxiliary }: PoolRecord): IpamConfig {
+  return {
+    Subnet: subnet,
+    ...(ipRange !== undefined && { IPRange: ipRange }),
+    ...(gateway !== undefined && { Gateway: gateway }),
+    ...(auxiliary && { AuxiliaryAddresses: auxiliary }),
+  };
 }
 
 function withoutEmpty(config: IpamConfig): IpamConfig {
@@ -102,4 +112,28 @@ export function networkContainersView({ membership }: Engine, networkId: string)
       },
     ]),
   );
+}
+
+/** Returns the name that Docker gives to the endpoint of an overlay network's load balancer. */
+export function balancerName({ Name }: Pick<NetworkView, 'Name'>): string {
+  return `${Name}-endpoint`;
+}
+
+/**
+ * Returns this node's containers on a cluster network. As in Docker, an overlay network with containers also lists its load
+ * balancer: here the node's router, which has the gateway's address.
+ */
+export function clusterContainersView(engine: Engine, network: NetworkView): Record<string, unknown> {
+  const containers = networkContainersView(engine, network.Id);
+  if (Object.keys(containers).length === 0 || network.Driver !== 'overlay') return containers;
+  const { Subnet, Gateway } = network.IPAM.Config?.find((config) => !isIpv6(config.Subnet ?? '')) ?? {};
+  if (!Subnet || !Gateway) return containers;
+  const balancer = {
+    Name: balancerName(network),
+    EndpointID: derivedId('balancer', network.Id),
+    MacAddress: macOf(Gateway),
+    IPv4Address: `${Gateway}/${subnetOf(Subnet).bits}`,
+    IPv6Address: '',
+  };
+  return { ...containers, [`lb-${network.Name}`]: balancer };
 }

@@ -9,16 +9,18 @@ import {
   pruneFilter,
 } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { EndpointConfig } from '../core/containers/container-types.ts';
 import { clusterNetworkOf } from '../core/networks/network-membership.ts';
-import type { IpamConfig, NetworkRequest } from '../core/networks/network-record.ts';
+import { optionsWarning } from '../core/networks/network-options.ts';
+import { type CreateNetworkBody, localRequest } from '../core/networks/network-request.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { checkedBody } from './body-shape.ts';
 import { askCluster, NO_MANAGER_CODES } from './cluster-networks.ts';
 import { NETWORK, NETWORK_MEMBER } from './containers/container-shape.ts';
 import { findClusterNetworkByName, findLocal, findShared, type KnownCluster } from './find-network.ts';
-import { localNetworkView, type NetworkView, networkContainersView } from './network-views.ts';
+import { networkStatus } from './network-status.ts';
+import { balancerName, clusterContainersView, localNetworkView, type NetworkView } from './network-views.ts';
 
 export interface NetworkModules {
   readonly engine: Engine;
@@ -32,6 +34,7 @@ const NOT_MANAGER =
 export function networkRoutes(modules: NetworkModules): Route[] {
   return [
     route('GET /networks', 'view', (request) => list(modules, request)),
+    route('GET /networks/', 'view', (request) => list(modules, request), 'The same as `GET /networks`.'),
     route('GET /networks/{id}', 'view', (request) => inspect(modules, request)),
     route('POST /networks/create', 'deploy', (request) => create(modules, request)),
     route('POST /networks/prune', 'deploy', (request) => prune(modules, request)),
@@ -43,6 +46,8 @@ export function networkRoutes(modules: NetworkModules): Route[] {
 
 /** Up to API 1.27 GET /networks lists the containers of each network. */
 const MEMBERS_MINOR_MAX = 27;
+/** Since API 1.52 a network has `Status`, and the list has no field `Containers`. */
+const STATUS_MINOR = 52;
 
 const KEYS = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
 
@@ -52,7 +57,8 @@ async function list({ engine, cluster }: NetworkModules, { query, version }: Api
   const local = engine.modules.networks.list().map((record) => localNetworkView(engine, record, members));
   const shared = (await askCluster(() => cluster?.()?.list(), [], NO_MANAGER_CODES)) ?? [];
   const all = [...local, ...shared];
-  return json(all.filter((network) => isChosen(engine, network, filters)));
+  const chosen = all.filter((network) => isChosen(engine, network, filters));
+  return json(version.minor < STATUS_MINOR ? chosen : chosen.map(({ Containers: _, ...summary }) => summary));
 }
 
 function isChosen(engine: Engine, network: NetworkView, filters: Filters): boolean {
@@ -76,93 +82,78 @@ function isOfType(type: string, builtIn: boolean): boolean {
   throw invalid(`invalid filter: 'type'='${type}'`);
 }
 
-async function inspect({ engine, cluster }: NetworkModules, { ref: id, query }: ApiRequest): Promise<Reply> {
+async function inspect(modules: NetworkModules, request: ApiRequest): Promise<Reply> {
+  const { engine, cluster } = modules;
+  const { ref: id, query, version } = request;
   const scope = query.get('scope') ?? '';
   const others = scope === 'local' ? undefined : cluster;
   const isLocal = scope === '' || scope === 'local';
   const local = isLocal ? await findLocal(engine.modules.networks, others, id) : undefined;
-  if (local) return json(localNetworkView(engine, local, true));
-  const shared = await findShared(others, id);
-  if (shared)
+  if (local) {
+    const view = localNetworkView(engine, local, true);
+    if (version.minor < STATUS_MINOR) return json(view);
     return json({
-      ...shared,
-      Containers: { ...shared.Containers, ...networkContainersView(engine, shared.Id) },
+      ...view,
+      Status: networkStatus(view, { addresses: addressesOn(engine, local.id), count: 0 }),
     });
-  throw new ShoalError('NOT_FOUND', `network ${id} not found`);
+  }
+  const shared = await findShared(others, id);
+  if (shared === undefined) throw new ShoalError('NOT_FOUND', `network ${id} not found`);
+  const Containers = clusterContainersView(engine, shared);
+  return json({ ...shared, Containers, ...(await usersView(modules, shared, request)) });
 }
 
-interface CreateBody {
-  readonly Name?: string;
-  readonly Driver?: string;
-  readonly Scope?: string;
-  readonly Internal?: boolean;
-  readonly Attachable?: boolean;
-  readonly Ingress?: boolean;
-  readonly EnableIPv4?: boolean | null;
-  readonly EnableIPv6?: boolean | null;
-  readonly ConfigOnly?: boolean;
-  readonly ConfigFrom?: { readonly Network?: string } | null;
-  readonly IPAM?: {
-    readonly Driver?: string;
-    readonly Options?: Readonly<Record<string, string>> | null;
-    readonly Config?: readonly IpamConfig[] | null;
-  } | null;
-  readonly Options?: Readonly<Record<string, string>> | null;
-  readonly Labels?: Readonly<Record<string, string>> | null;
+function addressesOn({ membership }: Engine, networkId: string): string[] {
+  const attachments = membership.members(networkId).map(({ attachment }) => attachment);
+  return attachments.flatMap(({ address, ipv6 }) => [address, ipv6?.address ?? '']).filter(Boolean);
 }
+
+/** Returns the fields of a cluster network that only managers know. */
+async function usersView(
+  { cluster }: NetworkModules,
+  network: NetworkView,
+  { query, version }: ApiRequest,
+): Promise<object> {
+  if (network.Driver !== 'overlay') return {};
+  const users = await askCluster(
+    () => cluster?.()?.usersOf(network.Id, boolQuery(query, 'verbose')),
+    undefined,
+  );
+  if (users === undefined) return {};
+  const { addressCount: count, Peers, Services } = users;
+  return {
+    ...(Peers.length > 0 && { Peers }),
+    ...(Services && { Services }),
+    ...(version.minor >= STATUS_MINOR && { Status: networkStatus(network, { addresses: [], count }) }),
+  };
+}
+
+const SCOPES = ['', 'local', 'swarm', 'global'];
 
 async function create({ engine, cluster }: NetworkModules, request: ApiRequest): Promise<Reply> {
-  const body = checkedBody(await request.json<CreateBody>(), NETWORK);
-  if (body.Driver === 'overlay' || body.Scope === 'swarm') {
-    const networks = cluster?.();
-    if (networks === undefined) throw new ShoalError('NOT_MANAGER', NOT_MANAGER);
-    return json(await networks.create(body, request.caller), 201);
+  const body = checkedBody(await request.json<CreateNetworkBody>(), NETWORK);
+  const { networks, opts } = engine.modules;
+  const defaultOptions = opts.defaults?.networkOptions;
+  if (!SCOPES.includes(body.Scope ?? ''))
+    throw invalid(`invalid scope ${body.Scope}: expected local or swarm`);
+  if (!body.ConfigOnly && (body.Driver === 'overlay' || body.Scope === 'swarm')) {
+    const shared = cluster?.();
+    if (shared === undefined) throw new ShoalError('NOT_MANAGER', NOT_MANAGER);
+    if (networks.list().some(({ name }) => name === body.Name && !networks.isBuiltIn(name)))
+      throw nameTaken(body.Name);
+    const defaults = defaultOptions?.[body.Driver || 'overlay'];
+    const completed =
+      defaults && !body.ConfigFrom?.Network ? { ...body, Options: { ...defaults, ...body.Options } } : body;
+    return json(await shared.create(completed, request.caller), 201);
   }
-  const wanted = localRequest(body);
-  if (await findClusterNetworkByName(cluster, wanted.name))
-    throw new ShoalError('CONFLICT', `network with name ${wanted.name} already exists`);
-  const record = await engine.modules.networks.create(wanted);
-  return json({ Id: record.id, Warning: '' }, 201);
+  const wanted = localRequest(body, { defaultOptions, networks: networks.list() });
+  if (await findClusterNetworkByName(cluster, wanted.name)) throw nameTaken(wanted.name);
+  const record = await networks.create(wanted);
+  return json({ Id: record.id, Warning: optionsWarning(record.options) }, 201);
 }
 
-function localRequest(body: CreateBody): NetworkRequest {
-  if (body.EnableIPv4 === false) throw notSupported('networks without IPv4');
-  if (body.ConfigOnly || body.ConfigFrom?.Network)
-    throw notSupported('networks that are only a configuration');
-  if (body.IPAM?.Driver && body.IPAM.Driver !== 'default')
-    throw notSupported(`the address driver ${body.IPAM.Driver}`);
-  const all = body.IPAM?.Config ?? [];
-  const configs = all.filter(({ Subnet = '' }) => !Subnet.includes(':'));
-  const configs6 = all.filter(({ Subnet = '' }) => Subnet.includes(':'));
-  const [config] = configs;
-  if (configs.length > 1 || configs6.length > 1)
-    throw notSupported('more than one subnet of a family in a network of one machine');
-  return {
-    name: body.Name ?? '',
-    driver: body.Driver || 'bridge',
-    internal: body.Internal ?? false,
-    attachable: body.Attachable ?? false,
-    options: body.Options ?? {},
-    labels: body.Labels ?? {},
-    ipamOptions: body.IPAM?.Options ?? null,
-    ...(all.length === 0 ? {} : { ipamConfigs: all }),
-    ...(body.EnableIPv6 ? { ipv6: ipv6Of(configs6[0]) } : {}),
-    ...(config?.Subnet ? { subnet: config.Subnet } : {}),
-    ...(config?.Gateway ? { gateway: config.Gateway } : {}),
-    ...(config?.IPRange ? { ipRange: config.IPRange } : {}),
-    ...(config?.AuxiliaryAddresses ? { auxiliary: config.AuxiliaryAddresses } : {}),
-  };
-}
-
-function ipv6Of(config: IpamConfig | undefined): NonNullable<NetworkRequest['ipv6']> {
-  return {
-    ...(config?.Subnet ? { subnet: config.Subnet } : {}),
-    ...(config?.Gateway ? { gateway: config.Gateway } : {}),
-  };
-}
-
-function notSupported(what: string): ShoalError {
-  return new ShoalError('NOT_IMPLEMENTED', `${what}: not supported`);
+function nameTaken(name = ''): ShoalError {
+  return new ShoalError('CONFLICT', `network with name ${name} already exists`);
 }
 
 async function remove({ engine, cluster }: NetworkModules, { ref: id, caller }: ApiRequest): Promise<Reply> {
@@ -202,10 +193,18 @@ async function disconnect({ engine, cluster }: NetworkModules, request: ApiReque
   const id = request.ref;
   const { Container = '' } = await membershipBody(request);
   const local = await findLocal(engine.modules.networks, cluster, id);
+  if (local === undefined && (await isBalancer(cluster, id, Container))) return emptyReply(200);
   const known = local ?? clusterNetworkOf(engine.containers.find(Container), id);
   const network = known ?? (await findShared(cluster, id).then(sharedNetwork));
   await engine.membership.disconnect(network ?? engine.modules.networks.find(id), Container);
   return emptyReply(200);
+}
+
+/** Clients disconnect every endpoint before they remove a network. The load balancer's goes with the last container. */
+async function isBalancer(cluster: KnownCluster, network: string, endpoint: string): Promise<boolean> {
+  if (!endpoint.endsWith(balancerName({ Name: '' }))) return false;
+  const shared = await findShared(cluster, network);
+  return shared !== undefined && endpoint === balancerName(shared);
 }
 
 function sharedNetwork(view: NetworkView | undefined) {
@@ -216,9 +215,9 @@ async function prune({ engine, cluster }: NetworkModules, { query, caller }: Api
   const { networks, clock } = engine.modules;
   const isPruned = pruneFilter(query, clock.wallMs());
   const deleted: string[] = [];
-  for (const { id, name, labels, createdAt } of networks.list()) {
+  for (const { id, name, labels, createdAt, configOnly } of networks.list()) {
     const used = engine.modules.containers.all().some(({ spec }) => name in spec.endpoints);
-    if (used || networks.isBuiltIn(name) || networks.isReserved(name)) continue;
+    if (used || configOnly || networks.isBuiltIn(name) || networks.isReserved(name)) continue;
     if (!isPruned(labels, Date.parse(createdAt))) continue;
     await networks.remove(id, () => false);
     deleted.push(name);

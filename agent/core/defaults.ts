@@ -2,18 +2,21 @@ import { isIP } from 'node:net';
 import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import {
   firstFreeSubnet,
-  formatAddress,
-  parseCidrAddress,
+  isIpv6,
   parseSubnet,
+  parseSubnet6,
   type Subnet,
   subnetOf,
+  withoutPrefixLength,
 } from '#proto/base/ip.ts';
 import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
 import type { IdMaps } from './linux/security/id-map.ts';
 import { checkLogOptions, LOG_DRIVERS, logOptions } from './logs/options.ts';
-import { checkBridge, checkIpamRanges } from './networks/network-record.ts';
+import { checkBridgeOptions, type DriverOptions } from './networks/network-options.ts';
+import { checkedPool } from './networks/network-pools.ts';
+import type { PoolRecord } from './networks/network-record.ts';
 
 export interface EngineOpts {
   /** Folder for persistent data: state, volumes, container files. The path must not contain colons or commas. */
@@ -53,20 +56,26 @@ export interface EngineDefaults {
   readonly cgroupParent?: string;
   /** Address pools for networks without a subnet; `size` is the prefix length of each subnet. */
   readonly addressPools?: readonly { readonly base: string; readonly size: number }[];
-  /**
-   * Settings of the default network `bridge`. `cidr`: the bridge's own address with the prefix length of its
-   * subnet.
-   */
-  readonly bridge?: {
+  /** Driver options of new networks, by driver. */
+  readonly networkOptions?: Readonly<Record<string, DriverOptions>>;
+  /** Settings of the default network `bridge`. */
+  readonly bridge?: BridgeAddresses & {
     readonly name?: string;
-    readonly cidr?: string;
-    /** Part of the subnet from which containers get their addresses. */
-    readonly range?: string;
+    /** Present if the network has IPv6. */
+    readonly ipv6?: BridgeAddresses;
     /** Driver options, named as in `docker network create --opt`. */
-    readonly options?: Readonly<Record<string, string>>;
+    readonly options?: DriverOptions;
   };
   /** MTU of the network `bridge`. */
   readonly mtu?: number;
+}
+
+/** The addresses of the network `bridge` in one family. */
+export interface BridgeAddresses {
+  /** The bridge's own address with the prefix length of its subnet. */
+  readonly cidr?: string;
+  /** Part of the subnet from which containers get their addresses. */
+  readonly range?: string;
 }
 
 /** Throws INVALID_ARGUMENT for defaults that could never work, before any state is opened. */
@@ -111,7 +120,8 @@ function checkResolverDefaults({
 /** The minimum MTU of IPv4 (RFC 791), and the maximum size of an IPv4 packet. */
 const [MTU_MIN, MTU_MAX] = [68, 65_535];
 
-function checkNetworkDefaults({ bridge = {}, addressPools = [], mtu }: EngineDefaults): void {
+function checkNetworkDefaults({ bridge = {}, addressPools = [], mtu, networkOptions }: EngineDefaults): void {
+  checkBridgeOptions(networkOptions?.['bridge'] ?? {}, true);
   checkBridgeDefaults(bridge);
   if (mtu !== undefined && (mtu < MTU_MIN || mtu > MTU_MAX))
     throw invalid(`mtu: found ${mtu}, expected ${MTU_MIN} to ${MTU_MAX}`);
@@ -124,18 +134,24 @@ function checkNetworkDefaults({ bridge = {}, addressPools = [], mtu }: EngineDef
 
 function checkBridgeDefaults({
   name,
-  cidr,
-  range,
+  ipv6 = {},
   options = {},
+  ...ipv4
 }: NonNullable<EngineDefaults['bridge']>): void {
   if (name === 'none')
     throw new ShoalError('NOT_IMPLEMENTED', 'a daemon without the network bridge is not supported');
   if (name !== undefined && !/^[^\s/:]{1,15}$/.test(name))
     throw invalid(`bridge: found "${name}", expected the name of a device, of at most 15 characters`);
-  checkBridge({ options });
-  if (cidr !== undefined) bridgeAddress(cidr);
-  // Without `cidr`, the bridge's subnet is in the database, which is not open yet: check only the range's syntax.
-  if (range !== undefined) checkIpamRanges({ subnet: cidr ?? range, ipRange: range });
+  checkBridgeOptions(options);
+  checkBridgeAddresses(ipv4, 'IPv4');
+  checkBridgeAddresses(ipv6, 'IPv6');
+}
+
+function checkBridgeAddresses(addresses: BridgeAddresses, family: 'IPv4' | 'IPv6'): void {
+  const given = addresses.cidr ?? addresses.range;
+  if (given === undefined) return;
+  if (isIpv6(configuredPool(addresses).subnet) !== (family === 'IPv6'))
+    throw invalid(`invalid address of the bridge ${given}: expected ${family}`);
 }
 
 /** The limits of setrlimit(2). */
@@ -152,13 +168,20 @@ function checkUlimit({ Name, Soft, Hard }: NonNullable<HostConfig['Ulimits']>[nu
     throw invalid(`default-ulimits: the soft limit ${Soft} of ${Name} is above its hard limit ${Hard}`);
 }
 
-/** Splits an address such as `192.168.5.1/24` into the subnet of the network `bridge` and its gateway. */
-export function bridgeAddress(cidr: string): { subnet: Subnet; gateway: string } {
-  const subnet = parseSubnet(cidr);
-  const address = parseCidrAddress(cidr);
-  if (subnet === undefined || address === undefined || address === subnet.first)
+/**
+ * Returns the subnet of the network `bridge` that the daemon's options give: that of an address such as `192.168.5.1/24`,
+ * which is the gateway, or else the range itself.
+ */
+export function configuredPool({ cidr, range }: BridgeAddresses): PoolRecord {
+  const ipRange = range === undefined ? {} : { ipRange: range };
+  const subnet = cidr ?? range ?? '';
+  const isValid = (parseSubnet(subnet) ?? parseSubnet6(subnet)) !== undefined;
+  if (cidr === undefined && !isValid) throw invalid(`no matching subnet for range ${subnet}`);
+  if (cidr === undefined) return checkedPool({ subnet, ...ipRange });
+  const pool = isValid ? checkedPool({ subnet, gateway: withoutPrefixLength(cidr), ...ipRange }) : undefined;
+  if (pool === undefined || pool.gateway === withoutPrefixLength(pool.subnet))
     throw invalid(`invalid address of the bridge ${cidr}: ADDRESS/PREFIX is expected`);
-  return { subnet, gateway: formatAddress(address) };
+  return pool;
 }
 
 /** Docker's pools, in its order. */

@@ -81,6 +81,8 @@ export interface ClusterAttachment {
   readonly networkName: string;
   readonly address: string;
   readonly aliases: readonly string[];
+  /** The endpoint options of a task. */
+  readonly driverOpts?: Readonly<Record<string, string>>;
 }
 
 /** A container's request to join a network that is not local, and so may belong to the cluster. */

@@ -312,7 +312,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     return {
       containerId: record.containerId,
       netnsPath: netnsPath(this.#opts, record.containerId) as string,
-      attachments: record.attachments.map(infoOf),
+      attachments: record.attachments.toSorted((a, b) => a.number - b.number).map(infoOf),
       ports: record.ports,
       ...(meshAddr === undefined ? {} : { meshAddr }),
       ...(named || meshAddr !== undefined
@@ -347,14 +347,16 @@ export class LinuxNodeNetwork implements NodeNetwork {
 }
 
 function infoOf(on: AttachmentRecord): AttachmentInfo {
-  const { networkId, address, gateway, mac, ipv6 } = on;
+  const { networkId, gateway, mac, ipv6 } = on;
+  const address = on.withoutIpv4 ? '' : on.address;
   return { networkId, address, gateway, mac, ...(ipv6 === undefined ? {} : { ipv6 }) };
 }
 
 /** Returns the last dynamically assigned host port; undefined if every request named its port. */
 function lastDynamic(requested: readonly PortBinding[], chosen: readonly PortBinding[]): number | undefined {
   const free = requested.filter((port) => port.hostPort === 0);
-  return chosen.filter((port) => free.some((one) => isSamePort(one, port))).at(-1)?.hostPort;
+  return chosen.filter((port) => port.hostPort !== 0 && free.some((one) => isSamePort(one, port))).at(-1)
+    ?.hostPort;
 }
 
 function isSamePort(a: PortBinding, b: PortBinding): boolean {

@@ -2,20 +2,33 @@ import type { NetworkState } from '#proto/types/assignments.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { InboundConnections } from '../core/linux/net/procnet.ts';
 
-/** A network that exists on this node only. */
-export interface LocalNetwork {
-  readonly id: string;
-  readonly name: string;
-  readonly driver: 'bridge' | 'macvlan' | 'host' | 'null';
-  /** CIDR and gateway; absent for the drivers host and null. */
-  readonly subnet?: string;
+/** An IPv4 or IPv6 subnet of a local network. */
+export interface AddressPool {
+  /** CIDR. */
+  readonly subnet: string;
+  /** Absent if containers get no default route. */
   readonly gateway?: string;
   /** The part of the subnet from which addresses are assigned; by default the whole subnet. */
   readonly ipRange?: string;
   /** Addresses that are never assigned. */
   readonly reserved?: readonly string[];
-  /** CIDR and gateway. */
-  readonly ipv6?: { readonly subnet: string; readonly gateway: string };
+}
+
+/**
+ * Docker's alternatives to `nat`, in which other machines reach containers only at published ports of the node.
+ * `nat-unprotected`: also at every port of their own addresses. `routed`: only at their own addresses, at the published
+ * container ports, and nothing is translated. `isolated`: not even the node has an address on the network.
+ */
+export type GatewayMode = 'nat-unprotected' | 'routed' | 'isolated';
+
+/** A network that exists on this node only. The fields of `AddressPool` describe its IPv4 subnet, if it has one. */
+export interface LocalNetwork extends Partial<AddressPool> {
+  readonly id: string;
+  readonly name: string;
+  readonly driver: 'bridge' | 'macvlan' | 'host' | 'null';
+  readonly ipv6?: AddressPool;
+  /** Further subnets of a macvlan network, of both families. */
+  readonly morePools?: readonly AddressPool[];
   /**
    * The node's device under the containers' macvlan devices, and the macvlan mode. If `eth0.10` does not exist, it is
    * created as VLAN 10 of `eth0`.
@@ -26,6 +39,14 @@ export interface LocalNetwork {
   readonly apart?: true;
   /** Containers keep their own source addresses when they connect to the outside. */
   readonly routed?: true;
+  readonly gatewayMode?: GatewayMode;
+  readonly gatewayMode6?: GatewayMode;
+  /** The bridge gets no IPv4 address: the gateway, if there is one, is another machine. */
+  readonly unaddressed?: true;
+  /** Source addresses of connections to the outside, at most one per family; by default that of the outgoing device. */
+  readonly sourceAddresses?: readonly string[];
+  /** Start of the names of the containers' interfaces; by default `eth`. */
+  readonly devicePrefix?: string;
   /** Host address for published ports that specify none; by default every address. */
   readonly hostIp?: string;
   readonly mtu?: number;
@@ -47,13 +68,26 @@ export interface AttachmentRequest {
   readonly aliases: readonly string[];
   /** Maps aliases that only this container can resolve to the names of other containers on the network (`--link`). */
   readonly links?: Readonly<Record<string, string>>;
+  /** The network with the highest priority gets the default route; by default 0. */
+  readonly gatewayPriority?: number;
+  /** Name of the interface in the container; by default the first free one. */
+  readonly device?: string;
+  readonly sysctls?: readonly InterfaceSysctl[];
+}
+
+/** The kernel setting `net.<group>.<interface>.<name>` of a container's interface. */
+export interface InterfaceSysctl {
+  /** Such as `ipv4/conf` or `ipv6/neigh`. */
+  readonly group: string;
+  readonly name: string;
+  readonly value: number;
 }
 
 /** `docker run -p`, or a port published in host mode. */
 export interface PortBinding {
   readonly protocol: 'tcp' | 'udp' | 'sctp';
   readonly containerPort: number;
-  /** 0 requests any free port. */
+  /** 0 requests any free port. In an assigned binding, 0 means that only the container's own address has the port. */
   readonly hostPort: number;
   /** Requests the first free port from `hostPort` to this one. Absent in an assigned binding. */
   readonly hostPortMax?: number;
@@ -84,8 +118,9 @@ export interface SandboxRequest {
 
 export interface AttachmentInfo {
   readonly networkId: string;
-  /** CIDR. */
+  /** CIDR; empty on a network without IPv4. */
   readonly address: string;
+  /** Empty if the network has none; likewise for IPv6. */
   readonly gateway: string;
   readonly mac: string;
   /** CIDR and gateway, if the network has IPv6. */

@@ -3,12 +3,10 @@ import { addressNumber, formatAddress, formatSubnet, overlaps, subnetOf } from '
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork, Sandbox } from './node-network.ts';
 import type { NodeFacts } from './plan/context.ts';
+import { isDeviceName } from './plan/names.ts';
 import type { PlanInput } from './plan/plan.ts';
 import { type SandboxRecord, sandboxRecordOf } from './plan/sandbox-record.ts';
 import type { NetworkRecords } from './records.ts';
-
-/** Device names that are valid for the kernel and safe in nftables rules. */
-const DEVICE_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/;
 
 /** The wanted state of this node's network, in memory and on disk. */
 export class DesiredNetworkState {
@@ -102,9 +100,11 @@ export class DesiredNetworkState {
 
   #checked(network: LocalNetwork): LocalNetwork {
     if (network.driver !== 'bridge') return network;
-    if (network.subnet === undefined) throw invalid(`network ${network.name} has no subnet`);
-    if (network.bridgeName !== undefined && !DEVICE_NAME.test(network.bridgeName))
+    if (network.bridgeName !== undefined && !isDeviceName(network.bridgeName))
       throw invalid(`invalid name of a bridge: ${network.bridgeName}`);
+    if (network.subnet === undefined && network.ipv6 === undefined)
+      throw invalid(`network ${network.name} has no subnet`);
+    if (network.subnet === undefined) return network;
     const subnet = subnetOf(network.subnet);
     for (const other of this.#locals.values()) {
       if (other.id === network.id || other.subnet === undefined) continue;
@@ -114,6 +114,7 @@ export class DesiredNetworkState {
           'invalid pool request: Pool overlaps with other one on this address space',
         );
     }
+    if (network.unaddressed) return network;
     const gateway = addressNumber(network.gateway ?? formatAddress(subnet.first + 1));
     return { ...network, subnet: formatSubnet(subnet), gateway: formatAddress(gateway) };
   }

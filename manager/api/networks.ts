@@ -3,10 +3,12 @@ import type { Caller } from '#proto/http/access.ts';
 import { pruneFilter } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
+import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { findNetwork } from '../control/lookup.ts';
 import { PREDEFINED_LABEL } from '../leader/bootstrap.ts';
 import { type ClusterNetworkView, networkRequest, networkView } from './convert/network.ts';
+import { type NetworkUsersView, networkUsersView } from './convert/network-users.ts';
 import { freshView, type Handlers, handlersOf } from './handlers.ts';
 import { changeOnLeader } from './leader-change.ts';
 import { type ClusterApiModules, requireManager } from './manager.ts';
@@ -16,6 +18,7 @@ export interface ClusterNetworkProvider {
   /** Lists the networks without the predefined ones, which represent local networks of each node. */
   list(): Promise<readonly ClusterNetworkView[]>;
   find(ref: string): Promise<ClusterNetworkView | undefined>;
+  usersOf(id: string, verbose: boolean): Promise<NetworkUsersView>;
   /** `body` is the JSON body of POST /networks/create. */
   create(body: unknown, caller: Caller): Promise<{ readonly Id: string; readonly Warning: string }>;
   remove(ref: string, caller: Caller): Promise<void>;
@@ -43,6 +46,7 @@ export function clusterNetworkProvider(modules: ClusterApiModules): ClusterNetwo
         throw error;
       }
     },
+    usersOf: async (id, verbose) => networkUsersView(await view(), id as NetworkId, verbose),
     create: (body, caller) =>
       changeOnLeader(api, { caller, method: 'POST', target: '/networks/create', body }),
     remove: (ref, caller) =>

@@ -34,9 +34,13 @@ function tasksOn(view: StoreView, network: NetworkId, revisions: NetworkRevision
   );
 }
 
-/** Whether the network has tasks that have not ended. */
+/** Counts the tasks of a network that have not ended. */
+export function taskCountOn(view: StoreView, network: NetworkId): number {
+  return tasksOn(view, network, revisionsByNetwork(view)).length;
+}
+
 export function hasTasksOn(view: StoreView, network: NetworkId): boolean {
-  return tasksOn(view, network, revisionsByNetwork(view)).length > 0;
+  return taskCountOn(view, network) > 0;
 }
 
 /** Returns the nodes with containers that have addresses on an overlay network. They balance requests to its virtual IPs. */

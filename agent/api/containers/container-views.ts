@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { Container } from '../../core/containers/container.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
-import type { MountPoint } from '../../core/containers/record.ts';
+import { type MountPoint, ZERO_TIME } from '../../core/containers/record.ts';
 import { requestedMacAddress } from '../../core/networks/endpoints.ts';
 import { normalizedPath } from '../../core/oci/mounts.ts';
 import type { Engine } from '../../core/open-engine.ts';
@@ -202,7 +202,8 @@ function mountView(mount: MountPoint): Record<string, unknown> {
 
 function networkSettings(container: Container, minor: number): Record<string, unknown> {
   const { sandbox } = container.run;
-  const networks = minor < ALIASES_AS_GIVEN_MINOR ? withOwnAliases(container) : networksView(container);
+  const hasOwnAliases = minor < ALIASES_AS_GIVEN_MINOR && container.run.startedAt !== ZERO_TIME;
+  const networks = hasOwnAliases ? withOwnAliases(container) : networksView(container);
   return {
     SandboxID: sandbox ? derivedId(container.id, 'sandbox') : '',
     SandboxKey: sandbox?.netnsPath ?? '',
@@ -232,7 +233,10 @@ function defaultBridgeFields(main: NetworkOfContainer | undefined): Record<strin
   };
 }
 
-/** Adds the short id and the hostname to the aliases; docker-compose 1.x expects the short id there. */
+/**
+ * Adds the short id and the hostname to the aliases, for a container that has run. docker-compose 1.x sets links and aliases
+ * only if it does not find the short id there.
+ */
 function withOwnAliases(container: Container): Record<string, NetworkOfContainer> {
   const { id, config } = container.spec;
   const own = [id.slice(0, 12), config.Hostname ?? ''].filter(Boolean);
@@ -252,7 +256,10 @@ function portsView({ spec, run }: Container): Record<string, { HostIp: string; H
   for (const key of Object.keys(spec.config.ExposedPorts ?? {})) ports[key] = null;
   for (const { protocol, containerPort, hostIp, hostPort } of run.sandbox?.ports ?? []) {
     const key = `${containerPort}/${protocol}`;
-    ports[key] = [...(ports[key] ?? []), { HostIp: hostIp || '0.0.0.0', HostPort: String(hostPort) }];
+    ports[key] = [
+      ...(ports[key] ?? []),
+      { HostIp: hostIp || '0.0.0.0', HostPort: hostPort === 0 ? '' : String(hostPort) },
+    ];
   }
   return ports;
 }
@@ -285,16 +292,25 @@ export function networksView(container: Container): Record<string, NetworkOfCont
       Links: config?.Links ?? null,
       Aliases: config?.Aliases ?? null,
       DriverOpts: config?.DriverOpts ?? null,
+      GwPriority: config?.GwPriority ?? 0,
     };
     return [name, networkView(container, networkId, attached.get(networkId), name, given)] as const;
   });
-  const cluster = (spec.extras?.attachments ?? []).map(({ networkId, networkName, address, aliases }) => {
-    const given = { IPAMConfig: { IPv4Address: address }, Links: null, Aliases: aliases, DriverOpts: null };
-    return [
-      networkName,
-      networkView(container, networkId, attached.get(networkId), networkName, given),
-    ] as const;
-  });
+  const cluster = (spec.extras?.attachments ?? []).map(
+    ({ networkId, networkName, address, aliases, driverOpts }) => {
+      const given = {
+        IPAMConfig: { IPv4Address: address },
+        Links: null,
+        Aliases: aliases,
+        DriverOpts: driverOpts ?? null,
+        GwPriority: 0,
+      };
+      return [
+        networkName,
+        networkView(container, networkId, attached.get(networkId), networkName, given),
+      ] as const;
+    },
+  );
   return Object.fromEntries([...local, ...cluster]);
 }
 
@@ -308,14 +324,13 @@ function networkView(
   networkId: string,
   info: AttachmentInfo | undefined,
   name: string,
-  given: Pick<NetworkOfContainer, 'IPAMConfig' | 'Links' | 'Aliases' | 'DriverOpts'>,
+  given: Pick<NetworkOfContainer, 'IPAMConfig' | 'Links' | 'Aliases' | 'DriverOpts' | 'GwPriority'>,
 ): NetworkOfContainer {
   const [address = '', prefix = '0'] = (info?.address ?? '').split('/');
   const [address6 = '', prefix6 = '0'] = (info?.ipv6?.address ?? '').split('/');
   return {
     ...given,
     MacAddress: info?.mac ?? requestedMacAddress(container.spec, name) ?? '',
-    GwPriority: 0,
     NetworkID: networkId,
     EndpointID: container.hasProcess ? derivedId(container.id, networkId) : '',
     Gateway: info?.gateway ?? '',
@@ -362,5 +377,10 @@ export function portList(container: Container): Record<string, unknown>[] {
 }
 
 function publishedPort({ hostIp, hostPort, containerPort, protocol }: PortBinding): Record<string, unknown> {
-  return { IP: hostIp || '0.0.0.0', PrivatePort: containerPort, PublicPort: hostPort, Type: protocol };
+  return {
+    IP: hostIp || '0.0.0.0',
+    PrivatePort: containerPort,
+    ...(hostPort !== 0 && { PublicPort: hostPort }),
+    Type: protocol,
+  };
 }

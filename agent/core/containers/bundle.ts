@@ -178,11 +178,13 @@ export class BundleWriter {
   writeEtcFiles(spec: ContainerSpec, sandbox: Sandbox | undefined): void {
     const folder = this.#modules.runtime.bundle(spec.id);
     const { defaults } = this.#modules.opts;
-    const hostGateway = defaults?.hostGateway ?? this.#modules.networks.find('bridge').gateway;
+    const { gateway, ipv6 } = this.#modules.networks.find('bridge');
     const network: NetworkFacts = {
       host: spec.hostConfig.NetworkMode === 'host',
       addresses: (sandbox?.attachments ?? []).flatMap(addressesOf),
-      ...(hostGateway === undefined ? {} : { hostGateway }),
+      hostGateways: defaults?.hostGateway
+        ? [defaults.hostGateway]
+        : [gateway ?? [], ipv6?.gateway ?? []].flat(),
       links: linkedHosts(runningLinks(spec, this.#modules.containers)),
       ...(sandbox?.nameserver === undefined ? {} : { nameserver: sandbox.nameserver }),
       ...(sandbox?.forwarder === undefined ? {} : { forwarder: sandbox.forwarder }),
@@ -213,7 +215,7 @@ export class BundleWriter {
 
 /** Returns IPv4 and IPv6 address without their prefix lengths. */
 function addressesOf({ address, ipv6 }: AttachmentInfo): string[] {
-  return [address, ...(ipv6 ? [ipv6.address] : [])].map((cidr) => withoutPrefixLength(cidr));
+  return [address, ipv6?.address ?? ''].filter(Boolean).map((cidr) => withoutPrefixLength(cidr));
 }
 
 function ociMount({ point, source, isFile, restrictions }: MountSource, machine: Machine): OciMount {

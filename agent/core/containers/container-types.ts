@@ -172,6 +172,7 @@ export interface EndpointConfig {
   readonly Aliases?: readonly string[] | null;
   readonly MacAddress?: string;
   readonly DriverOpts?: Readonly<Record<string, string>> | null;
+  readonly GwPriority?: number;
 }
 
 export interface CreateRequest {

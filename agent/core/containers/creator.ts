@@ -18,6 +18,7 @@ import { isLocalPath } from '../linux/files/local-paths.ts';
 import { pathInRoot } from '../linux/files/root-path.ts';
 import { hasAppArmor } from '../linux/security/apparmor.ts';
 import { checkedContainerName, randomId } from '../names.ts';
+import { checkEndpointOptions } from '../networks/endpoint-options.ts';
 import { endpointOn } from '../networks/endpoints.ts';
 import { resolveLinks } from '../networks/links.ts';
 import { publishedPorts } from '../networks/ports.ts';
@@ -173,6 +174,7 @@ export class Creator {
     const byName = new Map<string, EndpointRecord>();
     const add = (name: string, config: EndpointConfig | null): void => {
       if (ofCluster.has(name)) return;
+      checkEndpointOptions(config ?? {});
       const [key, endpoint] = endpointOn(
         name === 'default' ? 'bridge' : name,
         config,
@@ -182,9 +184,11 @@ export class Creator {
     };
     if (mode.startsWith('container:')) return {};
     const own = Object.keys(given).find((name) => name === mode || (mode === 'bridge' && name === 'default'));
-    add(mode, own === undefined ? null : (given[own] ?? null));
-    if (mode !== 'host' && mode !== 'none')
-      for (const [name, config] of Object.entries(given)) if (name !== own) add(name, config);
+    const isExclusive = mode === 'host' || mode === 'none';
+    // As in Docker, the default mode adds no network if the request lists its own.
+    if (own !== undefined || mode !== 'bridge' || Object.keys(given).length === 0)
+      add(mode, own === undefined ? null : (given[own] ?? null));
+    if (!isExclusive) for (const [name, config] of Object.entries(given)) if (name !== own) add(name, config);
     return Object.fromEntries(byName);
   }
 

@@ -1,7 +1,7 @@
 import { chmodSync, chownSync, existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { type FailureCode, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, type FailureCode, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Sandbox, SandboxRequest } from '../../net/node-network.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { resolverOf, storedCgroupParent } from '../defaults.ts';
@@ -15,6 +15,7 @@ import type { Supervised } from '../linux/processes/runtime.ts';
 import { RuntimeFailure } from '../linux/processes/runtime-failure.ts';
 import { logOptions } from '../logs/options.ts';
 import {
+  attachmentSettings,
   dnsNames,
   requestedAddress6,
   requestedAddresses,
@@ -22,7 +23,7 @@ import {
   resolveEndpoints,
 } from '../networks/endpoints.ts';
 import { usesHostGateway } from '../networks/etc-files.ts';
-import { linkNames } from '../networks/links.ts';
+import { hasInterfaces } from '../networks/network-record.ts';
 import type { LocalNetworks } from '../networks/networks.ts';
 import { publishedPorts } from '../networks/ports.ts';
 import { setsNdots } from '../networks/resolv-conf.ts';
@@ -209,7 +210,9 @@ export class Starter implements AsyncDisposable {
     }
     using newNetwork = await userNamespaceOf(spec, this.#core)?.newNetwork(this.#core.spawner);
     const request = sandboxRequest(spec, attachments, this.#core);
-    const sandbox = await net.openSandbox(newNetwork ? { ...request, namespace: newNetwork.path } : request);
+    const sandbox = await net
+      .openSandbox(newNetwork ? { ...request, namespace: newNetwork.path } : request)
+      .catch(failNetworking);
     for (const { networkId } of sandbox.attachments) this.#networkEvent('connect', networkId, spec);
     return sandbox;
   }
@@ -287,6 +290,13 @@ export class Starter implements AsyncDisposable {
   }
 }
 
+/** Throws the error with Docker's prefix, by which clients tell it from other failures of a start. */
+function failNetworking(error: unknown): never {
+  throw new ShoalError(codeOf(error), `failed to set up container networking: ${messageOf(error)}`, {
+    cause: error,
+  });
+}
+
 /** Lets the root user of the container's user namespace traverse the bundle, where crun starts the first process. */
 function allowTraversal(bundle: string, gid: number): void {
   chownSync(bundle, 0, gid);
@@ -303,7 +313,7 @@ function sandboxRequest(
   const { Dns: dns, DnsOptions: dnsOptions } = resolverOf(hostConfig, opts.defaults);
   const bridges = Object.entries(endpoints).flatMap(([name, { networkId, config: endpoint }]) => {
     const network = networks.get(networkId);
-    return network?.subnet === undefined ? [] : [{ name, network, endpoint }];
+    return network && hasInterfaces(network) ? [{ name, network, endpoint }] : [];
   });
   return {
     containerId: spec.id,
@@ -313,16 +323,15 @@ function sandboxRequest(
         networkId: network.id,
         ...requestedAddresses(network, endpoint),
         ...optionalMac(requestedMacAddress(spec, name)),
-        aliases: endpoint?.Aliases ?? [],
-        links: linkNames(endpoint?.Links),
+        ...attachmentSettings(endpoint),
       })),
       ...[...attached, ...(extras?.attachments ?? [])].map((on) => ({
         networkId: on.networkId,
         ...requestedAddress6(endpoints[on.networkName]?.config),
         address: on.address,
         ...optionalMac(requestedMacAddress(spec, on.networkName)),
+        ...attachmentSettings(endpoints[on.networkName]?.config ?? { DriverOpts: on.driverOpts ?? null }),
         aliases: on.aliases,
-        links: linkNames(endpoints[on.networkName]?.config?.Links),
       })),
     ],
     ports: publishedPorts(config, hostConfig),

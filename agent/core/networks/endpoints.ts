@@ -1,7 +1,10 @@
-import { codeOf } from '#proto/base/errors.ts';
+import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import type { AttachmentRequest } from '../../net/node-network.ts';
 import type { EndpointConfig } from '../containers/container-types.ts';
 import type { ContainerSpec, EndpointRecord } from '../containers/record.ts';
 import type { AttachableNetworks, ClusterAttachment, ClusterNetworkRequest } from '../engine.ts';
+import { interfaceSettings } from './endpoint-options.ts';
+import { linkNames } from './links.ts';
 import type { NetworkRecord } from './network-record.ts';
 import type { LocalNetworks } from './networks.ts';
 
@@ -17,12 +20,30 @@ export function endpointOn(
   networks: Networks,
 ): [name: string, endpoint: EndpointRecord] {
   try {
-    const { name, id } = networks.find(network);
+    const found = networks.find(network);
+    refuseConfiguration(found);
+    const { name, id } = found;
     return [name, { networkId: id, config }];
   } catch (error) {
     if (codeOf(error) !== 'NOT_FOUND') throw error;
     return [network, { networkId: '', config }];
   }
+}
+
+/** Throws FORBIDDEN for a network that only holds settings for other networks. */
+export function refuseConfiguration({ configOnly }: NetworkRecord): void {
+  if (configOnly) throw new ShoalError('FORBIDDEN', 'cannot create endpoint on configuration-only network');
+}
+
+/** Returns the parts of the request to join a network that do not depend on the kind of network. */
+export function attachmentSettings(
+  config: EndpointConfig | null | undefined,
+): Omit<AttachmentRequest, 'networkId'> {
+  return {
+    aliases: config?.Aliases ?? [],
+    links: linkNames(config?.Links),
+    ...interfaceSettings(config ?? {}),
+  };
 }
 
 /** The networks of a starting container. */

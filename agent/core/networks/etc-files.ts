@@ -10,8 +10,8 @@ export interface NetworkFacts {
   readonly host: boolean;
   /** Addresses of the container, without prefix lengths. */
   readonly addresses: readonly string[];
-  /** The address that replaces `host-gateway` in extra hosts. */
-  readonly hostGateway?: string;
+  /** The addresses that replace `host-gateway` in extra hosts. */
+  readonly hostGateways?: readonly string[];
   /** The containers that this one links to. */
   readonly links?: readonly LinkedHost[];
   /** Address of Shoal's DNS server for this container, if it has one. */
@@ -43,7 +43,7 @@ export function hostsFile(spec: ContainerSpec, network: NetworkFacts, machineFil
   const { Hostname = '', Domainname = '' } = spec.config;
   const [short = '', ...domain] = (Domainname ? `${Hostname}.${Domainname}` : Hostname).split('.');
   const names = domain.length > 0 ? `${[short, ...domain].join('.')} ${short}` : short;
-  const extra = (spec.hostConfig.ExtraHosts ?? []).map((entry) => extraHost(entry, network.hostGateway));
+  const extra = (spec.hostConfig.ExtraHosts ?? []).flatMap((entry) => extraHost(entry, network.hostGateways));
   const base = network.host ? [machineFile.trimEnd()] : LOCALHOST;
   const own = network.addresses.map((address) => `${address}\t${names}`);
   const links = (network.links ?? []).map(({ address, names: of }) => `${address}\t${of.join(' ')}`);
@@ -51,10 +51,12 @@ export function hostsFile(spec: ContainerSpec, network: NetworkFacts, machineFil
 }
 
 /** Parses `name:address` or `name=address`; the address may be `host-gateway`. */
-function extraHost(entry: string, hostGateway: string | undefined): string {
+function extraHost(entry: string, hostGateways: readonly string[] = ['127.0.0.1']): string[] {
   const at = entry.search(/[:=]/);
   const address = entry.slice(at + 1).replace(/^\[|\]$/g, '');
-  return `${address === HOST_GATEWAY ? (hostGateway ?? '127.0.0.1') : address}\t${entry.slice(0, at)}`;
+  return (address === HOST_GATEWAY ? hostGateways : [address]).map(
+    (each) => `${each}\t${entry.slice(0, at)}`,
+  );
 }
 
 const HOST_GATEWAY = 'host-gateway';

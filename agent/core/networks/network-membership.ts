@@ -5,13 +5,15 @@ import type { Container } from '../containers/container.ts';
 import type { EndpointConfig } from '../containers/container-types.ts';
 import type { CoreModules } from '../core-modules.ts';
 import type { ClusterNetworkRequest } from '../engine.ts';
+import { checkEndpointOptions } from './endpoint-options.ts';
 import {
+  attachmentSettings,
   clusterRequest,
   type RequestedAddresses,
+  refuseConfiguration,
   requestedAddress6,
   requestedAddresses,
 } from './endpoints.ts';
-import { linkNames } from './links.ts';
 import type { NetworkRecord } from './network-record.ts';
 
 type Modules = Pick<CoreModules, 'attachable' | 'containers' | 'events' | 'net' | 'networks'>;
@@ -74,7 +76,8 @@ export class NetworkMembership {
 
   async connect(network: NetworkRecord, idOrName: string, config: EndpointConfig | null): Promise<void> {
     await this.#change(idOrName, async (container) => {
-      checkCanConnect(container, network);
+      refuseConfiguration(network);
+      checkCanConnect(container, network, config);
       if (container.hasProcess) {
         await this.#core.networks.ensure(network);
         await this.#attach(container, network, config, requestedAddresses(network, config));
@@ -88,7 +91,7 @@ export class NetworkMembership {
     const { attachable } = this.#core;
     await this.#change(idOrName, async (container) => {
       const known = clusterNetworkOf(container, network) ?? { id: network, name: network, driver: OVERLAY };
-      checkCanConnect(container, known);
+      checkCanConnect(container, known, config);
       const attached = await attachable.attach(clusterRequest(container.spec, network, config));
       const found = { id: attached.networkId, name: attached.networkName, driver: OVERLAY };
       try {
@@ -134,8 +137,7 @@ export class NetworkMembership {
   ): Promise<void> {
     const sandbox = await this.#core.net.attach(container.id, {
       networkId: network.id,
-      aliases: config?.Aliases ?? [],
-      links: linkNames(config?.Links),
+      ...attachmentSettings(config),
       ...addresses,
       ...(config?.MacAddress ? { mac: config.MacAddress } : {}),
     });
@@ -151,7 +153,11 @@ export class NetworkMembership {
   #addEndpoint(container: Container, network: Network, config: EndpointConfig | null): void {
     const { id: networkId, name, driver } = network;
     const endpoint = { networkId, config, ...(driver === OVERLAY ? { ofCluster: true as const } : {}) };
-    container.updateSpec({ endpoints: { ...container.spec.endpoints, [name]: endpoint } });
+    // Before the first start, an endpoint on a cluster network has the key that the user wrote, which may be an id.
+    const others = Object.entries(container.spec.endpoints).filter(
+      ([key, on]) => on.networkId !== '' || !networkId.startsWith(key),
+    );
+    container.updateSpec({ endpoints: { ...Object.fromEntries(others), [name]: endpoint } });
     emit(this.#core.events, 'connect', network, container);
   }
 }
@@ -179,13 +185,17 @@ export function clusterNetworkOf({ spec }: Pick<Container, 'spec'>, network: str
   return found && { ...found, driver: OVERLAY };
 }
 
-function checkCanConnect(container: Container, network: Network): void {
+/** As in Docker, a container that does not run may be connected again: it takes the new settings. */
+function checkCanConnect(container: Container, network: Network, config: EndpointConfig | null): void {
   checkNetworksCanChange(container, network, 'connect to');
-  if (container.spec.endpoints[network.name])
-    throw new ShoalError(
-      'FORBIDDEN',
-      `endpoint with name ${container.name} already exists in network ${network.name}`,
-    );
+  checkEndpointOptions(config ?? {});
+  if (!container.hasProcess || container.spec.endpoints[network.name] === undefined) return;
+  throw network.driver === OVERLAY
+    ? new ShoalError('CONFLICT', `${container.name} is already attached to network ${network.name}`)
+    : new ShoalError(
+        'FORBIDDEN',
+        `endpoint with name ${container.name} already exists in network ${network.name}`,
+      );
 }
 
 /** Throws FORBIDDEN if the container's network mode does not permit changes. */

@@ -1,33 +1,23 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import {
-  containsAddress,
-  formatAddress,
-  formatSubnet,
-  overlaps,
-  parseAddress,
-  parseAddress6,
-  parseSubnet,
-  parseSubnets,
-  type Subnet,
-  subnet6Of,
-} from '#proto/base/ip.ts';
+import { formatSubnet, parseSubnets } from '#proto/base/ip.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
 import { timestamp } from '../containers/record.ts';
-import { bridgeAddress, type EngineDefaults, freePoolSubnet } from '../defaults.ts';
+import { type BridgeAddresses, configuredPool, type EngineDefaults, freePoolSubnet } from '../defaults.ts';
 import type { EventBus } from '../events.ts';
 import { randomId } from '../names.ts';
 import type { JsonTable } from '../state.ts';
+import { BRIDGE_OPTIONS, checkBridgeOptions, checkMacvlanOptions } from './network-options.ts';
+import { checkedPool, choosePools, isWithin, subnetsOverlap } from './network-pools.ts';
 import {
-  BRIDGE_OPTIONS,
-  checkBridge,
-  checkIpamRanges,
-  checkMacvlan,
+  hasInterfaces,
   localNetwork,
   type NetworkRecord,
   type NetworkRequest,
+  type PoolRecord,
+  poolRecordsOf,
 } from './network-record.ts';
 
 const BUILT_IN = { bridge: 'bridge', host: 'host', none: 'null' } as const;
@@ -121,6 +111,8 @@ export class LocalNetworks {
     const record = this.find(idOrName);
     if (this.isBuiltIn(record.name))
       throw new ShoalError('FORBIDDEN', `${record.name} is a pre-defined network and cannot be removed`);
+    if (this.list().some(({ configFrom }) => configFrom === record.name))
+      throw new ShoalError('FORBIDDEN', `configuration network "${record.name}" is in use`);
     if (this.isReserved(record.name) || usedBy(record))
       throw new ShoalError(
         'FORBIDDEN',
@@ -137,7 +129,7 @@ export class LocalNetworks {
 
   /** Creates the bridge of a network if it does not exist yet. */
   ensure(record: NetworkRecord): Promise<void> {
-    if (record.subnet === undefined) return Promise.resolve();
+    if (!hasInterfaces(record)) return Promise.resolve();
     let ready = this.#ready.get(record.id);
     if (ready === undefined) {
       ready = this.#modules.network.createLocal(localNetwork(record));
@@ -162,7 +154,7 @@ export class LocalNetworks {
       driver,
       internal: false,
       attachable: false,
-      ...(driver === 'bridge' ? this.#freeSubnet() : {}),
+      ...(driver === 'bridge' ? checkedPool({ subnet: this.#freeSubnet() }) : {}),
       options: {},
       labels: {},
     };
@@ -172,34 +164,48 @@ export class LocalNetworks {
 
   /** Updates the stored network `bridge`, because the daemon's options may have changed since it was created. */
   #adaptBridge(): void {
-    const { bridge, mtu } = this.#modules.defaults ?? {};
+    const { bridge = {}, mtu } = this.#modules.defaults ?? {};
     const before = this.find('bridge');
-    const { subnet, gateway } =
-      bridge?.cidr === undefined ? before : this.#bridgeSubnet(bridge.cidr, before.id);
     const options = {
-      ...bridge?.options,
-      ...(bridge?.name === undefined ? {} : { [BRIDGE_OPTIONS.bridgeName]: bridge.name }),
+      ...bridge.options,
+      ...(bridge.name === undefined ? {} : { [BRIDGE_OPTIONS.bridgeName]: bridge.name }),
       ...(mtu === undefined ? {} : { [BRIDGE_OPTIONS.mtu]: String(mtu) }),
     };
-    const { ipRange: _before, ...kept } = before;
-    const range = bridge?.range === undefined ? {} : { ipRange: bridge.range };
-    const record = { ...kept, options, ...(subnet && gateway ? { subnet, gateway } : {}), ...range };
-    checkBridge(record);
-    checkIpamRanges(record);
+    const { ipRange: _range, ipv6, ...kept } = before;
+    const record = {
+      ...kept,
+      options,
+      ...this.#bridgePool(bridge, before),
+      ...(bridge.ipv6 && { ipv6: this.#bridgePool(bridge.ipv6, ipv6 ?? { subnet: this.#freeSubnet6() }) }),
+    };
+    checkBridgeOptions(options);
     if (isDeepStrictEqual(record, before)) return;
     this.#byId.set(record.id, record);
     this.#modules.table.put(record.id, record);
   }
 
-  #bridgeSubnet(cidr: string, id: string): { subnet: string; gateway: string } {
-    const { subnet, gateway } = bridgeAddress(cidr);
-    const others = this.list().filter((record) => record.id !== id);
-    const conflicting = others.find((record) =>
-      parseSubnets(record.subnet ? [record.subnet] : []).some((own) => overlaps(own, subnet)),
+  /** Returns a subnet of the network `bridge`: that of the daemon's options, or else the one it had. */
+  #bridgePool(addresses: BridgeAddresses, { subnet = '', gateway }: Partial<PoolRecord>): PoolRecord {
+    const { cidr, range } = addresses;
+    const stays = cidr === undefined && (range === undefined || isWithin(range, subnet));
+    const pool = stays
+      ? checkedPool({
+          subnet,
+          ...(gateway !== undefined && { gateway }),
+          ...(range !== undefined && { ipRange: range }),
+        })
+      : configuredPool(addresses);
+    const conflicting = this.list().find(
+      (other) =>
+        other.name !== 'bridge' &&
+        poolRecordsOf(other).some((own) => subnetsOverlap(own.subnet, pool.subnet)),
     );
-    if (conflicting)
-      throw new ShoalError('CONFLICT', `bridge address ${cidr} overlaps with network ${conflicting.name}`);
-    return { subnet: formatSubnet(subnet), gateway };
+    if (conflicting && !stays)
+      throw new ShoalError(
+        'CONFLICT',
+        `bridge address ${cidr ?? range} overlaps with network ${conflicting.name}`,
+      );
+    return pool;
   }
 
   #identity(name: string): Pick<NetworkRecord, 'id' | 'name' | 'createdAt'> {
@@ -211,84 +217,58 @@ export class LocalNetworks {
   }
 
   #recordOf(request: NetworkRequest): NetworkRecord {
-    const { name, driver } = request;
+    const { name } = request;
     if (name === '') throw invalid('invalid network name: name is empty');
     if (this.isBuiltIn(name))
       throw new ShoalError('FORBIDDEN', `operation is not permitted on predefined ${name} network`);
     if (this.#named(name)) throw new ShoalError('CONFLICT', `network with name ${name} already exists`);
-    if (driver === 'host' || driver === 'null')
-      throw new ShoalError('FORBIDDEN', `only one instance of "${driver}" network is allowed`);
-    if (driver !== 'bridge' && driver !== 'macvlan')
-      throw new ShoalError('NOT_FOUND', `plugin "${driver}" not found`);
-    if (driver === 'macvlan') checkMacvlan(request);
-    else checkBridge(request);
-    const { internal, attachable, options, labels, ipRange, auxiliary, ipamOptions, ipamConfigs } = request;
-    checkIpamRanges(request);
-    return {
+    const { internal, attachable, options, labels, ipamOptions, ipamConfigs, configOnly, configFrom } =
+      request;
+    const common = {
       ...this.#identity(name),
-      driver,
-      internal,
-      attachable,
-      options,
-      labels,
-      ...(request.subnet === undefined
-        ? this.#freeSubnet()
-        : this.#givenSubnet(request.subnet, request.gateway)),
-      ...(request.ipv6 === undefined ? {} : { ipv6: this.#ipv6Of(request.ipv6) }),
-      ...(ipRange === undefined ? {} : { ipRange }),
-      ...(auxiliary === undefined ? {} : { auxiliary }),
-      ...(ipamOptions === undefined ? {} : { ipamOptions }),
-      ...(ipamConfigs === undefined ? {} : { ipamConfigs }),
+      ...{ internal, attachable, options, labels },
+      ...(ipamOptions !== undefined && { ipamOptions }),
+      ...(ipamConfigs && { ipamConfigs }),
+      ...(configFrom !== undefined && { configFrom }),
     };
+    if (configOnly) return { ...common, driver: 'null', configOnly };
+    const driver = checkedDriver(request);
+    const pools = choosePools(request, {
+      taken: this.#takenSubnets(),
+      freeSubnet: () => this.#freeSubnet(),
+      freeSubnet6: () => this.#freeSubnet6(),
+    });
+    return { ...common, driver, ...pools };
   }
 
-  #givenSubnet(cidr: string, gateway: string | undefined): { subnet: string; gateway: string } {
-    const subnet = parseSubnet(cidr);
-    if (subnet === undefined) throw invalid(`invalid subnet ${cidr}: expected an IPv4 CIDR`);
-    if (this.#used().some((other) => overlaps(other, subnet)))
-      throw new ShoalError(
-        'FORBIDDEN',
-        'invalid pool request: Pool overlaps with other one on this address space',
-      );
-    const address = gateway === undefined ? subnet.first + 1 : parseAddress(gateway);
-    if (address === undefined || !containsAddress(subnet, address))
-      throw invalid(`no matching subnet for gateway ${gateway ?? ''}`);
-    return { subnet: formatSubnet(subnet), gateway: formatAddress(address) };
-  }
-
-  /** Without a given subnet, chooses a random prefix from the private range (RFC 4193). */
-  #ipv6Of({ subnet: cidr, gateway }: NonNullable<NetworkRequest['ipv6']>): {
-    subnet: string;
-    gateway: string;
-  } {
-    const digits = randomId(this.#modules.random);
-    const own = `fd${digits.slice(0, 2)}:${digits.slice(2, 6)}:${digits.slice(6, 10)}::/64`;
-    const subnet = subnet6Of(cidr ?? own);
-    const others = [...this.#byId.values()].flatMap(({ ipv6 }) => (ipv6 ? [subnet6Of(ipv6.subnet)] : []));
-    if (others.some((other) => overlaps(other, subnet)))
-      throw new ShoalError(
-        'FORBIDDEN',
-        'invalid pool request: Pool overlaps with other one on this address space',
-      );
-    const address = gateway === undefined ? subnet.first + 1n : parseAddress6(gateway);
-    if (address === undefined || !containsAddress(subnet, address))
-      throw invalid(`no matching subnet for gateway ${gateway ?? ''}`);
-    return { subnet: formatSubnet(subnet), gateway: formatAddress(address) };
-  }
-
-  #freeSubnet(): { subnet: string; gateway: string } {
-    const used = [...this.#used(), ...parseSubnets(this.#modules.machineSubnets())];
+  #freeSubnet(): string {
+    const used = parseSubnets([...this.#takenSubnets(), ...this.#modules.machineSubnets()]);
     const free = freePoolSubnet(this.#modules.defaults ?? {}, used);
-    if (free !== undefined) return { subnet: formatSubnet(free), gateway: formatAddress(free.first + 1) };
+    if (free !== undefined) return formatSubnet(free);
     throw new ShoalError(
       'FORBIDDEN',
       'all predefined address pools have been fully subnetted: name a subnet for the network',
     );
   }
 
-  #used(): Subnet[] {
-    return parseSubnets(
-      [...this.#byId.values()].flatMap(({ subnet }) => (subnet === undefined ? [] : [subnet])),
-    );
+  /** Returns a random prefix from the private range (RFC 4193). */
+  #freeSubnet6(): string {
+    const digits = randomId(this.#modules.random);
+    return `fd${digits.slice(0, 2)}:${digits.slice(2, 6)}:${digits.slice(6, 10)}::/64`;
   }
+
+  #takenSubnets(): string[] {
+    return [...this.#byId.values()].flatMap(poolRecordsOf).map(({ subnet }) => subnet);
+  }
+}
+
+/** Returns the driver of a new network. Throws if it is unknown, or its options are invalid. */
+function checkedDriver({ driver, options, internal }: NetworkRequest): 'bridge' | 'macvlan' {
+  if (driver === 'host' || driver === 'null')
+    throw new ShoalError('FORBIDDEN', `only one instance of "${driver}" network is allowed`);
+  if (driver !== 'bridge' && driver !== 'macvlan')
+    throw new ShoalError('NOT_FOUND', `plugin "${driver}" not found`);
+  if (driver === 'macvlan') checkMacvlanOptions(options);
+  else checkBridgeOptions(options, internal);
+  return driver;
 }

@@ -215,7 +215,7 @@ function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
   const byId = new Map(networks.map((network) => [network.id, network]));
   return {
     attachments: task.networks.flatMap((attachment) =>
-      attachmentOf(attachment, byId.get(attachment.networkId)),
+      attachmentOf(attachment, byId.get(attachment.networkId), revision.task),
     ),
     mesh: (revision.ports ?? []).some(({ publishMode }) => publishMode === 'ingress'),
   };
@@ -224,10 +224,15 @@ function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
 function attachmentOf(
   attachment: NetworkAttachment,
   network: TaskContext['networks'][number] | undefined,
+  { networks = [] }: TaskContext['revision']['task'],
 ): ClusterAttachment[] {
   const address = attachment.addresses[0]?.split('/')[0];
   if (network === undefined || network.driver !== 'overlay' || address === undefined) return [];
-  return [{ networkId: network.id, networkName: network.name, address, aliases: attachment.aliases ?? [] }];
+  const { id: networkId, name: networkName } = network;
+  const { driverOpts } = networks.find(({ target }) => target === networkId) ?? {};
+  return [
+    { networkId, networkName, address, aliases: attachment.aliases ?? [], ...(driverOpts && { driverOpts }) },
+  ];
 }
 
 function portKey({ targetPort, protocol }: PortConfig): string {

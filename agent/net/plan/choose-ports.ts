@@ -3,7 +3,7 @@ import { formatAddress, isIpv6, parseAddress, parseAddress6 } from '#proto/base/
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork, PortBinding, SandboxRequest } from '../node-network.ts';
 import { UNSPECIFIED_IPV6 } from './ipv6.ts';
-import { isUnspecifiedAddress, publishedAddress6 } from './sandbox.ts';
+import { exitLocals, isUnspecifiedAddress, publishedAddress6 } from './sandbox.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
 
 /** The state on which the assignment of ports depends. */
@@ -33,10 +33,15 @@ export function choosePorts(
   attachments: readonly AttachmentRecord[],
   facts: PortFacts,
 ): PortBinding[] {
-  const networks = request.attachments.flatMap((on) => facts.locals.get(on.networkId) ?? []);
-  const otherwise = networks.find((network) => !network.internal)?.hostIp ?? '';
-  const withIpv6 = publishedAddress6(facts.locals, attachments) !== undefined || facts.translates;
-  const choice = new PortChoice(facts, withIpv6);
+  const exits = exitLocals(facts.locals, attachments);
+  const otherwise = (exits.ipv4 ?? exits.ipv6)?.hostIp ?? '';
+  const isRouted = exits.ipv4?.gatewayMode === 'routed';
+  const hasIpv6 = publishedAddress6(facts.locals, attachments) !== undefined;
+  const choice = new PortChoice(facts, {
+    withIpv4: !hasIpv6 || request.mesh || attachments.some((on) => !on.withoutIpv4),
+    withIpv6: hasIpv6 || (facts.translates && !isRouted),
+    isRouted: (hostIp) => (isIpv6(hostIp) ? exits.ipv6?.gatewayMode6 === 'routed' : isRouted),
+  });
   for (const wanted of request.ports) {
     const problem = choice.add(wanted, wanted.hostIp || otherwise);
     if (problem !== undefined) throw cannotPublish(request, problem);
@@ -49,21 +54,30 @@ interface Problem {
   readonly text: string;
 }
 
+/** How clients of each family reach the container. */
+interface Reach {
+  readonly withIpv4: boolean;
+  readonly withIpv6: boolean;
+  /** Whether clients of this address's family connect to the container's own address, so that no host port is needed. */
+  readonly isRouted: (hostIp: string) => boolean;
+}
+
 class PortChoice {
   readonly chosen: PortBinding[] = [];
   readonly #facts: PortFacts;
-  readonly #withIpv6: boolean;
+  readonly #reach: Reach;
 
-  constructor(facts: PortFacts, withIpv6: boolean) {
+  constructor(facts: PortFacts, reach: Reach) {
     this.#facts = facts;
-    this.#withIpv6 = withIpv6;
+    this.#reach = reach;
   }
 
   /** Assigns one port. Returns the problem if it is not available. */
   add(wanted: PortBinding, requestedIp: string): Problem | undefined {
     const { hostPortMax = wanted.hostPort, ...port } = wanted;
-    const hostIps = hostIpsOf(requestedIp, this.#withIpv6);
-    const at = (hostPort: number): PortBinding[] => hostIps.map((hostIp) => ({ ...port, hostIp, hostPort }));
+    const hostIps = hostIpsOf(requestedIp, this.#reach);
+    const at = (hostPort: number): PortBinding[] =>
+      hostIps.map((hostIp) => ({ ...port, hostIp, hostPort: this.#reach.isRouted(hostIp) ? 0 : hostPort }));
     const bindings =
       port.hostPort === 0 ? this.#dynamic(at) : this.#firstFree(at, port.hostPort, hostPortMax);
     const problem = this.#problem(bindings);
@@ -104,7 +118,9 @@ class PortChoice {
   #unbindable(port: PortBinding): Problem | undefined {
     const ip = port.hostIp === '' ? '0.0.0.0' : port.hostIp;
     const written = `${isIpv6(ip) ? `[${ip}]` : ip}:${port.hostPort}`;
-    if (isIpv6(ip) && !this.#withIpv6) return { code: 'INVALID_ARGUMENT', text: onlyIpv4(written) };
+    if (isIpv6(ip) && !this.#reach.withIpv6) return { code: 'INVALID_ARGUMENT', text: onlyIpv4(written) };
+    if (!isIpv6(ip) && !this.#reach.withIpv4) return { code: 'INVALID_ARGUMENT', text: onlyIpv6(written) };
+    if (this.#reach.isRouted(ip)) return undefined;
     const bound = `failed to bind host port for ${written}:${port.containerPort}/${port.protocol}`;
     if (!this.#isOfThisNode(ip))
       return { code: 'INVALID_ARGUMENT', text: `${bound}: cannot assign requested address` };
@@ -136,8 +152,8 @@ class PortChoice {
 }
 
 /** Returns the host addresses of a request in the form in which they are stored. */
-function hostIpsOf(requestedIp: string, withIpv6: boolean): string[] {
-  if (requestedIp === '') return withIpv6 ? ['', UNSPECIFIED_IPV6] : [''];
+function hostIpsOf(requestedIp: string, { withIpv4, withIpv6 }: Reach): string[] {
+  if (requestedIp === '') return [...(withIpv4 ? [''] : []), ...(withIpv6 ? [UNSPECIFIED_IPV6] : [])];
   if (requestedIp === '0.0.0.0') return [''];
   const number = isIpv6(requestedIp) ? parseAddress6(requestedIp) : undefined;
   return [number === undefined ? requestedIp : formatAddress(number)];
@@ -149,6 +165,10 @@ function onlyIpv4(written: string): string {
     'kernel cannot translate packets (CONFIG_NET_CLS_BPF). Put the container on a network with IPv6 ' +
     '(docker network create --ipv6), or publish at an IPv4 address'
   );
+}
+
+function onlyIpv6(written: string): string {
+  return `cannot map ${written} to an IPv6-only container: publish at an IPv6 address, or put the container on a network with IPv4`;
 }
 
 function cannotPublish(request: SandboxRequest, problem: Problem): ShoalError {

@@ -1,12 +1,9 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import {
   addressNumber,
-  containsAddress,
   formatAddress,
   macOf,
-  parseAddress,
   parseAddress6,
-  type Subnet,
   subnet6Of,
   subnetOf,
   withoutPrefixLength,
@@ -14,7 +11,10 @@ import {
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { MESH_SLOTS_MAX } from '#proto/types/mesh.ts';
-import type { AttachmentRequest, LocalNetwork, SandboxRequest } from '../node-network.ts';
+import type { AttachmentRequest, SandboxRequest } from '../node-network.ts';
+import { chooseAddresses, disablesIpv6 } from './attachment/addresses.ts';
+import { chooseDevice } from './attachment/devices.ts';
+import { byGatewayOrder } from './attachment/order.ts';
 import { choosePorts, type PortFacts } from './choose-ports.ts';
 import { ipv6For } from './ipv6.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
@@ -31,8 +31,11 @@ export interface ChoiceFacts extends PortFacts {
 export function chooseSandbox(request: SandboxRequest, facts: ChoiceFacts): SandboxRecord {
   if (facts.sandboxes.has(request.containerId))
     throw new ShoalError('CONFLICT', `container ${request.containerId} has a network namespace already`);
-  const attachments: AttachmentRecord[] = [];
-  for (const wanted of request.attachments) attachments.push(chooseAttachment(wanted, attachments, facts));
+  const attachments = withAttachments(
+    { containerId: request.containerId, attachments: [] },
+    request.attachments,
+    facts,
+  );
   return withSlot(
     {
       containerId: request.containerId,
@@ -56,7 +59,7 @@ export function withNetworkChange(
 ): SandboxRecord {
   const attachments =
     'add' in change
-      ? [...sandbox.attachments, chooseAttachment(change.add, sandbox.attachments, facts)]
+      ? withAttachments(sandbox, [change.add], facts)
       : sandbox.attachments.filter((on) => on.networkId !== change.remove);
   return withSlot({ ...sandbox, attachments }, facts);
 }
@@ -68,99 +71,53 @@ function withSlot(sandbox: SandboxRecord, facts: ChoiceFacts): SandboxRecord {
   return { ...rest, slot: slot ?? chooseSlot(facts) };
 }
 
+/** Returns the container's attachments together with new ones. */
+function withAttachments(
+  { containerId, attachments }: Pick<SandboxRecord, 'containerId' | 'attachments'>,
+  added: readonly AttachmentRequest[],
+  facts: ChoiceFacts,
+): AttachmentRecord[] {
+  const all = [...attachments];
+  const requested = added.flatMap(({ device }) => device ?? []);
+  for (const wanted of added) {
+    if (all.some((on) => on.networkId === wanted.networkId))
+      throw new ShoalError('FORBIDDEN', `the container is on network ${wanted.networkId} already`);
+    const prefix = facts.locals.get(wanted.networkId)?.devicePrefix;
+    const device = chooseDevice(wanted, { others: all, requested, prefix });
+    all.push({ ...settingsOf(wanted), ...device, ...addressesOn(containerId, wanted, all, facts) });
+  }
+  return byGatewayOrder(all, facts.locals);
+}
+
+function settingsOf(wanted: AttachmentRequest) {
+  const { networkId, aliases, gatewayPriority, sysctls } = wanted;
+  return {
+    networkId,
+    aliases,
+    ...linksOf(wanted),
+    ...(gatewayPriority ? { gatewayPriority } : {}),
+    ...(sysctls && { sysctls }),
+  };
+}
+
 /** Assigns the addresses on one network to a container that has the attachments `others`. */
-function chooseAttachment(
+function addressesOn(
+  containerId: string,
   wanted: AttachmentRequest,
   others: readonly AttachmentRecord[],
   facts: ChoiceFacts,
-): AttachmentRecord {
-  const number = firstFree(others.map((on) => on.number));
+) {
   if (wanted.mac !== undefined && !MAC.test(wanted.mac)) throw invalid(`invalid MAC address ${wanted.mac}`);
-  const common = { networkId: wanted.networkId, number, aliases: wanted.aliases, ...linksOf(wanted) };
-  if (others.some((on) => on.networkId === wanted.networkId))
-    throw new ShoalError('FORBIDDEN', `the container is on network ${wanted.networkId} already`);
   const local = facts.locals.get(wanted.networkId);
-  if (local?.subnet !== undefined && local.gateway !== undefined) {
-    const subnet = subnetOf(local.subnet);
-    const taken = [...facts.sandboxes.values()].flatMap((sandbox) => sandbox.attachments);
-    const used = taken.filter((on) => on.networkId === local.id).map((on) => withoutPrefixLength(on.address));
-    const address = chooseAddress(
-      local,
-      subnet,
-      [...used, local.gateway, ...(local.reserved ?? [])],
-      wanted.address,
-    );
-    const mac = wanted.mac ?? macOf(address);
-    const used6 = taken.filter((on) => on.networkId === local.id).flatMap((on) => on.ipv6?.address ?? []);
-    return {
-      ...common,
-      ...chooseIpv6(local, used6, wanted.address6),
-      ...linkLocalOf(wanted, local),
-      address: `${address}/${subnet.bits}`,
-      gateway: local.gateway,
-      mac,
-    };
-  }
-  return { ...common, ...chooseOverlay(wanted, facts.cluster) };
-}
-
-function firstFree(taken: readonly number[]): number {
-  let number = 0;
-  while (taken.includes(number)) number++;
-  return number;
+  if (local === undefined) return chooseOverlay(wanted, facts.cluster);
+  const taken = [...facts.sandboxes.values()].flatMap((sandbox) => sandbox.attachments);
+  return chooseAddresses(containerId, wanted, local, [...taken, ...others]);
 }
 
 /** Returns the `--link` aliases in lower case, the form in which names are compared. */
 function linksOf({ links = {} }: AttachmentRequest): Pick<AttachmentRecord, 'links'> {
   const named = Object.entries(links).map(([alias, name]) => [alias.toLowerCase(), name.toLowerCase()]);
   return named.length === 0 ? {} : { links: Object.fromEntries(named) };
-}
-
-const LINK_LOCAL_BITS = 16;
-const LINK_LOCAL_BITS6 = 64;
-
-/** Returns the link-local addresses as CIDRs. IPv6 addresses are left out on a network without IPv6. */
-function linkLocalOf(
-  { linkLocal = [] }: AttachmentRequest,
-  { ipv6 }: LocalNetwork,
-): Pick<AttachmentRecord, 'linkLocal'> {
-  const applied = linkLocal.flatMap((ip) => {
-    const number6 = parseAddress6(ip);
-    if (number6 === undefined && parseAddress(ip) === undefined)
-      throw invalid(`invalid link-local IP address: ${ip}`);
-    if (number6 === undefined) return [`${ip}/${LINK_LOCAL_BITS}`];
-    return ipv6 === undefined ? [] : [`${formatAddress(number6)}/${LINK_LOCAL_BITS6}`];
-  });
-  return applied.length === 0 ? {} : { linkLocal: applied };
-}
-
-/** Assigns an IPv6 address. Returns an empty object for a network without IPv6. */
-function chooseIpv6(
-  { name, ipv6 }: LocalNetwork,
-  used: readonly string[],
-  wanted: string | undefined,
-): Pick<AttachmentRecord, 'ipv6'> {
-  const requestedAddress = wanted === undefined ? undefined : parseAddress6(wanted);
-  const subnet = ipv6 && subnet6Of(ipv6.subnet);
-  if (
-    wanted !== undefined &&
-    (requestedAddress === undefined || !subnet || !containsAddress(subnet, requestedAddress))
-  )
-    throw invalid(`no configured subnet contains IP address ${wanted}`);
-  if (!ipv6 || !subnet) return {};
-  const taken = new Set(
-    [ipv6.gateway, ...used].map((address) => parseAddress6(withoutPrefixLength(address))),
-  );
-  let number = requestedAddress ?? subnet.first + 1n;
-  if (requestedAddress !== undefined && taken.has(requestedAddress))
-    throw new ShoalError('FORBIDDEN', 'Address already in use');
-  while (taken.has(number)) number += 1n;
-  if (!containsAddress(subnet, number))
-    throw new ShoalError(
-      'RESOURCE_EXHAUSTED',
-      `no available IPv6 addresses on this network's address pools: ${name}`,
-    );
-  return { ipv6: { address: `${formatAddress(number)}/${subnet.bits}`, gateway: ipv6.gateway } };
 }
 
 function chooseOverlay(wanted: AttachmentRequest, cluster: NetworkState | undefined) {
@@ -177,7 +134,7 @@ function chooseOverlay(wanted: AttachmentRequest, cluster: NetworkState | undefi
   const { bits } = subnetOf(overlay.subnet);
   return {
     overlay,
-    ...overlayIpv6(overlay, address, wanted.address6),
+    ...(disablesIpv6(wanted) ? {} : overlayIpv6(overlay, address, wanted.address6)),
     address: `${address}/${bits}`,
     gateway: overlay.gateway,
     mac: wanted.mac ?? macOf(address),
@@ -200,32 +157,6 @@ function overlayIpv6(
   if (own === undefined || overlay.subnet6 === undefined) return {};
   const { bits } = subnet6Of(overlay.subnet6);
   return { ipv6: { address: `${own}/${bits}`, gateway: ipv6For(overlay, overlay.gateway) as string } };
-}
-
-/** Returns the requested address, or the lowest free one. */
-function chooseAddress(
-  network: LocalNetwork,
-  subnet: Subnet,
-  used: readonly string[],
-  wanted: string | undefined,
-): string {
-  const taken = new Set(used.map(addressNumber));
-  const last = subnet.last - 1;
-  if (wanted !== undefined) {
-    const number = parseAddress(wanted) ?? -1;
-    if (number <= subnet.first || number > last)
-      throw invalid(`no configured subnet contains IP address ${wanted}`);
-    if (taken.has(number)) throw new ShoalError('FORBIDDEN', 'Address already in use');
-    return wanted;
-  }
-  const range = network.ipRange === undefined ? subnet : subnetOf(network.ipRange);
-  const end = Math.min(last, range.last);
-  for (let number = Math.max(range.first, subnet.first + 1); number <= end; number++)
-    if (!taken.has(number)) return formatAddress(number);
-  throw new ShoalError(
-    'RESOURCE_EXHAUSTED',
-    `no available IPv4 addresses on this network's address pools: ${network.name} (${network.id})`,
-  );
 }
 
 function chooseSlot(facts: ChoiceFacts): number {

@@ -177,7 +177,10 @@ export class Directory {
       for (const on of sandbox.attachments) {
         const address = withoutPrefixLength(on.address);
         if (on.networkId !== networkId) continue;
-        const all = [address, ...(on.ipv6 ? [withoutPrefixLength(on.ipv6.address)] : [])];
+        const all = [
+          ...(on.withoutIpv4 ? [] : [address]),
+          ...(on.ipv6 ? [withoutPrefixLength(on.ipv6.address)] : []),
+        ];
         // A task's aliases already belong to its service.
         const own = known.has(address) ? sandbox.names : [...sandbox.names, ...on.aliases];
         const servers = [{ name: sandbox.names[0] ?? address, addresses: all }];
@@ -185,7 +188,7 @@ export class Directory {
           names.addContainer(name, all);
           names.addServers(name, { ports: [], servers });
         }
-        names.call(address, sandbox.names[0]);
+        for (const each of all) names.call(each, sandbox.names[0]);
       }
     }
     return names;

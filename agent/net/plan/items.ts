@@ -4,6 +4,7 @@
  */
 
 import { isIpv6 } from '#proto/base/ip.ts';
+import type { InterfaceSysctl } from '../node-network.ts';
 import {
   type Link,
   type NetworkCommand,
@@ -141,9 +142,9 @@ export function address6(device: string, cidr: string, noPrefixRoute = false): I
 /** All addresses of a container's interface. */
 export function addressesOf(
   device: string,
-  { address: own, ipv6, linkLocal = [] }: Pick<AttachmentRecord, 'address' | 'ipv6' | 'linkLocal'>,
+  { address: own, withoutIpv4, ipv6, linkLocal = [] }: AttachmentRecord,
 ): Item[] {
-  const all = [own, ...(ipv6 ? [ipv6.address] : []), ...linkLocal];
+  const all = [...(withoutIpv4 ? [] : [own]), ...(ipv6 ? [ipv6.address] : []), ...linkLocal];
   return all.map((cidr) => (isIpv6(cidr) ? address6(device, cidr) : address(device, cidr)));
 }
 
@@ -250,6 +251,12 @@ export function deviceSetting(
     setting: { path: `net/${family}/conf/${device}/${name}`, value },
     device,
   };
+}
+
+/** A kernel setting of a container's interface that the user asks for. */
+export function interfaceSysctl(device: string, { group, name, value }: InterfaceSysctl): Item {
+  const path = `net/${group}/${device}/${name}`;
+  return { key: `sysctl ${path}`, value: String(value), setting: { path, value }, device };
 }
 
 /**

@@ -1,6 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { addressNumber, formatSubnet, macOf, subnet6Of, subnetOf } from '#proto/base/ip.ts';
-import type { LocalNetwork } from '../node-network.ts';
+import { addressNumber, formatSubnet, isIpv6, macOf, subnet6Of, subnetOf } from '#proto/base/ip.ts';
+import type { GatewayMode, LocalNetwork } from '../node-network.ts';
 import type { PlanContext } from './context.ts';
 import { type Fragment, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
 import {
@@ -15,9 +15,10 @@ import {
   routingSettings,
   setLink,
 } from './items.ts';
-import { type InstanceNames, outerVethName } from './names.ts';
-import type { AttachmentRecord } from './sandbox-record.ts';
+import { hash, type InstanceNames, macOfId, outerVethName } from './names.ts';
+import { type AttachmentRecord, deviceOf } from './sandbox-record.ts';
 import { type KernelFeature, missingText } from './state/kernel-features.ts';
+import type { Family, SetElement } from './table.ts';
 
 const BRIDGE_MTU = 1_500;
 
@@ -60,46 +61,86 @@ export function hasIpv6(networks: Iterable<LocalNetwork>): boolean {
   return false;
 }
 
+export function bridgeMac({ id, gateway, unaddressed }: LocalNetwork): string {
+  return gateway === undefined || unaddressed ? macOfId(id) : macOf(gateway);
+}
+
+/** Returns the IPv4 address of a network's bridge as CIDR; undefined if it has none. */
+export function bridgeCidr({ subnet, gateway, unaddressed }: LocalNetwork): string | undefined {
+  if (subnet === undefined || gateway === undefined || unaddressed) return undefined;
+  return `${gateway}/${subnetOf(subnet).bits}`;
+}
+
 /** Plans a local bridge network. Only its own containers can reach each other on the bridge. */
 export function localFragment(context: PlanContext, network: LocalNetwork): Fragment {
-  if (network.driver !== 'bridge' || network.subnet === undefined || network.gateway === undefined)
-    return new Map();
+  if (network.driver !== 'bridge') return new Map();
   const device = bridgeDevice(context.names, network);
   const mtu = bridgeMtu(network);
-  const subnet = subnetOf(network.subnet);
+  const cidr = bridgeCidr(network);
   const group = context.names.insideGroup;
   const items = [
     link({
       name: device,
       fixed: 'bridge',
-      create: addLink({ name: device, mac: macOf(network.gateway), mtu, group, driver: { kind: 'bridge' } }),
+      create: addLink({ name: device, mac: bridgeMac(network), mtu, group, driver: { kind: 'bridge' } }),
       mtu,
       group,
     }),
-    address(device, `${network.gateway}/${subnet.bits}`),
+    ...(cidr === undefined ? [] : [address(device, cidr)]),
     ...routingSettings(device, 'strict'),
-    ...(network.ipv6 ? ipv6Items(device, network.gateway, network.ipv6) : []),
+    ...ipv6Items(device, network),
   ];
-  const elements = [
-    // Needed if the packet filter also handles bridged frames (bridge-nf-call-iptables).
-    { set: 'bridges', key: `"${device}" . "${device}"` },
-    ...(network.routed ? [{ set: 'routed', key: `"${device}"` }] : []),
-    ...(network.internal ? [{ set: 'inside', key: formatSubnet(subnet) }] : []),
-  ];
+  const name = `"${device}"`;
+  const elements = [...ipv4Elements(name, network), ...ipv6Elements(name, network)];
   return new Map([[NODE_NAMESPACE, fragmentPart({ items, elements })]]);
 }
 
-function ipv6Items(
-  device: string,
-  gateway4: string,
-  { subnet, gateway }: NonNullable<LocalNetwork['ipv6']>,
-): Item[] {
+function ipv6Items(device: string, { id, gateway: gateway4, ipv6 }: LocalNetwork): Item[] {
+  if (ipv6 === undefined) return [];
+  if (ipv6.gateway === undefined) return [deviceSetting(device, 'disable_ipv6', 1, 'ipv6')];
   return [
     deviceSetting(device, 'disable_ipv6', 0, 'ipv6'),
     deviceSetting(device, 'accept_ra', 0, 'ipv6'),
-    address6(device, `${gateway}/${subnet6Of(subnet).bits}`),
+    address6(device, `${ipv6.gateway}/${subnet6Of(ipv6.subnet).bits}`),
     // The metric must differ between bridges, and the gateway's address does.
-    loopback6(device, addressNumber(gateway4)),
+    loopback6(device, gateway4 === undefined ? hash(id) : addressNumber(gateway4)),
+  ];
+}
+
+function ipv4Elements(name: string, network: LocalNetwork): SetElement[] {
+  const { subnet, internal, gatewayMode } = network;
+  return [
+    ...gatewayElements(name, network, 'ip', gatewayMode),
+    ...(internal && subnet !== undefined ? [{ set: 'inside', key: formatSubnet(subnetOf(subnet)) }] : []),
+    ...(subnet === undefined || gatewayMode === 'isolated' ? [{ set: 'dns_only', key: name }] : []),
+  ];
+}
+
+function ipv6Elements(name: string, network: LocalNetwork): SetElement[] {
+  if (network.ipv6 === undefined) return [];
+  const elements = [
+    ...gatewayElements(name, network, 'ip6', network.gatewayMode6),
+    ...(network.internal ? [{ set: 'inside', key: name }] : []),
+  ];
+  return elements.map((element) => ({ ...element, family: 'ip6' }));
+}
+
+/** Returns the bridge's entries in the sets that both tables of the node have. */
+function gatewayElements(
+  name: string,
+  network: LocalNetwork,
+  family: Family,
+  mode: GatewayMode | undefined,
+): SetElement[] {
+  const source = network.sourceAddresses?.find((ip) => isIpv6(ip) === (family === 'ip6'));
+  const opened = network.internal ? undefined : mode;
+  return [
+    // Needed if the packet filter also handles bridged frames (bridge-nf-call-iptables).
+    { set: 'bridges', key: `${name} . ${name}` },
+    ...(network.routed || mode === 'routed' ? [{ set: 'routed', key: name }] : []),
+    ...(opened === 'routed' ? [{ set: 'pingable', key: name }] : []),
+    ...(opened === 'nat-unprotected' ? [{ set: 'unprotected', key: name }] : []),
+    ...(source === undefined ? [] : [{ set: 'sources', key: name, value: source }]),
   ];
 }
 
@@ -118,7 +159,7 @@ export function macvlanItems(
   // Some kernels (Debian's 6.1) refuse a name that exists in the node's namespace, even if the device is created in
   // another one. So the device gets a temporary name first.
   const passing = outerVethName(containerId, on.number);
-  const device = `eth${on.number}`;
+  const device = deviceOf(on);
   const { parent = '', mode = 'bridge' } = network.macvlan ?? {};
   const mtu = network.mtu === undefined ? {} : { mtu: network.mtu };
   return [

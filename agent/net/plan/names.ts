@@ -1,3 +1,5 @@
+import { formatAddress, macOf } from '#proto/base/ip.ts';
+
 /*
  * Names and numbers that must differ between two daemons on one machine, derived from the instance's name. The default
  * instance ('') has names without a suffix.
@@ -70,12 +72,22 @@ export function hash(text: string): number {
   return value;
 }
 
+/** Whether a device name is valid for the kernel, and safe in nftables rules and in the paths of kernel settings. */
+export function isDeviceName(name: string): boolean {
+  return /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/.test(name) && name !== 'all' && name !== 'default';
+}
+
+/** Returns a MAC address for a device that has no IPv4 address to derive it from. */
+export function macOfId(id: string): string {
+  return macOf(formatAddress(hash(id)), '02:44');
+}
+
 /** Returns the name of the node's end of a container's `gw0`. */
 export function gatewayLink(containerId: string): string {
   return `g${containerId.slice(0, 12)}`;
 }
 
-/** Returns the name of the outer end, in a router or on a bridge, of a container's `eth<number>`. */
+/** Returns the name of the outer end, in a router or on a bridge, of a container's interface. */
 export function outerVethName(containerId: string, number: number): string {
   return `v${containerId.slice(0, 10)}-${number}`;
 }

@@ -17,6 +17,7 @@ import {
 import { type InstanceNames, routerNamespace } from './names.ts';
 import { proxiedChain } from './published/proxied.ts';
 import { HALF_CLOSED_SETTING, timeoutsOf } from './published/timeouts.ts';
+import type { Family } from './table.ts';
 import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts';
 
 /** The bits of a mark that identify the instance; the other bits are a node's mesh index. */
@@ -167,11 +168,31 @@ const OTHERS_APART = ['iifkind', 'oifkind']
   .map((kind) => `iifgroup & 0xff != { 77, 78 } oifgroup & 0xff != { 77, 78 } meta ${kind} != "bridge" drop`)
   .join('\n    ');
 
+/**
+ * Returns the sets that describe bridges in both tables. `routed`: their containers keep their source addresses. `sources`:
+ * they get this one. Other machines may send anything to `unprotected`, ICMP to `pingable`, and connect to the ports in `direct`.
+ */
+function bridgeSets(address: 'ipv4_addr' | 'ipv6_addr'): string {
+  return `set bridges { type ifname . ifname; }
+  set routed { type ifname; }
+  set pingable { type ifname; }
+  set unprotected { type ifname; }
+  set direct { type ${address} . inet_proto . inet_service; }
+  map sources { type ifname : ${address}; }`;
+}
+
+/** Returns the rules that give connections from containers to the outside their source address. */
+function outgoingNat({ insideGroup: inside, meshGroup: outer }: InstanceNames): string {
+  return `iifname @routed return
+    iifgroup ${inside} oifgroup != { ${inside}, ${outer} } snat to iifname map @sources
+    iifgroup ${inside} oifgroup != { ${inside}, ${outer} } masquerade`;
+}
+
 /** The sets and maps of the node's IPv4 table, whose elements belong to other fragments. */
 const SETS = `  set nodeips { type ipv4_addr; }
   set inside { type ipv4_addr; flags interval; }
-  set bridges { type ifname . ifname; }
-  set routed { type ifname; }
+  set dns_only { type ifname; }
+  ${bridgeSets('ipv4_addr')}
   map ports { type inet_proto . inet_service : verdict; }
   map ports_ip { type ipv4_addr . inet_proto . inet_service : verdict; }
   map balanced { type ipv4_addr : verdict; }
@@ -217,24 +238,34 @@ ${SETS}  ${timeouts.object}
     ct status dnat oifgroup ${outer} ip saddr @nodeips ${sourceNat}
     ct status dnat ip saddr 127.0.0.0/8 oifname != "lo" ${sourceNat}
     ${translates ? `iifname "${names.translator.ipv4}" ${sourceNat}` : ''}
-    iifname @routed return
-    iifgroup ${inside} oifgroup != { ${inside}, ${outer} } masquerade
+    ${outgoingNat(names)}
   }
   chain forward { type filter hook forward priority filter; policy accept;
     ${apart.ipv4 ? OTHERS_APART : ''}
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
     iifname . oifname @bridges accept
     ct state vmap { established : accept, related : accept, invalid : drop }
+    iifname @dns_only drop
     ct status dnat accept
     iifgroup ${outer} oifgroup ${inside} accept
     ${translates ? `iifname "${names.translator.ipv4}" oifgroup ${outer} accept` : ''}
-    iifgroup ${inside} oifgroup != { ${inside}, ${outer} } ip saddr != @inside accept
+    ip saddr @inside drop
+    ${directAccess('ip')}
+    iifgroup ${inside} oifgroup != { ${inside}, ${outer} } accept
     drop
   }
   chain input { type filter hook input priority filter; policy accept;
     ${mesh === undefined ? '' : `udp dport ${mesh.port} ip saddr != @nodeips drop`}
     iifgroup ${outer} ct state new drop
+    iifname @dns_only ip daddr != 127.0.0.11 drop
   }`;
+}
+
+/** Returns the rules for packets to containers' own addresses, which the gateway modes other than `nat` permit. */
+function directAccess(family: Family): string {
+  return `oifname @unprotected accept
+    oifname @pingable meta l4proto ${family === 'ip' ? 'icmp' : 'ipv6-icmp'} accept
+    ${family} daddr . meta l4proto . th dport @direct accept`;
 }
 
 /**
@@ -274,6 +305,8 @@ function nodeTable6({ names, apart, translates, lacks }: PlanContext): string {
   const inside = names.insideGroup;
   const outer = names.meshGroup;
   return `
+  set inside { type ifname; }
+  ${bridgeSets('ipv6_addr')}
   map ports { type inet_proto . inet_service : verdict; }
   map ports_ip { type ipv6_addr . inet_proto . inet_service : verdict; }
   ${timeouts.object}
@@ -292,13 +325,16 @@ function nodeTable6({ names, apart, translates, lacks }: PlanContext): string {
     ${translates ? `oifname "${names.translator.ipv6}" snat to ${translated(names.translator.client)}` : ''}
     ct status dnat iifgroup ${inside} masquerade
     ct status dnat ip6 saddr ::1 oifname != "lo" masquerade
-    iifgroup ${inside} oifgroup != { ${inside}, ${outer} } masquerade
+    ${outgoingNat(names)}
   }
   chain forward { type filter hook forward priority filter; policy accept;
     ${apart.ipv6 ? OTHERS_APART : ''}
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
+    iifname . oifname @bridges accept
     ct state vmap { established : accept, related : accept, invalid : drop }
     ct status dnat accept
+    iifname @inside drop
+    ${directAccess('ip6')}
     iifgroup ${inside} oifgroup != { ${inside}, ${outer} } accept
     drop
   }`;

@@ -1,16 +1,23 @@
 import { addressNumber } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { MESH_BUCKETS } from '#proto/types/mesh.ts';
-import type { PortBinding, Sandbox } from '../node-network.ts';
+import type { InterfaceSysctl, PortBinding, Sandbox } from '../node-network.ts';
 
 /** A container's connection to one network, with all assigned values. */
 export interface AttachmentRecord {
   readonly networkId: string;
-  /** Number of the interface `eth<number>` in the container. */
+  /** Tells the container's interfaces apart, in the names of their outer ends. */
   readonly number: number;
+  /** Name of the interface in the container, unless it is `eth<number>`. */
+  readonly device?: string;
   /** CIDR. */
   readonly address: string;
+  /** The network has no IPv4. `address` is then only the source of queries to the node's resolver, and is not shown. */
+  readonly withoutIpv4?: true;
+  /** Empty if the network has none; likewise for IPv6. */
   readonly gateway: string;
+  readonly gatewayPriority?: number;
+  readonly sysctls?: readonly InterfaceSysctl[];
   readonly mac: string;
   readonly aliases: readonly string[];
   readonly ipv6?: { readonly address: string; readonly gateway: string };
@@ -25,7 +32,10 @@ export interface AttachmentRecord {
 export interface SandboxRecord {
   readonly containerId: string;
   readonly names: readonly string[];
-  /** The first network that is not internal has the default route. For an overlay network, that route uses `gw0`. */
+  /**
+   * In the order of attachment/order.ts. The first network with a gateway that is not internal has the default route. For an
+   * overlay network, that route uses `gw0`.
+   */
   readonly attachments: readonly AttachmentRecord[];
   /** The published ports with their assigned host ports. */
   readonly ports: readonly PortBinding[];
@@ -38,13 +48,19 @@ export interface SandboxRecord {
   readonly fixedNetwork?: true;
 }
 
+/** Returns the name of the interface in the container. */
+export function deviceOf({ device, number }: Pick<AttachmentRecord, 'device' | 'number'>): string {
+  return device ?? `eth${number}`;
+}
+
 const SLOT_BITS = 8;
 
-/** Rebuilds a record from a `Sandbox`. Names and aliases stay empty, because a `Sandbox` has none. */
+/** Rebuilds a record from a `Sandbox`. It has no names, aliases or networks without IPv4: a `Sandbox` lacks their values. */
 export function sandboxRecordOf(sandbox: Sandbox, cluster: NetworkState | undefined): SandboxRecord {
   const networks = new Map<string, NetworkInfo>(cluster?.networks ?? []);
   const { containerId, ports, meshAddr } = sandbox;
-  const attachments = sandbox.attachments.map((on, number) => {
+  const attachments = sandbox.attachments.flatMap((on, number) => {
+    if (on.address === '') return [];
     const overlay = networks.get(on.networkId);
     return { ...on, number, aliases: [], ...(overlay === undefined ? {} : { overlay }) };
   });

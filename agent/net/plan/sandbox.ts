@@ -11,6 +11,7 @@ import {
   addressesOf,
   deviceSetting,
   type Item,
+  interfaceSysctl,
   isolatedPort,
   LOOPBACK,
   link,
@@ -20,9 +21,9 @@ import {
   route6,
   routingSettings,
 } from './items.ts';
-import { bridgeDevice, bridgeMtu, macvlanItems } from './local.ts';
+import { bridgeCidr, bridgeDevice, bridgeMac, bridgeMtu, macvlanItems } from './local.ts';
 import { gatewayLink, outerVethName, routerNamespace } from './names.ts';
-import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
+import { type AttachmentRecord, deviceOf, type SandboxRecord } from './sandbox-record.ts';
 import { meshTarget, portKey } from './services.ts';
 import type { SetElement } from './table.ts';
 import { translated } from './translator.ts';
@@ -75,12 +76,13 @@ export function sandboxFragment(context: PlanContext, locals: Locals, sandbox: S
       add(id, {
         items: macvlanItems(local, attachment, { netns: `${context.netnsDir}/${id}`, containerId: id }),
       });
-    else if (attachment.overlay === undefined && local?.subnet !== undefined)
+    else if (local?.driver === 'bridge')
       addBridge(add, context, id, local, attachment, exit === undefined && way.resolver === attachment);
+    add(id, { items: (attachment.sysctls ?? []).map((each) => interfaceSysctl(deviceOf(attachment), each)) });
   }
   if (way.exit !== undefined && (exit === undefined || leavesByBridge(locals, sandbox)))
     add(id, {
-      items: [route({ to: 'default', via: way.exit.gateway, device: `eth${way.exit.number}` })],
+      items: [route({ to: 'default', via: way.exit.gateway, device: deviceOf(way.exit) })],
     });
   add(id, { items: defaultRouteItems6(locals, sandbox) });
   add(NODE_NAMESPACE, portsPart(context, locals, sandbox, exit));
@@ -104,7 +106,9 @@ type Add = (id: NamespaceId, more: Partial<FragmentPart>) => void;
  * connect` to an overlay network. True if it publishes no mesh ports and its first non-internal network is a bridge.
  */
 function leavesByBridge(locals: Locals, { attachments, mesh }: SandboxRecord): boolean {
-  const first = attachments.find((on) => !(on.overlay ?? locals.get(on.networkId))?.internal);
+  const first = attachments.find(
+    (on) => on.gateway !== '' && !(on.overlay ?? locals.get(on.networkId))?.internal,
+  );
   return !mesh && first !== undefined && locals.get(first.networkId)?.driver === 'bridge';
 }
 
@@ -116,22 +120,35 @@ function exitNetworks(
   locals: Locals,
   sandbox: SandboxRecord,
 ): { exit?: AttachmentRecord; resolver?: AttachmentRecord } {
-  const own = sandbox.attachments.filter((on) => locals.get(on.networkId)?.subnet !== undefined);
-  const exit = own.find((on) => locals.get(on.networkId)?.internal === false);
+  const own = sandbox.attachments.filter((on) => locals.has(on.networkId));
+  const exit = exitOf(locals, own);
   // The node, and so its resolver, cannot be reached through a macvlan device.
   const bridges = own.filter((on) => locals.get(on.networkId)?.driver === 'bridge');
   const resolver = exit && bridges.includes(exit) ? exit : bridges[0];
   return { ...(exit === undefined ? {} : { exit }), ...(resolver === undefined ? {} : { resolver }) };
 }
 
+function exitOf(locals: Locals, attachments: readonly AttachmentRecord[]): AttachmentRecord | undefined {
+  return attachments.find((on) => on.gateway !== '' && locals.get(on.networkId)?.internal === false);
+}
+
+/** Returns the local networks of a container's default routes. */
+export function exitLocals(
+  locals: Locals,
+  attachments: readonly AttachmentRecord[],
+): Readonly<Record<'ipv4' | 'ipv6', LocalNetwork | undefined>> {
+  const networkOf = (on: AttachmentRecord | undefined) => on && locals.get(on.networkId);
+  return { ipv4: networkOf(exitOf(locals, attachments)), ipv6: networkOf(exitOf6(locals, attachments)) };
+}
+
 /** Returns the default route for IPv6, through the first network with IPv6 that is not internal. */
 function defaultRouteItems6(locals: Locals, { attachments }: SandboxRecord): Item[] {
   const exit = exitOf6(locals, attachments);
-  return exit?.ipv6 ? [route6('default', `eth${exit.number}`, exit.ipv6.gateway)] : [];
+  return exit?.ipv6 ? [route6('default', deviceOf(exit), exit.ipv6.gateway)] : [];
 }
 
 function exitOf6(locals: Locals, attachments: readonly AttachmentRecord[]): AttachmentRecord | undefined {
-  return attachments.find((on) => on.ipv6 && locals.get(on.networkId)?.internal === false);
+  return attachments.find((on) => on.ipv6?.gateway && locals.get(on.networkId)?.internal === false);
 }
 
 /**
@@ -219,7 +236,7 @@ function addOverlay(
   router: RouterContext,
   on: AttachmentRecord,
 ): void {
-  const device = `eth${on.number}`;
+  const device = deviceOf(on);
   const outer = outerVethName(id, on.number);
   const ip = withoutPrefixLength(on.address);
   const ip6 = on.ipv6 && router.subnet6 ? withoutPrefixLength(on.ipv6.address) : undefined;
@@ -289,7 +306,7 @@ function addBridge(
   on: AttachmentRecord,
   resolver: boolean,
 ): void {
-  const device = `eth${on.number}`;
+  const device = deviceOf(on);
   const outer = outerVethName(id, on.number);
   const ip = withoutPrefixLength(on.address);
   const mtu = bridgeMtu(network);
@@ -311,6 +328,8 @@ function addBridge(
         master: bridge,
       }),
       neighbour(bridge, ip, on.mac),
+      // Without an address the bridge has no route to its subnet, and the resolver's answers need one.
+      ...(resolver && bridgeCidr(network) === undefined ? [route({ to: ip, device: bridge })] : []),
       ...(network.apart ? [isolatedPort(outer)] : []),
     ],
   });
@@ -318,7 +337,9 @@ function addBridge(
     items: [
       linkUp(device),
       ...addressesOf(device, on),
-      ...(resolver ? resolverItems(device, ip, macOf(on.gateway)) : []),
+      // A local route makes the address usable as a source, although no interface shows it.
+      ...(resolver && on.withoutIpv4 ? [route({ local: true, to: ip, device })] : []),
+      ...(resolver ? resolverItems(device, ip, bridgeMac(network)) : []),
     ],
   });
 }
@@ -346,13 +367,36 @@ function portsPart(
   };
   const rows = sandbox.ports.flatMap((port, i) => {
     const target = targetOf(port);
-    if (target === undefined) return [];
+    if (target === undefined || port.hostPort === 0) return [];
     const name = `c_${sandbox.containerId.slice(0, 12)}_${i}`;
     const to = { addresses: [target], port: { protocol: port.protocol, targetPort: port.containerPort } };
     const chain = { name, to, ...familyOf(port) };
     return [{ chain, element: { ...elementOf(port, name), ...familyOf(port) } }];
   });
-  return { chains: rows.map((row) => row.chain), elements: rows.map((row) => row.element) };
+  const elements = [...rows.map((row) => row.element), ...directElements(locals, sandbox)];
+  return { chains: rows.map((row) => row.chain), elements };
+}
+
+/** Opens the published container ports at the container's own addresses, on bridges in the gateway mode `routed`. */
+function directElements(locals: Locals, { attachments, ports }: SandboxRecord): SetElement[] {
+  const keysOf = (cidr: string, isV6: boolean): string[] => {
+    const own = ports.filter(({ hostIp }) => isIpv6(hostIp) === isV6);
+    return [
+      ...new Set(
+        own.map((port) => `${withoutPrefixLength(cidr)} . ${portKey(port.protocol, port.containerPort)}`),
+      ),
+    ];
+  };
+  return attachments.flatMap(({ networkId, address: cidr, withoutIpv4, ipv6 }): SetElement[] => {
+    const { gatewayMode, gatewayMode6, internal } = locals.get(networkId) ?? {};
+    if (internal) return [];
+    const keys = gatewayMode === 'routed' && !withoutIpv4 ? keysOf(cidr, false) : [];
+    const keys6 = gatewayMode6 === 'routed' && ipv6 ? keysOf(ipv6.address, true) : [];
+    return [
+      ...keys.map((key) => ({ set: 'direct', key })),
+      ...keys6.map((key) => ({ set: 'direct', key, family: 'ip6' }) as const),
+    ];
+  });
 }
 
 function elementOf(port: PortBinding, chain: string): SetElement {

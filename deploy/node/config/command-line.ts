@@ -3,6 +3,7 @@ import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { IGNORED_SETTINGS } from './ignored-settings.ts';
 import {
   COUNT,
+  DRIVER_OPTIONS,
   LIST,
   NUMBER,
   PAIRS,
@@ -121,6 +122,7 @@ const PARSERS: ReadonlyMap<SettingType, Parser> = new Map<SettingType, Parser>([
   [COUNT, (text) => Number(checked(/^\d+$/.test(text), text, COUNT))],
   [LIST, (text, before = []) => [...(before as string[]), text]],
   [PAIRS, (text, before) => ({ ...(before as object), ...pairOf(text) })],
+  [DRIVER_OPTIONS, (text, before = {}) => withDriverOption(before as Record<string, object>, text)],
   [POOLS, (text, before = []) => [...(before as AddressPool[]), poolOf(text)]],
   [ULIMITS, (text, before) => ({ ...(before as object), ...ulimitOf(text) })],
 ]);
@@ -133,6 +135,13 @@ function checked(isRight: boolean, text: string, { expected }: SettingType): str
 function pairOf(text: string): Record<string, string> {
   const at = text.indexOf('=');
   return at < 0 ? { [text]: '' } : { [text.slice(0, at)]: text.slice(at + 1) };
+}
+
+/** Adds `bridge=NAME=VALUE` to the options of its driver. */
+function withDriverOption(before: Record<string, object>, text: string): Record<string, object> {
+  const [, driver, option = ''] = /^(\w+)=(.+)$/.exec(text) ?? [];
+  if (driver === undefined) throw new InvalidArgumentError('DRIVER=NAME=VALUE is expected.');
+  return { ...before, [driver]: { ...before[driver], ...pairOf(option) } };
 }
 
 /** Parses `base=10.10.0.0/16,size=24`. */

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { ContainerDefaults } from '#agent/core/containers/container-defaults.ts';
-import type { EngineDefaults } from '#agent/core/defaults.ts';
-import { BRIDGE_OPTIONS } from '#agent/core/networks/network-record.ts';
+import type { BridgeAddresses, EngineDefaults } from '#agent/core/defaults.ts';
+import { BRIDGE_OPTIONS } from '#agent/core/networks/network-options.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { decodeText } from '#proto/base/text.ts';
 import { bytesOf } from './sizes.ts';
@@ -11,6 +11,9 @@ interface Values {
   readonly bridge?: string;
   readonly bip?: string;
   readonly 'fixed-cidr'?: string;
+  readonly ipv6?: boolean;
+  readonly bip6?: string;
+  readonly 'fixed-cidr-v6'?: string;
   readonly icc?: boolean;
   readonly 'ip-masq'?: boolean;
   readonly ip?: string;
@@ -39,11 +42,15 @@ export function bridgeSettingsOf(given: Readonly<Record<string, unknown>>): Engi
   };
   const bridge = {
     ...(values.bridge ? { name: values.bridge } : {}),
-    ...(values.bip ? { cidr: values.bip } : {}),
-    ...(values['fixed-cidr'] ? { range: values['fixed-cidr'] } : {}),
+    ...addressesOf(values.bip, values['fixed-cidr']),
+    ...(values.ipv6 && { ipv6: addressesOf(values.bip6, values['fixed-cidr-v6']) }),
     ...(Object.keys(options).length > 0 ? { options } : {}),
   };
   return Object.keys(bridge).length > 0 ? bridge : undefined;
+}
+
+function addressesOf(cidr: string | undefined, range: string | undefined): BridgeAddresses {
+  return { ...(cidr ? { cidr } : {}), ...(range ? { range } : {}) };
 }
 
 type ContainerOpts = Required<

@@ -38,6 +38,7 @@ export interface DaemonOpts extends HostOpts {
   readonly executor: 'container' | 'mock';
   readonly bridge?: NonNullable<EngineDefaults['bridge']>;
   readonly mtu?: number;
+  readonly networkOptions?: NonNullable<EngineDefaults['networkOptions']>;
   readonly dns: readonly string[];
   readonly dnsOptions: readonly string[];
   readonly dnsSearch: readonly string[];
@@ -149,6 +150,7 @@ interface Values {
   readonly 'https-proxy'?: string;
   readonly 'no-proxy'?: string;
   readonly 'default-address-pools'?: readonly AddressPool[];
+  readonly 'default-network-opts'?: EngineDefaults['networkOptions'];
   readonly mtu?: number;
   readonly 'cgroup-parent'?: string;
   readonly 'userns-remap'?: string;
@@ -184,6 +186,7 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
     genericResources: values['node-generic-resources'] ?? [],
     pluginFolders: values['volume-plugin-dirs'] ?? DEFAULTS.pluginFolders,
     ...present('metricsAddr', values['metrics-addr']),
+    ...present('networkOptions', values['default-network-opts']),
     ...present('mtu', values.mtu || undefined),
     ...present('cgroupParent', values['cgroup-parent'] || undefined),
     ...present('swarmDefaultAdvertiseAddr', values['swarm-default-advertise-addr'] || undefined),

@@ -52,9 +52,8 @@ const ROWS: readonly Row[] = [
   ['firewall-backend bridge-accept-fwmark', TEXT, RULES],
   ['userland-proxy', SWITCH, PUBLISHED],
   ['userland-proxy-path', TEXT, PUBLISHED],
-  ['ipv6 allow-direct-routing', SWITCH, BRIDGE],
-  ['bip6 fixed-cidr-v6 default-gateway default-gateway-v6', TEXT, BRIDGE],
-  ['default-network-opts:default-network-opt', OBJECT, 'networks have the options that they are made with'],
+  ['allow-direct-routing', SWITCH, BRIDGE],
+  ['default-gateway default-gateway-v6', TEXT, BRIDGE],
   [
     'network-control-plane-mtu network-diagnostic-port',
     NUMBER,

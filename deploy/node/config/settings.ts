@@ -61,6 +61,10 @@ export const POOLS: SettingType = {
   schema: { type: 'array', items: objectOf({ base: string, size: integer }, ['base', 'size']) },
   expected: 'a list of pools, such as [{"base": "10.10.0.0/16", "size": 24}]',
 };
+export const DRIVER_OPTIONS: SettingType = {
+  schema: { type: 'object', additionalProperties: { type: 'object', additionalProperties: string } },
+  expected: 'options by driver, such as {"bridge": {"NAME": "VALUE"}}',
+};
 export const ULIMITS: SettingType = {
   schema: {
     type: 'object',
@@ -193,6 +197,15 @@ const NETWORKS: readonly Row[] = [
     TEXT,
     'part of the subnet of the default bridge for addresses of containers',
   ],
+  ['ipv6', '--ipv6 [boolean]', SWITCH, 'the default bridge also has IPv6', 'false'],
+  ['bip6', '--bip6 <cidr>', TEXT, 'IPv6 address of the default bridge'],
+  [
+    'fixed-cidr-v6',
+    '--fixed-cidr-v6 <cidr>',
+    TEXT,
+    'IPv6 addresses of containers on the default bridge',
+    'a private subnet',
+  ],
   ['mtu', '--mtu <bytes>', COUNT, 'MTU of the default bridge'],
   ['icc', '--icc [boolean]', SWITCH, 'containers on the default bridge reach each other', 'true'],
   ['ip-masq', '--ip-masq [boolean]', SWITCH, 'outgoing connections have the address of the machine', 'true'],
@@ -202,6 +215,12 @@ const NETWORKS: readonly Row[] = [
     '--default-address-pool <pool>',
     POOLS,
     'base=CIDR,size=BITS for networks of this machine',
+  ],
+  [
+    'default-network-opts',
+    '--default-network-opt <driver=key=value>',
+    DRIVER_OPTIONS,
+    'driver option of new networks',
   ],
 ];
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { fieldNames, type JsonObject } from '#proto/http/json-names.ts';
 import type { Network } from '#proto/types/objects.ts';
 import type { IpamConfig, IpamOptions, NetworkSpec } from '#proto/types/specs.ts';
@@ -55,7 +55,7 @@ const request = objectField<NetworkSpec>(
 export function networkRequest(body: unknown): NetworkSpec {
   const spec = decodeBody(request, body);
   if (fieldNames(['EnableIPv4'])(body as JsonObject)['EnableIPv4'] === false)
-    throw new ShoalError('NOT_IMPLEMENTED', 'EnableIPv4: networks without IPv4 are not supported yet');
+    throw invalid('IPv4 cannot be disabled in a Swarm scoped network');
   return spec;
 }
 
@@ -68,7 +68,11 @@ export interface ClusterNetworkView {
   readonly Driver: string;
   readonly EnableIPv4: boolean;
   readonly EnableIPv6: boolean;
-  readonly IPAM: unknown;
+  readonly IPAM: {
+    readonly Driver: string;
+    readonly Options: Readonly<Record<string, string>> | null;
+    readonly Config: readonly object[] | null;
+  };
   readonly Internal: boolean;
   readonly Attachable: boolean;
   readonly Ingress: boolean;
@@ -92,7 +96,7 @@ export function networkView(network: Network): ClusterNetworkView {
     IPAM: {
       Driver: spec.ipam?.driver ?? 'default',
       Options: spec.ipam?.options ?? null,
-      Config: ipamConfigs.encode(configsOf(network)) ?? null,
+      Config: (ipamConfigs.encode(configsOf(network)) as readonly object[] | undefined) ?? null,
     },
     Internal: spec.internal ?? false,
     Attachable: spec.attachable ?? false,

@@ -26,7 +26,10 @@ const sent: IpamConfig[] = [
   },
   { Subnet: '10.1.2.3/16', AuxiliaryAddresses: { router: '10.1.0.9' } },
 ];
-const shared = { Name: 'shared', Id: 'shared1', Scope: 'swarm', Driver: 'overlay' } as NetworkView;
+const shared = {
+  ...{ Name: 'shared', Id: 'shared1', Scope: 'swarm', Driver: 'overlay' },
+  IPAM: { Config: [{ Subnet: '10.0.1.0/24', Gateway: '10.0.1.1' }] as readonly IpamConfig[] },
+} as NetworkView;
 
 /** Returns an engine with one network and no containers. */
 function engine(reserved: readonly string[] = []): Engine {
@@ -43,6 +46,7 @@ function engine(reserved: readonly string[] = []): Engine {
   };
   const modules = {
     networks,
+    opts: {},
     containers: { all: () => [] },
     clock: new VirtualClock(Date.parse('2026-01-02T00:00:00Z')),
   };
@@ -51,7 +55,7 @@ function engine(reserved: readonly string[] = []): Engine {
 
 function refusing(error: ShoalError): ClusterNetworks {
   const refuse = (): Promise<never> => Promise.reject(error);
-  return { list: refuse, find: refuse, create: refuse, remove: refuse, prune: refuse };
+  return { list: refuse, find: refuse, usersOf: refuse, create: refuse, remove: refuse, prune: refuse };
 }
 
 const noManager = refusing(new ShoalError('NOT_MANAGER', 'This node is not a swarm manager.'));
@@ -59,6 +63,7 @@ const noQuorum = refusing(new ShoalError('UNAVAILABLE', 'The swarm does not have
 const manager: ClusterNetworks = {
   list: () => [shared],
   find: (name) => (name === 'shared' ? shared : undefined),
+  usersOf: () => Promise.resolve({ addressCount: 3, Peers: [] }),
   create: () => Promise.resolve({ Id: 'new1', Warning: '' }),
   remove: () => Promise.resolve(),
   prune: (query) => Promise.resolve(query.get('filters') === null ? ['unused'] : []),

@@ -211,7 +211,7 @@ const spec = (hostConfig: object, config: object = {}) =>
   ({ hostConfig, config: { Hostname: 'box', ...config } }) as unknown as ContainerSpec;
 
 test('hosts file: contains localhost, extra hosts and the container itself', (t) => {
-  const network = { host: false, addresses: ['10.0.0.2'], hostGateway: '10.0.0.1' };
+  const network = { host: false, addresses: ['10.0.0.2'], hostGateways: ['10.0.0.1'] };
   const text = hostsFile(
     spec({ ExtraHosts: ['foo:1.2.3.4', 'gw:host-gateway', 'six=[::2]'] }, { Domainname: 'dom' }),
     network,

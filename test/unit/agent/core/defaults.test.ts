@@ -1,7 +1,7 @@
 import test from 'ava';
 import {
-  bridgeAddress,
   checkDefaults,
+  configuredPool,
   type EngineDefaults,
   engineGroup,
   freePoolSubnet,
@@ -51,9 +51,11 @@ test('address pools: subnets are taken in order, from Docker’s pools if none i
 });
 
 test('bridge: its address is the gateway of its subnet', (t) => {
-  const { subnet, gateway } = bridgeAddress('192.168.5.7/24');
-  t.is(formatSubnet(subnet), '192.168.5.0/24');
-  t.is(gateway, '192.168.5.7');
+  t.deepEqual(configuredPool({ cidr: '192.168.5.7/24' }), {
+    subnet: '192.168.5.0/24',
+    gateway: '192.168.5.7',
+  });
+  t.like(configuredPool({ range: 'fd00:1::/64' }), { subnet: 'fd00:1::/64', gateway: 'fd00:1::1' });
 });
 
 const refused: readonly [string, EngineDefaults, RegExp][] = [

@@ -234,14 +234,17 @@ test.serial('networks: IPv6 subnets are given or chosen; macvlan needs a parent 
   t.is((await networks.create({ ...macvlan, options: { parent: 'e0' } })).driver, 'macvlan');
 });
 
-test.serial('networks: invalid and unsupported bridge options are refused', async (t) => {
+test.serial('networks: invalid bridge options are refused', async (t) => {
   using state = new EngineState({ folder });
   const networks = networksOf(state);
   const asking = (name: string, value: string) =>
     networks.create({ ...request, name: 'odd', options: { [`com.docker.network.${name}`]: value } });
   await t.throwsAsync(asking('bridge.enable_icc', 'perhaps'), { message: /invalid value for .*enable_icc/ });
   await t.throwsAsync(asking('bridge.host_binding_ipv4', 'x'), { message: /invalid value for .*: x/ });
-  await t.throwsAsync(asking('container_iface_prefix', 'net'), { code: 'NOT_IMPLEMENTED' } as object);
+  await t.throwsAsync(asking('host_ipv4', '10.0.0'), { message: /expected an IPv4 address/ });
+  await t.throwsAsync(asking('bridge.gateway_mode_ipv4', 'isolated'), {
+    message: /only .* internal network/,
+  });
   await t.notThrowsAsync(asking('bridge.enable_icc', 'false'));
 });
 

@@ -1,0 +1,45 @@
+import type { IpamConfig } from '../core/networks/network-record.ts';
+import { familyOf, isIn, rangeOf, takenIn } from '../net/plan/attachment/pools.ts';
+import type { NetworkView } from './network-views.ts';
+
+/** Docker's counts are 64 bits wide, and saturate. */
+const COUNT_MAX = 2n ** 64n - 1n;
+
+/** The addresses of a network's containers. */
+export interface AddressUse {
+  readonly addresses: readonly string[];
+  /** Further addresses in the range of each subnet, of which only the number is known. */
+  readonly count: number;
+}
+
+/** Returns `Status` of GET /networks/{id}: for each subnet, how many addresses are in use and free. */
+export function networkStatus(view: NetworkView, use: AddressUse): unknown {
+  const isUsed = ({ Subnet }: IpamConfig): boolean =>
+    Subnet !== undefined &&
+    !view.ConfigOnly &&
+    (familyOf(Subnet) === 'IPv6' ? view.EnableIPv6 : view.EnableIPv4 !== false);
+  const subnets = (view.IPAM.Config ?? [])
+    .filter(isUsed)
+    .map((config) => [config.Subnet, subnetStatus(config, use)]);
+  return { IPAM: subnets.length === 0 ? {} : { Subnets: Object.fromEntries(subnets) as unknown } };
+}
+
+function subnetStatus(
+  { Subnet: subnet = '', Gateway, IPRange, AuxiliaryAddresses }: IpamConfig,
+  use: AddressUse,
+): unknown {
+  const reserved = [...(Gateway ? [Gateway] : []), ...Object.values(AuxiliaryAddresses ?? {})];
+  const taken = takenIn({ subnet, reserved }, use.addresses);
+  const range = rangeOf(IPRange || subnet);
+  const takenInRange = [...taken].filter((number) => isIn(range, number)).length + use.count;
+  return {
+    IPsInUse: taken.size + use.count,
+    DynamicIPsAvailable: exactCount(range.last - range.first + 1n - BigInt(takenInRange)),
+  };
+}
+
+/** A count of IPv6 addresses may exceed 2^53. Rounded up to 2^64, it would be refused by Docker's client. */
+function exactCount(count: bigint): unknown {
+  const clamped = count < 0n ? 0n : count > COUNT_MAX ? COUNT_MAX : count;
+  return (JSON as JSON & { rawJSON(text: string): unknown }).rawJSON(String(clamped));
+}
