@@ -21,7 +21,10 @@ interface Daemon {
 }
 
 /** A case that names an unknown image then fails at once, and no public name is looked up. */
-const NO_REGISTRIES = ['http', 'https'].map((scheme) => `--${scheme}-proxy=http://127.0.0.1:${PORTS.closed}`);
+const NO_REGISTRIES = [
+  ...['http', 'https'].map((scheme) => `--${scheme}-proxy=http://127.0.0.1:${PORTS.closed}`),
+  '--no-proxy=127.0.0.1',
+];
 
 /** Starts a daemon of this checkout, or the `shoald` that SHOAL_TEST_DAEMON names. `prefix` has up to three letters. */
 export async function startShoal(prefix = 'bs'): Promise<BuildEngine> {

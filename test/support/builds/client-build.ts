@@ -11,7 +11,13 @@ import type { BuildCase } from './build-case.ts';
 import { archiveOf, archiveOfBytes, writeFiles } from './case-files.ts';
 import { type BuildFailure, failureIn } from './failure.ts';
 import { BASE_IMAGES, type BaseImage } from './fixtures.ts';
-import { type ImageSummary, summaryOf, summaryOfFiles } from './image-summary.ts';
+import {
+  type ImageDetails,
+  type ImageSummary,
+  summaryOf,
+  summaryOfEmptyImage,
+  summaryOfFiles,
+} from './image-summary.ts';
 
 /** The result of a build. A build that hangs is a failure whose `code` is null. */
 export type BuildOutcome = { readonly image: ImageSummary } | { readonly failure: BuildFailure };
@@ -91,10 +97,17 @@ export class ClientBuilder implements Disposable {
   }
 
   async #takeImage(tag: string): Promise<ImageSummary> {
-    const archive = await buffer(await this.#client.open('GET', `/images/${tag}/get`));
+    const summary = await this.#summaryOf(tag);
     // Parents stay: the classic builder's cache consists of them, and another build may be using one.
     await this.#client.call('DELETE', `/images/${tag}`, { query: { noprune: '1' } }).catch(() => undefined);
-    return summaryOf(archive, this.#baseDiffIds);
+    return summary;
+  }
+
+  async #summaryOf(tag: string): Promise<ImageSummary> {
+    const details = await this.#client.call<ImageDetails>('GET', `/images/${tag}/json`);
+    // dockerd cannot save an image without layers.
+    if (!details.RootFS.Layers?.length) return summaryOfEmptyImage(details);
+    return summaryOf(await buffer(await this.#client.open('GET', `/images/${tag}/get`)), this.#baseDiffIds);
   }
 
   [Symbol.dispose](): void {

@@ -11,8 +11,9 @@ export interface Difference {
   readonly peer: string;
 }
 
-/** What BuildKit 0.13 accepts and ignores, instead of refusing it. */
-const IGNORED_BY_OLDER = /--chmod=(?![0-7]{1,4}\s)|TARGETSTAGE|# check=error|\.git\?/;
+/** Features that BuildKit 0.13 lacks. It ignores some of them instead of refusing them. */
+const NEWER_FEATURES =
+  /--chmod=(?![0-7]{1,4}\s)|TARGETSTAGE|# check=error|\.git\?|--exclude|--parents|--unpack/;
 
 /**
  * Returns where Shoal's outcome differs from that of dockerd 26. Where BuildKit has changed since, the newer dockerd's
@@ -25,7 +26,7 @@ export async function differencesOf(
 ): Promise<Difference[]> {
   const toNewer = async (): Promise<Difference[]> =>
     between(found, await answers.outcomeOf(NEWER_DOCKERD, given));
-  if (IGNORED_BY_OLDER.test(given.dockerfile)) return await toNewer();
+  if (NEWER_FEATURES.test(given.dockerfile)) return await toNewer();
   const older = await answers.outcomeOf(DOCKERD, given);
   if ('failure' in older) return await toNewer();
   const subjects = new Set(between(found, older).map(({ subject }) => subject));

@@ -17,6 +17,14 @@ export interface ImageSummary {
   readonly files: Readonly<Record<string, string>>;
 }
 
+/** A part of the reply to `GET /images/NAME/json`. */
+export interface ImageDetails {
+  readonly Os: string;
+  readonly Author?: string;
+  readonly Config: Readonly<Record<string, unknown>> | null;
+  readonly RootFS: { readonly Layers?: readonly string[] | null };
+}
+
 interface Config {
   readonly config?: Readonly<Record<string, unknown>>;
   readonly author?: string;
@@ -59,6 +67,12 @@ export function summaryOf(archive: Buffer, baseDiffIds: ReadonlySet<string>): Im
       .map(({ created_by = '', empty_layer }) => `${empty_layer ? '- ' : ''}${created_by}`),
     files: changesBetween(joined(layers.slice(0, baseLayers)), joined(layers)),
   };
+}
+
+/** Summarizes an image without layers, leaving out its history. */
+export function summaryOfEmptyImage({ Os: os, Author: author, Config }: ImageDetails): ImageSummary {
+  const config = { os, ...(author && { author }), ...withoutEmpty(Config ?? {}) };
+  return { config, layers: 0, history: [], files: {} };
 }
 
 /** Summarizes a tar archive of exported files. */

@@ -21,11 +21,16 @@ const SYMBOLIC_MODES = '+x u+x go-rwx a=rX u=rwx,go=rx g+s o+t g=u a-w,u+w =r u+
 /** Returns a COPY or ADD instruction. */
 export function copy(draft: Draft, stage: Stage): string {
   const { choose, context } = draft;
+  const system = context.folders.find((name) => name === 'rootfs' || name === 'clash');
   const archive = context.files.find((name) => /^p(\.tar|acked)/.test(name));
   return choose.weighted(
     [10, () => fromPaths(draft, stage, choose.word('COPY COPY COPY ADD'), context)],
     [draft.stages.length > 0 ? 6 : 2.5, () => copyFrom(draft, stage, otherSource(draft))],
     [archive === undefined ? 0 : 12, () => addArchive(draft, stage, archive ?? '')],
+    [
+      system === undefined ? 0 : 3,
+      () => [choose.word('COPY COPY ADD'), ...flags(draft, stage), system, '/'].join(' '),
+    ],
     [ifBuildkit(draft, 1.5), () => inlineFiles(draft, stage)],
     [1, () => addUrl(draft, stage)],
     [ifBuildkit(draft, 0.4), () => addRepository(draft, stage)],
@@ -52,12 +57,14 @@ function fromPaths(draft: Draft, stage: Stage, start: string, paths: Paths): str
 function source(draft: Draft, { files, folders }: Paths): string {
   const { choose } = draft;
   const all = [...files, ...folders];
+  const linked = files.filter((path) => /(^|\/)(soft|sub|lib|link)\//.test(path));
   const isContext = files === draft.context.files;
   if (all.length === 0) return '.';
   const path = choose.weighted(
     [files.length > 0 ? 4 : 0, () => literal(draft, choose.oneOf(files))],
     [folders.length > 0 ? 5 : 0, () => choose.oneOf(folders) + choose.oneOf(['', '', '/', '/.'])],
     [4, () => wildcardFor(choose, choose.oneOf(all))],
+    [linked.length > 0 ? 2 : 0, () => wildcardFor(choose, choose.oneOf(linked))],
     [isContext ? 1 + 6 / all.length : 0, () => choose.word('. . ./ / * */')],
     [0.3, () => choose.word('none* none/* **/*.txt')],
   );
@@ -115,7 +122,7 @@ function withParents(draft: Draft, stage: Stage): string {
   const { choose } = draft;
   const from = choose.chance(0.25) ? otherSource(draft) : undefined;
   const { files, folders } = from?.paths ?? draft.context;
-  const path = choose.oneOf([...files, ...folders, 'none*']);
+  const path = choose.oneOf([...files, ...folders, 'none*'].filter((name) => name !== '.'));
   const [top = '', ...rest] = path.split('/');
   const hasPivot = rest.length > 0 && choose.chance(0.3);
   const pattern = hasPivot

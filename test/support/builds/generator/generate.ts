@@ -36,6 +36,8 @@ const SUBJECTS: readonly Subject[] = [
   { copies: 4, runs: 2, variables: 4, settings: 4, mounts: 0.5 },
 ];
 
+const DOUBTFUL_EVERY = 8;
+
 const SCRATCH: Source = { name: 'scratch', paths: { files: [], folders: [] }, hasShell: false, isRoot: true };
 
 /** Returns the build of a seed. Equal arguments give equal builds. */
@@ -48,7 +50,7 @@ export function generateBuild(seed: number, opts: GeneratorOpts = {}): BuildCase
     stages.push(newStage(draft, subject, left === 1));
   const options = clientOptions(draft);
   const instructions = [...globalArgs, ...stages.flatMap((stage) => stage.instructions)];
-  if (choose.chance(0.12)) addDoubtful(draft, instructions);
+  if (seed % DOUBTFUL_EVERY === 0) addDoubtful(draft, instructions, seed / DOUBTFUL_EVERY);
   const { files, buildArgs, secrets, contexts, ssh, flags, isClassic } = draft;
   const dockerfile = dockerfileOf(draft, instructions);
   const inputs = { files, buildArgs, secrets, contexts, ssh: [...ssh], flags: [...flags] };
@@ -170,10 +172,15 @@ function clientOptions(draft: Draft): Pick<BuildCase, 'labels' | 'target' | 'out
   };
 }
 
-function addDoubtful({ choose, isClassic }: Draft, instructions: string[]): void {
+/** Takes the instructions in turn, so that a range of seeds has each of them. */
+function addDoubtful({ choose, isClassic }: Draft, instructions: string[], turn: number): void {
   if (choose.chance(0.03)) return void instructions.unshift(choose.oneOf(DOUBTFUL_DIRECTIVES));
   const known = DOUBTFUL_INSTRUCTIONS.filter(
     (text) => !isClassic || !/<<|RUN --|--(chmod|link|check|keep|unp|excl|par)/.test(text),
   );
-  instructions.splice(choose.between(instructions.length - 1, instructions.length), 0, choose.oneOf(known));
+  instructions.splice(
+    choose.between(instructions.length - 1, instructions.length),
+    0,
+    new Choices(0).shuffled(known)[turn % known.length] ?? '',
+  );
 }

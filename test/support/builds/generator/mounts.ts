@@ -1,5 +1,5 @@
 import { type Draft, ifNewer, type Stage } from './draft.ts';
-import { otherSource } from './sources.ts';
+import { otherSource, type Source } from './sources.ts';
 import { maybeVariable } from './words.ts';
 
 /** A `--mount` option of RUN. */
@@ -69,9 +69,15 @@ function requiredOption({ choose }: Draft, isGiven: boolean): string[] {
   );
 }
 
+/** A mount cannot name a stage by its number. */
+function mountedSource(draft: Draft): Source | undefined {
+  const source = otherSource(draft);
+  return /^\d/.test(source.name) ? undefined : source;
+}
+
 function bind(draft: Draft): Mount {
   const { choose } = draft;
-  const from = choose.chance(0.4) ? otherSource(draft) : undefined;
+  const from = choose.chance(0.4) ? mountedSource(draft) : undefined;
   const { files, folders } = from?.paths ?? draft.context;
   const sources = [...files, ...folders].filter((path) => /^[\w./-]+$/.test(path));
   const source = choose.maybe(
@@ -96,7 +102,7 @@ function cache(draft: Draft, stage: Stage): Mount {
   const name = isShared ? `of-${stage.name}` : `c${draft.nextNumber()}`;
   const hasId = choose.chance(0.5);
   const path = hasId ? mountPoint(draft) : `/cache/${name}`;
-  const from = choose.chance(0.15) ? otherSource(draft) : undefined;
+  const from = choose.chance(0.15) ? mountedSource(draft) : undefined;
   const folders = from?.paths.folders ?? [];
   const options = [
     targetOption(draft, path),
