@@ -10,12 +10,9 @@ import { COLLECTED, PeerAnswers } from '#test/support/builds/peer-answers.ts';
 
 const FIRST_SEED = Number(process.env['SHOAL_TEST_SEED'] ?? 1);
 const SHARE = Number(process.env['SHOAL_TEST_BUILDS'] ?? RELEASE_BUILDS.buildkit) / RELEASE_BUILDS.buildkit;
-/** Each test has a new daemon, and ends long before ava takes the silence for a hang. */
+/** Each test starts new daemons, so that the build caches stay small. */
 const BUILDS_PER_TEST = 500;
 const SHRUNK_PER_TEST_MAX = 2;
-
-const answers = new PeerAnswers(COLLECTED);
-test.after.always(() => answers[Symbol.asyncDispose]());
 
 for (const [builder, count] of Object.entries(RELEASE_BUILDS)) {
   const all = seedsFrom(FIRST_SEED, Math.ceil(count * SHARE));
@@ -25,7 +22,8 @@ for (const [builder, count] of Object.entries(RELEASE_BUILDS)) {
       `${builder} builder, seeds ${seeds[0]} to ${seeds.at(-1)}: results are those of dockerd`,
       async (t) => {
         t.timeout(3_600_000);
-        await using shoal = await startShoal();
+        await using answers = new PeerAnswers(COLLECTED);
+      await using shoal = await startShoal();
         const differing: string[] = [];
         const built = await compareBuilds(
           { seeds, isClassic: builder === 'classic', shrunkMax: SHRUNK_PER_TEST_MAX },
