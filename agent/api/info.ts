@@ -10,7 +10,7 @@ import { NO_SECCOMP } from '../core/oci/security.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { type ProxyOpts, withoutPassword } from '../core/registry/proxies.ts';
 
-/** Daemon options that are used only for `docker info`. */
+/** Daemon options that are used only for `docker info` and pings. */
 export interface InfoOpts {
   /** Labels such as `key=value`. */
   readonly labels?: readonly string[];
@@ -20,6 +20,8 @@ export interface InfoOpts {
   readonly proxies?: ProxyOpts;
   readonly hostname?: string;
   readonly debug?: boolean;
+  /** Clients that ask the daemon are told to use the classic builder. */
+  readonly prefersClassicBuilder?: boolean;
   /** Warnings about the daemon's options. */
   readonly warnings?: readonly string[];
   readonly conditions?: readonly NodeCondition[];
@@ -100,7 +102,8 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
     ...limits(engine),
     Debug: opts.debug ?? false,
     NFd: openFileCount(),
-    NGoroutines: 1,
+    // What corresponds to goroutines here: the open sockets, timers and requests of the event loop.
+    NGoroutines: process.getActiveResourcesInfo().length,
     SystemTime: timestamp(modules.clock.wallMs()),
     LoggingDriver: modules.opts.defaults?.logDriver ?? 'json-file',
     CgroupDriver: 'cgroupfs',
@@ -128,7 +131,7 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
     Warnings: warningsOf(modules, opts),
     ...conditionsView(opts),
     SecurityOptions: [
-      ...(machine.seccomp ? ['name=seccomp,profile=builtin'] : []),
+      ...(machine.seccomp ? [`name=seccomp,profile=${seccompName(modules.opts.defaults)}`] : []),
       ...(modules.userNamespace ? ['name=userns'] : []),
       'name=cgroupns',
     ],
@@ -139,6 +142,10 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
 function conditionsView({ conditions = [] }: InfoOpts): object {
   if (conditions.length === 0) return {};
   return { Conditions: conditions.map(({ kind, message }) => ({ Kind: kind, Message: message })) };
+}
+
+function seccompName({ container: { seccomp = 'builtin' } = {} }: EngineDefaults = {}): string {
+  return ['builtin', 'unconfined'].includes(seccomp) ? seccomp : 'custom';
 }
 
 function addressPools({ addressPools: pools = [] }: EngineDefaults = {}): object {

@@ -30,14 +30,14 @@ export function systemRoutes(modules: SystemModules): Route[] {
   ];
 }
 
-function ping({ swarm }: SystemModules, body: string): Reply {
+function ping({ swarm, opts }: SystemModules, body: string): Reply {
   return {
     kind: 'bytes',
     status: 200,
     contentType: 'text/plain; charset=utf-8',
     body: Buffer.from(body),
     headers: {
-      'Builder-Version': '2',
+      'Builder-Version': opts?.prefersClassicBuilder ? '1' : '2',
       'Cache-Control': 'no-cache, no-store, must-revalidate',
       Pragma: 'no-cache',
       Swarm: swarm?.().header ?? 'inactive',

@@ -62,6 +62,26 @@ test.serial('daemon.json: defaults of containers are applied', async (t) => {
 });
 
 test.serial(
+  'commit: empty fields of the body keep their values; the filter ancestor finds the descendants',
+  async (t) => {
+    const parent = await docker('create', '-e', 'OWN=1', 'busybox', 'echo', 'parent');
+    const body = { Cmd: null, Env: ['ADDED=2'], User: '' };
+    await daemon.client.call('POST', '/commit', { query: { container: parent, repo: 'child' }, body });
+    const child = await docker('create', 'child');
+    t.regex(
+      await docker('inspect', '-f', '{{.Config.Cmd}} {{.Config.Env}}', child),
+      /^\[echo parent] \[ADDED=2 OWN=1/,
+    );
+    const idsOf = (image: string): Promise<string> =>
+      docker('ps', '-aq', '--no-trunc', '-f', `ancestor=${image}`);
+    t.is(await idsOf('docker.io/library/busybox'), `${child}\n${parent}`);
+    t.is(await idsOf('child'), child);
+    t.is(await idsOf('missing'), '');
+    await docker('rm', parent, child);
+  },
+);
+
+test.serial(
   'SIGHUP: the daemon loads its configuration again and emits an event; an invalid one is ignored',
   async (t) => {
     const labels = (): Promise<string> => docker('info', '-f', '{{json .Labels}} {{.Debug}}');
@@ -92,6 +112,22 @@ test.serial(
     t.is(await labels(), '["rack=2"] true');
     t.is(await docker('inspect', '-f', '{{.State.Running}}', running), 'true');
     writeFileSync(config, '{}');
+  },
+);
+
+test.serial(
+  'daemon.json: a ping names the recommended builder, and docker info the seccomp profile',
+  async (t) => {
+    const facts = async (): Promise<unknown[]> => [
+      (await daemon.client.open('HEAD', '/_ping')).resume().headers['builder-version'],
+      await docker('info', '-f', '{{index .SecurityOptions 0}}'),
+    ];
+    t.deepEqual(await facts(), ['2', 'name=seccomp,profile=builtin']);
+    writeFileSync(config, '{"features": {"buildkit": false}, "seccomp-profile": "unconfined"}');
+    await daemon.end('SIGTERM');
+    await service.run(() => daemon.start(timeLimit()));
+    writeFileSync(config, '{}');
+    t.deepEqual(await facts(), ['1', 'name=seccomp,profile=unconfined']);
   },
 );
 

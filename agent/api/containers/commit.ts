@@ -5,6 +5,7 @@ import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.
 import { applyChanges } from '../../core/build/changes.ts';
 import { emitContainer } from '../../core/containers/container-events.ts';
 import type { ContainerConfig } from '../../core/containers/container-types.ts';
+import { mergedConfig } from '../../core/containers/settings.ts';
 import { suspend } from '../../core/containers/suspension.ts';
 import { cgroupOf } from '../../core/execs/usage.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
@@ -30,8 +31,9 @@ async function commitContainer({ engine, store }: CommitModules, request: ApiReq
   const body = hasBody(request.headers) ? await request.json<Partial<ContainerConfig> | null>() : null;
   const givenConfig = body && checkedBody(body, CONTAINER);
   const container = engine.containers.find(query.get('container') ?? '');
-  const run = applyChanges({ ...container.spec.config, ...givenConfig }, query.getAll('changes'));
   const { spec } = container;
+  const config = givenConfig ? mergedConfig({ ...givenConfig, Image: spec.config.Image }, spec.config) : {};
+  const run = applyChanges({ ...spec.config, ...config }, query.getAll('changes'));
   const opts = {
     base: store.find(spec.imageId),
     upper: engine.modules.rootfs.upper(spec.id),

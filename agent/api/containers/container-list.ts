@@ -50,9 +50,11 @@ export async function listContainers(
     for (const container of filters.get(key) ?? []) engine.containers.find(container);
   checkWords(filters, 'status', STATUSES);
   checkWords(filters, 'health', HEALTHS);
+  const ancestors = filters.has('ancestor') ? await ancestorIds(engine, filters) : undefined;
   const chosen = engine.containers
     .all()
     .filter((container) => (all || container.isRunning) && isChosen(container, filters, engine))
+    .filter((container) => ancestors === undefined || descendsFrom(engine, container, ancestors))
     .sort(compareAges)
     .reverse();
   const shown = limit > 0 ? chosen.slice(0, limit) : chosen;
@@ -169,7 +171,6 @@ function isChosen(container: Container, filters: Filters, engine: Engine): boole
       (value) => run.status === 'exited' && run.exitCode === exitCodeOf(value),
     ) &&
     matchesFilter(filters, 'health', (value) => (run.health?.Status ?? 'none') === value) &&
-    matchesFilter(filters, 'ancestor', (value) => isOfImage(container, value)) &&
     matchesFilter(filters, 'before', (value) => compareAges(container, engine.containers.find(value)) < 0) &&
     matchesFilter(filters, 'since', (value) => compareAges(container, engine.containers.find(value)) > 0) &&
     matchesFilter(filters, 'network', (value) => isOnNetwork(container, value)) &&
@@ -189,16 +190,20 @@ function exitCodeOf(value: string): number {
   throw invalid(`invalid filter 'exited=${value}'`);
 }
 
-function isOfImage({ spec }: Container, value: string): boolean {
-  const { Image } = spec.config;
-  const id = spec.imageId.replace(/^sha256:/, '');
-  const wanted = value.replace(/^sha256:/, '');
-  return (
-    Image === value ||
-    Image === `${value}:latest` ||
-    `${Image}:latest` === value ||
-    (wanted.length >= 4 && id.startsWith(wanted))
+/** Returns the ids of the images that the filter `ancestor` names. A missing image matches no container. */
+async function ancestorIds({ modules: { images } }: Engine, filters: Filters): Promise<string[]> {
+  const results = await Promise.allSettled(
+    (filters.get('ancestor') ?? []).map(async (name) => images.resolve(name)),
   );
+  return results.flatMap((result) => (result.status === 'fulfilled' ? result.value.id : []));
+}
+
+/** Returns true if the container's image is one of `ids`, or was built from one of them. */
+function descendsFrom({ modules: { images } }: Engine, { spec }: Container, ids: readonly string[]): boolean {
+  const line = new Set([spec.imageId]);
+  // The loop also visits the ids that it adds, and a set cannot hold a cycle.
+  for (const id of line) line.add(images.parent(id) ?? id);
+  return ids.some((id) => line.has(id));
 }
 
 function isOnNetwork(container: Container, value: string): boolean {

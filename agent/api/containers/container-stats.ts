@@ -1,3 +1,4 @@
+import { invalid } from '#proto/base/errors.ts';
 import { type ApiRequest, boolQuery, json, type Reply, streamReply } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
 import { timestamp, ZERO_TIME } from '../../core/containers/record.ts';
@@ -16,15 +17,16 @@ type SampleView = (now: Sample, before: Sample | undefined) => Record<string, un
 
 /** Handles GET /containers/{id}/stats: returns one sample, or one per second until the client disconnects. */
 export async function stats(engine: Engine, { ref, query, signal, version }: ApiRequest): Promise<Reply> {
+  const [isStream, isOneShot] = [boolQuery(query, 'stream', true), boolQuery(query, 'one-shot')];
+  if (isStream && isOneShot) throw invalid('cannot have stream=true and one-shot=true');
   const container = engine.containers.find(ref);
   const view: SampleView = (now, before) => ({
     ...statsView(engine, container, now, before),
     ...(version.minor >= OS_TYPE_SINCE_MINOR && { os_type: 'linux' }),
   });
-  if (boolQuery(query, 'stream', true))
-    return streamReply('application/json', samples(engine, container, view, signal));
+  if (isStream) return streamReply('application/json', samples(engine, container, view, signal));
   const first = sample(engine, container);
-  if (boolQuery(query, 'one-shot') || first.usage === undefined) return json(view(first, undefined));
+  if (isOneShot || first.usage === undefined) return json(view(first, undefined));
   await engine.modules.clock.sleep(EVERY_MS, signal);
   return json(view(sample(engine, container), first));
 }

@@ -137,6 +137,9 @@ export interface HostConfig {
   readonly BlkioDeviceWriteBps?: readonly DeviceThrottle[] | null;
   readonly BlkioDeviceReadIOps?: readonly DeviceThrottle[] | null;
   readonly BlkioDeviceWriteIOps?: readonly DeviceThrottle[] | null;
+  /** Limits of Windows, which are refused. */
+  readonly IOMaximumIOps?: number;
+  readonly IOMaximumBandwidth?: number;
   readonly CpuPeriod?: number;
   readonly CpuQuota?: number;
   readonly CpuRealtimePeriod?: number;

@@ -151,7 +151,9 @@ export class Creator {
       ...(requestedHostConfig.Links?.length
         ? { links: resolveLinks(hostConfig, this.#modules.containers) }
         : {}),
-      endpoints: this.#endpoints(hostConfig.NetworkMode ?? 'bridge', endpoints, extras),
+      endpoints: config.NetworkDisabled
+        ? {}
+        : this.#endpoints(hostConfig.NetworkMode ?? 'bridge', endpoints, extras),
       cgroupParent: storedCgroupParent(opts),
       ...(extras ? { extras } : {}),
     };

@@ -40,8 +40,15 @@ export function userNamespaceOf(
   return hostConfig.UsernsMode === 'host' ? undefined : userNamespace;
 }
 
+/** Returns true if the container has only a loopback interface. Releases before 0.4.0 gave such containers endpoints. */
+export function isNetworkDisabled({ config, endpoints }: ContainerSpec): boolean {
+  return config.NetworkDisabled === true && Object.keys(endpoints).length === 0;
+}
+
 /** Returns true if the container needs a new network namespace with interfaces. */
-export function needsSandbox({ hostConfig, extras }: ContainerSpec): boolean {
+export function needsSandbox(spec: ContainerSpec): boolean {
+  const { hostConfig, extras } = spec;
+  if (isNetworkDisabled(spec)) return false;
   if (extras && (extras.attachments.length > 0 || extras.mesh)) return true;
   return !/^(host|none|container:.*)$/.test(hostConfig.NetworkMode ?? '');
 }
@@ -60,7 +67,9 @@ export function namespacesOf(
     return mode === 'host' ? 'host' : 'own';
   };
   return {
-    network: sandbox ? { path: sandbox.netnsPath } : joined(NetworkMode, 'net'),
+    network: sandbox
+      ? { path: sandbox.netnsPath }
+      : joined(isNetworkDisabled(spec) ? 'none' : NetworkMode, 'net'),
     pid: joined(PidMode, 'pid'),
     ipc: joined(IpcMode, 'ipc'),
     uts: UTSMode === 'host' ? 'host' : 'own',

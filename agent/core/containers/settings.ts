@@ -220,14 +220,21 @@ export function checkResources(config: HostConfig, machine: Machine): void {
     throw invalid('Conflicting options: Nano CPUs and CPU Period cannot both be set');
   if (cpus > 0 && (config.CpuQuota ?? 0) > 0)
     throw invalid('Conflicting options: Nano CPUs and CPU Quota cannot both be set');
-  if ((config.CpuShares ?? 0) < 0)
-    throw invalid(`invalid CPU shares (${config.CpuShares}): value must be a positive integer`);
+  checkShares(config, machine);
   checkBandwidth(config);
   checkCpuset('CPUs', 'cpus', config.CpusetCpus, machine.usable.cpus);
   checkCpuset('memory nodes', 'mems', config.CpusetMems, machine.usable.mems);
   const swappiness = config.MemorySwappiness ?? -1;
   if (swappiness < -1 || swappiness > 100)
     throw invalid(`Invalid value: ${swappiness}, valid memory swappiness range is 0-100`);
+}
+
+function checkShares(config: HostConfig, { cgroupVersion }: Machine): void {
+  const { CpuShares: shares = 0, BlkioWeight: weight = 0 } = config;
+  if (shares < 0) throw invalid(`invalid CPU shares (${shares}): value must be a positive integer`);
+  if (weight && (weight < 10 || weight > 1000)) throw invalid('Range of blkio weight is from 10 to 1000');
+  if ((config.CpuRealtimePeriod || config.CpuRealtimeRuntime) && cgroupVersion === 2)
+    throw invalid('Your kernel does not support CPU real-time scheduler: it needs control groups version 1');
 }
 
 function checkBandwidth({ CpuPeriod: period = 0, CpuQuota: quota = 0 }: HostConfig): void {

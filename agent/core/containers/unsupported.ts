@@ -9,6 +9,8 @@ export function checkSupported({ hostConfig }: Pick<CreateRequest, 'hostConfig'>
   const { Isolation = '', UsernsMode = '', StorageOpt, DeviceRequests } = hostConfig;
   if (!['', 'default'].includes(Isolation)) throw invalid(`invalid isolation "${Isolation}" on linux`);
   if (!['', 'host'].includes(UsernsMode)) throw invalid(`invalid user namespace mode: ${UsernsMode}`);
+  if (hostConfig.IOMaximumIOps || hostConfig.IOMaximumBandwidth)
+    throw invalid('Invalid QoS settings: linux does not support Maximum IO Bandwidth or Maximum IO IOps');
   if (Object.keys(StorageOpt ?? {}).length > 0)
     throw invalid("--storage-opt is supported only for overlay over xfs with 'pquota' mount option");
   const [request] = DeviceRequests ?? [];

@@ -133,6 +133,8 @@ function limitsOf(changes: HostConfigChanges, { swapLimit }: Pick<Machine, 'swap
     ...(changes.CpuShares === undefined ? {} : { cpuShares: changes.CpuShares }),
     ...(cpuQuota === undefined ? {} : { cpuQuotaUs: cpuQuota }),
     ...(period === undefined ? {} : { cpuPeriodUs: period }),
+    ...(changes.CpuRealtimePeriod ? { realtimePeriodUs: changes.CpuRealtimePeriod } : {}),
+    ...(changes.CpuRealtimeRuntime ? { realtimeRuntimeUs: changes.CpuRealtimeRuntime } : {}),
     ...(changes.CpusetCpus === undefined ? {} : { cpusetCpus: changes.CpusetCpus }),
     ...(changes.CpusetMems === undefined ? {} : { cpusetMems: changes.CpusetMems }),
     ...(typeof changes.PidsLimit === 'number' ? { pids: changes.PidsLimit || -1 } : {}),

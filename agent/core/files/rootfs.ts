@@ -25,6 +25,8 @@ export interface ImageForContainers {
 export interface ImageSource {
   /** Finds an image by reference, id or unique id prefix. Throws NOT_FOUND `No such image: …`. */
   resolve(reference: string): Promise<ImageForContainers> | ImageForContainers;
+  /** Returns the id of the image from which this one was committed or built; undefined if that is unknown. */
+  parent(imageId: string): string | undefined;
   /** Returns the folders of the unpacked layers, top layer first. */
   layers(imageId: string): readonly string[];
   /** Protects an image and its layers from removal until `release`. A restart of the daemon forgets all holds. */

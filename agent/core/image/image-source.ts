@@ -11,6 +11,7 @@ export function imagesForContainers(store: ImageStore): ImageSource {
       const platform = configPlatform(config);
       return { id, config: config.config ?? {}, platform, manifest: { mediaType, digest, size, platform } };
     },
+    parent: (imageId) => store.table.get(imageId)?.parent,
     layers: (imageId) => store.layers(imageId),
     unpacked: async (imageId) => {
       const image = store.table.get(imageId);

@@ -3,6 +3,7 @@ import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
 import type { BundleWriter } from '../containers/bundle.ts';
 import type { Container } from '../containers/container.ts';
 import type { EndpointConfig } from '../containers/container-types.ts';
+import { isNetworkDisabled } from '../containers/namespaces.ts';
 import type { CoreModules } from '../core-modules.ts';
 import type { ClusterNetworkRequest } from '../engine.ts';
 import { checkEndpointOptions } from './endpoint-options.ts';
@@ -200,7 +201,7 @@ function checkCanConnect(container: Container, network: Network, config: Endpoin
 
 /** Throws FORBIDDEN if the container's network mode does not permit changes. */
 function checkNetworksCanChange(container: Container, network: Network, verb: string): void {
-  const mode = container.spec.hostConfig.NetworkMode ?? '';
+  const mode = isNetworkDisabled(container.spec) ? 'none' : (container.spec.hostConfig.NetworkMode ?? '');
   if (mode.startsWith('container:') || (mode === 'host' && network.driver !== 'host'))
     throw new ShoalError(
       'FORBIDDEN',

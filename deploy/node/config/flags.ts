@@ -26,6 +26,7 @@ export interface DaemonOpts extends HostOpts {
   /** Used for registries, remote build contexts, `ADD` and imports from URLs. */
   readonly proxies: ProxyOpts;
   readonly builder: BuilderSetting;
+  readonly prefersClassicBuilder: boolean;
   readonly logLevel: LogLevel;
   /** `key=value` labels of this engine. */
   readonly labels: readonly string[];
@@ -110,11 +111,19 @@ export function readFlags(argv: readonly string[]): ReadOpts {
   return {
     opts: optsOf(values),
     commands,
-    ignored: IGNORED_SETTINGS.filter(({ key }) => key in values).map(({ key, because }) => ({
+    ignored: ignoredIn(values),
+  };
+}
+
+function ignoredIn(values: Readonly<Record<string, unknown>>): ReadOpts['ignored'] {
+  const features = Object.keys((values as Values).features ?? {}).filter((name) => name !== 'buildkit');
+  return [
+    ...IGNORED_SETTINGS.filter(({ key }) => key in values).map(({ key, because }) => ({
       setting: key,
       because,
     })),
-  };
+    ...features.map((name) => ({ setting: `features.${name}`, because: 'this feature has no switch' })),
+  ];
 }
 
 function shown(value: unknown): string {
@@ -146,6 +155,7 @@ interface Values {
   readonly 'max-concurrent-downloads'?: number;
   readonly 'max-concurrent-uploads'?: number;
   readonly builder?: BuilderSetting;
+  readonly features?: Readonly<Record<string, string | boolean>>;
   readonly 'http-proxy'?: string;
   readonly 'https-proxy'?: string;
   readonly 'no-proxy'?: string;
@@ -178,6 +188,7 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
       process.env,
     ),
     builder: builderOf(values),
+    prefersClassicBuilder: String(values.features?.['buildkit']) === 'false',
     logLevel: values.debug ? 'debug' : (values['log-level'] ?? 'info'),
     labels: values.labels ?? [],
     addressPools: values['default-address-pools'] ?? [],

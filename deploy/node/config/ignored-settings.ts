@@ -18,7 +18,6 @@ const OVERLAY = 'images and containers always use overlayfs';
 const RULES = 'the rules that containers need are always set, by nftables';
 const PUBLISHED = 'ports are published by nftables, without a proxy';
 const BRIDGE = 'the default bridge has no such option: create a network with this option';
-const BUILDER = 'the builder has no such option';
 const LOG = "the log is text in systemd's journal, elsewhere JSON";
 const API = 'the API has no such option';
 
@@ -67,7 +66,6 @@ const ROWS: readonly Row[] = [
   ['cpu-rt-period cpu-rt-runtime', NUMBER, 'containers have no realtime share of processors'],
   ['selinux-enabled', SWITCH, 'containers get no SELinux labels'],
   ['cdi-spec-dirs:cdi-spec-dir', LIST, 'devices are given by path'],
-  ['features:feature', OBJECT, BUILDER],
   ['experimental', SWITCH, API],
   ['api-cors-header min-api-version', TEXT, API],
   ['deprecated-key-path', TEXT, API],

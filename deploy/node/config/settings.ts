@@ -133,6 +133,7 @@ const DAEMON: readonly Row[] = [
     'info',
   ],
   ['debug', '-D, --debug [boolean]', SWITCH, 'the same as --log-level debug'],
+  ['features', '--feature <name=boolean>', PAIRS, 'buildkit=false: recommend the classic builder to clients'],
   ['labels', '--label <key=value>', LIST, 'label of this engine'],
   ['hostname', '--hostname <name>', TEXT, 'name of this node in a cluster', 'that of the machine'],
   [

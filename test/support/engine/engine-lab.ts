@@ -160,6 +160,7 @@ export class EngineLab implements AsyncDisposable {
           `No such image: ${reference.includes(':') ? reference : `${reference}:latest`}`,
         );
       },
+      parent: () => undefined,
       layers: () => [join(this.folder, 'busybox')],
       hold: (image, holder) => void this.held.set(image, (this.held.get(image) ?? new Set()).add(holder)),
       unpacked: () => Promise.resolve(),

@@ -10,6 +10,9 @@ export interface LimitChanges {
   readonly cpuPeriodUs?: number;
   /** -1 for no limit. */
   readonly cpuQuotaUs?: number;
+  /** Real-time scheduling, which only control groups version 1 have. */
+  readonly realtimePeriodUs?: number;
+  readonly realtimeRuntimeUs?: number;
   readonly cpusetCpus?: string;
   readonly cpusetMems?: string;
   /** -1 for no limit. */
@@ -36,6 +39,8 @@ function changeV1(group: Cgroup, changes: LimitChanges): void {
   set('cpu', 'cpu.shares', changes.cpuShares);
   set('cpu', 'cpu.cfs_period_us', changes.cpuPeriodUs);
   set('cpu', 'cpu.cfs_quota_us', changes.cpuQuotaUs);
+  set('cpu', 'cpu.rt_period_us', changes.realtimePeriodUs);
+  set('cpu', 'cpu.rt_runtime_us', changes.realtimeRuntimeUs);
   set('cpuset', 'cpuset.cpus', changes.cpusetCpus);
   set('cpuset', 'cpuset.mems', changes.cpusetMems);
   set('pids', 'pids.max', changes.pids === -1 ? 'max' : changes.pids);

@@ -161,7 +161,7 @@ test.serial(
   },
 );
 
-test.serial('userns-remap: docker cp keeps the owners that the container sees', async (t) => {
+test.serial('userns-remap: docker cp and export keep the owners that the container sees', async (t) => {
   const id = await docker('run', '-d', '-v', '/vol', 'box');
   const file = join(daemon.folder, 'copied');
   writeFileSync(file, 'in\n');
@@ -170,6 +170,7 @@ test.serial('userns-remap: docker cp keeps the owners that the container sees', 
     for (const place of ['tmp', 'vol']) await docker('cp', '-a', file, `${id}:/${place}/${phase}`);
     const listed = await shell(`docker cp ${id}:/data - | tar tv --numeric-owner`);
     t.regex(listed, /33\/34 .*data\/built\n.*35\/36 .*data\/copied/);
+    t.regex(await shell(`docker export ${id} | tar tv --numeric-owner`), /33\/34 .*data\/built\n/);
     await docker('stop', '-t', '0', id);
   }
   await docker('start', id);

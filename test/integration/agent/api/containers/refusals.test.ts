@@ -96,6 +96,23 @@ const REFUSALS: readonly (readonly [
     400,
     /no longer supported/,
   ],
+  ['create: I/O limits of Windows', () => create({ IOMaximumIOps: 1 }), 400, /^Invalid QoS settings/],
+  ['create: a block I/O weight below 10', () => create({ BlkioWeight: 5 }), 400, /^Range of blkio weight/],
+  [
+    'stats: a stream of one sample',
+    () => api.call(`GET /containers/${running}/stats?one-shot=1`),
+    400,
+    /^cannot have stream=true and one-shot=true$/,
+  ],
+  [
+    'connect: a container with NetworkDisabled',
+    async () =>
+      post('/networks/bridge/connect', {
+        Container: await api.create({ NetworkDisabled: true, HostConfig: { NetworkMode: 'bridge' } }),
+      }),
+    403,
+    /private \(none\) mode/,
+  ],
   ['start: an empty command', () => api.run({ Cmd: [''] }), 400, /exec: "": /],
   [
     'start: the PID namespace of a stopped container',

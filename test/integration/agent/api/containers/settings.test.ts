@@ -86,6 +86,12 @@ const EFFECTS: readonly (readonly [
     { Tty: true, HostConfig: { Privileged: true, Binds: ['/dev:/dev'] } },
     /^yes$/,
   ],
+  [
+    'NetworkDisabled leaves only the loopback interface',
+    'ip route; ip -o link show up | cut -d: -f2',
+    { NetworkDisabled: true, HostConfig: { NetworkMode: 'host' } },
+    /^lo$/,
+  ],
   ["the daemon's --init applies", 'cat /proc/1/comm', {}, /^docker-init$/],
   [
     "Init: false overrides the daemon's --init",
@@ -178,6 +184,12 @@ test.serial('list: filters by annotation, and has the fields of its API version'
     { ImageManifestDescriptor: { platform: HOST_PLATFORM }, Health: undefined },
   ]);
   t.like(await list('team', '1.52'), [{ Health: { Status: 'none', FailingStreak: 0 } }]);
+});
+
+test.serial('create: NetworkDisabled gives no endpoint and publishes no port', async (t) => {
+  const HostConfig = { NetworkMode: 'bridge', PortBindings: { '80/tcp': [{}] } };
+  const { NetworkSettings } = await api.inspect(await api.run({ NetworkDisabled: true, HostConfig }));
+  t.deepEqual(NetworkSettings, { SandboxID: '', SandboxKey: '', Ports: {}, Networks: {} });
 });
 
 test.serial('stats: name the operating system since API 1.52', async (t) => {
