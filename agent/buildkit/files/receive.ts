@@ -1,10 +1,10 @@
 import type { OutgoingHttpHeaders } from 'node:http2';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
+import { decodeFileName } from '../../core/image/tar/entry.ts';
 import { countStreamed } from '../../core/linux/memory.ts';
 import { FETCH_FILES } from '../session/session-methods.ts';
 import type { ClientSession } from '../session/sessions.ts';
-import { PACKET } from './packets.ts';
+import { type ListedFile, listedFile, PACKET } from './packets.ts';
 
 /** Which files of the client are wanted. */
 export interface FileQuery {
@@ -27,7 +27,7 @@ export interface ReceiveOpts {
 /** Receives the files that a client lists and sends. Disposal abandons incomplete files. */
 export interface FileTarget extends AsyncDisposable {
   /** Adds the next listed entry. Returns true if its content is needed; `write` then gets it with the same `number`. */
-  add(stat: BuildMessages['Stat'], number: number): boolean;
+  add(stat: ListedFile, number: number): boolean;
   /** Adds a part of a requested file; empty data ends the file. Resolves when more data may arrive. */
   write(number: number, data: Uint8Array): Promise<void>;
   /** True if the content of requested files is missing. */
@@ -52,8 +52,10 @@ export async function receiveFiles(
       if (type === PACKET.end) exchange.end();
       else if (type === PACKET.data) await files.write(id, data);
       else if (type === PACKET.stat && stat) {
-        if (stat.size > fileBytesMax) throw invalid(`${stat.path} is larger than ${fileBytesMax} bytes`);
-        if (files.add(stat, listed)) await exchange.send({ type: PACKET.request, id: listed });
+        const file = listedFile(stat);
+        if (file.size > fileBytesMax)
+          throw invalid(`${decodeFileName(file.path)} is larger than ${fileBytesMax} bytes`);
+        if (files.add(file, listed)) await exchange.send({ type: PACKET.request, id: listed });
         listed += 1;
       } else isListComplete = true;
       // As in Docker, the file list counts towards the transferred bytes.

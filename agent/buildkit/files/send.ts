@@ -68,12 +68,14 @@ async function listFiles(
   return files;
 }
 
-const KINDS = { file: 'file', link: 'file', symlink: 'symlink', directory: 'directory' } as const;
-
 function statOf({ entry }: TreeItem, epoch = entry.mtime): BuildInput<'Stat'> | undefined {
   const { type, mode, uid, gid, size } = entry;
-  if (type === 'char' || type === 'block' || type === 'fifo') return undefined;
+  if (type === 'char' || type === 'block') return undefined;
   const linkname = decodeFileName(entry.linkName);
   const attributes = { uid, gid, size, linkname, modTime: Math.round(epoch * 1e9) };
-  return { path: decodeFileName(entry.name), mode: goMode(KINDS[type], mode), ...attributes };
+  return {
+    path: decodeFileName(entry.name),
+    mode: goMode(type === 'link' ? 'file' : type, mode),
+    ...attributes,
+  };
 }

@@ -1,7 +1,7 @@
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
-import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
+import { nameOf } from '../../core/image/tar/entry.ts';
 import { resolveLinks } from '../../core/linux/files/root-path.ts';
-import { kindOf } from './packets.ts';
+import { kindOf, type ListedFile } from './packets.ts';
 import type { FileTarget } from './receive.ts';
 
 /** Limit on the total size of the files. A Dockerfile has only a few kilobytes. */
@@ -9,7 +9,7 @@ const BYTES_MAX = 16 * 1024 * 1024;
 const FILES_MAX = 1_000;
 
 interface TextFile {
-  readonly stat: BuildMessages['Stat'];
+  readonly stat: ListedFile;
   readonly parts: Uint8Array[];
 }
 
@@ -19,7 +19,7 @@ export class TextFiles implements FileTarget {
   readonly #incomplete = new Map<number, TextFile>();
   #bytes = 0;
 
-  add(stat: BuildMessages['Stat'], number: number): boolean {
+  add(stat: ListedFile, number: number): boolean {
     if (this.#files.size >= FILES_MAX) throw notADockerfile(`more than ${FILES_MAX} files`);
     const file = { stat, parts: [] };
     this.#files.set(stat.path, file);
@@ -52,7 +52,7 @@ export class TextFiles implements FileTarget {
 
   /** Returns the content of a file; undefined if there is none with this name. Follows links among the sent files. */
   read(name: string): string | undefined {
-    const path = resolveLinks(name, (part) => this.#linkAt(part));
+    const path = resolveLinks(nameOf(name), (part) => this.#linkAt(part));
     const found = this.#files.get(path);
     // A hard link names the file that was sent first.
     const file = this.#files.get(found?.stat.linkname || path);

@@ -18,14 +18,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
-import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { DiskReserve, writeFailure } from '../../core/image/disk.ts';
-import { checkPath, type FileKind, kindOf, permissionsOf } from './packets.ts';
+import { decodeFileName, nameOf, pathOf } from '../../core/image/tar/entry.ts';
+import { mknod } from '../../core/linux/sys.ts';
+import { checkPath, type FileKind, kindOf, type ListedFile, permissionsOf } from './packets.ts';
 import type { FileTarget } from './receive.ts';
-
-type Stat = BuildMessages['Stat'];
 
 /** Limit on the files in one tree. The largest known build contexts have some 100,000. */
 const FILES_MAX = 2_000_000;
@@ -36,12 +34,13 @@ const WAITING_BYTES_MAX = 8 * 1024 * 1024;
 /** A file up to this size is written at once when it is complete. Clients send parts of 32 KiB. */
 const SMALL_BYTES_MAX = 32 * 1024;
 const NEW_FILE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
+const SPECIAL_TYPES = { fifo: constants.S_IFIFO, char: constants.S_IFCHR, block: constants.S_IFBLK } as const;
 /** Times of modification are stored in microseconds. */
 const TIME_ERROR_MS = 0.002;
 
 interface Entry {
   readonly kind: FileKind;
-  readonly stat: Stat;
+  readonly stat: ListedFile;
 }
 
 /**
@@ -57,27 +56,32 @@ export class TreeUpdate implements FileTarget {
   #waitingBytes = 0;
 
   constructor(root: string) {
-    this.#root = root;
+    this.#root = nameOf(root);
     this.#reserve = new DiskReserve(root);
   }
 
-  add(stat: Stat, number: number): boolean {
+  add(stat: ListedFile, number: number): boolean {
     const { path, mode, linkname } = stat;
     checkPath(path, (folder) => this.#entries.get(folder)?.kind === 'directory');
-    if (this.#entries.has(path)) throw invalid(`the build client sent ${path} twice`);
+    if (this.#entries.has(path)) throw invalid(`the build client sent ${decodeFileName(path)} twice`);
     if (this.#entries.size >= FILES_MAX) throw invalid(`a build context can have at most ${FILES_MAX} files`);
     const kind = kindOf(mode);
     this.#entries.set(path, { kind, stat });
-    const full = `${this.#root}/${path}`;
+    const full = this.#onDisk(path);
     const before = lstatSync(full, { throwIfNoEntry: false });
     if (kind === 'directory') makeFolder(full, before);
     else if (kind === 'symlink') makeSymlink(full, before, stat);
-    else if (kind === 'file' && linkname === '' && !isSame(before, stat)) {
+    else if (kind !== 'file') makeSpecial(full, kind, stat);
+    else if (linkname === '' && !isSame(before, stat)) {
       if (before) rmSync(full, { recursive: true, force: true });
       this.#files.set(number, new IncomingFile(full, stat));
       return true;
     }
     return false;
+  }
+
+  #onDisk(path: string): Buffer {
+    return pathOf(`${this.#root}/${path}`);
   }
 
   async write(number: number, data: Uint8Array): Promise<void> {
@@ -110,25 +114,26 @@ export class TreeUpdate implements FileTarget {
     for (const [path, { kind, stat }] of this.#entries)
       if (kind === 'file' && stat.linkname !== '') this.#link(path, stat.linkname);
     for (const [path, { stat }] of folders.reverse()) {
-      chmodSync(join(this.#root, path), permissionsOf(stat.mode));
-      utimesSync(join(this.#root, path), stat.modTime / 1e9, stat.modTime / 1e9);
+      chmodSync(this.#onDisk(path), permissionsOf(stat.mode));
+      utimesSync(this.#onDisk(path), stat.modTime / 1e9, stat.modTime / 1e9);
     }
   }
 
   async #removeOthers(folder: string): Promise<void> {
-    for (const name of readdirSync(join(this.#root, folder))) {
-      const entry = this.#entries.get(folder === '' ? name : `${folder}/${name}`);
-      if (entry === undefined || entry.kind === 'other')
-        await rm(join(this.#root, folder, name), { recursive: true, force: true });
+    for (const name of readdirSync(this.#onDisk(folder), 'latin1')) {
+      const path = folder === '' ? name : `${folder}/${name}`;
+      if (!this.#entries.has(path)) await rm(this.#onDisk(path), { recursive: true, force: true });
     }
   }
 
   #link(path: string, target: string): void {
     const original = this.#entries.get(target);
     if (original?.kind !== 'file' || original.stat.linkname !== '')
-      throw invalid(`the build client sent ${path} as a link to ${target}, which is not a file it sent`);
-    rmSync(join(this.#root, path), { recursive: true, force: true });
-    linkSync(join(this.#root, target), join(this.#root, path));
+      throw invalid(
+        `the build client sent ${decodeFileName(path)} as a link to ${decodeFileName(target)}, which is not a file it sent`,
+      );
+    rmSync(this.#onDisk(path), { recursive: true, force: true });
+    linkSync(this.#onDisk(target), this.#onDisk(path));
   }
 
   /** Closes incomplete files. Their modification time differs from the client's, so the next build requests them again. */
@@ -138,15 +143,15 @@ export class TreeUpdate implements FileTarget {
 }
 
 class IncomingFile {
-  readonly #path: string;
-  readonly #stat: Stat;
+  readonly #path: Buffer;
+  readonly #stat: ListedFile;
   /** The content of a small file, buffered until the file ends. Undefined once writing to disk has begun. */
   #whole: Uint8Array | undefined = new Uint8Array();
   #handle: FileHandle | undefined;
   #writing: Promise<unknown> = Promise.resolve();
   isOpen = false;
 
-  constructor(path: string, stat: Stat) {
+  constructor(path: Buffer, stat: ListedFile) {
     this.#path = path;
     this.#stat = stat;
   }
@@ -193,7 +198,7 @@ class IncomingFile {
 }
 
 /** Writes a small file synchronously: with many files, five asynchronous calls for each would cost the event loop more. */
-function writeWhole(path: string, content: Uint8Array, { mode, modTime }: Stat): void {
+function writeWhole(path: Buffer, content: Uint8Array, { mode, modTime }: ListedFile): void {
   const file = openSync(path, NEW_FILE, 0o600);
   try {
     writeFileSync(file, content);
@@ -204,28 +209,44 @@ function writeWhole(path: string, content: Uint8Array, { mode, modTime }: Stat):
   }
 }
 
-function makeFolder(path: string, before: Stats | undefined): void {
+function makeFolder(path: Buffer, before: Stats | undefined): void {
   if (before?.isDirectory()) return;
   if (before) rmSync(path, { force: true });
   mkdirSync(path, { mode: 0o755 });
 }
 
-function makeSymlink(path: string, before: Stats | undefined, { linkname, modTime }: Stat): void {
-  const isKept = before?.isSymbolicLink() === true && readlinkSync(path) === linkname;
+function makeSymlink(path: Buffer, before: Stats | undefined, { linkname, modTime }: ListedFile): void {
+  const isKept = before?.isSymbolicLink() === true && readlinkSync(path, 'latin1') === linkname;
   if (isKept && hasTime(before, modTime)) return;
   if (before && !isKept) rmSync(path, { recursive: true, force: true });
-  if (!isKept) symlinkSync(linkname, path);
+  if (!isKept) symlinkSync(pathOf(linkname), path);
   lutimesSync(path, modTime / 1e9, modTime / 1e9);
 }
 
-function isSame(before: Stats | undefined, { mode, size, modTime }: Stat): boolean {
+function makeSpecial(path: Buffer, kind: keyof typeof SPECIAL_TYPES, stat: ListedFile): void {
+  rmSync(path, { recursive: true, force: true });
+  mknod(path, SPECIAL_TYPES[kind], stat.devmajor, stat.devminor);
+  chmodSync(path, permissionsOf(stat.mode));
+  lutimesSync(path, stat.modTime / 1e9, stat.modTime / 1e9);
+}
+
+function isSame(before: Stats | undefined, { mode, size, modTime }: ListedFile): boolean {
   return (
+    !isWholeSecond(modTime) &&
     before?.isFile() === true &&
     before.nlink === 1 &&
     before.size === size &&
     (before.mode & 0o7777) === permissionsOf(mode) &&
     hasTime(before, modTime)
   );
+}
+
+/**
+ * A time in whole seconds was set by an archive or a reproducible build and may be the same for other content, so such a file
+ * is always sent again. Times in nanoseconds are rounded to 53 bits, so the test allows for that error.
+ */
+function isWholeSecond(modTime: number): boolean {
+  return Math.round(modTime / 1e3) % 1e6 === 0;
 }
 
 function hasTime({ mtimeMs }: Stats, modTime: number): boolean {

@@ -73,7 +73,6 @@ export async function solveDockerfile(
   }
   const contexts = Object.values(withPrefix(options, 'context:'));
   const auths = await fetchAuths(session, file.text, plain, { contexts, store: images.store, signal });
-  if (remote) await remote.leaveOut(exclude);
   const opts = { options, inputs, exclude, remote: remote?.path };
   using sources = new SessionSources(client, modules, opts);
   const imported = await importCaches(

@@ -1,6 +1,6 @@
-import { posix } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { DOCKERFILE_BYTES_MAX, readContextFile } from '../../core/build/context.ts';
+import { ignorePatternsIn } from '../../core/build/tree/ignore.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { Vertex } from '../builds/vertex.ts';
 import type { ContextTrees } from '../files/context-trees.ts';
@@ -29,7 +29,7 @@ export interface BuildDefinition {
 
 /**
  * Fetches the Dockerfile, and `NAME.dockerignore` beside it or else the .dockerignore of the context. `remote` is the
- * folder of a context that this daemon has fetched itself.
+ * folder of a context that this daemon has fetched itself; as in BuildKit, no ignore file applies to it.
  */
 export async function fetchDefinition(
   client: ClientFiles,
@@ -46,27 +46,18 @@ export async function fetchDefinition(
   const [found, vertex] = await client.build.show(title, async (line) => [
     remote === undefined || options['dockerfilekey'] === 'dockerfile'
       ? textsOf(await fetchTexts(client, 'dockerfile', [...names, ignoreName]), line)
-      : await textsIn(remote, [...names, ignoreName]),
+      : await textsIn(remote, names),
     line.digest,
   ]);
   const text = names.map((one) => found.get(one)).find((one) => one !== undefined);
   if (text === undefined)
     throw new ShoalError('NOT_FOUND', `failed to read dockerfile: open ${name}: no such file or directory`);
+  const definition = { file: { name, text }, vertex };
+  if (remote !== undefined) return { ...definition, exclude: [] };
   const own = found.get(ignoreName);
-  return {
-    file: { name, text },
-    vertex,
-    exclude: own === undefined ? await contextPatterns(client, remote, ignoreFile) : patternsIn(own),
-  };
-}
-
-async function contextPatterns(
-  client: ClientFiles,
-  remote: string | undefined,
-  ignoreFile: Promise<FetchedTexts> | undefined,
-): Promise<string[]> {
-  if (remote === undefined) return await fetchIgnorePatterns(client, 'context', ignoreFile);
-  return patternsIn((await textsIn(remote, [IGNORE_FILE])).get(IGNORE_FILE) ?? '');
+  const exclude =
+    own === undefined ? await fetchIgnorePatterns(client, 'context', ignoreFile) : ignorePatternsIn(own);
+  return { ...definition, exclude };
 }
 
 async function textsIn(folder: string, names: readonly string[]): Promise<Map<string, string>> {
@@ -87,7 +78,7 @@ export async function fetchIgnorePatterns(
   const title =
     dirName === 'context' ? '[internal] load .dockerignore' : `[context ${dirName}] load .dockerignore`;
   const found = await client.build.show(title, async (vertex) => textsOf(await fetched, vertex));
-  return patternsIn(found.get(IGNORE_FILE) ?? '');
+  return ignorePatternsIn(found.get(IGNORE_FILE) ?? '');
 }
 
 interface FetchedTexts {
@@ -119,20 +110,4 @@ async function fetchTexts(
 function textsOf({ texts, line, bytes }: FetchedTexts, vertex: Vertex): Map<string, string> {
   vertex.progress(line, bytes, { isDone: true });
   return texts;
-}
-
-/** Returns the patterns of a .dockerignore file as paths relative to the context. `!` begins an exception. */
-function patternsIn(text: string): string[] {
-  const lines = text.replace(/^\ufeff/, '').split('\n');
-  const written = lines.filter((line) => !line.startsWith('#')).map((line) => line.trim());
-  return written.filter((line) => line !== '').map(cleaned);
-}
-
-function cleaned(line: string): string {
-  const [, mark = '', pattern = ''] = /^(!?)\s*(.*)$/.exec(line) ?? [];
-  const path = posix
-    .normalize(pattern)
-    .replace(/\/$/, '')
-    .replace(/^\/(?=.)/, '');
-  return `${mark}${pattern === '' ? '' : path}`;
 }

@@ -15,8 +15,6 @@ import { SessionSources, type SourceOpts } from './session-sources.ts';
 /** A build context that is not a folder of the client. Disposal deletes it. */
 export interface RemoteContext extends Disposable {
   readonly path: string;
-  /** Deletes the files that match patterns of .dockerignore. */
-  leaveOut(patterns: readonly string[]): Promise<void>;
 }
 
 type Modules = BuildkitModules & { readonly results: BuildResultsById };
@@ -54,19 +52,17 @@ export async function fetchRemoteContext(
       ? contextArchive(uploaded(client, address), 'the standard input')
       : remoteContext(address, vertex.transfer, signal, all);
     await using archive = await spoolToFile(store, counted(chunks, vertex), signal);
-    const args = { archive: archive.path, target: join(folder, 'context'), owner: { uid: 0, gid: 0 } };
+    const args = {
+      archive: archive.path,
+      target: join(folder, 'context'),
+      owner: { uid: 0, gid: 0 },
+      asChroot: true,
+    };
     await store.pool.run('extract', args, { signal });
     return args.target;
   });
   const held = stack.move();
-  return {
-    path,
-    leaveOut: async (patterns) => {
-      const args = { root: path, patterns: patterns.join('\n') };
-      if (patterns.length > 0) await store.pool.run('ignore', args, { signal });
-    },
-    [Symbol.dispose]: () => held.dispose(),
-  };
+  return { path, [Symbol.dispose]: () => held.dispose() };
 }
 
 function sourceOf(definition: BuildMessages['Definition']): RemoteSource {

@@ -1,12 +1,14 @@
 import { lstatSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import { spoolToFile } from '../image/archives/spool.ts';
 import type { ImageStore } from '../image/image-store.ts';
 import { pathInRoot } from '../linux/files/root-path.ts';
 import { readDockerfile } from './language/instruction-parser.ts';
 import type { Dockerfile } from './language/instructions.ts';
-import { IgnorePatterns } from './tree/ignore.ts';
+import { ignorePatternsIn, PathPatterns } from './tree/ignore.ts';
+import { plainPath } from './tree/source-files.ts';
 
 const DEFAULT_DOCKERFILE = 'Dockerfile';
 const IGNORE_FILE = '.dockerignore';
@@ -14,8 +16,8 @@ const IGNORE_FILE = '.dockerignore';
 export const DOCKERFILE_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Unpacks a build context into `folder`, removes the files excluded by `.dockerignore` and reads the Dockerfile.
- * INVALID_ARGUMENT with Docker's messages if either file is invalid.
+ * Unpacks a build context into `folder` and reads the Dockerfile. INVALID_ARGUMENT with Docker's messages if it or
+ * `.dockerignore` is invalid.
  */
 export async function prepareContext(
   archive: AsyncIterable<Uint8Array>,
@@ -27,23 +29,34 @@ export async function prepareContext(
   await using file = await spoolToFile(store, archive, signal);
   await store.pool.run(
     'extract',
-    { archive: file.path, target: folder, owner: { uid: 0, gid: 0 } },
+    { archive: file.path, target: folder, owner: { uid: 0, gid: 0 }, asChroot: true },
     { signal },
   );
-  const dockerfile = await readContextDockerfile(folder, opts.dockerfile);
-  const patterns = (await readContextFile(folder, IGNORE_FILE)) ?? '';
-  if (!new IgnorePatterns(patterns).isEmpty)
-    await store.pool.run('ignore', { root: folder, patterns }, { signal });
+  const { name, dockerfile } = await readContextDockerfile(folder, opts.dockerfile);
+  await removeIgnored(folder, [IGNORE_FILE, plainPath(name)]);
   return dockerfile;
 }
 
-async function readContextDockerfile(folder: string, wanted = DEFAULT_DOCKERFILE): Promise<Dockerfile> {
+/**
+ * Removes those of the named files that `.dockerignore` excludes. Clients apply its patterns themselves, but must send it and
+ * the Dockerfile in any case.
+ */
+async function removeIgnored(folder: string, names: readonly string[]): Promise<void> {
+  const patterns = new PathPatterns(ignorePatternsIn((await readContextFile(folder, IGNORE_FILE)) ?? ''));
+  for (const name of names.filter((one) => patterns.matches(one)))
+    await rm(join(pathInRoot(folder, dirname(name)), basename(name)), { recursive: true, force: true });
+}
+
+async function readContextDockerfile(
+  folder: string,
+  wanted = DEFAULT_DOCKERFILE,
+): Promise<{ name: string; dockerfile: Dockerfile }> {
   const names = wanted === DEFAULT_DOCKERFILE ? [wanted, wanted.toLowerCase()] : [wanted];
   for (const name of names) {
     const text = await readContextFile(folder, name);
     if (text === undefined) continue;
     if (text === '') throw invalid(`the Dockerfile (${name}) cannot be empty`);
-    return readDockerfile(text, 'classic');
+    return { name, dockerfile: readDockerfile(text, 'classic') };
   }
   throw invalid(`Cannot locate specified Dockerfile: ${wanted}`);
 }

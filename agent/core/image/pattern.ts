@@ -18,6 +18,11 @@ export function patternOf(pattern: string): RegExp | undefined {
   return regexOf(source);
 }
 
+/** True if the text has a `*`, `?` or `[` that is not escaped. */
+export function hasWildcards(text: string): boolean {
+  return /[*?[]/.test(text.replace(/\\./gs, ''));
+}
+
 /** One element of a shell pattern as regular expression source, and the index of the next element. */
 export interface PatternPart {
   readonly source: string;
@@ -35,15 +40,25 @@ export function patternPartAt(pattern: string, at: number): PatternPart | undefi
   return escaped === undefined ? undefined : { source: literal(escaped), end: at + 2 };
 }
 
-const SET = /\[(\^?)((?:\\.|[^\]\\])+)\]/sy;
+/** A character or a range in a class. As in Go, `-` and `]` must be escaped to stand for themselves. */
+const RANGE = /(\\.|[^-\]\\])(?:-(\\.|[^-\]\\]))?/gsu;
+const SET = new RegExp(String.raw`\[(\^|(?!\^))((?:${RANGE.source})+)\]`, 'suy');
 
 function setOf(pattern: string, at: number): PatternPart | undefined {
   SET.lastIndex = at;
   const match = SET.exec(pattern);
   if (!match) return undefined;
   const [all, negated, items = ''] = match;
-  const source = items.replace(/\\(.)|[[^]/gs, (item, escaped: string | undefined) => inSet(escaped ?? item));
+  const source = items.replace(RANGE, (_range, first: string, last: string | undefined) => {
+    const [low, high] = [unescaped(first), unescaped(last ?? first)];
+    // A reversed range is valid and matches nothing.
+    return (low.codePointAt(0) ?? 0) > (high.codePointAt(0) ?? 0) ? '' : `${inSet(low)}-${inSet(high)}`;
+  });
   return { source: `[${negated}${source}]`, end: at + all.length };
+}
+
+function unescaped(char: string): string {
+  return char.replace(/^\\/, '');
 }
 
 function inSet(char: string): string {

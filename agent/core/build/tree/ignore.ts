@@ -1,9 +1,10 @@
+import { posix } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import { type PatternPart, patternPartAt, regexOf } from '../../image/pattern.ts';
 
 /*
- * `.dockerignore` patterns: shell patterns in which `**` matches any number of folders. `!` starts an exception. The
- * last pattern that matches a path or one of its parent folders decides.
+ * The patterns of `.dockerignore`, `--exclude` and `--parents`: shell patterns in which `**` matches any number of folders.
+ * `!` starts an exception. The last pattern that matches a path or one of its parent folders decides.
  */
 
 interface Pattern {
@@ -11,57 +12,74 @@ interface Pattern {
   readonly except: boolean;
 }
 
-export class IgnorePatterns {
+export interface PathMatch {
+  readonly isMatch: boolean;
+  /** For each pattern, whether it has matched the path or one of its parents. */
+  readonly byPattern: readonly boolean[];
+}
+
+export class PathPatterns {
   readonly #patterns: readonly Pattern[];
 
-  /** Parses the content of a `.dockerignore` file. INVALID_ARGUMENT if a pattern is malformed. */
-  constructor(file: string) {
-    this.#patterns = linesOf(file).map(patternOf);
+  /** INVALID_ARGUMENT if a pattern is malformed. */
+  constructor(patterns: readonly string[]) {
+    const trimmed = patterns.map((pattern) => pattern.trim());
+    this.#patterns = trimmed.filter((pattern) => pattern !== '').map(compiled);
   }
 
-  get isEmpty(): boolean {
-    return this.#patterns.length === 0;
+  get hasExceptions(): boolean {
+    return this.#patterns.some(({ except }) => except);
   }
 
-  /** True if the patterns exclude a path. `path` is relative to the build context and uses slashes. */
+  /**
+   * Matches a relative path, given the result for its folder. As in BuildKit, a pattern that cannot change the result for a
+   * folder is not tried on it, and so does not count for the files in it.
+   */
+  match(path: string, folder: PathMatch | undefined): PathMatch {
+    let isMatch = false;
+    const byPattern = this.#patterns.map(({ regex, except }, at) => {
+      const applies = folder?.byPattern[at] === true || (except === isMatch && regex.test(path));
+      if (applies) isMatch = !except;
+      return applies;
+    });
+    return { isMatch, byPattern };
+  }
+
+  /** True if the patterns match a relative path. */
   matches(path: string): boolean {
     const parts = path.split('/');
-    const prefixes = parts.map((_part, index) => parts.slice(0, index + 1).join('/'));
-    return this.#patterns.reduce((ignored, { regex, except }) => {
-      if (ignored !== except) return ignored;
-      return prefixes.some((prefix) => regex.test(prefix)) ? !except : ignored;
-    }, false);
+    let found: PathMatch | undefined;
+    for (const at of parts.keys()) found = this.match(parts.slice(0, at + 1).join('/'), found);
+    return found?.isMatch === true;
   }
 }
 
-function linesOf(file: string): string[] {
-  return file
-    .replace(/^\ufeff/, '')
-    .split('\n')
-    .filter((line) => !line.startsWith('#'))
-    .map((line) => line.trim())
-    .filter((line) => line !== '');
+/** Returns the patterns of a `.dockerignore` file as paths relative to the build context. */
+export function ignorePatternsIn(file: string): string[] {
+  const lines = file.replace(/^\ufeff/, '').split('\n');
+  const written = lines.filter((line) => !line.startsWith('#')).map((line) => line.trim());
+  return written.filter((line) => line !== '').map(relativePattern);
 }
 
-function patternOf(line: string): Pattern {
-  const except = line.startsWith('!');
-  const text = cleaned(except ? line.slice(1).trim() : line);
-  if (text === '') throw invalid('illegal exclusion pattern: "!"');
-  const source = sourceOf(text);
+function relativePattern(line: string): string {
+  const mark = line.startsWith('!') ? '!' : '';
+  const pattern = line.slice(mark.length).trim();
+  return pattern === '' ? mark : mark + cleaned(pattern).replace(/^\/(?=.)/s, '');
+}
+
+/** Resolves `.` and `..`, and removes repeated and trailing slashes. */
+function cleaned(pattern: string): string {
+  return posix.normalize(pattern).replace(/(?<=.)\/$/s, '');
+}
+
+function compiled(written: string): Pattern {
+  const pattern = cleaned(written);
+  if (pattern === '!') throw invalid('illegal exclusion pattern: "!"');
+  const except = pattern.startsWith('!');
+  const source = sourceOf(except ? pattern.slice(1) : pattern);
   const regex = source === undefined ? undefined : regexOf(source);
   if (regex) return { regex, except };
-  throw invalid(`error from .dockerignore: syntax error in pattern: ${line}`);
-}
-
-/** Returns the pattern as a relative path, without `.`, `..` and repeated slashes. */
-function cleaned(pattern: string): string {
-  const parts: string[] = [];
-  for (const part of pattern.split('/')) {
-    if (part === '' || part === '.') continue;
-    if (part === '..' && parts.length > 0 && parts.at(-1) !== '..') parts.pop();
-    else if (part !== '..' || !pattern.startsWith('/')) parts.push(part);
-  }
-  return parts.length === 0 && pattern !== '' ? '.' : parts.join('/');
+  throw invalid(`syntax error in pattern: ${written}`);
 }
 
 /** Converts a pattern to regular expression source; undefined if the pattern is malformed. */
@@ -76,8 +94,11 @@ function sourceOf(pattern: string): string | undefined {
   return source;
 }
 
-/** Converts `**`: at the end of a pattern it matches everything, elsewhere any number of folders. */
+/** A pattern such as `**.log`, which Docker compares with the end of a path. */
+const SUFFIX = /^\*\*(?!\/)[^*?[\]\\]*$/;
+
+/** Converts `**`: at the end of a pattern and before a plain suffix it matches everything, elsewhere any number of folders. */
 function anyFolders(pattern: string, at: number): PatternPart {
   const end = at + (pattern[at + 2] === '/' ? 3 : 2);
-  return { source: end === pattern.length ? '.*' : '(.*/)?', end };
+  return { source: end === pattern.length || SUFFIX.test(pattern) ? '.*' : '(.*/)?', end };
 }

@@ -23,14 +23,22 @@ export function resolveOwner(chown: string, root: string): Owner {
  * number. An unknown user name resolves to root, and an unknown group name to the default group.
  */
 export function buildkitOwner(chown: string, root: string): Owner {
-  const [user = '', group] = chown.split(':');
-  const known = linesOf(root, '/etc/passwd').find(([name]) => name === user);
-  const fields = /^\d+$/.test(user) ? [user, user] : (known?.slice(2, 4) ?? []);
-  const [uid = 0, own = 0] = fields.map(Number);
+  const [user = '', group] = chown.split(/:(.*)/s);
+  const id = fixedId(user);
+  const fields = id === undefined ? accountOf(user, root, '/etc/passwd')?.slice(2, 4) : [id, id];
+  const [uid = 0, own = 0] = (fields ?? []).map((field) => Number(field) || 0);
   if (group === undefined) return { uid, gid: own };
-  if (/^\d+$/.test(group)) return { uid, gid: Number(group) };
-  const named = linesOf(root, '/etc/group').find(([name]) => name === group);
-  return { uid, gid: named === undefined ? own : Number(named[2]) };
+  return { uid, gid: fixedId(group) ?? (Number(accountOf(group, root, '/etc/group')?.[2] ?? own) || 0) };
+}
+
+/** Returns the id that BuildKit uses without reading an account file: 0 for `root`, or a number of 31 bits. */
+function fixedId(name: string): number | undefined {
+  if (name === 'root') return 0;
+  return /^\+?\d+$/.test(name) && Number(name) < 2 ** 31 ? Number(name) : undefined;
+}
+
+function accountOf(name: string, root: string, file: string): string[] | undefined {
+  return linesOf(root, file).find((fields) => fields.length > 1 && fields[0] === name);
 }
 
 /** Looks up a name in a passwd or group file. In both files field 1 is the name and field 3 the id. */

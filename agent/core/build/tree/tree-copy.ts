@@ -1,31 +1,39 @@
-import { lchownSync, lstatSync, mkdirSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { lchownSync, mkdirSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
-import { decompressed } from '../../image/jobs/compression.ts';
 import type { JobContext, PackedTree } from '../../image/jobs/job-context.ts';
-import { nameOf, type TarEntry } from '../../image/tar/entry.ts';
-import { isTarHeader, TarReader } from '../../image/tar/reader.ts';
+import { decodeFileName, nameOf, pathOf, type TarEntry } from '../../image/tar/entry.ts';
 import { EMPTY_FILE_ENTRY } from '../../image/tar/writer.ts';
 import { lstatIfExists } from '../../image/tree/attributes.ts';
-import { contentOf, entryOf, typeOf } from '../../image/tree/tree-reader.ts';
+import { contentOf } from '../../image/tree/tree-reader.ts';
 import { TreeWriter } from '../../image/tree/tree-writer.ts';
-import { pathInRoot } from '../../linux/files/root-path.ts';
+import { Handle } from '../../linux/files/handle.ts';
 import type { BuildStyle } from '../style.ts';
-import { type CopiedLayer, copyAsLayer, copyFolder, type LayerFolder, placeFolder } from './folder-copy.ts';
-import { type ModeChange, parseMode } from './mode.ts';
+import {
+  type CopiedLayer,
+  copiedEntry,
+  copyAsLayer,
+  copyFolder,
+  type LayerFolder,
+  placeFolder,
+} from './folder-copy.ts';
+import { planMerge, requireSameKind } from './merge.ts';
+import { parseMode } from './mode.ts';
 import { buildkitOwner, type Owner, resolveOwner } from './owner.ts';
+import type { Selection } from './selection.ts';
+import { plainPath, resolvedIn, sourceItem } from './source-files.ts';
+import { isArchive, unpackArchive } from './unpack.ts';
 
 export type CopySourceFile =
-  | {
+  | (Selection & {
       readonly root: string;
+      /** Name below `root` in latin1 form (tar/entry.ts), without wildcards. */
       readonly path: string;
-      /** Overrides the copy's destination for this source; ends with a slash for a folder. */
+      /** Overrides the copy's destination for this source. */
       readonly dest?: string;
       /** Unpack the source if it is an archive. */
       readonly unpack: boolean;
-      /** Patterns of files in a source folder that are not copied. */
-      readonly exclude: readonly string[];
-    }
+    })
   /** The content of a heredoc. */
   | { readonly name: string; readonly content: string };
 
@@ -39,7 +47,7 @@ export interface CopyArgs {
   readonly chown?: string;
   /** Without `chown`, files keep the owners that they have in the source. */
   readonly keepOwners?: boolean;
-  /** BuildKit resolves `chown` differently from the classic builder, and never applies it to unpacked archives. */
+  /** The builders differ in what `chown` applies to, and in whether files and folders may replace each other. */
   readonly style: BuildStyle;
   /** File mode, octal or symbolic such as `u=rwX,go=rX`. */
   readonly chmod?: string;
@@ -59,31 +67,38 @@ export type CopyResult = { readonly packed: PackedTree } | { readonly prepared: 
 
 interface CopyContext {
   readonly args: CopyArgs;
-  readonly owner: Owner;
+  /** Path on disk of the destination, in latin1 form and without symbolic links. */
+  readonly dest: string;
+  /** The owner that `chown` names. */
+  readonly owner: Owner | undefined;
   /** Owner of all copied files; undefined if they keep their own. */
   readonly fileOwner: Owner | undefined;
-  readonly mode: ModeChange | undefined;
   readonly context: JobContext;
 }
+
+const ROOT: Owner = { uid: 0, gid: 0 };
 
 /** Applies a COPY, ADD or WORKDIR instruction to a file system. */
 export async function copyFiles(args: CopyArgs, context: JobContext): Promise<CopyResult> {
   const owner = chownOf(args);
-  const copying = {
-    args,
+  const fileOwner = owner ?? (args.keepOwners ? undefined : ROOT);
+  // Each source resolves the destination anew, as an earlier one may have written a link there.
+  const next = (dest = args.dest): CopyContext => ({
+    args: { ...args, dest },
+    dest: resolvedIn(args.root, nameOf(dest)),
     owner,
-    fileOwner: args.keepOwners && args.chown === undefined ? undefined : owner,
-    mode: args.chmod === undefined ? undefined : parseMode(args.chmod),
+    fileOwner,
     context,
-  };
-  if (args.sources.length === 0) makeFolders(pathInRoot(args.root, args.dest), copying.owner);
+  });
+  if (args.sources.length === 0) makeFolders(next().dest, owner, args);
   let layer: CopyResult;
-  for (const source of args.sources) layer = await copyOne(source, copying);
+  for (const source of args.sources)
+    layer = await copyOne(source, next('dest' in source ? source.dest : undefined));
   return layer;
 }
 
-function chownOf({ chown, root, style }: CopyArgs): Owner {
-  if (chown === undefined) return { uid: 0, gid: 0 };
+function chownOf({ chown, root, style }: CopyArgs): Owner | undefined {
+  if (chown === undefined) return undefined;
   if (style === 'buildkit') return buildkitOwner(chown, root);
   try {
     return resolveOwner(chown, root);
@@ -94,41 +109,58 @@ function chownOf({ chown, root, style }: CopyArgs): Owner {
 }
 
 async function copyOne(source: CopySourceFile, copying: CopyContext): Promise<CopyResult> {
+  const { args, dest, context } = copying;
   if ('content' in source) {
     const bytes = Buffer.from(source.content);
-    const generatedEntry = { ...EMPTY_FILE_ENTRY, size: bytes.length, mtime: copying.args.mtime };
-    writeFile(source.name, generatedEntry, [bytes], copying.args.dest, copying);
+    writeFile(
+      { ...EMPTY_FILE_ENTRY, name: heredocName(source.name), size: bytes.length, mtime: args.mtime },
+      [bytes],
+      copying,
+    );
     return undefined;
   }
-  const wanted = source.dest ?? copying.args.dest;
-  const dest = pathInRoot(copying.args.root, wanted);
-  const real = pathInRoot(source.root, source.path);
-  const stats = lstatSync(real);
-  if (stats.isDirectory()) return await copyTo(dest, real, source.exclude, copying);
-  if (source.unpack && stats.isFile() && (await isArchive(real))) {
-    await unpackInto(real, dest, copying);
-    return undefined;
-  }
-  const entry = entryOf('', nameOf(real), stats, typeOf(stats));
-  const content = entry.type === 'file' ? contentOf({ entry, path: nameOf(real) }) : [];
-  writeFile(basename(source.path), entry, content, wanted, copying);
+  const item = sourceItem(source.root, source.path);
+  if (item === undefined) throw invalid(`${decodeFileName(source.path)}: no such file or directory`);
+  const { entry, path } = item;
+  if (entry.type === 'directory') return await copyContent(path, source, copying);
+  if (source.unpack && entry.type === 'file' && (await isArchive(path))) {
+    // The classic builder does not apply `--chown` to archives.
+    const owner = args.style === 'buildkit' ? copying.owner : undefined;
+    makeFolders(dest, owner, args);
+    await unpackArchive(path, dest, owner, context);
+  } else
+    writeFile(
+      { ...entry, name: basename(source.path) },
+      entry.type === 'file' ? contentOf(item) : [],
+      copying,
+    );
   return undefined;
 }
 
-/** Copies a folder to the destination folder, which is created if necessary. Other files in the destination stay. */
-async function copyTo(
-  dest: string,
+function heredocName(written: string): string {
+  const name = plainPath(written);
+  if (name === '' || name.includes('/'))
+    throw invalid(`the heredoc ${written} needs a name that a file can have`);
+  return nameOf(name);
+}
+
+/** Copies the content of a folder to the destination folder, which is created if necessary. Other files there stay. */
+async function copyContent(
   from: string,
-  exclude: readonly string[],
-  copying: CopyContext,
+  { include, exclude }: Selection,
+  { args, dest, owner, fileOwner, context }: CopyContext,
 ): Promise<CopyResult> {
-  const { args, owner, fileOwner, mode, context } = copying;
-  makeFolders(dest, owner);
-  const copy = { from, to: dest, exclude, owner: fileOwner, mode };
+  const isClassic = args.style === 'classic';
+  // The classic builder applies `--chown` to a new destination, but not to its parents.
+  if (isClassic) makeFolders(dirname(dest), undefined, args);
+  makeFolders(dest, owner, args);
+  const files = { from, to: dest, exclude, ...(include !== undefined && { include }) };
+  const kept = planMerge({ ...files, shownAs: nameInImage(dest, args), replacesKinds: isClassic });
+  const copy = { ...files, owner: fileOwner, chmod: args.chmod, kept };
   if (args.layer && args.sources.length === 1) {
-    const folder = placeFolder(copy, { root: args.root, chmod: args.chmod, ...args.layer });
+    const folder = placeFolder(copy, { root: args.root, ...args.layer });
     // Folders with extended attributes are copied here: their Buffers would reach another thread as plain Uint8Arrays.
-    if (args.isShared && folder.below.size === 0) return { prepared: folder };
+    if (args.isShared && kept.values().every(({ xattrs }) => xattrs.size === 0)) return { prepared: folder };
     const packed = await copyAsLayer(folder, 'both', context);
     return packed && { packed };
   }
@@ -136,76 +168,39 @@ async function copyTo(
   return undefined;
 }
 
-function fileOwnerOf({ fileOwner }: CopyContext): { readonly owner?: Owner } {
-  return fileOwner === undefined ? {} : { owner: fileOwner };
-}
+const FILE = { isDirectory: () => false };
 
 /** Writes a file: below the destination under its own name if that is a folder, otherwise at the destination path. */
-function writeFile(
-  name: string,
-  entry: TarEntry,
-  content: Iterable<Buffer>,
-  wanted: string,
-  copying: CopyContext,
-): void {
-  const dest = pathInRoot(copying.args.root, wanted);
-  const isFolder = wanted.endsWith('/') || lstatIfExists(nameOf(dest))?.isDirectory() === true;
-  const path = isFolder ? join(dest, name) : dest;
-  makeFolders(dirname(path), copying.owner);
-  using writer = new TreeWriter({ root: dirname(path), whiteouts: false, ...fileOwnerOf(copying) });
-  writer.entry(withMode({ ...entry, name: nameOf(basename(path)) }, copying));
+function writeFile(entry: TarEntry, content: Iterable<Buffer>, copying: CopyContext): void {
+  const { args, dest, owner, fileOwner, context } = copying;
+  const isFolder = args.dest.endsWith('/') || lstatIfExists(dest)?.isDirectory() === true;
+  const path = isFolder ? join(dest, entry.name) : dest;
+  makeFolders(dirname(path), owner, args);
+  const existing = args.style === 'buildkit' ? lstatIfExists(path) : undefined;
+  if (existing) requireSameKind(FILE, existing, nameInImage(path, args));
+  const mode = args.chmod === undefined ? undefined : parseMode(args.chmod);
+  using folder = Handle.open(pathOf(dirname(path)));
+  using writer = new TreeWriter({ root: folder.path, whiteouts: false });
+  writer.entry(copiedEntry({ ...entry, name: basename(path) }, fileOwner, mode));
   for (const piece of content) {
-    copying.context.check();
+    context.check();
     writer.data(piece);
   }
   writer.endEntry();
 }
 
-function withMode(entry: TarEntry, { mode }: CopyContext): TarEntry {
-  if (mode === undefined || entry.type === 'symlink') return entry;
-  return { ...entry, mode: mode(entry.mode, entry.type === 'directory') };
-}
-
-async function unpackInto(
-  archive: string,
-  dest: string,
-  { owner, args, context }: CopyContext,
-): Promise<void> {
-  makeFolders(dest, owner);
-  // Without `--chown`, unpacked files keep the owners recorded in the archive.
-  const owned = args.chown === undefined || args.style === 'buildkit' ? {} : { owner };
-  using writer = new TreeWriter({ root: dest, whiteouts: false, ...owned });
-  const reader = new TarReader(writer);
-  for await (const chunk of decompressed(archive)) {
-    context.check();
-    reader.write(chunk);
-  }
-  reader.end();
-  writer.finish();
-}
-
-const HEADER_BYTES = 512;
-
-/** True if the file's content is a tar archive, compressed or not. */
-async function isArchive(path: string): Promise<boolean> {
-  let head = Buffer.alloc(0);
-  try {
-    for await (const chunk of decompressed(path)) {
-      head = Buffer.concat([head, chunk.subarray(0, HEADER_BYTES)]);
-      if (head.length >= HEADER_BYTES) break;
-    }
-  } catch {
-    return false;
-  }
-  return isTarHeader(head.subarray(0, HEADER_BYTES));
-}
-
-/** Creates a folder and its missing parents. The new folders belong to `owner`. */
-function makeFolders(path: string, owner: Owner): void {
-  const existing = lstatIfExists(nameOf(path));
+/** Creates a folder and its missing parents. Without `owner`, they belong to root, or to the group of a set-gid parent. */
+function makeFolders(path: string, owner: Owner | undefined, args: CopyArgs): void {
+  const existing = lstatIfExists(path);
   if (existing?.isDirectory()) return;
-  if (existing) throw invalid(`cannot copy to non-directory: ${path}`);
-  makeFolders(dirname(path), owner);
-  mkdirSync(path, { mode: 0o755 });
-  lchownSync(path, owner.uid, owner.gid);
+  if (existing) throw invalid(`cannot copy to non-directory: ${decodeFileName(nameInImage(path, args))}`);
+  makeFolders(dirname(path), owner, args);
+  mkdirSync(pathOf(path), { mode: 0o755 });
+  if (owner) lchownSync(pathOf(path), owner.uid, owner.gid);
+}
+
+/** Returns the absolute path in the image of a path on disk; '' for the root. */
+function nameInImage(path: string, { root }: CopyArgs): string {
+  const name = relative(nameOf(root), path);
+  return name === '' ? '' : `/${name}`;
 }

@@ -1,23 +1,15 @@
 import { createHash, type Hash } from 'node:crypto';
-import { lstatSync, readdirSync, type Stats } from 'node:fs';
-import { join, normalize, relative } from 'node:path';
+import { posix } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { JobContext } from '../../image/jobs/job-context.ts';
-import { patternOf } from '../../image/pattern.ts';
-import { nameOf } from '../../image/tar/entry.ts';
-import {
-  contentOf,
-  entryOf,
-  itemsOf,
-  READ_BYTES,
-  type TreeItem,
-  typeOf,
-} from '../../image/tree/tree-reader.ts';
-import { pathInRoot } from '../../linux/files/root-path.ts';
+import { hasWildcards } from '../../image/pattern.ts';
+import { decodeFileName, nameOf } from '../../image/tar/entry.ts';
+import { contentOf, READ_BYTES, type TreeItem } from '../../image/tree/tree-reader.ts';
 import { FileDigests } from './file-digests.ts';
-import { IgnorePatterns } from './ignore.ts';
+import { type Selection, selectedItems } from './selection.ts';
+import { plainPath, resolvedIn, sourceItem, sourceNames } from './source-files.ts';
 
-export interface HashSource {
+export interface HashSource extends Partial<Selection> {
   /** Folder of the build context, or root of a mounted image. */
   readonly root: string;
   /** Path or pattern as written in the Dockerfile. */
@@ -25,8 +17,6 @@ export interface HashSource {
   readonly isContext: boolean;
   /** Whether `path` has no wildcards, whatever its characters are. */
   readonly isLiteral?: boolean;
-  /** Patterns of files in a source folder that are left out of the hash. */
-  readonly exclude?: readonly string[];
   /** Whether the hash covers owners. */
   readonly owners?: boolean;
   /** Name of the source in BuildKit's error messages; undefined in classic builds. */
@@ -44,7 +34,7 @@ export interface HashArgs {
 
 /** A file or folder to copy, with a hash of its content. */
 export interface HashedSource {
-  /** Path relative to `root`. */
+  /** Name below `root` in latin1 form (tar/entry.ts). */
   readonly path: string;
   readonly root: string;
   /** Content hash as `file:HEX` or `dir:HEX`. */
@@ -62,8 +52,8 @@ export interface HashResult {
 
 /**
  * Resolves the sources of a COPY or ADD instruction and hashes them. The hash covers names, types, modes, extended
- * attributes and content, but not times. NOT_FOUND with Docker's message for a missing source. BuildKit accepts patterns without
- * matches.
+ * attributes and content, but not times. NOT_FOUND with Docker's message for a missing source. A pattern may
+ * have no matches.
  */
 export function hashSources({ sources, digests: known }: HashArgs, context: JobContext): HashResult {
   const digests = known && new FileDigests(known);
@@ -75,83 +65,68 @@ export function hashSources({ sources, digests: known }: HashArgs, context: JobC
   return { found, ...(digests && { digests: digests.records() }) };
 }
 
-function pathsOf({ root, path, isLiteral }: HashSource): string[] {
-  const wanted = insideOf(path);
-  if (isLiteral || !/[*?[]/.test(wanted)) return [wanted];
-  const regex = patternOf(wanted);
-  if (!regex) throw invalid(`syntax error in pattern: ${path}`);
-  return matching(root, '', wanted.split('/').length, regex).sort();
-}
-
-/**
- * Returns the paths with `depth` parts that match the pattern. Patterns do not match slashes, so deeper paths need not
- * be searched.
- */
-function matching(root: string, prefix: string, depth: number, regex: RegExp): string[] {
-  const entries = readdirSync(join(root, prefix), { withFileTypes: true });
-  return entries.flatMap((entry) => {
-    const path = prefix + entry.name;
-    if (depth === 1) return regex.test(path) ? [path] : [];
-    return entry.isDirectory() ? matching(root, `${path}/`, depth - 1, regex) : [];
-  });
-}
-
-/** Returns a source path relative to its root, with `.` and `..` resolved. Throws if it leads out of the root. */
-function insideOf(path: string): string {
-  const cleaned = normalize(path.replace(/^\/+/, '')).replace(/\/+$/, '');
-  if (cleaned === '..' || cleaned.startsWith('../')) {
+function pathsOf({ root, path, isLiteral, ref }: HashSource): readonly string[] {
+  const isClassic = ref === undefined;
+  if (isClassic && /^\.\.(\/|$)/.test(posix.normalize(path.replace(/^\/+/, ''))))
     throw invalid(`forbidden path outside the build context: ${path} ()`);
-  }
-  return cleaned === '.' ? '' : cleaned;
+  if (isLiteral) return [nameOf(plainPath(path))];
+  const found = sourceNames(root, path);
+  if ('names' in found) return found.names;
+  if (isClassic) return [];
+  throw new ShoalError(
+    'NOT_FOUND',
+    `lstat /${decodeFileName(found.missingFolder)}: no such file or directory`,
+  );
 }
 
 function hashOne(
-  { root, isContext, exclude = [], owners = false, ref }: HashSource,
+  source: HashSource,
   path: string,
   digests: FileDigests | undefined,
   context: JobContext,
 ): HashedSource {
-  const real = pathInRoot(root, path);
-  const stats = statIfThere(real);
-  if (!stats) {
-    if (ref !== undefined)
-      throw new ShoalError(
-        'NOT_FOUND',
-        `failed to compute cache key: failed to calculate checksum of ref ${ref}: "/${relative(root, real)}": not found`,
-      );
-    const reason = `stat ${path}: file does not exist`;
-    const where = isContext ? 'file not found in build context or excluded by .dockerignore: ' : '';
-    throw new ShoalError('NOT_FOUND', where + reason);
-  }
-  const name = nameOf(real);
+  const { root, include, owners = false } = source;
+  const top = sourceItem(root, path);
+  if (!top) throw notFound(source, path);
   const hash = createHash('sha256');
   const add = (item: TreeItem, buffer?: Buffer): void =>
     addItem(hash, item, { owners, buffer, digests }, context);
-  if (stats.isDirectory()) {
-    const excluded = new IgnorePatterns(exclude.join('\n'));
-    const buffer = Buffer.allocUnsafe(READ_BYTES);
-    let [files, bytes] = [0, 0];
-    add({ entry: entryOf('', name, stats, 'directory'), path: name, stats });
-    for (const item of itemsOf(name, { whiteouts: false })) {
-      if (!excluded.isEmpty && excluded.matches(item.entry.name)) continue;
-      add(item, buffer);
-      files += 1;
-      bytes += item.entry.size;
-    }
-    return { root, path, hash: `dir:${hash.digest('hex')}`, files, bytes };
+  add(top);
+  if (!top.stats.isDirectory())
+    return { root, path, hash: `file:${hash.digest('hex')}`, files: 1, bytes: top.entry.size };
+  if (
+    include !== undefined &&
+    !hasWildcards(include) &&
+    !hasEntry(top.path, include) &&
+    !hasWildcards(source.path)
+  )
+    throw notFound(source, posix.join(path, nameOf(include)), 'as written');
+  const buffer = Buffer.allocUnsafe(READ_BYTES);
+  let [files, bytes] = [0, 0];
+  for (const item of selectedItems(top.path, { exclude: [], ...source })) {
+    add(item, buffer);
+    files += 1;
+    bytes += item.entry.size;
   }
-  const entry = entryOf('', name, stats, typeOf(stats));
-  add({ entry, path: name, stats });
-  return { root, path, hash: `file:${hash.digest('hex')}`, files: 1, bytes: entry.size };
+  return { root, path, hash: `dir:${hash.digest('hex')}`, files, bytes };
 }
 
-function statIfThere(path: string): Stats | undefined {
-  try {
-    return lstatSync(path);
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
-    throw error;
+/** True if a pattern without wildcards selects a file of the folder. */
+function hasEntry(folder: string, include: string): boolean {
+  return include === '' || selectedItems(folder, { include, exclude: [] }).some(() => true);
+}
+
+/** Returns Docker's error for a missing source. BuildKit names the path that the source's links lead to. */
+function notFound({ root, isContext, ref }: HashSource, path: string, how?: 'as written'): ShoalError {
+  if (ref === undefined) {
+    const where = isContext ? 'file not found in build context or excluded by .dockerignore: ' : '';
+    return new ShoalError('NOT_FOUND', `${where}stat ${decodeFileName(path)}: file does not exist`);
   }
+  const name = decodeFileName(how ? path : posix.relative(nameOf(root), resolvedIn(root, path)));
+  return new ShoalError(
+    'NOT_FOUND',
+    `failed to compute cache key: failed to calculate checksum of ref ${ref}: "/${name}": not found`,
+  );
 }
 
 interface HashedParts {

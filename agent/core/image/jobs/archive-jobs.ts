@@ -35,7 +35,7 @@ async function untar(
   return { diffId: `sha256:${hash.digest('hex')}`, contentBytes: writer.contentBytes };
 }
 
-export const archiveJobs: Omit<JobTable, 'ignore' | 'hash' | 'copy' | 'copyPart'> = {
+export const archiveJobs: Omit<JobTable, 'hash' | 'copy' | 'copyPart'> = {
   unpack: ({ blob, target, lowers }, context) =>
     untar(blob, { root: target, lowers, whiteouts: true }, context),
 
@@ -55,9 +55,9 @@ export const archiveJobs: Omit<JobTable, 'ignore' | 'hash' | 'copy' | 'copyPart'
     return compressTo(target, chunks, context, compression);
   },
 
-  async extract({ archive, target, owner }, context) {
+  async extract({ archive, target, owner, asChroot = false }, context) {
     await mkdir(target, { recursive: true });
-    const opts = { root: target, whiteouts: false, ...(owner === undefined ? {} : { owner }) };
+    const opts = { root: target, whiteouts: false, asChroot, ...(owner === undefined ? {} : { owner }) };
     const { contentBytes } = await untar(archive, opts, context);
     return { contentBytes };
   },

@@ -1,6 +1,6 @@
 import type { CopyArgs, CopyResult } from '../../build/tree/tree-copy.ts';
 import type { HashArgs, HashResult } from '../../build/tree/tree-hash.ts';
-import type { CopyPartArgs, IgnoreArgs } from '../../build/tree/tree-jobs.ts';
+import type { CopyPartArgs } from '../../build/tree/tree-jobs.ts';
 import type { Digest } from '../digest.ts';
 import type { JobContext, PackedTree, PackResult } from './job-context.ts';
 import type { CompressArgs } from './pack.ts';
@@ -38,6 +38,8 @@ interface ExtractArgs {
   readonly archive: string;
   readonly target: string;
   readonly owner?: { readonly uid: number; readonly gid: number };
+  /** See `TreeWriterOpts`. */
+  readonly asChroot?: boolean;
 }
 
 /** Arguments and result of each job. */
@@ -50,7 +52,6 @@ export interface JobTypes {
   remove: { args: { readonly path: string }; result: undefined };
   /** Returns the size of all files below a folder in bytes; with `filesOnly`, without symbolic links. */
   measure: { args: { readonly path: string; readonly filesOnly?: boolean }; result: number };
-  ignore: { args: IgnoreArgs; result: undefined };
   hash: { args: HashArgs; result: HashResult };
   copy: { args: CopyArgs; result: CopyResult };
   /** Runs one part of a folder copy that `copy` has prepared: either copies the files or packs the layer's archive. */

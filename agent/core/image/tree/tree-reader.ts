@@ -89,7 +89,8 @@ function whiteoutOf(name: string): TarEntry {
   return { ...EMPTY_FILE_ENTRY, name: `${name.slice(0, slash)}.wh.${name.slice(slash)}`, mode: 0o600 };
 }
 
-function itemEntry(name: string, path: string, stats: Stats, links: Map<string, string>): TarEntry {
+/** Returns the entry of a file, or a hard link if `links` has its inode. `links` collects the first name of each inode. */
+export function itemEntry(name: string, path: string, stats: Stats, links: Map<string, string>): TarEntry {
   if (stats.isDirectory()) return entryOf(name, path, stats, 'directory');
   const inode = `${stats.dev}:${stats.ino}`;
   const first = stats.nlink > 1 ? links.get(inode) : undefined;

@@ -41,6 +41,11 @@ export interface TreeWriterOpts {
   readonly whiteouts: boolean;
   /** Refuses an entry that would replace a folder by a file, or a file by a folder. */
   readonly keepKinds?: boolean;
+  /**
+   * Unpacks as Docker does for build contexts and ADD: `..` in the root is the root, instead of an error, and an entry `.`
+   * does not change the root.
+   */
+  readonly asChroot?: boolean;
   /** Owner of all files, instead of the owners in the archive. */
   readonly owner?: { readonly uid: number; readonly gid: number };
   /** Owner of folders that the archive does not contain. */
@@ -100,7 +105,7 @@ export class TreeWriter implements TarSink {
 
   #begin(entry: TarEntry): void {
     this.#folders.trim();
-    const parts = cleanParts(entry.name);
+    const parts = cleanParts(entry.name, this.#opts);
     const base = parts.pop();
     if (base === undefined) return this.#rootAttributes(entry);
     const parent = this.#folders.ensure(parts);
@@ -174,6 +179,7 @@ export class TreeWriter implements TarSink {
 
   #rootAttributes(entry: TarEntry): void {
     if (entry.type !== 'directory') throw breakout(entry.name);
+    if (this.#opts.asChroot) return;
     this.#folderAttributes(`${this.#folders.ensure([]).path}/.`, entry);
     this.#folderTimes.set('', entry.mtime);
   }
@@ -235,7 +241,7 @@ export class TreeWriter implements TarSink {
 
   /** Returns the path of a hard link's target. If only a lower layer has the file, copies it into this layer first. */
   #linkTarget(entry: TarEntry): string {
-    const parts = cleanParts(entry.linkName);
+    const parts = cleanParts(entry.linkName, this.#opts);
     const base = parts.pop();
     if (base === undefined) throw breakout(entry.linkName);
     const path = `${this.#folders.ensure(parts).path}/${base}`;
@@ -292,13 +298,13 @@ function requireSameKind(path: string, entry: TarEntry): void {
   );
 }
 
-/** Splits a name into its parts and resolves `.` and `..`. Throws if the name leads out of the tree. */
-function cleanParts(name: string): string[] {
+/** Splits a name into its parts and resolves `.` and `..`. Throws if the name leads out of the tree, unless `asChroot` is set. */
+function cleanParts(name: string, { asChroot }: TreeWriterOpts): string[] {
   const parts: string[] = [];
   for (const part of name.split('/')) {
     if (part === '' || part === '.') continue;
     if (part !== '..') parts.push(part);
-    else if (parts.pop() === undefined) throw breakout(name);
+    else if (parts.pop() === undefined && !asChroot) throw breakout(name);
   }
   return parts;
 }

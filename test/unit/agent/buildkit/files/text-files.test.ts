@@ -5,7 +5,7 @@ import { TextFiles } from '#agent/buildkit/files/text-files.ts';
 type Stat = Parameters<TextFiles['add']>[0];
 
 function statOf(path: string, more: Partial<Stat> = {}): Stat {
-  const empty = { uid: 0, gid: 0, size: 0, modTime: 0, linkname: '', devmajor: 0, devminor: 0, xattrs: {} };
+  const empty = { size: 0, modTime: 0, linkname: '', devmajor: 0, devminor: 0 };
   return { ...empty, path, mode: goMode('file', 0o644), ...more };
 }
 

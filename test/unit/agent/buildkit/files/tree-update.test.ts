@@ -11,7 +11,7 @@ const TIME_NS = 1_700_000_000_250_000_000;
 const TIME_MS = 1_700_000_000_250;
 
 function fileOf(path: string, content: string, more: Partial<Stat> = {}): Stat {
-  const empty = { uid: 0, gid: 0, linkname: '', devmajor: 0, devminor: 0, xattrs: {} };
+  const empty = { linkname: '', devmajor: 0, devminor: 0 };
   return { ...empty, path, mode: goMode('file', 0o640), size: content.length, modTime: TIME_NS, ...more };
 }
 
@@ -54,6 +54,14 @@ test('second build: only changed files are sent, also those of the same size and
   t.deepEqual(await receive(folder, after), ['small']);
   t.is(readFileSync(join(folder, 'small'), 'utf8'), 'new');
   t.deepEqual(readdirSync(folder).sort(), ['empty', 'large', 'same', 'small']);
+});
+
+test('second build: a file with a time in whole seconds is sent again, as its content may differ', async (t) => {
+  const folder = folderFor(t);
+  const stat = fileOf('version', '1.0', { modTime: 1_700_000_001e9 });
+  await receive(folder, [[stat, '1.0']]);
+  await receive(folder, [[stat, '1.1']]);
+  t.is(readFileSync(join(folder, 'version'), 'utf8'), '1.1');
 });
 
 test('broken transfer: incomplete files are sent again', async (t) => {

@@ -18,8 +18,15 @@ test('folder as a layer: two threads give the same archive and files as one', as
   const copy = async (name: string, ...parts: CopyPart[]): Promise<unknown> => {
     const upper = join(folder, name);
     mkdirSync(join(upper, 'dest'), { recursive: true });
-    const layer = { root: upper, upper, archive: `${upper}.tar.gz`, chmod: '600' };
-    const given = { from, to: join(upper, 'dest'), exclude: ['left-out'], owner: undefined, mode: undefined };
+    const layer = { root: upper, upper, archive: `${upper}.tar.gz` };
+    const given = {
+      from,
+      to: join(upper, 'dest'),
+      exclude: ['left-out'],
+      owner: undefined,
+      chmod: '600',
+      kept: new Map(),
+    };
     const placed = structuredClone(placeFolder(given, layer));
     const results = await Promise.all(parts.map((part) => copyAsLayer(placed, part, CONTEXT)));
     const written = join(upper, 'dest', 'link');

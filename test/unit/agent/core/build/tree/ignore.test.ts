@@ -1,7 +1,9 @@
 import test from 'ava';
-import { IgnorePatterns } from '#agent/core/build/tree/ignore.ts';
+import { ignorePatternsIn, PathPatterns } from '#agent/core/build/tree/ignore.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import fc from '#test/support/fast-check.ts';
+
+const patternsOf = (file: string): PathPatterns => new PathPatterns(ignorePatternsIn(file));
 
 const CASES: readonly [patterns: string, path: string, ignored: boolean][] = [
   ['*.md', 'README.md', true],
@@ -17,6 +19,12 @@ const CASES: readonly [patterns: string, path: string, ignored: boolean][] = [
   ['a/**/z', 'a/z', true],
   ['a/**/z', 'a/b/c/z', true],
   ['**', 'anything/at/all', true],
+  ['**.log', 'a/b.log', true],
+  ['**.lo?', 'a/b.log', false],
+  ['**/*.log\n!keep', 'keep/a.log', true],
+  ['[!a]', '!', true],
+  ['[z-a]', 'b', false],
+  ['[\\]\\-]', '-', true],
   ['?.txt', 'a.txt', true],
   ['?.txt', 'ab.txt', false],
   ['[a-c].txt', 'b.txt', true],
@@ -37,13 +45,13 @@ const CASES: readonly [patterns: string, path: string, ignored: boolean][] = [
 
 test('dockerignore: patterns match as in Docker, and the last match decides', (t) => {
   for (const [patterns, path, ignored] of CASES) {
-    t.is(new IgnorePatterns(patterns).matches(path), ignored, `${JSON.stringify(patterns)} on ${path}`);
+    t.is(patternsOf(patterns).matches(path), ignored, `${JSON.stringify(patterns)} on ${path}`);
   }
 });
 
 test('dockerignore: a malformed pattern is refused with its line', (t) => {
-  for (const line of ['[a', 'a\\', '[]', '!']) {
-    t.throws(() => new IgnorePatterns(line), { instanceOf: ShoalError, message: /pattern/ }, line);
+  for (const line of ['[a', 'a\\', '[]', '[^]', '[a-]', '[-a]', '!']) {
+    t.throws(() => patternsOf(line), { instanceOf: ShoalError, message: /pattern/ }, line);
   }
 });
 
@@ -54,7 +62,7 @@ test('dockerignore: a plain path matches itself and its content; any other text 
   );
   fc.assert(
     fc.property(path, (parts) => {
-      const patterns = new IgnorePatterns(parts.join('/'));
+      const patterns = patternsOf(parts.join('/'));
       t.true(patterns.matches(parts.join('/')));
       t.true(patterns.matches([...parts, 'in'].join('/')));
       t.false(patterns.matches(`${parts.join('/')}x`));
@@ -63,7 +71,7 @@ test('dockerignore: a plain path matches itself and its content; any other text 
   fc.assert(
     fc.property(fc.string(), fc.string(), (line, name) => {
       try {
-        new IgnorePatterns(line).matches(name);
+        patternsOf(line).matches(name);
       } catch (error) {
         t.true(error instanceof ShoalError, String(error));
       }

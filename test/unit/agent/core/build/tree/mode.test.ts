@@ -11,6 +11,11 @@ test('--chmod: octal numbers and words change the mode as chmod does', (t) => {
   t.is(changed('a+x', 0o644), '755');
   t.is(changed('o-rwx,g+s', 0o777), '2770');
   t.is(changed('+t', 0o777), '1777');
+  t.is(changed('g=u,o-g', 0o747), '770');
+  t.is(changed('a-X', 0o755), '644');
+  t.is(changed('o+t', 0o777), '777');
+  t.is(changed('a-x,u+X', 0o655), '744');
+  t.is(changed('0000644', 0), '644');
   t.is(changed('go=', 0o755), '700');
 });
 
