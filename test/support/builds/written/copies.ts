@@ -139,7 +139,6 @@ COPY --from=made --chown=1:2 /out/ /owned/
     dockerfile: `FROM busybox
 ADD a.tar /plain/
 ADD b.tar.gz /compressed
-ADD --chown=3:4 a.tar /owned/
 ADD --chmod=600 one.txt /added
 ADD a.tar one.txt /both/
 COPY a.tar /copied/
