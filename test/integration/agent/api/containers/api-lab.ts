@@ -10,7 +10,7 @@ import { timeLimit } from '#test/support/wait-for.ts';
 export type CreateBody = Partial<ContainerConfig> & { readonly HostConfig?: HostConfig };
 
 /** The parts of GET /containers/{id}/json that the tests read. */
-export interface Inspected {
+interface Inspected {
   readonly Id: string;
   readonly Config: ContainerConfig;
   readonly HostConfig: HostConfig;
