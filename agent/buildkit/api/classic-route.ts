@@ -1,116 +1,127 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
-import { randomId } from '../../core/build/build.ts';
+import { type BuildOptions, randomId } from '../../core/build/build.ts';
+import { fullName } from '../../core/image/reference.ts';
 import type { Builds } from '../builds/builds.ts';
+import { isOn } from '../exporters/image-options.ts';
 import type { FrontendOptions } from '../solve/frontend.ts';
 import { type ControlModules, runBuild } from './control.ts';
 
 /** Sends a message of the JSON stream that answers the request. */
 export type WriteMessage = (message: object) => Promise<void>;
 
+/** The parameters of POST /build. */
+export interface BuildQuery {
+  readonly options: BuildOptions;
+  /** Address of the context. Empty: it is the request's body. `client-session`: the client's session serves it. */
+  readonly remote: string;
+  /** Id of the client's session; empty if it has none. */
+  readonly session: string;
+  readonly outputs: readonly BuildMessages['Typed'][];
+}
+
+export interface ClassicRequest extends BuildQuery {
+  readonly body: AsyncIterable<Uint8Array>;
+}
+
 /**
- * Handles `POST /build?version=2`, the route by which docker 18.09 to 22 use BuildKit without the buildx plugin. Runs an
- * ordinary BuildKit build and sends its status as a JSON stream.
+ * Handles `POST /build?version=2`, the route by which SDKs and docker 18.09 to 22 use BuildKit. Runs an ordinary BuildKit
+ * build and sends its status as a JSON stream. Returns the id of the image; undefined if the build stored none.
  */
 export async function buildByQuery(
   builds: Builds,
-  query: URLSearchParams,
+  query: ClassicRequest,
   signal: AbortSignal,
   write: WriteMessage,
   modules: ControlModules,
-): Promise<void> {
+): Promise<string | undefined> {
   const request = solveRequest(query, randomId(modules.random).slice(0, 25));
-  const { log } = builds.open(request.ref);
+  const build = builds.open(request.ref);
+  const bodyRead = Promise.withResolvers<void>();
+  build.auths = query.options.auths;
+  if (query.remote === '') build.upload = notifyAtEnd(query.body, bodyRead.resolve);
+  else bodyRead.resolve();
   const report = async (): Promise<void> => {
-    for await (const update of log.read(signal)) {
+    // Some clients and proxies stop sending the body when the response begins.
+    await bodyRead.promise;
+    for await (const update of build.log.read(signal)) {
       const status = buildkitCodec.encode('Status', update);
       await write({ id: 'moby.buildkit.trace', aux: Buffer.from(status).toString('base64') });
     }
   };
-  const [result] = await Promise.allSettled([runBuild(builds, request, signal, modules), report()]);
+  const running = runBuild(builds, request, signal, modules).finally(bodyRead.resolve);
+  const [result] = await Promise.allSettled([running, report()]);
   if (result.status === 'rejected') throw result.reason;
   const id = result.value['containerimage.config.digest'];
-  if (id === undefined) return;
+  if (id === undefined || !request.exporters.some(isStored)) return undefined;
   await write({ id: 'moby.image.id', aux: { ID: id } });
-  if (isOn(query, 'q')) await write({ stream: `${id}\n` });
+  return id;
 }
 
-function solveRequest(query: URLSearchParams, ref: string): BuildMessages['SolveRequest'] {
-  const remote = query.get('remote') ?? '';
-  if (remote !== 'client-session')
-    throw new ShoalError(
-      'NOT_IMPLEMENTED',
-      `builds with BuildKit need their files from the client's session (remote=client-session), not ${JSON.stringify(remote)}`,
-    );
-  const names = query.getAll('t').filter((name) => name !== '');
-  const image = { type: 'moby', attrs: { name: names.join(',') } };
-  const outputs = parsed<{ Type: string; Attrs?: Record<string, string> }[]>(query, 'outputs') ?? [];
-  const exporters = outputs.map(({ Type: type, Attrs: attrs = {} }) => ({ type, attrs }));
-  const cacheFrom = parsed<string[]>(query, 'cachefrom') ?? [];
-  const imports = cacheFrom.map((name) => ({ type: 'registry', attrs: { ref: name } }));
-  const options = optionsOf(query);
-  const isInline = /^(1|t|true)$/i.test(options['build-arg:BUILDKIT_INLINE_CACHE'] ?? '');
+async function* notifyAtEnd(body: ClassicRequest['body'], onEnd: () => void): AsyncGenerator<Uint8Array> {
+  yield* body;
+  onEnd();
+}
+
+function solveRequest(query: BuildQuery, ref: string): BuildMessages['SolveRequest'] {
+  const { options, session } = query;
+  const frontendAttrs = frontendOptionsOf(query);
+  const inlineArg = 'build-arg:BUILDKIT_INLINE_CACHE';
+  const isInline = frontendAttrs[inlineArg] !== '' && isOn(frontendAttrs, inlineArg);
   return {
     ...buildkitCodec.decode('SolveRequest', new Uint8Array()),
     ref,
-    cache: { exports: isInline ? [{ type: 'inline', attrs: {} }] : [], imports },
-    entitlements: query.get('networkmode') === 'host' ? ['network.host'] : [],
-    session: query.get('session') ?? '',
+    cache: {
+      ...buildkitCodec.decode('Caches', new Uint8Array()),
+      exports: isInline ? [{ type: 'inline', attrs: {} }] : [],
+      importRefs: [...options.cacheFrom],
+    },
+    entitlements: options.network === 'host' ? ['network.host'] : [],
+    session,
     frontend: 'dockerfile.v0',
-    frontendAttrs: options,
-    exporters: exporters.length > 0 ? exporters : [image],
+    frontendAttrs,
+    exporters: exportersOf(query),
   };
 }
 
-/** Maps query parameters to the frontend options with the same meaning. */
-const OPTIONS = {
-  dockerfile: 'filename',
-  target: 'target',
-  platform: 'platform',
-  networkmode: 'force-network-mode',
-  shmsize: 'shm-size',
-  cgroupparent: 'cgroup-parent',
-  memory: 'memory',
-  memswap: 'memswap',
-  cpushares: 'cpushares',
-  cpuperiod: 'cpuperiod',
-  cpuquota: 'cpuquota',
-  cpusetcpus: 'cpusetcpus',
-  cpusetmems: 'cpusetmems',
-} as const;
+/** Returns the outputs, by default one to the image store. The tags of the request name the stored images. */
+function exportersOf({ outputs, options: { tags } }: BuildQuery): BuildMessages['Typed'][] {
+  const names = tags.length > 0 && { name: tags.map(fullName).join(',') };
+  return (outputs.length > 0 ? outputs : [{ type: 'moby', attrs: {} }])
+    .filter(({ type }) => type !== 'cacheonly')
+    .map((output) => (isStored(output) ? { ...output, attrs: { ...output.attrs, ...names } } : output));
+}
 
-/** Converts the query parameters to options of the Dockerfile frontend. */
-function optionsOf(query: URLSearchParams): FrontendOptions {
-  const plain = Object.entries(OPTIONS).map(([name, option]) => [option, query.get(name) ?? '']);
-  const mapped = (name: string, prefix: string): [string, string][] =>
-    Object.entries(parsed<Record<string, string | null>>(query, name) ?? {}).flatMap(([key, value]) =>
-      value === null ? [] : [[prefix + key, value]],
-    );
-  const ulimits = parsed<{ Name: string; Soft: number; Hard: number }[]>(query, 'ulimits') ?? [];
-  return {
-    ...Object.fromEntries(plain.filter(([, value]) => value !== '')),
-    ...Object.fromEntries([...mapped('buildargs', 'build-arg:'), ...mapped('labels', 'label:')]),
-    ...(ulimits.length > 0 && {
-      ulimit: ulimits.map(({ Name, Soft, Hard }) => `${Name}=${Soft}:${Hard}`).join(','),
-    }),
-    ...(query.get('extrahosts') && { 'add-hosts': query.getAll('extrahosts').join(',') }),
-    ...(isOn(query, 'nocache') && { 'no-cache': '' }),
-    ...(isOn(query, 'pull') && { 'image-resolve-mode': 'pull' }),
+function isStored({ type }: BuildMessages['Typed']): boolean {
+  return type === 'moby' || type === 'image';
+}
+
+/** Converts the parameters to options of the Dockerfile frontend. */
+function frontendOptionsOf({ options, remote }: BuildQuery): FrontendOptions {
+  const { host } = options;
+  const given = {
+    context: remote === 'client-session' ? '' : remote,
+    // Docker takes `.` for the default name.
+    filename: options.dockerfile === '.' ? '' : options.dockerfile,
+    target: options.target,
+    platform: options.platform,
+    'image-resolve-mode': options.pull ? 'pull' : '',
+    'force-network-mode': options.network,
+    'add-hosts': host.ExtraHosts?.join(','),
+    ulimit: host.Ulimits?.map(({ Name, Soft, Hard }) => `${Name}=${Soft}:${Hard}`).join(','),
+    'shm-size': host.ShmSize,
+    'cgroup-parent': host.CgroupParent,
+    memory: host.Memory,
+    memswap: host.MemorySwap,
+    cpushares: host.CpuShares,
+    cpuperiod: host.CpuPeriod,
+    cpuquota: host.CpuQuota,
+    cpusetcpus: host.CpusetCpus,
+    cpusetmems: host.CpusetMems,
   };
-}
-
-function isOn(query: URLSearchParams, name: string): boolean {
-  return /^(1|true)$/i.test(query.get(name) ?? '');
-}
-
-function parsed<T>(query: URLSearchParams, name: string): T | null {
-  const text = query.get(name) ?? '';
-  if (text === '') return null;
-  try {
-    return JSON.parse(text) as T | null;
-  } catch (error) {
-    throw invalid(`build option ${name}: expected JSON, got ${JSON.stringify(text)}`, {
-      cause: error,
-    });
-  }
+  return Object.fromEntries<string>([
+    ...Object.entries(given).flatMap(([name, value]) => (value ? [[name, String(value)] as const] : [])),
+    ...[...options.buildArgs].map(([name, value]) => [`build-arg:${name}`, value] as const),
+    ...Object.entries(options.labels).map(([name, value]) => [`label:${name}`, value] as const),
+    ...(options.noCache === true ? [['no-cache', ''] as const] : []),
+  ]);
 }

@@ -5,6 +5,7 @@ import type { BuildRecord } from '../builds/build-record.ts';
 import type { Builds } from '../builds/builds.ts';
 import type { BuildHistory } from '../builds/history.ts';
 import { controlSolve } from '../solve/control-solve.ts';
+import { checkSolveRequest } from '../solve/unsupported-requests.ts';
 import type { GatewayModules } from './gateway.ts';
 import { VERSION, workerOf } from './workers.ts';
 
@@ -50,6 +51,7 @@ export async function runBuild(
   signal.addEventListener('abort', cancel, { once: true });
   build.request.resolve(request);
   try {
+    checkSolveRequest(request);
     await endWithSession(build, request.session, modules);
     const response = await controlSolve(build, request, modules);
     remember(build, request, response, undefined, modules);
@@ -59,6 +61,9 @@ export async function runBuild(
     throw error;
   } finally {
     signal.removeEventListener('abort', cancel);
+    // The history keeps the record, but must not keep credentials or the request's connection.
+    build.auths = {};
+    build.upload = undefined;
     builds.end(build, () => {
       modules.results.forget(build.ref);
       modules.remotes.forget(build.ref);
@@ -67,7 +72,6 @@ export async function runBuild(
 }
 
 async function endWithSession(build: BuildRecord, id: string, { sessions }: ControlModules): Promise<void> {
-  if (id === '') return;
   const session = await sessions.find(id, build.signal);
   session.closed.addEventListener('abort', () => build.cancel(), { once: true });
 }

@@ -5,6 +5,7 @@ import type { Builds } from '../builds/builds.ts';
 import { type FrontendModules, solveDockerfile } from '../solve/dockerfile-frontend.ts';
 import type { RemoteResults } from '../solve/remote-results.ts';
 import { type BuildResult, resultIdIn, resultReferenceOf } from '../solve/results.ts';
+import { checkBridgeRequest } from '../solve/unsupported-requests.ts';
 import { pong } from './workers.ts';
 
 const SERVICE = '/moby.buildkit.v1.frontend.LLBBridge/';
@@ -17,18 +18,27 @@ export interface GatewayModules extends FrontendModules {
 /** The methods with which a client directs a build between Control.Solve and its export. */
 export function gatewayMethods(builds: Builds, modules: GatewayModules): [string, Method][] {
   const { results, remotes } = modules;
-  const buildOf = ({ metadata }: CallContext): BuildRecord =>
-    builds.open(String(metadata[BUILD_HEADER] ?? ''));
+  const buildOf = ({ metadata }: CallContext): BuildRecord => {
+    const build = builds.open(String(metadata[BUILD_HEADER] ?? ''));
+    build.isDirected = true;
+    return build;
+  };
   const methods = {
-    Ping: method('Empty', 'Pong', () => Promise.resolve(pong(modules))),
+    Ping: method('Empty', 'Pong', (_request, context) => {
+      if (context.metadata[BUILD_HEADER] !== undefined) buildOf(context);
+      return Promise.resolve(pong(modules));
+    }),
     Solve: method('BridgeSolveRequest', 'BridgeSolveResponse', async (request, context) => {
       const build = buildOf(context);
       // Ctrl-C cancels this call.
       context.signal.addEventListener('abort', () => build.cancel(), { once: true });
-      const { frontend, frontendOpt: options, frontendInputs: inputs, definition } = request;
+      checkBridgeRequest(request);
+      const { frontend, frontendOpt: options, frontendInputs: inputs, definition, cacheImports } = request;
       if (frontend !== '' || !definition)
         return {
-          result: resultMessage(await solveDockerfile(build, { frontend, options, inputs }, modules)),
+          result: resultMessage(
+            await solveDockerfile(build, { frontend, options, inputs, cacheImports }, modules),
+          ),
         };
       const known = resultIdIn(definition);
       if (known !== undefined) return { result: resultMessage(results.find(known)) };

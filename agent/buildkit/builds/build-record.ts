@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { CANCELED } from '#proto/rpc/h2/status.ts';
+import type { RegistryAuth } from '../../core/engine.ts';
 import { StatusLog } from './status-log.ts';
 import { Vertex, type VertexOpts } from './vertex.ts';
 
@@ -11,6 +12,12 @@ export class BuildRecord {
   readonly createdAtMs: number;
   /** The frontend's options, for the history. */
   options: Readonly<Record<string, string>> = {};
+  /** The context, if it is the body of the request that started the build. */
+  upload: AsyncGenerator<Uint8Array> | undefined;
+  /** Credentials by registry that came with that request. Those of the client's session take precedence. */
+  auths: Readonly<Record<string, RegistryAuth>> = {};
+  /** True after the client's first call to the gateway for this build. */
+  isDirected = false;
   readonly #clock: Clock;
   readonly #cancelled = new AbortController();
   /** The request of Control.Solve, which may arrive after other calls. */
@@ -39,6 +46,13 @@ export class BuildRecord {
 
   vertex(opts: VertexOpts): Vertex {
     return new Vertex(this.ref, opts, { log: this.log, clock: this.#clock });
+  }
+
+  /** Shows a warning as a line in the client's progress display. */
+  warn(text: string): void {
+    this.vertex({ name: `WARNING: ${text}` })
+      .begin()
+      .end();
   }
 
   /** Runs `work` and shows it as a vertex (one line) in the client's progress display. */

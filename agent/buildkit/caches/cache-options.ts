@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import {
   ANY,
@@ -34,18 +35,58 @@ const FROM: Readonly<Record<string, SupportedOptions>> = {
   local: { src: ANY, digest: ANY, tag: ANY },
 };
 
-/** Returns the caches of a build request. NOT_IMPLEMENTED if one has a type or option that is not supported. */
-export function cachesOf({ cache }: Pick<BuildMessages['SolveRequest'], 'cache'>): {
+interface Caches {
   readonly exports: readonly CacheOption[];
   readonly imports: readonly CacheOption[];
-} {
-  const { exports = [], imports = [] } = cache ?? {};
+}
+
+/**
+ * Returns the caches of a build request. `more` are imports that the client gave to the frontend. NOT_IMPLEMENTED if a cache
+ * has a type or option that is not supported.
+ */
+export function cachesOf(
+  { cache }: Pick<BuildMessages['SolveRequest'], 'cache'>,
+  more: readonly CacheOption[] = [],
+): Caches {
+  const { exportRef = '', exportAttrs, importRefs = [] } = cache ?? {};
+  const exports = [...(cache?.exports ?? []), ...(exportRef ? [inRegistry(exportRef, exportAttrs)] : [])];
+  const imports = distinct([...(cache?.imports ?? []), ...more, ...importRefs.map((ref) => inRegistry(ref))]);
   for (const option of exports) {
     check(option, TO, '--cache-to');
     imageOptionsOf(option.attrs, undefined);
   }
   for (const option of imports) check(option, FROM, '--cache-from');
   return { exports, imports };
+}
+
+/** Returns the caches that the frontend options `cache-imports` (JSON) and `cache-from` (names in registries) name. */
+export function cacheImportsIn(options: Readonly<Record<string, string>>): CacheOption[] {
+  const text = options['cache-imports'] || 'null';
+  const entries = maybeParseJson(text === 'null' ? '[]' : text);
+  if (!Array.isArray(entries) || !entries.every(isJsonObject))
+    throw invalid(`build option cache-imports: expected a JSON list of caches, got ${JSON.stringify(text)}`);
+  const refs = (options['cache-from'] ?? '').split(',').filter((ref) => ref !== '');
+  return [...entries.map(cacheOfJson), ...refs.map((ref) => inRegistry(ref))];
+}
+
+function cacheOfJson({ Type, Attrs }: Record<string, unknown>): CacheOption {
+  const attrs = Object.entries(isJsonObject(Attrs) ? Attrs : {});
+  return {
+    type: String(Type),
+    attrs: Object.fromEntries(attrs.map(([name, value]) => [name, String(value)])),
+  };
+}
+
+function inRegistry(ref: string, attrs: CacheOption['attrs'] = {}): CacheOption {
+  return { type: 'registry', attrs: { ...attrs, ref } };
+}
+
+/** Keeps the first mention of each cache. Clients name a cache in several places, for daemons of different ages. */
+function distinct(caches: readonly CacheOption[]): CacheOption[] {
+  const keys = caches.map(({ type, attrs }) =>
+    [type, attrs['ref'], attrs['src'], attrs['digest']].join('\n'),
+  );
+  return caches.filter((_cache, index) => keys.indexOf(keys[index] ?? '') === index);
 }
 
 function check({ type, attrs }: CacheOption, known: typeof TO, option: string): void {

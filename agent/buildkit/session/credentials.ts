@@ -1,3 +1,4 @@
+import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
 import { BuildArgs } from '../../core/build/language/build-args.ts';
 import { readDockerfile } from '../../core/build/language/instruction-parser.ts';
@@ -50,10 +51,17 @@ export async function credentialsFor(
 ): Promise<RegistryAuth | undefined> {
   if (!session.offers(GET_CREDENTIALS)) return undefined;
   const host = domain === DEFAULT_DOMAIN ? DEFAULT_HOST : domain;
-  const { username, secret } = await session.call(GET_CREDENTIALS, { host }, { signal });
+  const { username, secret } = await session
+    .call(GET_CREDENTIALS, { host }, { signal })
+    .catch(noneIfUnimplemented);
   if (secret === '') return undefined;
   // A secret without a user name is an identity token.
   return username === '' ? { identitytoken: secret } : { username, password: secret };
+}
+
+function noneIfUnimplemented(error: unknown): { username: string; secret: string } {
+  if (error instanceof GrpcError && error.code === 'UNIMPLEMENTED') return { username: '', secret: '' };
+  throw error;
 }
 
 /** Returns the images that FROM and `--from` name. Invalid instructions are reported by the build itself. */

@@ -1,10 +1,10 @@
-import type { IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders } from 'node:http';
 import { type Clock, sleepOn } from '#proto/base/clock.ts';
 import type { BuildInput, BuildMessage, BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { CallbackClient, type CallOpts, type Exchange, type RemoteMethod } from '#proto/rpc/h2/client.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
-import { CHECK_HEALTH } from './session-methods.ts';
+import { CHECK_HEALTH, GET_CREDENTIALS } from './session-methods.ts';
 
 const HEADER = 'x-docker-expose-session-';
 /** How long a build waits for its session, which the client opens at the same time. */
@@ -13,25 +13,28 @@ const HEALTH_PERIOD_MS = 5_000;
 /** A client that does not answer for this long, such as a sleeping laptop, is disconnected, which ends its builds. */
 const HEALTH_TIMEOUT_MS = 15_000;
 
+type Connection = Pick<TakenSocket, 'socket'>;
+
 /** A connection on which a build client serves its files, secrets and credentials. */
 export class ClientSession {
   readonly id: string;
   /** Identifies the client's folder across builds. Empty if the client has none. */
   readonly sharedKey: string;
   readonly #methods: ReadonlySet<string>;
-  readonly #client: CallbackClient;
-
-  constructor({ headersDistinct }: IncomingMessage, taken: TakenSocket) {
-    const header = (name: string): string[] => headersDistinct[HEADER + name] ?? [];
-    this.id = header('uuid')[0] ?? '';
-    this.sharedKey = header('sharedkey')[0] ?? '';
-    this.#methods = new Set(header('grpc-method').map((path) => path.toLowerCase()));
-    this.#client = new CallbackClient(taken);
-  }
-
+  readonly #client: CallbackClient | undefined;
   /** Aborts when the client has disconnected. */
-  get closed(): AbortSignal {
-    return this.#client.closed;
+  readonly closed: AbortSignal;
+
+  /** Without a connection, the session offers no method. */
+  constructor(headers: IncomingHttpHeaders, connection?: Connection) {
+    const header = (name: string): string => String(headers[HEADER + name] ?? '');
+    this.id = header('uuid');
+    this.sharedKey = header('sharedkey');
+    // dockerode lists no methods, but serves credentials.
+    const methods = header('grpc-method') || GET_CREDENTIALS.path;
+    this.#methods = new Set(connection ? methods.toLowerCase().split(/,\s*/) : []);
+    this.#client = connection && new CallbackClient(connection);
+    this.closed = this.#client?.closed ?? new AbortController().signal;
   }
 
   offers({ path }: { readonly path: string }): boolean {
@@ -42,8 +45,7 @@ export class ClientSession {
     method: RemoteMethod<Request, Response>,
     opts?: CallOpts,
   ): Exchange<Request, Response> {
-    this.#checkOffered(method);
-    return this.#client.open(method, opts);
+    return this.#clientFor(method).open(method, opts);
   }
 
   async call<Request extends BuildMessage, Response extends BuildMessage>(
@@ -51,13 +53,12 @@ export class ClientSession {
     message: BuildInput<Request>,
     opts?: CallOpts,
   ): Promise<BuildMessages[Response]> {
-    this.#checkOffered(method);
-    return await this.#client.call(method, message, opts);
+    return await this.#clientFor(method).call(method, message, opts);
   }
 
-  #checkOffered({ path }: { readonly path: string }): void {
-    if (!this.offers({ path }))
-      throw new GrpcError('UNIMPLEMENTED', `the build client does not offer ${path}`);
+  #clientFor({ path }: { readonly path: string }): CallbackClient {
+    if (this.#client && this.offers({ path })) return this.#client;
+    throw new GrpcError('UNIMPLEMENTED', `the build client does not offer ${path}`);
   }
 
   /** Closes the connection if the client stops answering. Resolves when the connection has closed. */
@@ -72,7 +73,7 @@ export class ClientSession {
   }
 
   close(): void {
-    this.#client[Symbol.dispose]();
+    this.#client?.[Symbol.dispose]();
   }
 }
 
@@ -86,17 +87,21 @@ export class Sessions {
     this.#clock = clock;
   }
 
-  /** Adds the session that a client opens with this request, until it disconnects. */
-  async add(request: IncomingMessage, taken: TakenSocket): Promise<void> {
-    const session = new ClientSession(request, taken);
+  /** Adds the session that a client opens with these headers, until it disconnects. */
+  async add(headers: IncomingHttpHeaders, connection: Connection): Promise<void> {
+    const session = new ClientSession(headers, connection);
     this.#open.set(session.id, session);
     for (const found of this.#waiting.get(session.id) ?? []) found(session);
     await session.watchHealth(this.#clock);
     if (this.#open.get(session.id) === session) this.#open.delete(session.id);
   }
 
-  /** Returns the session with this id, waiting up to OPEN_WAIT_MS for the client to open it. NOT_FOUND after that. */
+  /**
+   * Returns the session with this id, waiting up to OPEN_WAIT_MS for the client to open it. NOT_FOUND after that. A build
+   * without a session has the empty id, and gets a session that offers nothing.
+   */
   async find(id: string, signal: AbortSignal): Promise<ClientSession> {
+    if (id === '') return new ClientSession({});
     const known = this.#open.get(id);
     if (known) return known;
     signal.throwIfAborted();

@@ -34,7 +34,7 @@ export async function controlSolve(
   const result =
     frontend === ''
       ? await returnedResult(build, modules)
-      : await solveDockerfile(build, { frontend, options, inputs }, modules);
+      : await solveDockerfile(build, { frontend, options, inputs, cacheImports: [] }, modules);
   if (request.internal || result === undefined) return {};
   using steps = result.steps;
   const session = await modules.sessions.find(request.session, build.signal);
@@ -89,12 +89,19 @@ function epochOf(options: FrontendOptions): string | undefined {
   return options['build-arg:SOURCE_DATE_EPOCH'];
 }
 
+/** How long a build without a frontend waits for the client's first call to the gateway, which clients make at once. */
+const GATEWAY_WAIT_MS = 10_000;
+
 /** Waits for the result that the client returns after it has directed the build itself. */
 async function returnedResult(
   build: BuildRecord,
-  { results }: FrontendModules,
+  { results, clock }: FrontendModules,
 ): Promise<BuildResult | undefined> {
-  const { result, error } = await build.returned.promise;
+  const cancelTimer = clock.timer(GATEWAY_WAIT_MS, () => {
+    if (!build.isDirected)
+      build.returned.reject(invalid('the request names no frontend: use the frontend dockerfile.v0'));
+  });
+  const { result, error } = await build.returned.promise.finally(cancelTimer);
   if (error && error.code !== 0) throw errorOfStatus(error.code, error.message, error.details);
   const id = result?.ref?.id ?? '';
   return id === '' ? undefined : results.find(id);

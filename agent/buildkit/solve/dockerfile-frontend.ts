@@ -8,7 +8,7 @@ import { StepResults } from '../../core/build/step-results.ts';
 import type { BuildkitModules } from '../api/modules.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { VertexReport } from '../builds/build-report.ts';
-import { cachesOf } from '../caches/cache-options.ts';
+import { type CacheOption, cacheImportsIn, cachesOf } from '../caches/cache-options.ts';
 import { importCaches } from '../caches/import-caches.ts';
 import type { ContextTrees } from '../files/context-trees.ts';
 import { fetchAuths } from '../session/credentials.ts';
@@ -36,6 +36,7 @@ export interface FrontendRequest {
   readonly frontend: string;
   readonly options: FrontendOptions;
   readonly inputs: Readonly<Record<string, BuildMessages['Definition']>>;
+  readonly cacheImports: readonly CacheOption[];
 }
 
 export interface FrontendModules extends BuildkitModules {
@@ -47,7 +48,7 @@ export interface FrontendModules extends BuildkitModules {
 /** Builds the client's Dockerfile. The steps run at once, whereas BuildKit defers them; clients see no difference. */
 export async function solveDockerfile(
   build: BuildRecord,
-  { frontend, options, inputs }: FrontendRequest,
+  { frontend, options, inputs, cacheImports }: FrontendRequest,
   modules: FrontendModules,
 ): Promise<BuildResult> {
   build.options = options;
@@ -55,14 +56,14 @@ export async function solveDockerfile(
   const { sessions, trees, results, images } = modules;
   const { signal } = build;
   const request = await build.request.promise;
-  const { imports } = cachesOf(request);
+  const { imports } = cachesOf(request, [...cacheImports, ...cacheImportsIn(options)]);
   const privileges = privilegesOf(request.entitlements, modules.entitlements);
   const session = await sessions.find(request.session, signal);
   const client = { build, session, trees };
   using remote = await fetchRemoteContext(client, { options, inputs }, modules);
   const { file, vertex, exclude } = await fetchDefinition(client, options, remote?.path);
   checkSyntaxLine(file, options);
-  const plain = { ...buildOptionsOf(options, {}), ...privileges };
+  const plain = { ...buildOptionsOf(options, build.auths), ...privileges };
   const check = (): LintResult => checkDockerfile(file, options, images.store);
   try {
     const question = options['requestid'];
@@ -72,8 +73,9 @@ export async function solveDockerfile(
     throw describe(error, file, {});
   }
   const contexts = Object.values(withPrefix(options, 'context:'));
-  const auths = await fetchAuths(session, file.text, plain, { contexts, store: images.store, signal });
-  const opts = { options, inputs, exclude, remote: remote?.path };
+  const asked = await fetchAuths(session, file.text, plain, { contexts, store: images.store, signal });
+  const auths = { ...plain.auths, ...asked };
+  const opts = { options, inputs, exclude, remote: remote?.files };
   using sources = new SessionSources(client, modules, opts);
   const imported = await importCaches(
     { build, session, platforms: wantedPlatforms(plain.platform) },

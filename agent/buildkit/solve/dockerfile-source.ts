@@ -43,9 +43,10 @@ export async function fetchDefinition(
   // Most builds need the context's .dockerignore, so prefetch it. Its transfer and errors are shown only if it is used.
   const ignoreFile = remote === undefined ? fetchTexts(client, 'context', [IGNORE_FILE]) : undefined;
   ignoreFile?.catch(() => undefined);
+  const dirName = options['dockerfilekey'];
   const [found, vertex] = await client.build.show(title, async (line) => [
-    remote === undefined || options['dockerfilekey'] === 'dockerfile'
-      ? textsOf(await fetchTexts(client, 'dockerfile', [...names, ignoreName]), line)
+    remote === undefined || dirName
+      ? textsOf(await fetchTexts(client, dirName || 'dockerfile', [...names, ignoreName]), line)
       : await textsIn(remote, names),
     line.digest,
   ]);

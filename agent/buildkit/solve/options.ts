@@ -2,13 +2,17 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
 import { buildHostConfig } from '../../core/build/container-settings.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
+import { FLAG, ON } from '../exporters/image-options.ts';
 import type { FrontendOptions } from './frontend.ts';
 
-/** Converts the options of BuildKit's Dockerfile frontend to build options. As in BuildKit, unknown ones are ignored. */
+/**
+ * Converts the options of BuildKit's Dockerfile frontend to build options. As in BuildKit, unknown ones are ignored.
+ * `local-sessionid:NAME` has no effect: it names a second session with a folder that the build's own session serves, too.
+ */
 export function buildOptionsOf(given: FrontendOptions, auths: BuildOptions['auths']): BuildOptions {
   refuseUnsupported(given);
   const { target, platform } = given;
-  const hostname = given['hostname'] ?? given['build-arg:BUILDKIT_SANDBOX_HOSTNAME'];
+  const hostname = given['build-arg:BUILDKIT_SANDBOX_HOSTNAME'] || given['hostname'];
   const cacheNamespace = given['build-arg:BUILDKIT_CACHE_MOUNT_NS'];
   return {
     tags: [],
@@ -20,7 +24,7 @@ export function buildOptionsOf(given: FrontendOptions, auths: BuildOptions['auth
     pull: given['image-resolve-mode'] === 'pull',
     remove: true,
     forceRemove: true,
-    network: given['force-network-mode'] || 'default',
+    network: networkOf(given['force-network-mode']),
     host: hostConfigOf(given),
     auths,
     ...(target && { target }),
@@ -30,14 +34,30 @@ export function buildOptionsOf(given: FrontendOptions, auths: BuildOptions['auth
   };
 }
 
-const INDEX_ARG = 'build-arg:BUILDKIT_MULTI_PLATFORM';
+/** `sandbox` is BuildKit's name for the default network. */
+function networkOf(mode: string | undefined): string {
+  return !mode || mode === 'sandbox' ? 'default' : mode;
+}
+
+const RESOLVE_MODES = ['', 'default', 'pull', 'local'];
 
 function refuseUnsupported(given: FrontendOptions): void {
-  for (const [name, value] of Object.entries(withPrefix(given, 'attest:')))
-    if (!/(^|,)disabled=true(,|$)/.test(value)) throw notImplemented('attestations', name);
-  const isIndex = /^(1|t|true)$/i.test(given[INDEX_ARG] ?? '');
-  if (isIndex && !given['platform']?.includes(','))
-    throw notImplemented('an index for a single platform', `${INDEX_ARG}=${given[INDEX_ARG]}`);
+  const attests = { ...withPrefix(given, 'attest:'), ...withPrefix(given, 'build-arg:BUILDKIT_ATTEST_') };
+  for (const [name, value] of Object.entries(attests))
+    if (!/(^|,)disabled=true(,|$)/.test(value)) throw notImplemented('attestations', name.toLowerCase());
+  const mode = given['image-resolve-mode'] ?? '';
+  if (!RESOLVE_MODES.includes(mode))
+    throw invalid(`invalid image-resolve-mode: ${mode}: expected default, pull or local`);
+}
+
+/** True if the result is an index: for several platforms, or for one if the client asks with `multi-platform`. */
+export function wantsIndex(given: FrontendOptions, platforms: number): boolean {
+  const value = given['build-arg:BUILDKIT_MULTI_PLATFORM'] || given['multi-platform'];
+  if (!value) return platforms > 1;
+  if (!FLAG.test(value)) throw invalid(`invalid boolean value for multi-platform: ${value}`);
+  if (!ON.test(value) && platforms > 1)
+    throw invalid('conflicting config: returning multiple target platforms is not allowed');
+  return ON.test(value);
 }
 
 function notImplemented(wish: string, value: string): ShoalError {

@@ -4,6 +4,7 @@ import { withInvalidArgument } from '../../core/build/build.ts';
 import { parseGitUrl, withoutCredentials } from '../../core/build/git/git-url.ts';
 import { contextArchive, remoteContext } from '../../core/build/remote-context.ts';
 import { spoolToFile } from '../../core/image/archives/spool.ts';
+import { pathInRoot } from '../../core/linux/files/root-path.ts';
 import type { BuildkitModules } from '../api/modules.ts';
 import type { Vertex } from '../builds/vertex.ts';
 import { PULL_UPLOAD } from '../session/session-methods.ts';
@@ -15,6 +16,8 @@ import { SessionSources, type SourceOpts } from './session-sources.ts';
 /** A build context that is not a folder of the client. Disposal deletes it. */
 export interface RemoteContext extends Disposable {
   readonly path: string;
+  /** The folder that steps read: `path`, or the folder in it that the option `contextsubdir` names. */
+  readonly files: string;
 }
 
 type Modules = BuildkitModules & { readonly results: BuildResultsById };
@@ -26,30 +29,31 @@ const CONTEXT_INPUT = 'context';
 const UPLOAD = /^http:\/\/buildkit-session(\/.*)$/;
 
 /**
- * Fetches the context that a client names by an address or sends on its standard input: a Git repository, an archive or
- * a Dockerfile. Undefined if the context is a folder of the client.
+ * Fetches the context that a client names by an address, or sends on its standard input or as the body of its request: a Git
+ * repository, an archive or a Dockerfile. Undefined if the context is a folder of the client.
  */
 export async function fetchRemoteContext(
   client: ClientFiles,
   { options, inputs }: Pick<SourceOpts, 'options' | 'inputs'>,
   modules: Modules,
 ): Promise<RemoteContext | undefined> {
-  const address = options['context'] ?? '';
+  const address = options[options['contextkey'] ?? 'context'] ?? '';
   const definition = address === '' ? inputs[CONTEXT_INPUT] : undefined;
-  if (address === '' && !definition) return undefined;
   const { build, trees } = client;
+  const upload = build.upload ?? (UPLOAD.test(address) ? uploaded(client, address) : undefined);
+  if (address === '' && !definition && !upload) return undefined;
   const { store } = modules.images;
   const { signal } = build;
   using stack = new DisposableStack();
   const folder = stack.use(trees.take()).path;
   using sources = new SessionSources(client, modules, { options, inputs: {}, exclude: [] });
-  const name = UPLOAD.test(address) ? '' : ` ${withoutCredentials(address)}`;
+  const name = upload ? '' : ` ${withoutCredentials(address)}`;
   const path = await build.show(`[internal] load remote build context${name}`.trimEnd(), async (vertex) => {
     const all = { ...modules, sources };
     const source = definition ? sourceOf(definition) : repositoryAt(address, options);
     if (source) return await fetchRemote(source, { folder, progress: vertex.transfer, signal }, all);
-    const chunks = UPLOAD.test(address)
-      ? contextArchive(uploaded(client, address), 'the standard input')
+    const chunks = upload
+      ? contextArchive(upload, 'the uploaded context')
       : remoteContext(address, vertex.transfer, signal, all);
     await using archive = await spoolToFile(store, counted(chunks, vertex), signal);
     const args = {
@@ -61,8 +65,9 @@ export async function fetchRemoteContext(
     await store.pool.run('extract', args, { signal });
     return args.target;
   });
+  const files = pathInRoot(path, options['contextsubdir'] ?? '');
   const held = stack.move();
-  return { path, [Symbol.dispose]: () => held.dispose() };
+  return { path, files, [Symbol.dispose]: () => held.dispose() };
 }
 
 function sourceOf(definition: BuildMessages['Definition']): RemoteSource {

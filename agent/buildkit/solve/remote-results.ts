@@ -4,7 +4,6 @@ import { open } from 'node:fs/promises';
 import { invalid } from '#proto/base/errors.ts';
 import type { BuildInput, BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
-import { NO_SOURCES } from '../../core/build/build-sources.ts';
 import { withoutCredentials } from '../../core/build/git/git-url.ts';
 import { pathInRoot } from '../../core/linux/files/root-path.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
@@ -46,14 +45,14 @@ export class RemoteResults {
     using held = new DisposableStack();
     const { path: folder } = held.use(modules.trees.take());
     const { session: sessionId } = await build.request.promise;
-    const session = sessionId === '' ? undefined : await modules.sessions.find(sessionId, build.signal);
+    const session = await modules.sessions.find(sessionId, build.signal);
     const opts = { options: {}, inputs: {}, exclude: [] };
-    using client = session && new SessionSources({ build, session, trees: modules.trees }, modules, opts);
+    using client = new SessionSources({ build, session, trees: modules.trees }, modules, opts);
     const root = await build.show(`[internal] load ${nameOf(source)}`, (vertex) =>
       fetchRemote(
         source,
         { folder, progress: vertex.transfer, signal: build.signal },
-        { ...modules, sources: client ?? NO_SOURCES },
+        { ...modules, sources: client },
       ),
     );
     // If the build was forgotten during the fetch, throw now: nothing would delete the files later.

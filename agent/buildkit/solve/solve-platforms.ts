@@ -5,6 +5,7 @@ import { formatPlatform, HOST_PLATFORM, parsePlatform } from '../../core/image/p
 import type { BuildkitModules } from '../api/modules.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import { VertexReport } from '../builds/build-report.ts';
+import { wantsIndex } from './options.ts';
 import type { BuildResult } from './results.ts';
 
 type Solved = Pick<BuildResult, 'image' | 'variants'>;
@@ -29,6 +30,7 @@ export async function solvePlatforms(
   modules: BuildkitModules,
 ): Promise<Solved> {
   const platforms = platformsIn(request.options.platform);
+  const isIndex = wantsIndex(build.options, platforms.length);
   const images = new Map<string | undefined, StoredImage | undefined>();
   for (const platform of platforms) {
     const report = new VertexReport(build, platforms.length > 1 ? platform : undefined);
@@ -41,7 +43,7 @@ export async function solvePlatforms(
   }
   const image = images.get(formatPlatform(HOST_PLATFORM)) ?? images.get(platforms[0]);
   const variants = [...images.values()].filter((variant) => variant !== undefined);
-  return { image, variants: platforms.length > 1 ? variants : [] };
+  return { image, variants: isIndex ? variants : [] };
 }
 
 /** Returns the platforms that a build is for; without a list, that of this node. */

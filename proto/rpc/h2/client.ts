@@ -56,7 +56,7 @@ export class CallbackClient implements Disposable {
       this.#early.push(chunk);
   };
 
-  constructor({ socket }: TakenSocket) {
+  constructor({ socket }: Pick<TakenSocket, 'socket'>) {
     this.#socket = socket;
     socket.on('readable', this.#readEarly);
     socket.once('close', () => this.#closed.abort(DISCONNECTED));

@@ -4,11 +4,13 @@ import {
   performServerHandshake,
   type ServerHttp2Stream,
 } from 'node:http2';
+import type { Duplex } from 'node:stream';
 import type { Log } from '../../base/log.ts';
 import type { BuildInput, BuildMessage, BuildMessages } from './buildkit-codec.ts';
 import { readRequest, writeMessage } from './messages.ts';
 import { CANCELED, failureTrailers, GrpcError, toGrpcError } from './status.ts';
 import type { TakenSocket } from './taken-socket.ts';
+import { tunnelThrough } from './tunnel.ts';
 
 export interface CallContext {
   readonly metadata: IncomingHttpHeaders;
@@ -22,6 +24,14 @@ export interface Method {
   readonly response: BuildMessage;
   readonly answer: (request: never, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
 }
+
+/** A gRPC method whose messages carry the bytes of a connection in both directions. */
+export interface TunnelMethod {
+  readonly accept: (socket: Duplex, metadata: IncomingHttpHeaders) => Promise<void>;
+}
+
+/** The methods of a server by their request path. */
+export type Methods = ReadonlyMap<string, Method | TunnelMethod>;
 
 /** Returns a method whose handler has the types of its messages. */
 export function method<Request extends BuildMessage, Response extends BuildMessage>(
@@ -38,12 +48,8 @@ export function method<Request extends BuildMessage, Response extends BuildMessa
 /** Size of the receive window of a stream. Node's default of 64 KiB makes large uploads slow. */
 export const WINDOW_BYTES = 1024 * 1024;
 
-/** Serves gRPC methods on a connection until the client closes it. `methods` is keyed by request path. */
-export function serveCalls(
-  { socket }: TakenSocket,
-  methods: ReadonlyMap<string, Method>,
-  { log }: { readonly log: Log },
-): void {
+/** Serves gRPC methods on a connection until the client closes it. */
+export function serveCalls({ socket }: TakenSocket, methods: Methods, { log }: { readonly log: Log }): void {
   const session = performServerHandshake(socket, { settings: { initialWindowSize: WINDOW_BYTES } });
   // Clients leave with a GOAWAY that Node reports as an error.
   session.on('error', (err) => log.debug('connection of a build client ended', { err }));
@@ -87,15 +93,21 @@ class Call implements CallContext {
 }
 
 const HEADERS: OutgoingHttpHeaders = { ':status': 200, 'content-type': 'application/grpc' };
+const SUCCESS: OutgoingHttpHeaders = { 'grpc-status': '0' };
 
 async function respond(
   stream: ServerHttp2Stream,
   metadata: IncomingHttpHeaders,
-  methods: ReadonlyMap<string, Method>,
+  methods: Methods,
 ): Promise<void> {
   const path = metadata[':path'] ?? '';
   const called = methods.get(path);
   if (called === undefined) throw new GrpcError('UNIMPLEMENTED', `unknown method ${path}`);
+  if ('accept' in called) {
+    stream.respond(HEADERS, { waitForTrailers: true });
+    const socket = tunnelThrough(stream, () => endWith(stream, SUCCESS));
+    return await called.accept(socket, metadata);
+  }
   const request = await readRequest(stream, called.request);
   const call = new Call(stream, metadata);
   const answer = called.answer(request as never, call);
@@ -110,7 +122,7 @@ async function respond(
     stream.respond(HEADERS, { waitForTrailers: true });
     await writeMessage(stream, called.response, message as object);
   }
-  endWith(stream, { 'grpc-status': '0' });
+  endWith(stream, SUCCESS);
 }
 
 function endWith(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
