@@ -162,6 +162,7 @@ async function openImageStore(
       log: log.child('images'),
       onEvent: ({ action, id, attributes }) => core()?.events.emit('image', action, id, attributes),
       isRunning: (id) => core()?.containers.get(id)?.isRunning ?? true,
+      imageNameOf: (id) => core()?.containers.get(id)?.spec.config.Image,
     },
   );
   for (const note of await droppedImages(store)) damage.add(note);

@@ -37,7 +37,7 @@ function ruleOf(query: URLSearchParams, nowMs: number): CacheRule {
     .map(([key, values]) => condition(key, onlyValue(values)));
   const until = onlyValue(AGES.flatMap((key) => filters.get(key) ?? []));
   const bytes = (...names: readonly string[]): number =>
-    Math.max(0, ...names.map((name) => Number(query.get(name)) || 0));
+    Math.max(0, ...names.map((name) => bytesQuery(query, name)));
   const limits = {
     reservedBytes: bytes('keep-storage', 'reserved-space'),
     usedBytesMax: bytes('max-used-space'),
@@ -49,6 +49,12 @@ function ruleOf(query: URLSearchParams, nowMs: number): CacheRule {
     ...(until !== undefined && { keepMs: nowMs - parseMoment(until, nowMs) }),
     ...Object.fromEntries(Object.entries(limits).filter(([, value]) => value > 0)),
   };
+}
+
+function bytesQuery(query: URLSearchParams, name: string): number {
+  const text = query.get(name) || '0';
+  if (!/^-?\d+$/.test(text)) throw invalid(`${name} is in bytes and expects an integer, got ${text}`);
+  return Number(text);
 }
 
 /** Returns the value of a filter. As in Docker, several values are an error. */

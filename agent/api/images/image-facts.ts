@@ -4,7 +4,7 @@ import type { CacheRecord } from '../../core/build/cache/records.ts';
 import { timestamp } from '../../core/containers/record.ts';
 import type { Images } from '../../core/image/images.ts';
 import { listImages } from '../../core/image/list.ts';
-import { summaryShape } from './image-shapes.ts';
+import { sharedLayers, summaryShape } from './image-shapes.ts';
 
 /** Information about the image store for `docker info` and `docker system df`. */
 export interface ImageStoreInfo {
@@ -32,13 +32,16 @@ export function imageStoreInfo(
 ): ImageStoreInfo {
   return {
     count: () => store.table.images().filter(({ removed, hidden }) => !removed && !hidden).length,
-    usage: (version) => ({
-      LayersSize: store.layerStore.all().reduce((sum, { size }) => sum + size, 0),
-      Images: listImages(store, NO_FILTERS, false).map(({ image, names }) => ({
-        ...(summaryShape(store, image, names, { version, sharedSize: true }) as ImageUsage),
-        Containers: store.users.containersOf(image.id).length,
-      })),
-    }),
+    usage: (version) => {
+      const opts = { version, shared: sharedLayers(store) };
+      return {
+        LayersSize: store.layerStore.all().reduce((sum, { size }) => sum + size, 0),
+        Images: listImages(store, NO_FILTERS, false).map(({ image, names }) => ({
+          ...(summaryShape(store, image, names, opts) as ImageUsage),
+          Containers: store.users.containersOf(image.id).length,
+        })),
+      };
+    },
     buildCache: async () => (await cache.records()).map(cacheShape),
   };
 }

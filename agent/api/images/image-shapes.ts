@@ -1,11 +1,12 @@
 import type { ApiVersion } from '#proto/http/types.ts';
 import { ZERO_TIME } from '../../core/containers/record.ts';
+import type { Digest } from '../../core/image/digest.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { ImageName, StoredImage } from '../../core/image/image-table.ts';
 import { createdMs } from '../../core/image/list.ts';
 import { familiarName, parseReference } from '../../core/image/reference.ts';
 import { isDigestName } from '../../core/image/remove.ts';
-import { configFields } from './image-config.ts';
+import { configFields, optionalFields } from './image-config.ts';
 
 /*
  * Images in the format of the Engine API. Clients depend on which fields are null, empty or absent.
@@ -38,7 +39,8 @@ function withVirtualSize(size: number, { minor }: ApiVersion): object {
 
 export interface SummaryOpts {
   readonly version: ApiVersion;
-  readonly sharedSize: boolean;
+  /** The result of `sharedLayers`, if the client wants `SharedSize`. */
+  readonly shared: ReadonlySet<Digest> | undefined;
 }
 
 /** Returns one item of GET /images/json. */
@@ -57,38 +59,50 @@ export function summaryShape(
     RepoDigests: isNameless ? ['<none>@<none>'] : digests,
     Created: Math.floor(createdMs(image) / 1000),
     ...withVirtualSize(store.sizeOf(image), opts.version),
-    SharedSize: opts.sharedSize ? sharedSize(store, image) : -1,
+    SharedSize: opts.shared ? sharedSize(store, image, opts.shared) : -1,
     Labels: image.config.config?.Labels ?? null,
     Containers: opts.version.minor >= CONTAINERS_MINOR_MIN ? store.users.containersOf(image.id).length : -1,
   };
 }
 
-/** Returns the size in bytes of the layers that other images also contain. */
-function sharedSize(store: ImageStore, image: StoredImage): number {
-  const others = store.table.images().filter(({ id, removed }) => id !== image.id && !removed);
-  const shared = new Set(others.flatMap(({ chain }) => chain));
-  return image.chain
+/** Returns the chain ids of the layers that several images contain. Build cache does not count as an image. */
+export function sharedLayers({ table }: ImageStore): Set<Digest> {
+  const [seen, shared] = [new Set<Digest>(), new Set<Digest>()];
+  for (const { chain, removed, hidden } of table.images())
+    if (!removed && !hidden) for (const chainId of chain) (seen.has(chainId) ? shared : seen).add(chainId);
+  return shared;
+}
+
+function sharedSize({ layerStore }: ImageStore, { chain }: StoredImage, shared: ReadonlySet<Digest>): number {
+  return chain
     .filter((chainId) => shared.has(chainId))
-    .reduce((sum, chainId) => sum + (store.layerStore.get(chainId)?.size ?? 0), 0);
+    .reduce((sum, chainId) => sum + (layerStore.get(chainId)?.size ?? 0), 0);
 }
 
 /** Returns the response of GET /images/{name}/json. */
-export function inspectShape(store: ImageStore, image: StoredImage, version: ApiVersion): object {
+export function inspectShape(
+  store: ImageStore,
+  image: StoredImage,
+  names: readonly ImageName[],
+  version: ApiVersion,
+): object {
   const { config } = image;
-  const names = store.table.namesOf(image.id);
   const taggedAtMs = Math.max(0, ...names.map((name) => name.taggedAtMs));
   return {
     Id: image.id,
     RepoTags: tagsOf(names),
     RepoDigests: digestsOf(names),
-    Parent: image.parent ?? '',
-    Comment: config.comment ?? config.history?.at(-1)?.comment ?? '',
+    ...optionalFields(version.minor, {
+      Parent: image.parent ?? '',
+      Comment: config.comment ?? config.history?.at(-1)?.comment ?? '',
+      DockerVersion: '',
+      Author: config.author ?? '',
+    }),
     ...configFields(config, version.minor),
-    DockerVersion: '',
-    Author: config.author ?? '',
     Architecture: config.architecture,
     ...(config.variant !== undefined && { Variant: config.variant }),
     Os: config.os,
+    ...(config['os.version'] && { OsVersion: config['os.version'] }),
     ...withVirtualSize(store.sizeOf(image), version),
     GraphDriver: { Data: graphData(store, image), Name: 'overlay2' },
     RootFS: {
@@ -101,10 +115,10 @@ export function inspectShape(store: ImageStore, image: StoredImage, version: Api
 
 /**
  * Returns the layer folders in the format of Docker's overlay2 driver, which calls the top layer `UpperDir`. Null for
- * an image without layers.
+ * an image without layers, and for a variant that is not unpacked.
  */
 function graphData(store: ImageStore, image: StoredImage): object | null {
-  const [top, ...lowers] = image.chain.length > 0 ? store.layers(image.id) : [];
+  const [top, ...lowers] = image.chain.length > 0 && store.table.get(image.id) ? store.layers(image.id) : [];
   if (top === undefined) return null;
   return {
     ...(lowers.length > 0 && { LowerDir: lowers.join(':') }),

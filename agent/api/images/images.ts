@@ -1,4 +1,4 @@
-import { invalid } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { parseFilters } from '#proto/http/filters.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
@@ -9,16 +9,24 @@ import { loadedLines, loadImages } from '../../core/image/archives/load.ts';
 import { saveImages } from '../../core/image/archives/save.ts';
 import type { Images } from '../../core/image/images.ts';
 import { LIST_FILTERS, listImages, PRUNE_FILTERS } from '../../core/image/list.ts';
-import { parsePlatform } from '../../core/image/platform.ts';
 import { noProgress } from '../../core/image/progress.ts';
 import { pruneImages } from '../../core/image/prune.ts';
-import { parseReference, type Reference, withDefaultTag } from '../../core/image/reference.ts';
+import {
+  familiarRepository,
+  parseReference,
+  type Reference,
+  withDefaultTag,
+} from '../../core/image/reference.ts';
 import { removeImage } from '../../core/image/remove.ts';
+import { removeVariants } from '../../core/image/remove-variants.ts';
+import { findForPlatform } from '../../core/image/variants.ts';
 import { push } from '../../core/registry/push.ts';
 import type { Registries } from '../../core/registry/registries.ts';
 import { contentAt, parseWebUrl } from '../../core/registry/web.ts';
-import { historyShape, inspectShape, summaryShape } from './image-shapes.ts';
+import { historyShape, inspectShape, sharedLayers, summaryShape } from './image-shapes.ts';
+import { manifestFields } from './manifest-shapes.ts';
 import { type MessageStream, streamMessages } from './message-stream.ts';
+import { archivePlatforms, platformQuery, platformsQuery } from './platform-query.ts';
 
 export interface ImageRouteModules {
   readonly images: Images;
@@ -31,12 +39,12 @@ export function imageRoutes(modules: ImageRouteModules): Route[] {
   const { store } = images;
   return [
     route('GET /images/json', 'view', (request) => list(request, images)),
-    route('GET /images/get', 'engine', (request) => save(request.query.getAll('names'), images)),
-    route('GET /images/{name*}/get', 'engine', ({ ref }) => save([ref], images)),
-    route('GET /images/{name*}/json', 'view', ({ ref, version }) =>
-      json(inspectShape(store, store.find(ref), version)),
+    route('GET /images/get', 'engine', (request) => save(request.query.getAll('names'), request, images)),
+    route('GET /images/{name*}/get', 'engine', (request) => save([request.ref], request, images)),
+    route('GET /images/{name*}/json', 'view', (request) => inspect(request, images)),
+    route('GET /images/{name*}/history', 'view', async ({ ref, query }) =>
+      json(historyShape(store, await findForPlatform(store, ref, platformQuery(query)))),
     ),
-    route('GET /images/{name*}/history', 'view', ({ ref }) => json(historyShape(store, store.find(ref)))),
     route('POST /images/create', 'engine', (request) => create(request, images)),
     route('POST /images/load', 'engine', (request) => load(request, images)),
     route('POST /images/prune', 'engine', (request) => prune(request, images)),
@@ -46,16 +54,45 @@ export function imageRoutes(modules: ImageRouteModules): Route[] {
   ];
 }
 
+/** Up to API 1.40 the parameter `filter` is a pattern of names. */
+const NAME_FILTER_MINOR_MAX = 40;
+/** The API versions that added the parameter `manifests` to the list and to inspect, and `identity`, which implies it. */
+const MANIFESTS_MINOR_MIN = { list: 47, inspect: 48, identity: 54 } as const;
+/** Before API 1.46, clients sent `platform` with a push although it had no meaning. */
+const PUSH_PLATFORM_MINOR_MIN = 46;
+
 function list({ query, version }: ApiRequest, { store }: Images): Reply {
-  const filters = parseFilters(query, LIST_FILTERS);
-  const opts = { version, sharedSize: boolQuery(query, 'shared-size') };
-  const listed = listImages(store, filters, boolQuery(query, 'all'));
-  return json(listed.map(({ image, names }) => summaryShape(store, image, names, opts)));
+  const { minor } = version;
+  const filters = new Map(parseFilters(query, LIST_FILTERS));
+  const pattern = minor <= NAME_FILTER_MINOR_MAX && query.get('filter');
+  if (pattern) filters.set('reference', [...(filters.get('reference') ?? []), pattern]);
+  const withManifests =
+    (minor >= MANIFESTS_MINOR_MIN.list && boolQuery(query, 'manifests')) ||
+    (minor >= MANIFESTS_MINOR_MIN.identity && boolQuery(query, 'identity'));
+  const opts = { version, shared: boolQuery(query, 'shared-size') ? sharedLayers(store) : undefined };
+  const shapes = listImages(store, filters, boolQuery(query, 'all')).map(({ image, names }) => ({
+    ...summaryShape(store, image, names, opts),
+    ...(withManifests && manifestFields(store, image, minor)),
+  }));
+  return json(shapes);
 }
 
-function save(names: readonly string[], { store }: Images): Reply {
+async function inspect({ ref, query, version }: ApiRequest, { store }: Images): Promise<Reply> {
+  const platform = platformQuery(query);
+  const withManifests = version.minor >= MANIFESTS_MINOR_MIN.inspect && boolQuery(query, 'manifests');
+  if (withManifests && platform)
+    throw invalid('conflicting options: manifests and platform options cannot both be set');
+  const names = store.table.namesOf(store.resolve(ref));
+  const image = await findForPlatform(store, ref, platform);
+  return json({
+    ...inspectShape(store, image, names, version),
+    ...(withManifests && manifestFields(store, image, version.minor, ref)),
+  });
+}
+
+function save(names: readonly string[], request: ApiRequest, { store }: Images): Reply {
   const wanted = names.flatMap((name) => name.split(',')).filter((name) => name !== '');
-  return streamReply('application/x-tar', saveImages(store, wanted));
+  return streamReply('application/x-tar', saveImages(store, wanted, archivePlatforms(request)));
 }
 
 async function create(request: ApiRequest, images: Images): Promise<Reply> {
@@ -83,20 +120,18 @@ async function pull(
   fromImage: string,
   images: Images,
 ): Promise<Reply> {
-  const reference = pulledReference(fromImage, query.get('tag') ?? '');
+  // Old clients end the name with a colon to pull all tags.
+  const reference = pulledReference(fromImage.replace(/:$/, ''), query.get('tag') ?? '');
+  if (familiarRepository(reference) === 'scratch')
+    throw new ShoalError('FORBIDDEN', "'scratch' is a reserved name");
   const auth = registryAuth(headers);
-  const platform = platformOf(query);
+  const platform = platformQuery(query);
   return await streamMessages(signal, async (out, stop) => {
     const opts = { auth, platform, progress: out.progress, signal: stop };
     const isAll = reference.tag === undefined && reference.digest === undefined;
     if (isAll) await images.pullAll(reference, opts);
     else await images.pull(reference, opts);
   });
-}
-
-function platformOf(query: URLSearchParams): ReturnType<typeof parsePlatform> | undefined {
-  const text = query.get('platform') ?? '';
-  return text === '' ? undefined : parsePlatform(text);
 }
 
 async function importFrom(
@@ -107,13 +142,20 @@ async function importFrom(
   const url = source === '-' ? undefined : importAddress(source);
   const repository = query.get('repo') ?? '';
   const tag = query.get('tag') ?? '';
-  const name = repository === '' ? undefined : withDefaultTag(pulledReference(repository, tag));
+  const name = repository === '' ? undefined : newTag(repository, tag);
+  const platform = platformQuery(query);
   const run = applyChanges({}, query.getAll('changes'));
   return await streamMessages(signal, async (out, stop) => {
     const comment = query.get('message') || `Imported from ${source}`;
     if (url) await out.write({ status: `Downloading from ${url.href}` });
     const archive = url ? contentAt(url, web, out.progress, stop) : body;
-    const image = await importImage(store, archive, { run, comment, signal: stop, ...(name && { name }) });
+    const image = await importImage(store, archive, {
+      run,
+      comment,
+      platform,
+      signal: stop,
+      ...(name && { name }),
+    });
     await out.write({ status: image.id });
   });
 }
@@ -125,11 +167,12 @@ function importAddress(source: string): URL {
   throw invalid(`invalid source to import from: ${source}`);
 }
 
-async function load({ query, body, signal }: ApiRequest, { store }: Images): Promise<Reply> {
-  const platform = platformOf(query);
+async function load(request: ApiRequest, { store }: Images): Promise<Reply> {
+  const { query, body, signal } = request;
+  const platforms = archivePlatforms(request);
   const work = async (out: MessageStream, stop: AbortSignal): Promise<void> => {
-    const progress = boolQuery(query, 'quiet') ? noProgress : out.progress;
-    const loaded = await loadImages(store, body, { platform, progress, signal: stop });
+    const progress = boolQuery(query, 'quiet', true) ? noProgress : out.progress;
+    const loaded = await loadImages(store, body, { platforms, progress, signal: stop });
     for (const line of loadedLines(loaded)) await out.write({ stream: `${line}\n` });
   };
   return await streamMessages(signal, work, { alwaysOpens: true });
@@ -141,28 +184,37 @@ async function prune({ query }: ApiRequest, { store }: Images): Promise<Reply> {
 }
 
 async function pushImage(
-  { ref, query, headers, signal }: ApiRequest,
+  { ref, query, headers, version, signal }: ApiRequest,
   modules: ImageRouteModules,
 ): Promise<Reply> {
   const reference = pulledReference(ref, query.get('tag') ?? '');
   const auth = registryAuth(headers);
+  const platform = version.minor >= PUSH_PLATFORM_MINOR_MIN ? platformQuery(query) : undefined;
   const { images, registries } = modules;
   const pushModules = { store: images.store, registries, ...images.transfers };
   return await streamMessages(signal, (out, stop) =>
-    push(reference, { auth, progress: out.progress, signal: stop }, pushModules),
+    push(reference, { auth, platform, progress: out.progress, signal: stop }, pushModules),
   );
 }
 
 async function tag({ ref, query }: ApiRequest, { store }: Images): Promise<Reply> {
-  const reference = pulledReference(query.get('repo') ?? '', query.get('tag') ?? '');
-  if (reference.digest !== undefined) {
-    throw invalid('refusing to create a tag with a digest reference');
-  }
-  await store.tag(ref, reference);
+  await store.tag(ref, newTag(query.get('repo') ?? '', query.get('tag') ?? ''));
   return emptyReply(201);
+}
+
+/** Combines the query parameters `repo` and `tag` into a name that an image may get. */
+function newTag(repository: string, tag: string): Reference {
+  const reference = pulledReference(repository, tag);
+  if (reference.digest !== undefined) throw invalid('refusing to create a tag with a digest reference');
+  if (familiarRepository(reference) === 'sha256')
+    throw invalid('refusing to create an ambiguous tag using digest algorithm as name');
+  return withDefaultTag(reference);
 }
 
 async function remove({ ref, query }: ApiRequest, { store }: Images): Promise<Reply> {
   const opts = { force: boolQuery(query, 'force'), prune: !boolQuery(query, 'noprune') };
+  // The API names this parameter `platforms`. Ignoring the singular of the other routes would delete the wrong image.
+  const platforms = [...platformsQuery(query, 'platforms'), ...platformsQuery(query)];
+  if (platforms.length > 0) return json(await removeVariants(store, ref, platforms, opts));
   return json(await removeImage(store, ref, opts));
 }

@@ -11,9 +11,10 @@ import { BlobStore } from './blobs.ts';
 import { type ContentLease, ContentLeases, ImageUsers } from './content-leases.ts';
 import type { Digest } from './digest.ts';
 import {
+  blobsOfName,
   type ImageName,
   ImageTable,
-  otherContent,
+  indexEntries,
   platformsOf,
   readImage,
   type StoredImage,
@@ -58,6 +59,8 @@ export interface ImageStoreModules {
   readonly onEvent?: (event: ImageEvent) => void;
   /** Whether a container is running. Without this function every container counts as running. */
   readonly isRunning?: (containerId: string) => boolean;
+  /** Returns the name or id by which a container refers to its image. */
+  readonly imageNameOf?: (containerId: string) => string | undefined;
 }
 
 export interface AddImage {
@@ -328,7 +331,7 @@ export class ImageStore implements AsyncDisposable {
   ): Promise<boolean> {
     const name = fullName(withDefaultTag(reference));
     const platforms = await platformsOf(this.blobs, target, image);
-    const others = await otherContent(this.blobs, target, image.manifest.digest);
+    const entries = await indexEntries(this.blobs, target);
     const entry: ImageName = {
       name,
       target,
@@ -336,7 +339,7 @@ export class ImageStore implements AsyncDisposable {
       manifest: image.manifest.digest,
       content: image.content,
       platforms,
-      others,
+      entries,
       taggedAtMs: this.modules.clock.wallMs(),
       ...(copiedFrom && { copiedFrom }),
     };
@@ -419,10 +422,7 @@ export class ImageStore implements AsyncDisposable {
       for (const { digest } of [manifest, content.config, ...content.layers]) used.add(digest);
       for (const chainId of chain) used.add(chainId);
     }
-    for (const { target, manifest, content, others } of this.table.names()) {
-      for (const { digest } of [target, content.config, ...content.layers]) used.add(digest);
-      for (const digest of [manifest, ...others]) used.add(digest);
-    }
+    for (const digest of this.table.names().flatMap(blobsOfName)) used.add(digest);
     return used;
   }
 
@@ -456,7 +456,8 @@ export class ImageStore implements AsyncDisposable {
   }
 }
 
-function visible({ hidden: _, ...shown }: StoredImage): StoredImage {
+/** Returns the image as one that lists show. */
+export function visible({ hidden: _, ...shown }: StoredImage): StoredImage {
   return shown;
 }
 

@@ -60,11 +60,17 @@ export interface ImageName {
   readonly content: ImageManifest;
   /** The platforms that the target has images for. */
   readonly platforms: readonly Platform[];
-  /** Blobs on this node that belong to the target's images for other platforms. */
-  readonly others: readonly Digest[];
+  /** The manifests that the target lists, if it is an index. */
+  readonly entries: readonly IndexEntry[];
   readonly taggedAtMs: number;
   /** Description of the node that this tag was copied from. */
   readonly copiedFrom?: string;
+}
+
+/** A manifest in an index. It has `content` if it is on this node; the name then protects its blobs. */
+export interface IndexEntry {
+  readonly descriptor: Descriptor;
+  readonly content?: ImageManifest;
 }
 
 export interface ImageTableModules {
@@ -99,6 +105,11 @@ interface Row {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
+interface Groups {
+  readonly namesByImage: ReadonlyMap<Digest, readonly ImageName[]>;
+  readonly imagesByParent: ReadonlyMap<Digest | undefined, readonly StoredImage[]>;
+}
+
 /**
  * The images of the store and their names, saved in the `index.json` of the OCI layout with one entry for each name and
  * one for each image without a name. Each change replaces the file atomically.
@@ -108,6 +119,8 @@ export class ImageTable {
   readonly #modules: ImageTableModules;
   readonly #images = new Map<Digest, StoredImage>();
   readonly #names = new Map<string, ImageName>();
+  /** Computed on demand after each change, so that listing all images takes linear time. */
+  #groups: Groups | undefined;
   #changes = 0;
   /** Sequence number of the last change that must survive a crash. */
   #lasting = 0;
@@ -150,9 +163,9 @@ export class ImageTable {
       if (name === undefined) return;
       const { id, content } = image;
       const platforms = await platformsOf(this.#modules.blobs, target, image);
-      const others = await otherContent(this.#modules.blobs, target, manifest);
+      const entries = await indexEntries(this.#modules.blobs, target);
       const copiedFrom = annotations[ANNOTATION.copiedFrom];
-      const entry = { name, target, image: id, manifest, content, platforms, others, taggedAtMs };
+      const entry = { name, target, image: id, manifest, content, platforms, entries, taggedAtMs };
       this.#names.set(name, { ...entry, ...(copiedFrom && { copiedFrom }) });
     } catch (err) {
       this.#modules.log.warn('image dropped: content is missing or damaged', { digest: target.digest, err });
@@ -195,13 +208,19 @@ export class ImageTable {
 
   /** Returns the names of an image in alphabetical order. */
   namesOf(id: Digest): ImageName[] {
-    return this.names()
-      .filter(({ image }) => image === id)
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
+    return (this.#grouped().namesByImage.get(id) ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   children(id: Digest): StoredImage[] {
-    return this.images().filter(({ parent, removed }) => parent === id && removed === undefined);
+    return (this.#grouped().imagesByParent.get(id) ?? []).filter(({ removed }) => removed === undefined);
+  }
+
+  #grouped(): Groups {
+    this.#groups ??= {
+      namesByImage: Map.groupBy(this.#names.values(), ({ image }) => image),
+      imagesByParent: Map.groupBy(this.#images.values(), ({ parent }) => parent),
+    };
+    return this.#groups;
   }
 
   /**
@@ -214,6 +233,7 @@ export class ImageTable {
       await this.#save(this.#changes);
     } catch (error) {
       for (const step of undo.reverse()) step();
+      this.#groups = undefined;
       throw error;
     }
   }
@@ -240,6 +260,7 @@ export class ImageTable {
       removeName: (name) => undo.push(replaceEntry(this.#names, name, undefined)),
       remove: (id) => undo.push(replaceEntry(this.#images, id, undefined)),
     });
+    this.#groups = undefined;
     this.#changes += 1;
     return undo;
   }
@@ -343,16 +364,23 @@ export async function platformsOf(
   return indexPlatforms(await blobs.read(target.digest));
 }
 
-/** Returns the blobs of an index's images on this node, except for the image with the manifest `own`. */
-export async function otherContent(blobs: BlobStore, target: Descriptor, own: Digest): Promise<Digest[]> {
+/** Returns the manifests that an index lists; none if the target is not an index. */
+export async function indexEntries(blobs: BlobStore, target: Descriptor): Promise<IndexEntry[]> {
   if (!isIndexType(target.mediaType)) return [];
-  const { manifests } = parseIndex(await blobs.read(target.digest));
-  const others = manifests.filter(({ digest }) => digest !== own && blobs.has(digest));
-  const content = others.map(async ({ digest }) => {
-    const { config, layers } = parseManifest(await blobs.read(digest));
-    return [digest, config.digest, ...layers.map((layer) => layer.digest)];
-  });
-  return (await Promise.all(content)).flat();
+  const entries = parseIndex(await blobs.read(target.digest)).manifests.map(async (descriptor) =>
+    blobs.has(descriptor.digest) && !isIndexType(descriptor.mediaType)
+      ? { descriptor, content: parseManifest(await blobs.read(descriptor.digest)) }
+      : { descriptor },
+  );
+  return await Promise.all(entries);
+}
+
+/** Returns the digests of all blobs that a name protects from garbage collection. */
+export function blobsOfName({ target, manifest, content, entries }: ImageName): Digest[] {
+  const listed = entries.flatMap(({ descriptor, content: one }) =>
+    one ? [descriptor, one.config, ...one.layers] : [],
+  );
+  return [manifest, ...[target, content.config, ...content.layers, ...listed].map(({ digest }) => digest)];
 }
 
 /** Reads an image by the digest of its manifest. NOT_FOUND if a document is missing. */

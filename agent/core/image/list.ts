@@ -74,12 +74,12 @@ function timeTest(store: ImageStore, filters: Filters): (image: StoredImage) => 
   const until = untilMs(store, filters);
   return (image) => {
     const created = createdMs(image);
-    return before.every((ms) => created < ms) && since.every((ms) => created > ms) && created <= until;
+    return before.every((ms) => created < ms) && since.every((ms) => created > ms) && created < until;
   };
 }
 
 /**
- * Returns the latest creation time that the filter `until` allows, in milliseconds since the epoch; infinity without
+ * Returns the time of the filter `until`, in milliseconds since the epoch; infinity without
  * the filter.
  */
 export function untilMs(store: ImageStore, filters: Filters): number {

@@ -30,10 +30,12 @@ const PROCESSORS: ReadonlySet<string> = new Set(
 /** Parses the `--platform` option: `os/arch[/variant]`, `arch` or `os`. INVALID_ARGUMENT for anything else. */
 export function parsePlatform(text: string): Platform {
   const parts = text.trim().toLowerCase().split('/');
-  if (parts.length > 3 || !parts.every((part) => /^[a-z0-9_.-]+$/.test(part))) {
-    throw invalid(`"${text}" is an invalid component of platform: expected os/arch[/variant]`);
+  const wrong = parts.findIndex((part) => !/^[a-z0-9_.-]+$/.test(part));
+  if (parts.length > 3 || wrong >= 0) {
+    const component = wrong === 0 ? 'OS component' : 'component';
+    throw invalid(`"${text}" is an invalid ${component} of platform: expected os/arch[/variant]`);
   }
-  const [first = '', second, variant] = parts;
+  const [first = '', second, variant] = parts.with(0, parts[0] === 'macos' ? 'darwin' : (parts[0] ?? ''));
   if (second === undefined) {
     if (SYSTEMS.has(first)) return { ...HOST_PLATFORM, os: first };
     const platform = normalizePlatform({ os: 'linux', architecture: first });
@@ -79,6 +81,12 @@ function normalizePlatform(platform: Platform): Platform {
 export function samePlatform(a: Platform, b: Platform): boolean {
   const [x, y] = [normalizePlatform(a), normalizePlatform(b)];
   return x.os === y.os && x.architecture === y.architecture && (x.variant ?? '') === (y.variant ?? '');
+}
+
+/** True if an image is for exactly the wanted platform. Without a variant, it is for all variants of its architecture. */
+export function isForPlatform(image: Platform, wanted: Platform): boolean {
+  const { os, architecture } = wanted;
+  return samePlatform(image, wanted) || (!image.variant && samePlatform(image, { os, architecture }));
 }
 
 export function formatPlatform(platform: Platform): string {

@@ -3,6 +3,7 @@ import { type Filters, flagFilter } from '#proto/http/filters.ts';
 import type { ImageStore } from './image-store.ts';
 import type { ImageName, StoredImage } from './image-table.ts';
 import { createdMs, labelTest, untilMs } from './list.ts';
+import { findName } from './lookup.ts';
 import { BUILDKIT_COMMENT } from './oci.ts';
 import { familiarName, parseReference } from './reference.ts';
 import { isDangling, isDigestName, type Removal, removeImage } from './remove.ts';
@@ -14,7 +15,7 @@ export interface Pruned {
 
 /**
  * `docker image prune`: removes images that have no name and no container. With the filter `dangling=false`, also
- * removes named images without containers.
+ * removes named images without containers, and the spare names of images with containers.
  */
 export async function pruneImages(store: ImageStore, filters: Filters): Promise<Pruned> {
   const danglingOnly = flagFilter(filters, 'dangling') ?? true;
@@ -24,7 +25,9 @@ export async function pruneImages(store: ImageStore, filters: Filters): Promise<
   const before = contentBytes(store);
   for (const image of store.table.images()) {
     const isWanted = !image.removed && !image.hidden && wanted(image) && createdMs(image) <= until;
-    if (isWanted && !isUsed(store, image)) await pruneOne(store, image, danglingOnly, removals);
+    if (!isWanted) continue;
+    if (!isUsed(store, image)) await pruneOne(store, image, danglingOnly, removals);
+    else if (!danglingOnly && !store.leases.has(image.id)) await pruneNames(store, image, removals);
   }
   await store.collect();
   const bytes = Math.max(0, before - contentBytes(store));
@@ -48,6 +51,20 @@ async function pruneOne(
   for (const name of names.length > 0 ? names.map(familiarOf) : [image.id]) {
     if (!store.table.get(image.id)) return;
     removals.push(...(await removeUnused(store, name)));
+  }
+}
+
+/**
+ * Removes the tags of a used image in alphabetical order, except those that its containers name. Removal by name refuses the
+ * last one.
+ */
+async function pruneNames(store: ImageStore, { id }: StoredImage, removals: Removal[]): Promise<void> {
+  const texts = store.users.containersOf(id).map((container) => store.modules.imageNameOf?.(container) ?? '');
+  // Tasks name their image with tag and digest.
+  const used = texts.map((text) => findName(store.table, text.replace(/@.*/, ''))?.name);
+  for (const name of store.table.namesOf(id)) {
+    if (isDigestName(name) || used.includes(name.name)) continue;
+    removals.push(...(await removeUnused(store, familiarOf(name))));
   }
 }
 

@@ -27,8 +27,7 @@ export async function removeImage(store: ImageStore, nameOrId: string, opts: Rem
     const rest = await takeName(store, image, nameOrId, opts, removals);
     if (rest.length > 0) return removals;
   } else if (isOneRepository(store.table.namesOf(image.id))) {
-    const conflict = conflictOf(store, image.id, { force: opts.force, names: false });
-    if (conflict) throw conflict.error;
+    checkDeletable(store, image.id, opts.force);
     await untag(store, image, store.table.namesOf(image.id), removals);
   }
   await removeWithParents(store, image.id, { ...opts, quiet: byName }, removals);
@@ -119,6 +118,12 @@ async function deleteImage(store: ImageStore, image: StoredImage, removals: Remo
   const { layers } = await store.collect();
   for (const chainId of image.chain.toReversed())
     if (layers.includes(chainId)) removals.push({ Deleted: chainId });
+}
+
+/** Throws CONFLICT if anything but a name prevents the deletion of the image. */
+export function checkDeletable(store: ImageStore, id: Digest, force: boolean): void {
+  const conflict = conflictOf(store, id, { force, names: false });
+  if (conflict) throw conflict.error;
 }
 
 interface Conflict {

@@ -2,8 +2,8 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { RegistryAuth } from '../engine.ts';
 import { type Digest, shortId } from '../image/digest.ts';
 import type { ImageStore } from '../image/image-store.ts';
-import type { ImageName } from '../image/image-table.ts';
-import { type Descriptor, type ImageManifest, isIndexType, parseIndex, parseManifest } from '../image/oci.ts';
+import { blobsOfName, type ImageName, readImage } from '../image/image-table.ts';
+import { type Descriptor, isIndexType, type Platform, parseIndex, parseManifest } from '../image/oci.ts';
 import type { ProgressSink } from '../image/progress.ts';
 import {
   familiarRepository,
@@ -14,6 +14,7 @@ import {
 } from '../image/reference.ts';
 import { Limiter } from '../image/transfer/limiter.ts';
 import { pauseToRetry } from '../image/transfer/retry.ts';
+import { findForPlatform, isAvailable, variantsOf } from '../image/variants.ts';
 import type { RegistryClient } from './client.ts';
 import type { Registries } from './registries.ts';
 
@@ -24,6 +25,8 @@ export interface PushOpts {
   readonly auth?: RegistryAuth | undefined;
   readonly progress: ProgressSink;
   readonly signal?: AbortSignal | undefined;
+  /** Push only the image for this platform, without an index. */
+  readonly platform?: Platform | undefined;
   /** Accept any certificate and plain HTTP. */
   readonly isInsecure?: boolean;
 }
@@ -38,6 +41,7 @@ export interface PushModules {
 /** `docker push`: pushes one tag, or all tags of the repository if the reference has no tag. */
 export async function push(reference: Reference, opts: PushOpts, modules: PushModules): Promise<void> {
   const names = namesToPush(modules.store, reference);
+  for (const { name } of names) await findForPlatform(modules.store, name, opts.platform);
   opts.progress({ status: `The push refers to repository [${repositoryOf(reference)}]` });
   const client = await modules.registries.pushTo(reference, opts.auth, opts.signal, opts.isInsecure);
   for (const name of names) await pushOne(name, client, opts, modules);
@@ -61,50 +65,34 @@ async function pushOne(
   name: ImageName,
   client: RegistryClient,
   opts: PushOpts,
-  { store, uploadsMax }: PushModules,
+  modules: PushModules,
 ): Promise<void> {
+  const { store } = modules;
   const reference = parseReference(name.name);
   const tag = reference.tag as string;
-  using lease = store.lease(name.manifest, name.content.config.digest, ...name.others);
-  lease.add(...name.content.layers.map(({ digest }) => digest));
-  const modules = { store, ...(uploadsMax !== undefined && { uploadsMax }) };
-  const index = await completeIndex(name, store);
-  for (const { config, layers } of index?.contents ?? [name.content]) {
-    await pushBlobs(layers, { reference, client }, opts, modules);
-    await pushConfig(config, client, opts, store);
-  }
-  for (const { digest, mediaType } of index?.manifests ?? [])
-    await client.putManifest(digest, await store.blobs.read(digest), mediaType, opts.signal);
+  using _lease = store.lease(...blobsOfName(name));
   const image = store.find(name.image);
-  const { mediaType, digest } = index
-    ? name.target
-    : { mediaType: mediaTypeOf(name, image.manifest), digest: name.manifest };
-  const bytes = await store.blobs.read(digest);
-  await client.putManifest(tag, bytes, mediaType, opts.signal);
+  const own = await readImage(store.blobs, name.manifest, { mediaType: mediaTypeOf(name, image.manifest) });
+  const variant = opts.platform && (await findForPlatform(store, name.name, opts.platform));
+  const root = variant?.manifest ?? (hasWholeIndex(name, store) ? name.target : own.manifest);
+  await pushContent(root, { reference, client }, opts, modules);
+  const { digest, size } = root;
   const { domain, path } = reference;
-  const target = index ? name.target : { ...image.manifest, digest, size: bytes.length };
-  await store.setName({ domain, path, digest }, { image: { ...image, content: name.content }, target });
-  opts.progress({ status: `${tag}: digest: ${digest} size: ${bytes.length}` });
-  opts.progress({ status: '', aux: { Tag: tag, Digest: digest, Size: bytes.length } });
+  // Only the name's own image gets the digest as a name: other variants are not listed as images.
+  if (!variant || variant.id === image.id)
+    await store.setName({ domain, path, digest }, { image: variant ?? own, target: root });
+  opts.progress({ status: `${tag}: digest: ${digest} size: ${size}` });
+  opts.progress({ status: '', aux: { Tag: tag, Digest: digest, Size: size } });
   store.event('push', `${familiarRepository(reference)}:${tag}`, { name: familiarRepository(reference) });
 }
 
 /**
- * Returns the images of a name's index if this node has all of them, as after a multi-platform build. After a pull the node
+ * True if the name refers to an index and this node has all its images, as after a multi-platform build. After a pull the node
  * has only one platform's image, which is then pushed without the index, as Docker does.
  */
-async function completeIndex(
-  { target }: ImageName,
-  { blobs }: ImageStore,
-): Promise<{ manifests: readonly Descriptor[]; contents: readonly ImageManifest[] } | undefined> {
-  if (!isIndexType(target.mediaType)) return undefined;
-  const { manifests } = parseIndex(await blobs.read(target.digest));
-  if (manifests.length < 2 || !manifests.every(({ digest }) => blobs.has(digest))) return undefined;
-  const contents = await Promise.all(
-    manifests.map(async ({ digest }) => parseManifest(await blobs.read(digest))),
-  );
-  const all = contents.flatMap(({ config, layers }) => [config, ...layers]);
-  return all.every(({ digest }) => blobs.has(digest)) ? { manifests, contents } : undefined;
+function hasWholeIndex(name: ImageName, store: ImageStore): boolean {
+  const variants = variantsOf(store.find(name.image), name);
+  return name.entries.length > 0 && variants.every((variant) => isAvailable(store, variant));
 }
 
 function mediaTypeOf(name: ImageName, fallback: Descriptor): string {
@@ -112,10 +100,38 @@ function mediaTypeOf(name: ImageName, fallback: Descriptor): string {
   return name.content.mediaType ?? fallback.mediaType;
 }
 
+interface Destination {
+  readonly reference: Reference;
+  readonly client: RegistryClient;
+}
+
+/**
+ * Pushes a manifest or an index with all its content, which the caller has leased. Without a tag in the reference, the
+ * registry knows it only by its digest.
+ */
+export async function pushContent(
+  { digest, mediaType }: Descriptor,
+  to: Destination,
+  opts: PushOpts,
+  modules: PushModules,
+): Promise<void> {
+  const { client, reference } = to;
+  const bytes = await modules.store.blobs.read(digest);
+  if (isIndexType(mediaType)) {
+    const untagged = { client, reference: { domain: reference.domain, path: reference.path } };
+    for (const manifest of parseIndex(bytes).manifests) await pushContent(manifest, untagged, opts, modules);
+  } else {
+    const { config, layers } = parseManifest(bytes);
+    await pushBlobs(layers, to, opts, modules);
+    await pushConfig(config, client, opts, modules.store);
+  }
+  await client.putManifest(reference.tag ?? digest, bytes, mediaType, opts.signal);
+}
+
 /** Uploads blobs that the repository lacks, the last ones first. If one fails, the others are cancelled. */
 export async function pushBlobs(
   blobs: readonly Descriptor[],
-  { reference, client }: { readonly reference: Reference; readonly client: RegistryClient },
+  { reference, client }: Destination,
   opts: PushOpts,
   { store, uploadsMax }: Pick<PushModules, 'store' | 'uploadsMax'>,
 ): Promise<void> {

@@ -10,18 +10,18 @@ import { isDangling } from '../remove.ts';
  */
 export class ImageBatch implements Disposable {
   readonly #store: ImageStore;
-  readonly #lease: ContentLease;
+  readonly lease: ContentLease;
   readonly #before: ReadonlySet<Digest>;
   readonly #ids = new Set<Digest>();
 
   constructor(store: ImageStore) {
     this.#store = store;
-    this.#lease = store.lease();
+    this.lease = store.lease();
     this.#before = new Set(store.table.images().map(({ id }) => id));
   }
 
-  add({ id }: StoredImage): void {
-    this.#lease.add(id);
+  add({ id, manifest, content }: StoredImage): void {
+    this.lease.add(id, manifest.digest, ...content.layers.map(({ digest }) => digest));
     this.#ids.add(id);
   }
 
@@ -43,12 +43,12 @@ export class ImageBatch implements Disposable {
     const isUnwanted = (id: Digest): boolean =>
       !this.#before.has(id) && isDangling(this.#store, id) && users.containersOf(id).length === 0;
     const ids = [...this.#ids].filter(isUnwanted);
-    this.#lease[Symbol.dispose]();
+    this.lease[Symbol.dispose]();
     if (ids.length > 0) await table.change((edit) => ids.forEach((id) => void edit.remove(id)));
     await this.#store.collect();
   }
 
   [Symbol.dispose](): void {
-    this.#lease[Symbol.dispose]();
+    this.lease[Symbol.dispose]();
   }
 }

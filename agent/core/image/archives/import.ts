@@ -1,6 +1,9 @@
+import { invalid } from '#proto/base/errors.ts';
 import type { ContentLease } from '../content-leases.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
+import type { Platform } from '../oci.ts';
+import { HOST_PLATFORM } from '../platform.ts';
 import type { Reference } from '../reference.ts';
 import type { RunConfig } from '../run-config.ts';
 import { writeArchiveLayer, writeImage } from '../write.ts';
@@ -10,6 +13,8 @@ export interface ImportOpts {
   readonly name?: Reference;
   readonly run: RunConfig;
   readonly comment: string;
+  /** Default: the platform of this machine. */
+  readonly platform?: Platform | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -17,17 +22,18 @@ export interface ImportOpts {
 export async function importImage(
   store: ImageStore,
   body: AsyncIterable<Uint8Array>,
-  { name, run, comment, signal }: ImportOpts,
+  opts: ImportOpts,
 ): Promise<StoredImage> {
+  const { name, platform = HOST_PLATFORM, signal } = opts;
+  if (platform.os !== HOST_PLATFORM.os)
+    throw invalid(`cannot import an image for ${platform.os}: operating system is not supported`);
   await using file = await spoolToFile(store, body, signal);
   using lease = store.lease();
-  const image = await imageOf(store, file.path, { run, comment, signal }, lease).catch(
-    async (error: unknown) => {
-      lease[Symbol.dispose]();
-      await store.collectIfFull(error);
-      throw error;
-    },
-  );
+  const image = await imageOf(store, file.path, opts, lease).catch(async (error: unknown) => {
+    lease[Symbol.dispose]();
+    await store.collectIfFull(error);
+    throw error;
+  });
   if (name) await store.setName(name, { image });
   store.event('import', image.id, { name: image.id });
   return image;
@@ -36,11 +42,11 @@ export async function importImage(
 async function imageOf(
   store: ImageStore,
   archive: string,
-  { run, comment, signal }: ImportOpts,
+  { run, comment, platform = HOST_PLATFORM, signal }: ImportOpts,
   lease: ContentLease,
 ): Promise<StoredImage> {
   const layer = await writeArchiveLayer(store, archive, lease, signal);
   lease.add(layer.diffId);
   await store.layerStore.unpack([layer.diffId], store.blobs.path(layer.descriptor.digest), { signal });
-  return await writeImage(store, { base: undefined, layer, run, history: { comment } });
+  return await writeImage(store, { base: undefined, layer, run, platform, history: { comment } });
 }

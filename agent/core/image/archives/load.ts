@@ -1,33 +1,24 @@
-import { lstatSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
-import { invalid } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
-import { chunksOf } from '../blobs.ts';
 import type { ContentLease } from '../content-leases.ts';
-import { algorithmOf, chainIds, type Digest, hexOf, isDigest, shortId } from '../digest.ts';
+import { chainIds, type Digest, hexOf, shortId } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
-import {
-  type Descriptor,
-  DOCUMENT_BYTES_MAX,
-  isIndexType,
-  MEDIA_TYPES,
-  type Platform,
-  parseImageConfig,
-  parseIndex,
-} from '../oci.ts';
-import { choosePlatform, HOST_PLATFORM } from '../platform.ts';
+import { type Descriptor, MEDIA_TYPES, type Platform, parseImageConfig } from '../oci.ts';
+import { configPlatform, formatPlatform } from '../platform.ts';
 import type { ProgressSink } from '../progress.ts';
 import { familiarName, type Reference, tryParseReference, withDefaultTag } from '../reference.ts';
 import { Fetcher } from '../transfer/fetcher.ts';
-import type { ContentSource } from '../transfer/source.ts';
 import { type NewLayer, putLeased, writeArchiveLayer } from '../write.ts';
+import { type ArchiveFiles, archiveSource, readDocument, readJson, sizeOf } from './archive-files.ts';
 import { type ManifestEntry, parseArchiveManifest } from './docker-manifest.ts';
 import { ImageBatch } from './image-batch.ts';
+import { isWanted, type LayoutEntry, readLayout } from './layout.ts';
 import { extractArchive, spoolToFile } from './spool.ts';
 
 export interface LoadOpts {
-  readonly platform?: Platform | undefined;
+  /** Load only the images for these platforms. Default: all images, and of each index one. */
+  readonly platforms?: readonly Platform[];
   readonly progress: ProgressSink;
   readonly signal?: AbortSignal | undefined;
 }
@@ -36,12 +27,13 @@ export interface LoadOpts {
 export interface LoadedImage {
   readonly image: StoredImage;
   readonly names: readonly Reference[];
+  /** The index that the names refer to, if several platforms were loaded. */
+  readonly target?: Descriptor;
 }
 
-interface Archive {
+interface Archive extends ArchiveFiles {
   readonly store: ImageStore;
   readonly batch: ImageBatch;
-  readonly root: string;
   readonly opts: LoadOpts;
 }
 
@@ -59,17 +51,28 @@ export async function loadImages(
   using batch = new ImageBatch(store);
   const archive = { store, batch, root: tree.path, opts };
   const loaded = await batch.rollBackOnFailure(() => loadAll(archive));
-  for (const { image, names } of loaded) {
-    for (const name of names) await store.setName(name, { image });
+  for (const { image, names, target } of loaded) {
+    for (const name of names) await store.setName(name, { image, ...(target && { target }) });
     store.event('load', image.id, { name: image.id });
   }
   return loaded;
 }
 
 async function loadAll(archive: Archive): Promise<LoadedImage[]> {
+  const { platforms = [] } = archive.opts;
   const legacy = parseArchiveManifest(await readJson(archive, 'manifest.json'));
-  const index = await indexOf(archive);
-  return index ? await loadLayout(archive, index, legacy) : await loadDockerArchive(archive, legacy);
+  const layout = await readLayout(archive, platforms).catch((error: unknown) => {
+    // Docker reads only manifest.json, so tools get away with a malformed layout beside it.
+    if (legacy.length === 0) throw error;
+  });
+  const loaded = layout
+    ? await loadLayout(archive, layout, legacy)
+    : await loadDockerArchive(archive, legacy);
+  if (loaded.length > 0) return loaded;
+  throw new ShoalError(
+    'NOT_FOUND',
+    `archive contains no image for ${platforms.map(formatPlatform).join(' or ')}`,
+  );
 }
 
 /** Returns the lines that `docker load` prints. */
@@ -81,57 +84,54 @@ export function loadedLines(loaded: readonly LoadedImage[]): string[] {
   );
 }
 
-/**
- * Returns the manifests listed in `index.json`; undefined if the archive is not an OCI layout or lacks one of these
- * manifests.
- */
-async function indexOf(archive: Archive): Promise<Descriptor[] | undefined> {
-  const bytes = await readDocument(archive, 'index.json');
-  if (!bytes || !(await readDocument(archive, 'oci-layout'))) return undefined;
-  const { manifests } = parseIndex(bytes);
-  const isHere = ({ digest }: Descriptor): boolean => sizeOf(archive, blobPath(digest)) !== undefined;
-  return manifests.length > 0 && manifests.every(isHere) ? [...manifests] : undefined;
-}
-
 async function loadLayout(
   archive: Archive,
-  manifests: readonly Descriptor[],
+  entries: readonly LayoutEntry[],
   legacy: readonly ManifestEntry[],
 ): Promise<LoadedImage[]> {
-  const { store, opts } = archive;
-  const fetcher = new Fetcher(store);
-  const source = archiveSource(archive);
-  const found = new Map<Digest, { image: StoredImage; names: Reference[] }>();
-  for (const descriptor of await resolveIndexes(archive, manifests)) {
-    const image = await fetcher.fetch(descriptor, {
-      source,
-      signal: opts.signal,
-      progress: loadingProgress(opts),
-    });
-    archive.batch.add(image);
-    const entry = found.get(image.id) ?? { image, names: namesInManifest(legacy, image.id) };
-    const name = tryParseReference(descriptor.annotations?.['io.containerd.image.name'] ?? '');
-    if (name && !entry.names.some((known) => familiarName(known) === familiarName(name)))
-      entry.names.push(name);
-    found.set(image.id, entry);
+  const found = new Map<Digest, LoadedImage>();
+  for (const { name, manifests } of entries) {
+    const [image, ...others] = await fetchVariants(archive, manifests, name !== undefined);
+    if (!image) continue;
+    const target = others.length > 0 ? await writeIndex(archive, [image, ...others]) : undefined;
+    const key = target?.digest ?? image.id;
+    const known = found.get(key)?.names ?? namesInManifest(legacy, image.id);
+    const isNew = name && !known.some((one) => familiarName(one) === familiarName(name));
+    found.set(key, { image, names: isNew ? [...known, name] : known, ...(target && { target }) });
   }
   return [...found.values()];
 }
 
-/** Replaces each index by its manifest for the requested platform. The manifest takes over the index's image name. */
-async function resolveIndexes(archive: Archive, manifests: readonly Descriptor[]): Promise<Descriptor[]> {
-  const plain: Descriptor[] = [];
-  for (const descriptor of manifests) {
-    if (!isIndexType(descriptor.mediaType)) plain.push(descriptor);
-    else {
-      const bytes = await readDocument(archive, blobPath(descriptor.digest));
-      const wanted = archive.opts.platform ?? HOST_PLATFORM;
-      const choice = bytes && choosePlatform(parseIndex(bytes).manifests, wanted);
-      if (!choice) throw invalid(`no image for this platform in ${descriptor.digest}`);
-      plain.push({ ...choice, ...(descriptor.annotations && { annotations: descriptor.annotations }) });
-    }
+/** Fetches the images of one entry. If it has a name, lists show only the first; the name's index refers to the others. */
+async function fetchVariants(
+  archive: Archive,
+  manifests: readonly Descriptor[],
+  isNamed: boolean,
+): Promise<StoredImage[]> {
+  const { store, batch, opts } = archive;
+  const from = { source: archiveSource(archive), signal: opts.signal, progress: loadingProgress(opts) };
+  const images: StoredImage[] = [];
+  for (const manifest of manifests) {
+    const isHidden = isNamed && images.length > 0;
+    const image = await new Fetcher(store).fetch(manifest, {
+      ...from,
+      ...(isHidden && { forBuild: { hidden: true } }),
+    });
+    batch.add(image);
+    images.push(image);
   }
-  return plain;
+  return images;
+}
+
+/** Writes an index of only the loaded images, so that the name offers no platform that other nodes cannot fetch. */
+async function writeIndex(
+  { store, batch: { lease } }: Archive,
+  images: readonly StoredImage[],
+): Promise<Descriptor> {
+  const mediaType = MEDIA_TYPES.ociIndex;
+  const manifests = images.map(({ manifest, config }) => ({ ...manifest, platform: configPlatform(config) }));
+  const bytes = Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType, manifests }));
+  return { mediaType, digest: await putLeased(store, bytes, lease), size: bytes.length };
 }
 
 function namesInManifest(legacy: readonly ManifestEntry[], id: Digest): Reference[] {
@@ -147,6 +147,7 @@ async function loadDockerArchive(
   const loaded: LoadedImage[] = [];
   for (const entry of entries) {
     const image = await loadDockerImage(archive, entry);
+    if (!image) continue;
     archive.batch.add(image);
     const names = entry.tags.map(tryParseReference).filter((name) => name !== undefined);
     loaded.push({ image, names });
@@ -154,12 +155,15 @@ async function loadDockerArchive(
   return loaded;
 }
 
-async function loadDockerImage(archive: Archive, entry: ManifestEntry): Promise<StoredImage> {
+/** Undefined if the image is for an unwanted platform. */
+async function loadDockerImage(archive: Archive, entry: ManifestEntry): Promise<StoredImage | undefined> {
   const { store } = archive;
   using lease = store.lease();
   const bytes = await readDocument(archive, entry.config);
   if (!bytes) throw invalid(`archive does not contain ${entry.config}`);
-  const diffIds = parseImageConfig(bytes).rootfs.diff_ids;
+  const parsed = parseImageConfig(bytes);
+  if (!isWanted(parsed, archive.opts.platforms ?? [])) return undefined;
+  const diffIds = parsed.rootfs.diff_ids;
   const files = entry.layers;
   if (files.length !== diffIds.length) {
     throw invalid(
@@ -204,54 +208,4 @@ function loadingProgress({ progress }: LoadOpts): ProgressSink {
   return (line) => {
     if (line.status === 'Extracting') progress({ ...line, status: 'Loading layer' });
   };
-}
-
-function archiveSource(archive: Archive): ContentSource {
-  return {
-    async document(digest) {
-      const bytes = await readDocument(archive, blobPath(digest));
-      if (!bytes) throw invalid(`archive does not contain ${digest}`);
-      return bytes;
-    },
-    blob(digest, start) {
-      const path = blobPath(digest);
-      if (sizeOf(archive, path) === undefined) throw invalid(`archive does not contain ${digest}`);
-      return Promise.resolve(chunksOf(pathInRoot(archive.root, path), start));
-    },
-  };
-}
-
-function blobPath(digest: Digest): string {
-  return isDigest(digest) ? `blobs/${algorithmOf(digest)}/${hexOf(digest)}` : '';
-}
-
-async function readJson(archive: Archive, path: string): Promise<unknown> {
-  const bytes = await readDocument(archive, path);
-  if (!bytes) return undefined;
-  try {
-    return JSON.parse(bytes.toString('utf8'));
-  } catch (error) {
-    throw invalid(`${path} in the archive is not valid JSON`, { cause: error });
-  }
-}
-
-/** Returns a file of the archive; undefined if the archive does not have it. */
-async function readDocument(archive: Archive, path: string): Promise<Buffer | undefined> {
-  const size = sizeOf(archive, path);
-  if (size === undefined) return undefined;
-  if (size > DOCUMENT_BYTES_MAX) throw invalid(`${path} exceeds the size limit for documents`);
-  return await readFile(pathInRoot(archive.root, path));
-}
-
-/**
- * Returns the size of a regular file in the archive; undefined for anything else. Symbolic links are resolved within
- * the archive's root.
- */
-function sizeOf({ root }: Archive, path: string): number | undefined {
-  try {
-    const stats = lstatSync(pathInRoot(root, path));
-    return stats.isFile() ? stats.size : undefined;
-  } catch {
-    return undefined;
-  }
 }

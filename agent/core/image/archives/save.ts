@@ -2,46 +2,64 @@ import { invalid } from '#proto/base/errors.ts';
 import { algorithmOf, type Digest, hexOf } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { ImageName, StoredImage } from '../image-table.ts';
+import { createdMs } from '../list.ts';
 import { findName, isIdOf } from '../lookup.ts';
-import { type Descriptor, MEDIA_TYPES } from '../oci.ts';
+import { type Descriptor, MEDIA_TYPES, type Platform } from '../oci.ts';
 import { familiarName, parseReference, repositoryOf } from '../reference.ts';
 import { isDigestName, repositoryOfName } from '../remove.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '../tar/writer.ts';
+import { availableVariants, describingName, exactVariant } from '../variants.ts';
+
+type Content = Pick<StoredImage, 'manifest' | 'content'>;
 
 /** An image and the names that an archive gives it. */
 export interface SavedImage {
-  readonly image: StoredImage;
-  /** For a multi-platform image: `target` is its index, and `all` has the images of that index. */
+  readonly image: Content;
+  /** For a multi-platform image: `target` is its index, and `all` has the images of that index that are saved. */
   readonly target?: Descriptor;
-  readonly all?: readonly StoredImage[];
+  readonly all?: readonly Content[];
   /** Complete names with tags. */
   readonly names: readonly string[];
+  /** Modification time of its files in the archive, in seconds since the epoch; default: 0. */
+  readonly mtime?: number;
 }
 
 /**
  * `docker save`: streams an archive that is an OCI layout and also has a `manifest.json` for older programs. An image
- * selected by id is saved without names; a repository without a tag is saved with all its tags. Throws NOT_FOUND before
- * the stream starts.
+ * selected by id is saved without names; a repository without a tag is saved with all its tags. `platforms` selects among
+ * the variants of each image. Throws NOT_FOUND before the stream starts.
  */
-export function saveImages(store: ImageStore, wanted: readonly string[]): AsyncGenerator<Uint8Array> {
-  const images = imagesOf(store, wanted);
+export function saveImages(
+  store: ImageStore,
+  wanted: readonly string[],
+  platforms: readonly Platform[] = [],
+): AsyncGenerator<Uint8Array> {
+  if (wanted.length === 0) throw invalid('no images were named');
+  const found = wanted.flatMap((name) => {
+    const tags = tagsOfRepository(store, name).map((tag) => tag.name);
+    return (tags.length > 0 ? tags : [name]).map((one) => savedImage(store, one, platforms));
+  });
+  for (const name of wanted) store.event('save', name, { name });
+  const byContent = Map.groupBy(found, ({ image, target }) => (target ?? image.content.config).digest);
+  const images = [...byContent.values()].map((same) => ({
+    ...(same[0] as SavedImage),
+    names: [...new Set(same.flatMap(({ names }) => names))],
+  }));
   return archiveOfImages(store, images);
 }
 
-function imagesOf(store: ImageStore, wanted: readonly string[]): SavedImage[] {
-  if (wanted.length === 0) throw invalid('no images were named');
-  const saved = new Map<Digest, SavedImage>();
-  for (const name of wanted) {
-    const repository = tagsOfRepository(store, name);
-    if (repository.length > 0) for (const tag of repository) put(saved, store.find(tag.image), [tag]);
-    else {
-      const image = store.find(name);
-      const named = isIdOf(image, name) ? undefined : findName(store.table, name);
-      put(saved, image, named && !isDigestName(named) ? [named] : []);
-    }
-    store.event('save', name, { name });
-  }
-  return [...saved.values()];
+function savedImage(store: ImageStore, nameOrId: string, platforms: readonly Platform[]): SavedImage {
+  const image = store.find(nameOrId);
+  const named = isIdOf(image, nameOrId) ? undefined : findName(store.table, nameOrId);
+  const saved = {
+    image,
+    names: named && !isDigestName(named) ? [named.name] : [],
+    mtime: createdMs(image) / 1000,
+  };
+  const name = describingName(store, image, nameOrId);
+  const variants = availableVariants(store, image, name);
+  const all = [...new Set(platforms.map((platform) => exactVariant(variants, platform, nameOrId)))];
+  return { ...saved, image: all[0] ?? image, ...(name && all.length > 1 && { target: name.target, all }) };
 }
 
 /** Returns all tags of a repository if `name` has no tag; otherwise an empty list. */
@@ -54,11 +72,6 @@ function tagsOfRepository(store: ImageStore, name: string): ImageName[] {
     .filter((named) => !isDigestName(named) && repositoryOfName(named) === repositoryOf(reference));
 }
 
-function put(saved: Map<Digest, SavedImage>, image: StoredImage, names: readonly ImageName[]): void {
-  const known = saved.get(image.id)?.names ?? [];
-  saved.set(image.id, { image, names: [...new Set([...known, ...names.map(({ name }) => name)])] });
-}
-
 /**
  * Streams an OCI layout with these images. `isLegacy` adds the `manifest.json` that Docker's older programs read.
  */
@@ -68,15 +81,18 @@ export async function* archiveOfImages(
   isLegacy = true,
 ): AsyncGenerator<Uint8Array> {
   using lease = store.lease();
-  const digests = new Set(images.flatMap(contentOf));
+  const mtimes = new Map(
+    images.flatMap((saved) => contentOf(saved).map((digest) => [digest, saved.mtime ?? 0])),
+  );
+  const digests = [...mtimes.keys()];
   lease.add(...digests);
   yield headerOf({ ...EMPTY_FILE_ENTRY, name: 'blobs', type: 'directory', mode: 0o755 });
-  for (const algorithm of new Set([...digests].map(algorithmOf))) {
+  for (const algorithm of new Set(digests.map(algorithmOf))) {
     yield headerOf({ ...EMPTY_FILE_ENTRY, name: `blobs/${algorithm}`, type: 'directory', mode: 0o755 });
   }
-  for (const digest of digests) {
+  for (const [digest, mtime] of mtimes) {
     const size = store.blobs.size(digest) ?? 0;
-    yield headerOf({ ...EMPTY_FILE_ENTRY, name: pathOf(digest), size });
+    yield headerOf({ ...EMPTY_FILE_ENTRY, name: pathOf(digest), size, mtime });
     yield* store.blobs.stream(digest);
     yield paddingOf(size);
   }
@@ -108,7 +124,7 @@ function indexOf(images: readonly SavedImage[]): object {
 
 function legacyEntry({ image, names }: SavedImage): object {
   return {
-    Config: pathOf(image.id),
+    Config: pathOf(image.content.config.digest),
     RepoTags: names.length === 0 ? null : names.map((name) => familiarName(parseReference(name))),
     Layers: image.content.layers.map(({ digest }) => pathOf(digest)),
   };
