@@ -1,6 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
 import { archiveOfImages } from '../../core/image/archives/save.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
+import { isIndexType } from '../../core/image/oci.ts';
 import { fullName } from '../../core/image/reference.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { ClientSession } from '../session/sessions.ts';
@@ -8,6 +9,7 @@ import { ClientContent } from './client-content.ts';
 import { sendArchive } from './client-exporters.ts';
 import type { ExportedImage } from './exported-image.ts';
 import { type ExporterResponse, exporterResponseOf, tagsIn } from './image-exporter.ts';
+import { isOff } from './image-options.ts';
 
 export interface ArchiveTarget {
   readonly session: ClientSession;
@@ -26,12 +28,12 @@ export async function exportArchive(
   store: ImageStore,
 ): Promise<ExporterResponse> {
   const { image, target, all } = exported;
-  if (kind === 'docker' && all.length > 1)
+  if (kind === 'docker' && isIndexType(target.mediaType))
     throw invalid('an archive of type=docker has one platform: use type=oci for several');
   const tags = tagsIn(attrs['name']);
   const { signal } = build;
   await build.show(`exporting to ${kind} image format`, async (vertex) => {
-    if (attrs['tar'] === 'false') {
+    if (isOff(attrs, 'tar')) {
       await writeTo(new ClientContent(session, 'export', signal), exported, store);
       return;
     }

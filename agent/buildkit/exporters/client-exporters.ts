@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
+import { invalid } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { CallOpts } from '#proto/rpc/h2/client.ts';
 import { BuildFolders } from '../../core/build/folders.ts';
@@ -7,7 +8,9 @@ import { archiveOfRoot } from '../../core/files/archive-entries.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
 import { configPlatform, formatPlatform } from '../../core/image/platform.ts';
+import { decodeFileName, nameOf } from '../../core/image/tar/entry.ts';
 import { withTimes } from '../../core/image/tar/times.ts';
+import { itemsOf } from '../../core/image/tree/tree-reader.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import { sendFiles } from '../files/send.ts';
 import { SEND_ARCHIVE } from '../session/session-methods.ts';
@@ -19,41 +22,81 @@ export interface ClientTarget {
   readonly kind: 'local' | 'tar';
   /** Number of the exporter among those of the build. */
   readonly number: number;
+  /** Put the files of each image into a folder named after its platform. */
+  readonly isSplit: boolean;
   /** Time of modification that all files get, in seconds since the epoch. */
   readonly epoch?: number | undefined;
 }
 
-/**
- * Sends the files of the images to the client: `docker build --output`. Without an image, the output is empty. With
- * several images, each goes into a folder named after its platform.
- */
+/** Sends the files of the images to the client: `docker build --output`. Without an image, the output is empty. */
 export async function exportToClient(
   build: BuildRecord,
   images: readonly StoredImage[],
-  { session, kind, number, epoch }: ClientTarget,
+  target: ClientTarget,
   store: ImageStore,
 ): Promise<void> {
+  const { session, kind, number, epoch } = target;
   using folders = new BuildFolders(store, randomUUID().slice(0, 12));
-  const root =
-    images.length > 1 ? folders.fresh('platforms') : folders.mount(await folders.lowersOf(images[0]));
-  if (images.length > 1) for (const image of images) await mountPlatform(image, root, folders);
+  const roots = await mountAll(images, target, folders);
   const opts = { signal: build.signal, metadata: { 'buildkit-attachable-exporter-id': String(number) } };
-  const archive = epoch === undefined ? archiveOfRoot(root) : withTimes(() => epoch, archiveOfRoot(root));
-  const title = `exporting to client ${kind === 'local' ? 'directory' : 'tarball'}`;
-  await build.show(title, async (vertex) => {
+  await build.show(`exporting to client ${kind === 'local' ? 'directory' : 'tarball'}`, async (vertex) => {
     const line = kind === 'local' ? 'copying files' : 'sending tarball';
-    const progress = (soFar: number): void => vertex.progress(line, soFar);
-    const bytes =
-      kind === 'local'
-        ? await sendFiles(session, root, { ...opts, epoch }, progress)
-        : await sendArchive(session, archive, opts, progress);
+    let bytes = 0;
+    const progress = (soFar: number): void => vertex.progress(line, bytes + soFar);
+    for (const root of roots) {
+      const sent =
+        kind === 'local'
+          ? await sendFiles(session, root, { ...opts, epoch }, progress)
+          : await sendArchive(session, archiveOf(root, epoch), opts, progress);
+      bytes += sent;
+    }
     vertex.progress(line, bytes, { isDone: true });
   });
 }
 
-async function mountPlatform(image: StoredImage, root: string, folders: BuildFolders): Promise<void> {
-  const name = formatPlatform(configPlatform(image.config)).replaceAll('/', '_');
-  folders.mount(await folders.lowersOf(image), undefined, join(root, name));
+function archiveOf(
+  root: string,
+  epoch: number | undefined,
+): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
+  return epoch === undefined ? archiveOfRoot(root) : withTimes(() => epoch, archiveOfRoot(root));
+}
+
+/** Mounts the images and returns the folders to send. The client merges them into one. */
+async function mountAll(
+  images: readonly StoredImage[],
+  { isSplit }: ClientTarget,
+  folders: BuildFolders,
+): Promise<string[]> {
+  if (images.length === 0) return [folders.mount(await folders.lowersOf(undefined))];
+  const parent = isSplit ? folders.fresh('platforms') : undefined;
+  const roots = new Map<string, string>();
+  for (const image of images) {
+    const platform = formatPlatform(configPlatform(image.config));
+    const at = parent && join(parent, platform.replaceAll('/', '_'));
+    roots.set(platform, folders.mount(await folders.lowersOf(image), undefined, at));
+  }
+  if (parent !== undefined) return [parent];
+  if (roots.size > 1) await checkDisjoint(roots);
+  return [...roots.values()];
+}
+
+/** Number of files compared before yielding to the event loop. */
+const COMPARED_AT_ONCE = 500;
+
+/** INVALID_ARGUMENT if two platforms have a file with the same path. `roots` has the folder of each platform. */
+async function checkDisjoint(roots: ReadonlyMap<string, string>): Promise<void> {
+  const owners = new Map<string, string>();
+  for (const [platform, root] of roots)
+    for (const { entry } of itemsOf(nameOf(root), { whiteouts: false })) {
+      if (entry.type === 'directory') continue;
+      const owner = owners.get(entry.name);
+      if (owner !== undefined)
+        throw invalid(
+          `cannot overwrite ${decodeFileName(entry.name)} from ${owner} with ${platform} when split option is disabled`,
+        );
+      owners.set(entry.name, platform);
+      if (owners.size % COMPARED_AT_ONCE === 0) await yieldToEventLoop();
+    }
 }
 
 /** Sends an archive, which the client writes to a file or its standard output. Returns its size. */

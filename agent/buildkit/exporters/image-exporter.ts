@@ -8,13 +8,13 @@ import {
   type Reference,
   withDefaultTag,
 } from '../../core/image/reference.ts';
-import { push } from '../../core/registry/push.ts';
+import { push, pushContent } from '../../core/registry/push.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { Vertex } from '../builds/vertex.ts';
 import { credentialsFor } from '../session/credentials.ts';
 import type { ClientSession } from '../session/sessions.ts';
 import type { ExportedImage } from './exported-image.ts';
-import { type ExporterAttributes, isOn } from './image-options.ts';
+import { DANGLING_ONLY_IF_UNNAMED, type ExporterAttributes, isOff, isOn } from './image-options.ts';
 
 /** What an exporter tells the client, by BuildKit's keys. */
 export type ExporterResponse = Readonly<Record<string, string>>;
@@ -32,65 +32,93 @@ export async function exportImage(
   { session, attrs }: ImageExportRequest,
   images: Images,
 ): Promise<ExporterResponse> {
-  const { store } = images;
-  const { image, target } = exported;
-  const tags = tagsIn(attrs['name']);
-  const names = namesFor(tags, target.digest, attrs);
   const isPushed = isOn(attrs, 'push');
-  if (isPushed && tags.length === 0)
+  const names =
+    isPushed && isOn(attrs, 'push-by-digest') ? repositoriesIn(attrs['name']) : tagsIn(attrs['name']);
+  if (isPushed && names.length === 0)
     throw invalid('an image needs a name to be pushed: add -t REGISTRY/NAME');
+  const isStored = !isOff(attrs, 'store');
   await build.show('exporting to image', async (vertex) => {
     vertex.progress('exporting layers', 0, { isDone: true });
-    await store.show(image);
-    vertex.progress(`writing image ${image.id}`, 0, { isDone: true });
-    for (const name of names) {
-      const { annotations: _, ...descriptor } = target;
-      await store.setName(name, { image, target: descriptor });
-      store.event('tag', image.id, { name: familiarName(name) });
-      vertex.progress(`naming to ${fullName(name)}`, 0, { isDone: true });
-    }
-    const context = { build, vertex, session, isInsecure: isOn(attrs, 'registry.insecure') };
-    if (isPushed) for (const tag of tags) await pushTag(tag, context, images);
+    if (isStored) await storeImage(exported, namesFor(names, exported.target.digest, attrs), vertex, images);
+    const context = { build, vertex, session, isStored, isInsecure: isOn(attrs, 'registry.insecure') };
+    if (isPushed) for (const name of names) await pushAs(name, exported, context, images);
   });
-  return exporterResponseOf(exported, tags, isPushed);
+  return exporterResponseOf(exported, names, isPushed);
 }
 
-/** Returns the names that an image gets: its tags and, if the client wants, names with its digest. Pure. */
-function namesFor(tags: readonly Reference[], digest: Digest, attrs: ExporterAttributes): Reference[] {
+async function storeImage(
+  { image, target }: ExportedImage,
+  names: readonly Reference[],
+  vertex: Vertex,
+  { store }: Images,
+): Promise<void> {
+  await store.show(image);
+  vertex.progress(`writing image ${image.id}`, 0, { isDone: true });
+  const { annotations: _, ...descriptor } = target;
+  for (const name of names) {
+    await store.setName(name, { image, target: descriptor });
+    store.event('tag', image.id, { name: familiarName(name) });
+    vertex.progress(`naming to ${fullName(name)}`, 0, { isDone: true });
+  }
+}
+
+/** Returns the names that an image gets: its tags, and names with its digest if the client wants them or gave no tag. Pure. */
+function namesFor(given: readonly Reference[], digest: Digest, attrs: ExporterAttributes): Reference[] {
   const prefix = attrs['dangling-name-prefix'] ?? '';
-  const dangling = prefix === '' ? [] : [parseReference(prefix)];
-  const canonical = isOn(attrs, 'name-canonical') ? tags : [];
-  const byDigest = [...canonical, ...dangling].map(({ domain, path }) => ({ domain, path, digest }));
-  return [...tags, ...byDigest];
+  const isDangling = prefix !== '' && (given.length === 0 || !isOn(attrs, DANGLING_ONLY_IF_UNNAMED));
+  const canonical = given.filter(({ tag }) => tag === undefined || isOn(attrs, 'name-canonical'));
+  const repositories = isDangling ? [...canonical, parseReference(prefix)] : canonical;
+  const tags = given.filter(({ tag }) => tag !== undefined);
+  return [...tags, ...repositories.map(({ domain, path }) => ({ domain, path, digest }))];
 }
 
 interface PushContext {
   readonly build: BuildRecord;
   readonly vertex: Vertex;
   readonly session: ClientSession;
+  readonly isStored: boolean;
   readonly isInsecure: boolean;
 }
 
-async function pushTag(
-  tag: Reference,
-  { build, vertex, session, isInsecure }: PushContext,
+async function pushAs(
+  reference: Reference,
+  { target }: ExportedImage,
+  { build: { signal }, vertex, session, isStored, isInsecure }: PushContext,
   { store, registries, transfers }: Images,
 ): Promise<void> {
-  const auth = await credentialsFor(session, tag.domain, build.signal);
-  const opts = { auth, progress: vertex.transfer, signal: build.signal, isInsecure };
-  await push(tag, opts, { store, registries, ...transfers });
-  vertex.progress(`pushing manifest for ${fullName(tag)}`, 0, { isDone: true });
+  const auth = await credentialsFor(session, reference.domain, signal);
+  const opts = { auth, progress: vertex.transfer, signal, isInsecure };
+  const modules = { store, registries, ...transfers };
+  if (isStored && reference.tag !== undefined) await push(reference, opts, modules);
+  else {
+    const client = await registries.pushTo(reference, auth, signal, isInsecure);
+    await pushContent(target, { reference, client }, opts, modules);
+  }
+  vertex.progress(`pushing manifest for ${fullName(reference)}`, 0, { isDone: true });
 }
 
 /** Parses the names that a client gives to an image, joined by commas. */
 export function tagsIn(names = ''): Reference[] {
+  return referencesIn(names).map(withDefaultTag);
+}
+
+/** Parses the names of an image that is pushed by digest. They must have no tags. */
+function repositoriesIn(names = ''): Reference[] {
+  const references = referencesIn(names);
+  const tagged = references.find(({ tag }) => tag !== undefined);
+  if (tagged) throw invalid(`can't push tagged ref ${fullName(tagged)} by digest: remove the tag`);
+  return references;
+}
+
+function referencesIn(names: string): Reference[] {
   const references = names
     .split(',')
     .filter((name) => name !== '')
     .map(parseReference);
   if (references.some(({ digest }) => digest !== undefined))
     throw invalid('build tag cannot contain a digest');
-  return references.map(withDefaultTag);
+  return references;
 }
 
 /**

@@ -32,12 +32,15 @@ export interface ImageOptions {
 }
 
 const COMPRESSIONS = ['gzip', 'zstd', 'uncompressed'] as const;
-const LEVEL_MAX = { gzip: 9, zstd: 22, uncompressed: 0 } as const;
+const LEVEL_MAX = { gzip: 9, zstd: 22, uncompressed: 22 } as const;
 
 /** Values as Go's `strconv.ParseBool` reads them. An option without a value is on. */
 export const ON = /^(1|t|true|)$/i;
 export const FLAG = /^(1|t|true|0|f|false|)$/i;
 export const ANY = /^/;
+
+/** The spelling is BuildKit's. */
+export const DANGLING_ONLY_IF_UNNAMED = 'danging-name-empty-only';
 
 /** The options of each output with the values that this daemon supports. */
 const COMMON = { dest: ANY, 'source-date-epoch': ANY };
@@ -52,23 +55,27 @@ const IMAGE = {
   // Without effect: images have no foreign layers, attestations or build information here.
   'prefer-nondist-layers': FLAG,
   'attestation-inline': FLAG,
+  'oci-artifact': FLAG,
   buildinfo: FLAG,
+  'buildinfo-attrs': FLAG,
 };
 const STORED = {
   ...IMAGE,
   push: FLAG,
-  'push-by-digest': /^(0|f|false)$/i,
+  'push-by-digest': FLAG,
+  store: FLAG,
   'name-canonical': FLAG,
   'dangling-name-prefix': ANY,
+  [DANGLING_ONLY_IF_UNNAMED]: FLAG,
   'registry.insecure': FLAG,
-  // Without effect: images are always stored and unpacked, and clients always get the image id.
-  store: ON,
+  // Without effect: stored images are always complete and unpacked, and clients always get the image id.
+  'unsafe-internal-store-allow-incomplete': FLAG,
   load: FLAG,
   unpack: FLAG,
   'prefer-image-digest': FLAG,
 };
 const ARCHIVE = { ...IMAGE, tar: FLAG };
-const FILES = { ...COMMON, mode: /^copy$/ };
+const FILES = { ...COMMON, mode: /^copy$/, 'platform-split': FLAG, 'attestation-prefix': ANY };
 const SUPPORTED: Readonly<Record<string, SupportedOptions>> = {
   moby: STORED,
   image: STORED,
@@ -91,13 +98,26 @@ export function checkOptions(owner: string, attrs: ExporterAttributes, supported
       throw new ShoalError('NOT_IMPLEMENTED', `${owner}: ${name}=${value} is not supported`);
 }
 
-/** Throws NOT_IMPLEMENTED for an option of an output that would have no effect, and INVALID_ARGUMENT for a wrong value. */
-export function checkExporter(type: string, attrs: ExporterAttributes, epoch: string | undefined): void {
-  const shown = type === 'moby' ? 'image' : type;
+/**
+ * Checks the options of an output, and returns warnings about those without effect, which BuildKit ignores. Throws
+ * NOT_IMPLEMENTED for an option that BuildKit applies and this daemon cannot, and INVALID_ARGUMENT for a wrong value.
+ */
+export function checkExporter(type: string, attrs: ExporterAttributes, epoch: string | undefined): string[] {
+  const owner = `--output type=${type === 'moby' ? 'image' : type}`;
   const supported = SUPPORTED[type] ?? {};
-  const others = Object.entries(attrs).filter(([name]) => !('name' in supported && ANNOTATION.test(name)));
-  checkOptions(`--output type=${shown}`, Object.fromEntries(others), supported);
-  imageOptionsOf(attrs, epoch);
+  const isImage = supported !== FILES;
+  // Clients give the annotations of a build to all its outputs.
+  const given = Object.entries(attrs).filter(([name]) => !ANNOTATION.test(name));
+  // In BuildKit, options such as `containerimage.config` replace parts of the image.
+  const isApplied = (name: string): boolean =>
+    Object.hasOwn(supported, name) || (isImage && name.startsWith('containerimage.'));
+  const applied = Object.fromEntries(given.filter(([name]) => isApplied(name)));
+  checkOptions(owner, applied, supported);
+  const { rewriteTimes } = imageOptionsOf(applied, epoch);
+  const warnings = given.filter(([name]) => !isApplied(name)).map(([name]) => `${name} has no effect`);
+  if (isOn(applied, 'rewrite-timestamp') && !rewriteTimes)
+    warnings.push('rewrite-timestamp has no effect without the build argument SOURCE_DATE_EPOCH');
+  return warnings.map((warning) => `${owner}: ${warning}`);
 }
 
 /** The latest time that a Date can hold, in seconds. */
@@ -110,24 +130,25 @@ export function imageOptionsOf(attrs: ExporterAttributes, epoch: string | undefi
   const limit = LEVEL_MAX[compression ?? 'gzip'];
   if (level !== undefined && level > limit)
     throw invalidOption('compression-level', attrs['compression-level'], `a number up to ${limit}`);
-  const isDockerType = isOff(attrs, 'oci-mediatypes');
-  if (isDockerType && compression === 'zstd')
-    throw invalidOption('oci-mediatypes', 'false', 'true, which compression=zstd needs');
-  const seconds = wholeNumber('SOURCE_DATE_EPOCH', attrs['source-date-epoch'] ?? epoch);
-  if (seconds !== undefined && seconds > EPOCH_MAX)
-    throw invalidOption('SOURCE_DATE_EPOCH', String(seconds), `a number up to ${EPOCH_MAX}`);
-  const rewriteTimes = isOn(attrs, 'rewrite-timestamp');
-  if (rewriteTimes && seconds === undefined)
-    throw invalidOption('rewrite-timestamp', 'true', 'the build argument SOURCE_DATE_EPOCH as well');
+  const isDockerType = isOff(attrs, 'oci-mediatypes') && !isOn(attrs, 'oci-artifact');
+  const seconds = epochIn(attrs, epoch);
   return {
     ...(compression !== undefined && { compression }),
-    ...(level !== undefined && { level }),
+    ...(level !== undefined && compression !== 'uncompressed' && { level }),
     ...(seconds !== undefined && { epoch: seconds }),
     isForced: isOn(attrs, 'force-compression'),
     isDockerType,
     annotations: Object.entries(attrs).flatMap(([name, value]) => annotationOf(name, value) ?? []),
-    rewriteTimes,
+    rewriteTimes: isOn(attrs, 'rewrite-timestamp') && seconds !== undefined,
   };
+}
+
+/** Returns the time of a reproducible output in seconds: its own option, else the build argument SOURCE_DATE_EPOCH. */
+export function epochIn(attrs: ExporterAttributes, epoch: string | undefined): number | undefined {
+  const seconds = wholeNumber('SOURCE_DATE_EPOCH', attrs['source-date-epoch'] ?? epoch);
+  if (seconds !== undefined && seconds > EPOCH_MAX)
+    throw invalidOption('SOURCE_DATE_EPOCH', String(seconds), `a number up to ${EPOCH_MAX}`);
+  return seconds;
 }
 
 /** True if a flag is given and on. */
@@ -135,7 +156,8 @@ export function isOn(attrs: ExporterAttributes, name: string): boolean {
   return attrs[name] !== undefined && ON.test(attrs[name]);
 }
 
-function isOff(attrs: ExporterAttributes, name: string): boolean {
+/** True if a flag is given and off. */
+export function isOff(attrs: ExporterAttributes, name: string): boolean {
   return attrs[name] !== undefined && !ON.test(attrs[name]);
 }
 

@@ -12,7 +12,7 @@ import { exportArchive } from '../exporters/archive-exporter.ts';
 import { exportToClient } from '../exporters/client-exporters.ts';
 import { type BuiltImages, exportedImageOf } from '../exporters/exported-image.ts';
 import { type ExporterResponse, exportImage } from '../exporters/image-exporter.ts';
-import { checkExporter, imageOptionsOf } from '../exporters/image-options.ts';
+import { checkExporter, epochIn, imageOptionsOf, isOn } from '../exporters/image-options.ts';
 import type { VariantModules } from '../exporters/image-variant.ts';
 import type { ClientSession } from '../session/sessions.ts';
 import { type FrontendModules, solveDockerfile } from './dockerfile-frontend.ts';
@@ -31,6 +31,8 @@ export async function controlSolve(
   const { frontend, frontendAttrs: options, frontendInputs: inputs } = request;
   const { exports: caches } = cachesOf(request);
   const exporters = exportersOf(request);
+  for (const { type, attrs } of exporters)
+    for (const warning of checkExporter(type, attrs, epochOf(options))) build.warn(warning);
   const result =
     frontend === ''
       ? await returnedResult(build, modules)
@@ -111,21 +113,15 @@ const EXPORTERS = ['moby', 'image', 'oci', 'docker', 'local', 'tar'];
 
 /**
  * Returns the exporters of a request; old clients name a single exporter in separate fields. Throws NOT_IMPLEMENTED for an
- * unknown exporter or option, before anything is built.
+ * unknown exporter.
  */
-function exportersOf({
-  exporters,
-  exporter,
-  exporterAttrs,
-  frontendAttrs,
-}: SolveRequest): readonly Exporter[] {
+function exportersOf({ exporters, exporter, exporterAttrs }: SolveRequest): readonly Exporter[] {
   const all =
     exporters.length > 0 || exporter === '' ? exporters : [{ type: exporter, attrs: exporterAttrs }];
   const unknown = all.find(({ type }) => !EXPORTERS.includes(type));
   const known = 'docker, image, local, oci, registry or tar';
   if (unknown)
     throw new ShoalError('NOT_IMPLEMENTED', `output type ${unknown.type} is not supported: use ${known}`);
-  for (const { type, attrs } of all) checkExporter(type, attrs, epochOf(frontendAttrs));
   return all;
 }
 
@@ -141,15 +137,18 @@ async function exportResult(
   images: Images,
   modules: VariantModules,
 ): Promise<ExporterResponse> {
-  const options = imageOptionsOf(attrs, epochOf(build.options));
+  const epoch = epochOf(build.options);
   if (type === 'local' || type === 'tar') {
     const all = built ? (built.variants.length > 0 ? built.variants : [built.image]) : [];
-    const target = { session, kind: type, number, epoch: options.epoch } as const;
+    const isIndex = built !== undefined && built.variants.length > 0;
+    // As in BuildKit, `platform-split` has no effect on an archive.
+    const isSplit = type === 'local' && 'platform-split' in attrs ? isOn(attrs, 'platform-split') : isIndex;
+    const target = { session, kind: type, number, isSplit, epoch: epochIn(attrs, epoch) } as const;
     await exportToClient(build, all, target, images.store);
     return {};
   }
   if (!built) throw invalid('No image was generated. Is your Dockerfile empty?');
-  const exported = await exportedImageOf(built, options, modules);
+  const exported = await exportedImageOf(built, imageOptionsOf(attrs, epoch), modules);
   if (type === 'oci' || type === 'docker')
     return await exportArchive(build, exported, { session, kind: type, number, attrs }, images.store);
   return await exportImage(build, exported, { session, attrs }, images);

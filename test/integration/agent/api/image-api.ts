@@ -76,7 +76,7 @@ function asked(
 }
 
 /** Parses the messages of a streamed response. */
-export function messages({ text }: Answer): Record<string, unknown>[] {
+export function messages({ text }: Pick<Answer, 'text'>): Record<string, unknown>[] {
   return text
     .split('\r\n')
     .filter((line) => line !== '')

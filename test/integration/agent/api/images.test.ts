@@ -21,7 +21,7 @@ test('images API: list and inspect return the fields that clients depend on', as
     Labels: null,
     Containers: -1,
   });
-  const inspected = JSON.parse((await api.ask('GET', '/images/busybox/json')).text) as Record<
+  const inspected = JSON.parse((await api.ask('GET', '/v1.51/images/busybox/json')).text) as Record<
     string,
     unknown
   >;
@@ -105,6 +105,11 @@ test('build API: an invalid request gets an error status instead of a stream', a
     ['/build?t=UPPER', contextOf('FROM busybox\n'), 400, /must be lowercase/],
     ['/build?version=2', contextOf('FROM busybox\n'), 400, /^BuildKit is not supported/],
     ['/build?remote=file:///x', Buffer.alloc(0), 501, /building from file:\/\/\/x is not supported/],
+    ['/build?version=3', Buffer.alloc(0), 400, /^invalid version "3"/],
+    ['/build?isolation=hyperv', Buffer.alloc(0), 400, /^unsupported isolation/],
+    ['/build?securityopt=a', Buffer.alloc(0), 400, /^security options are not supported/],
+    ['/build?labels={"a":1}', Buffer.alloc(0), 400, /^error reading labels/],
+    ['/build?ulimits=[{', Buffer.alloc(0), 400, /^error reading ulimits/],
     ['/build?buildargs=nope', Buffer.alloc(0), 400, /^error reading build args/],
   ];
   for (const [target, body, status, message] of wrong) {
@@ -218,4 +223,47 @@ test('images API: prune reports the removed images and their size', async (t) =>
   const pruned = JSON.parse((await api.ask('POST', '/build/prune')).text);
   t.is(pruned.SpaceReclaimed, 6);
   t.is(pruned.CachesDeleted.length, 2);
+});
+
+test("API: null, which Docker's Go SDK sends for unset maps and lists, counts as empty", async (t) => {
+  const api = await openApi(t);
+  const nulls = ['buildargs', 'labels', 'cachefrom', 'ulimits', 'outputs'].map((name) => `${name}=null`);
+  const built = await api.ask('POST', `/build?t=app&${nulls.join('&')}`, {
+    body: contextOf('FROM busybox\n'),
+  });
+  t.deepEqual(messages(built).at(-1), { stream: 'Successfully tagged app:latest\n' });
+  for (const target of [
+    '/images/json?filters=null',
+    '/images/json?filters={"label":null}',
+    '/images/app/json?platform=null',
+  ])
+    t.is((await api.ask('GET', target)).status, 200, target);
+});
+
+test('images API: from API 1.52, inspect leaves out empty fields', async (t) => {
+  const api = await openApi(t);
+  const inspected = JSON.parse((await api.ask('GET', '/v1.52/images/busybox/json')).text) as object;
+  t.deepEqual(
+    ['Parent', 'Comment', 'DockerVersion', 'Author', 'Descriptor'].filter((name) => name in inspected),
+    [],
+  );
+  t.deepEqual(Object.entries(inspected).find(([name]) => name === 'Config')?.[1], { Cmd: ['sh'] });
+});
+
+test('images API: names that are reserved or look like an id are refused', async (t) => {
+  const api = await openApi(t);
+  const tagged = await api.ask('POST', '/images/busybox/tag?repo=sha256&tag=x');
+  t.deepEqual([tagged.status, /ambiguous tag using digest algorithm/.test(tagged.text)], [400, true]);
+  t.is((await api.ask('POST', '/images/create?fromImage=scratch')).status, 403);
+});
+
+test('images API: the filter until excludes an image made at that time', async (t) => {
+  const api = await openApi(t);
+  const listed = async (ms: number): Promise<number> => {
+    const filters = JSON.stringify({ until: [new Date(ms).toISOString()] });
+    return (JSON.parse((await api.ask('GET', `/images/json?${query({ filters })}`)).text) as unknown[])
+      .length;
+  };
+  const createdMs = Date.parse(api.base.config.created ?? '');
+  t.deepEqual([await listed(createdMs), await listed(createdMs + 1)], [0, 1]);
 });

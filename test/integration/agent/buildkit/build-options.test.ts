@@ -40,7 +40,7 @@ test('--no-cache-filter: only the named stage is built anew', async (t) => {
   );
 });
 
-test('BUILDKIT_* arguments: hostname and cache mounts of steps; an index for one platform is refused', async (t) => {
+test('BUILDKIT_* arguments: hostname and cache mounts of steps; attestations are refused', async (t) => {
   const server = await openBuildServer(t);
   const command = 'RUN --mount=type=cache,target=/cache ls /cache && touch /cache/used';
   const folder = folderWith(t, { Dockerfile: `FROM busybox\nARG N\n${command}\n` });
@@ -52,5 +52,5 @@ test('BUILDKIT_* arguments: hostname and cache mounts of steps; an index for one
   t.is(server.runner.steps.at(-1)?.hostname, 'builder');
   t.regex(await build('N=2', 'BUILDKIT_CACHE_MOUNT_NS=one'), /^#\d+ \S+ used$/m);
   t.notRegex(await build('N=3', 'BUILDKIT_CACHE_MOUNT_NS=two'), /^#\d+ \S+ used$/m);
-  t.regex(await build('BUILDKIT_MULTI_PLATFORM=1'), /BUILDKIT_MULTI_PLATFORM=1\): not implemented/);
+  t.regex(await build('BUILDKIT_ATTEST_SBOM='), /attestations \(sbom\): not implemented/);
 });

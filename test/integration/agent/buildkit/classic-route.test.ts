@@ -1,52 +1,119 @@
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { request } from 'node:http';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
+import { parseIndex } from '#agent/core/image/oci.ts';
+import { parseReference } from '#agent/core/image/reference.ts';
+import { messages } from '../api/image-api.ts';
 import { fileIn } from '../core/build/support.ts';
-import { temporaryFolder } from '../core/image/support.ts';
+import { tarOf, temporaryFolder } from '../core/image/support.ts';
+import { startRegistry } from '../core/registry/registry-process.ts';
 import { type BuildServer, openBuildServer } from './build-server.ts';
 import { openSession, type PeerFile } from './session-peer.ts';
 
-/*
- * `POST /build?version=2`, as docker 18.09 to 22 send it, with a client that lists any files.
- */
+/* `POST /build?version=2`, as SDKs and docker 18.09 to 22 send it. */
 
 const FOLDER = 2 ** 31 + 0o755;
 const LINK = 2 ** 27 + 0o777;
 const DOCKERFILE: PeerFile = { path: 'Dockerfile', mode: 0o644, content: 'FROM busybox\nCOPY . /app\n' };
 
-async function build(
-  server: BuildServer,
-  files: readonly PeerFile[],
-  more = '',
-): Promise<Record<string, unknown>[]> {
-  using _session = await openSession(server.socket, 'session-1', files);
-  const path = `/build?version=2&remote=client-session&session=session-1&t=example/x${more}`;
+type Messages = Record<string, unknown>[];
+
+async function post({ socket }: BuildServer, query: string, body?: Buffer): Promise<Messages> {
   const answer = await new Promise<string>((resolve, reject) => {
-    const sent = request({ socketPath: server.socket, method: 'POST', path });
+    const sent = request({ socketPath: socket, method: 'POST', path: `/build?version=2&${query}` });
     sent
       .on('response', (response) => resolve(text(response)))
       .on('error', reject)
-      .end();
+      .end(body);
   });
-  return answer
-    .split('\r\n')
-    .filter((line) => line !== '')
-    .map((line) => JSON.parse(line) as Record<string, unknown>);
+  return messages({ text: answer });
+}
+
+/** Builds with a client whose session lists any files. */
+async function build(server: BuildServer, files: readonly PeerFile[]): Promise<Messages> {
+  using _session = await openSession(server.socket, 'session-1', files);
+  return await post(server, 'remote=client-session&session=session-1&t=example/x');
 }
 
 test('build: answers with the status and the id of the image', async (t) => {
   const server = await openBuildServer(t);
   const files = [DOCKERFILE, { path: 'src', mode: FOLDER }, { path: 'src/one', mode: 0o600, content: 'one' }];
-  const messages = await build(server, files, '&q=1');
+  const answer = await build(server, files);
   const image = server.store.find('example/x');
-  t.true(messages.filter(({ id }) => id === 'moby.buildkit.trace').length > 1);
-  t.deepEqual(messages.slice(-2), [
-    { id: 'moby.image.id', aux: { ID: image.id } },
-    { stream: `${image.id}\n` },
-  ]);
+  t.true(answer.filter(({ id }) => id === 'moby.buildkit.trace').length > 1);
+  t.deepEqual(answer.at(-1), { id: 'moby.image.id', aux: { ID: image.id } });
   t.is(fileIn(server, image, 'app/src/one'), 'one');
+});
+
+const CONTEXT = tarOf(
+  { name: 'Dockerfile', content: 'FROM busybox\nCOPY one /one\n' },
+  { name: 'one', content: 'one' },
+);
+/** The parameters that Docker's Go SDK sends for default options. */
+const SDK_DEFAULTS =
+  'buildargs=null&labels=null&cachefrom=null&ulimits=null&outputs=null&rm=0&dockerfile=&shmsize=0';
+
+test('context in the body, plain or compressed, with or without a session: built', async (t) => {
+  const server = await openBuildServer(t);
+  using _session = await openSession(server.socket, 'session-1', []);
+  const cases = [
+    ['plain', CONTEXT, SDK_DEFAULTS],
+    ['gzip', gzipSync(CONTEXT), 'session=session-1'],
+  ] as const;
+  for (const [name, body, query] of cases) {
+    const answer = await post(server, `t=${name}&${query}`, body);
+    const image = server.store.find(name);
+    t.is(answer[0]?.['id'], 'moby.buildkit.trace');
+    t.deepEqual(answer.at(-1), { id: 'moby.image.id', aux: { ID: image.id } });
+    t.is(fileIn(server, image, 'one'), 'one');
+  }
+  t.deepEqual(await post(server, 'q=1', CONTEXT), [{ stream: `${server.store.resolve('plain')}\n` }]);
+  const failed = await post(server, 'dockerfile=Other', CONTEXT);
+  t.regex(String(failed.at(-1)?.['error']), /failed to read dockerfile: open Other/);
+});
+
+test('context at a URL or in a second request: built', async (t) => {
+  const server = await openBuildServer(t);
+  const web = createServer((_request, response) => response.end(CONTEXT));
+  t.teardown(() => web.close());
+  await once(web.listen(0, '127.0.0.1'), 'listening');
+  await post(server, `t=remote&remote=http://127.0.0.1:${(web.address() as AddressInfo).port}/context.tar`);
+  await Promise.all([
+    post(server, 't=uploaded&remote=upload-request&buildid=1'),
+    post(server, 'buildid=upload-request:1', CONTEXT),
+  ]);
+  for (const name of ['remote', 'uploaded']) t.is(fileIn(server, server.store.find(name), 'one'), 'one');
+});
+
+test('outputs: an image is pushed by digest, without being stored, or as an index', async (t) => {
+  const server = await openBuildServer(t);
+  const { host } = await startRegistry(t);
+  const output = (Attrs: object): string => `outputs=${JSON.stringify([{ Type: 'image', Attrs }])}`;
+  const { registries } = server.images;
+  const index = 'buildargs={"BUILDKIT_MULTI_PLATFORM":"1"}';
+  await post(server, `t=${host}/app:1&${index}&${output({ push: 'true', store: 'false' })}`, CONTEXT);
+  t.throws(() => server.store.find(`${host}/app:1`), { message: /No such image/ });
+  const { root } = await registries.resolve(parseReference(`${host}/app:1`));
+  const { manifests } = parseIndex(root.bytes);
+  t.is(manifests.length, 1);
+  await post(server, output({ name: `${host}/other`, push: 'true', 'push-by-digest': 'true' }), CONTEXT);
+  await t.notThrowsAsync(registries.resolve(parseReference(`${host}/other@${manifests[0]?.digest}`)));
+  await t.throwsAsync(registries.resolve(parseReference(`${host}/other:latest`)));
+  const cached = await post(server, 't=none&outputs=[{"Type":"cacheonly","Attrs":null}]', CONTEXT);
+  t.true(cached.every(({ id }) => id === 'moby.buildkit.trace'));
+});
+
+test('image of a build that has just ended: can be removed', async (t) => {
+  const server = await openBuildServer(t);
+  await post(server, 't=app', CONTEXT);
+  const { code, out, err } = await server.docker(['rmi', server.store.resolve('app')]);
+  t.is(code, 0, err);
+  t.regex(out, /Deleted: /);
 });
 
 async function refused(t: ExecutionContext, files: readonly PeerFile[], because: RegExp): Promise<void> {

@@ -37,13 +37,10 @@ test('option without support or with a wrong value: refused with its name and va
       /^compression=estargz is not supported: use gzip, zstd, uncompressed$/,
     ],
     ['moby', 'compression-level', '10', /^compression-level=10: expected a number up to 9$/],
-    ['moby', 'store', 'false', /^--output type=image: store=false is not supported$/],
-    ['moby', 'other', '1', /^--output type=image: other=1 is not supported$/],
     ['moby', 'unpack', 'maybe', /unpack=maybe is not supported/],
-    ['oci', 'push', 'true', /^--output type=oci: push=true is not supported$/],
-    ['local', 'annotation.a', '1', /^--output type=local: annotation.a=1 is not supported$/],
+    ['oci', 'containerimage.config', '{}', /^--output type=oci: containerimage.config={} is not supported$/],
     ['local', 'mode', 'delete', /mode=delete is not supported/],
-    ['moby', 'rewrite-timestamp', 'true', /expected the build argument SOURCE_DATE_EPOCH as well/],
+    ['local', 'platform-split', 'maybe', /platform-split=maybe is not supported/],
     ['moby', 'source-date-epoch', 'now', /^SOURCE_DATE_EPOCH=now: expected a whole number$/],
     [
       'moby',
@@ -56,8 +53,40 @@ test('option without support or with a wrong value: refused with its name and va
     t.throws(() => checkExporter(type, { [name]: value }, undefined), { message }, name);
 });
 
-test('refuses options with the names of object methods', (t) => {
-  t.throws(() => checkExporter('image', { constructor: 'x' } as never, undefined), {
-    message: /not supported/,
-  });
+test('option that BuildKit ignores for this output: accepted with a warning', (t) => {
+  const cases = [
+    ['moby', 'constructor', '--output type=image: constructor has no effect'],
+    ['oci', 'push', '--output type=oci: push has no effect'],
+    ['local', 'compression', '--output type=local: compression has no effect'],
+    [
+      'docker',
+      'rewrite-timestamp',
+      '--output type=docker: rewrite-timestamp has no effect without the build argument SOURCE_DATE_EPOCH',
+    ],
+  ] as const;
+  for (const [type, name, warning] of cases)
+    t.deepEqual(checkExporter(type, { [name]: 'true' }, undefined), [warning]);
+});
+
+test("flags of BuildKit's exporters, and annotations: accepted without a warning", (t) => {
+  const image = [
+    'oci-mediatypes',
+    'oci-artifact',
+    'attestation-inline',
+    'prefer-nondist-layers',
+    'force-compression',
+  ];
+  const stored = ['push', 'push-by-digest', 'registry.insecure', 'unpack', 'store', 'name-canonical'];
+  const flags = {
+    image: [...image, ...stored, 'danging-name-empty-only', 'unsafe-internal-store-allow-incomplete'],
+    oci: [...image, 'tar'],
+    docker: [...image, 'tar'],
+    local: ['platform-split', 'attestation-prefix'],
+    tar: ['platform-split', 'attestation-prefix'],
+  };
+  for (const [type, names] of Object.entries(flags))
+    for (const value of ['true', 'False', '0']) {
+      const attrs = Object.fromEntries([...names, 'annotation.a'].map((name) => [name, value]));
+      t.deepEqual(checkExporter(type, attrs, undefined), [], type);
+    }
 });
