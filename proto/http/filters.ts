@@ -13,7 +13,8 @@ type Labels = Readonly<Record<string, string>> | null | undefined;
  */
 export function parseFilters(query: URLSearchParams, keys: readonly string[]): Filters {
   const text = query.get('filters') ?? '';
-  if (text === '') return new Map();
+  // Docker's Go SDK sends null for an unset map.
+  if (text === '' || text === 'null') return new Map();
   const filters = new Map(Object.entries(parsed(text)).map(([key, values]) => [key, valuesOf(values)]));
   for (const key of filters.keys()) if (!keys.includes(key)) throw invalid(`invalid filter '${key}'`);
   return filters;
@@ -26,8 +27,9 @@ function parsed(text: string): object {
 }
 
 function valuesOf(values: unknown): string[] {
+  if (values === null) return [];
   if (Array.isArray(values)) return values.map(String);
-  if (typeof values === 'object' && values !== null)
+  if (typeof values === 'object')
     return Object.entries(values).flatMap(([value, on]) => (on === true ? [value] : []));
   throw invalid(`invalid filter: ${JSON.stringify(values)}`);
 }

@@ -67,11 +67,9 @@ function solveRequest(query: BuildQuery, ref: string): BuildMessages['SolveReque
   const frontendAttrs = frontendOptionsOf(query);
   const inlineArg = 'build-arg:BUILDKIT_INLINE_CACHE';
   const isInline = frontendAttrs[inlineArg] !== '' && isOn(frontendAttrs, inlineArg);
-  return {
-    ...buildkitCodec.decode('SolveRequest', new Uint8Array()),
+  const encoded = buildkitCodec.encode('SolveRequest', {
     ref,
     cache: {
-      ...buildkitCodec.decode('Caches', new Uint8Array()),
       exports: isInline ? [{ type: 'inline', attrs: {} }] : [],
       importRefs: [...options.cacheFrom],
     },
@@ -80,7 +78,9 @@ function solveRequest(query: BuildQuery, ref: string): BuildMessages['SolveReque
     frontend: 'dockerfile.v0',
     frontendAttrs,
     exporters: exportersOf(query),
-  };
+  });
+  // Decoding gives the other fields their defaults.
+  return buildkitCodec.decode('SolveRequest', encoded);
 }
 
 /** Returns the outputs, by default one to the image store. The tags of the request name the stored images. */

@@ -64,6 +64,7 @@ export async function runBuild(
     // The history keeps the record, but must not keep credentials or the request's connection.
     build.auths = {};
     build.upload = undefined;
+    modules.results.releaseStored(build.ref);
     builds.end(build, () => {
       modules.results.forget(build.ref);
       modules.remotes.forget(build.ref);

@@ -32,10 +32,10 @@ const PREFIX = 'docker-image://shoal.result/';
  * garbage collection until the build is forgotten.
  */
 export class BuildResultsById {
-  readonly #store: Pick<ImageStore, 'lease'>;
+  readonly #store: Pick<ImageStore, 'lease' | 'table'>;
   readonly #results = new Map<string, KeptResult>();
 
-  constructor(store: Pick<ImageStore, 'lease'>) {
+  constructor(store: Pick<ImageStore, 'lease' | 'table'>) {
     this.#store = store;
   }
 
@@ -54,6 +54,12 @@ export class BuildResultsById {
     const found = this.#results.get(id);
     if (!found) throw new GrpcError('NOT_FOUND', `no such build result: ${id}`);
     return found;
+  }
+
+  /** Stops protecting the results of an ended build that lists now show, so that their user can remove them at once. */
+  releaseStored(ref: string): void {
+    for (const { ref: owner, image, lease } of this.#results.values())
+      if (owner === ref && image && !this.#store.table.get(image.id)?.hidden) lease[Symbol.dispose]();
   }
 
   forget(ref: string): void {

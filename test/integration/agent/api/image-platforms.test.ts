@@ -197,17 +197,14 @@ test('push: sends the image of the platform without the index', async (t) => {
   const api = await openWithAll(t);
   const name = `${(await startRegistry(t)).host}/multi`;
   await api.ask('POST', `/images/multi/tag?repo=${name}`);
-  const pushed = async (wanted: readonly string[]): Promise<string[]> => {
+  const pushed = async (wanted: readonly string[]): Promise<string> => {
     await api.ask('POST', `/images/${name}/push?tag=latest&${platforms(wanted)}`);
-    const { Platforms } = await get<{ Platforms: { architecture: string }[] }>(
-      api,
-      `/distribution/${name}/json`,
-    );
-    return Platforms.map(({ architecture }) => architecture);
+    return (await api.images.registries.resolve(parseReference(`${name}:latest`))).root.descriptor.digest;
   };
+  const { target, entries = [] } = api.store.table.name(`${name}:latest`) ?? {};
   t.is((await api.ask('POST', `/images/${name}/push?${platforms(['mips'])}`)).status, 404);
-  t.deepEqual(await pushed(['s390x']), ['s390x']);
-  t.deepEqual(await pushed([]), ALL);
+  t.is<unknown, unknown>(await pushed(['s390x']), entries[1]?.descriptor.digest);
+  t.is<unknown, unknown>(await pushed([]), target?.digest);
 });
 
 test('import: the image gets the platform; other systems and malformed platforms are refused', async (t) => {

@@ -83,7 +83,7 @@ test('SOURCE_DATE_EPOCH: two builds of the same files give the same image, whose
 test('platform-split: one platform gets a folder, several are merged unless they have the same file', async (t) => {
   const server = await openBuildServer(t);
   const folder = folderWith(t, {
-    Dockerfile: 'FROM scratch\nARG TARGETARCH NAME=$TARGETARCH\nCOPY Dockerfile /$NAME\n',
+    Dockerfile: 'FROM scratch\nARG TARGETARCH\nARG NAME=$TARGETARCH\nCOPY Dockerfile /$NAME\n',
   });
   const filesOf = async (
     split: boolean,

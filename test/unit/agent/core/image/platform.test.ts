@@ -23,7 +23,7 @@ test('platform: different spellings of the same platform are equal', (t) => {
   t.false(samePlatform(parsePlatform('linux/arm/v6'), parsePlatform('linux/arm/v7')));
   t.is(formatPlatform(parsePlatform('armhf')), 'linux/arm/v7');
   for (const text of ['', 'a/b/c/d', 'linux/', 'li nux/amd64']) {
-    t.throws(() => parsePlatform(text), { instanceOf: ShoalError, message: /invalid component/ }, text);
+    t.throws(() => parsePlatform(text), { instanceOf: ShoalError, message: /invalid (OS )?component/ }, text);
   }
 });
 
