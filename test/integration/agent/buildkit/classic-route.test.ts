@@ -13,7 +13,7 @@ import { fileIn } from '../core/build/support.ts';
 import { tarOf, temporaryFolder } from '../core/image/support.ts';
 import { startRegistry } from '../core/registry/registry-process.ts';
 import { type BuildServer, openBuildServer } from './build-server.ts';
-import { openSession, type PeerFile } from './session-peer.ts';
+import { openSession, openSessionByCall, type PeerFile } from './session-peer.ts';
 
 /* `POST /build?version=2`, as SDKs and docker 18.09 to 22 send it. */
 
@@ -48,6 +48,17 @@ test('build: answers with the status and the id of the image', async (t) => {
   t.true(answer.filter(({ id }) => id === 'moby.buildkit.trace').length > 1);
   t.deepEqual(answer.at(-1), { id: 'moby.image.id', aux: { ID: image.id } });
   t.is(fileIn(server, image, 'app/src/one'), 'one');
+});
+
+test('session within the call Control.Session: serves the files of a build', async (t) => {
+  const server = await openBuildServer(t);
+  const content = 'x'.repeat(3_000_000);
+  using _session = await openSessionByCall(server.socket, 'session-1', [
+    DOCKERFILE,
+    { path: 'large', mode: 0o644, content },
+  ]);
+  await post(server, 'remote=client-session&session=session-1&t=app');
+  t.true(fileIn(server, server.store.find('app'), 'app/large') === content);
 });
 
 const CONTEXT = tarOf(

@@ -1,11 +1,10 @@
-import { request } from 'node:http';
 import { join } from 'node:path';
-import type { Duplex } from 'node:stream';
 import test, { type ExecutionContext } from 'ava';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import type { BuildInput } from '#proto/rpc/h2/buildkit-codec.ts';
 import { CallbackClient } from '#proto/rpc/h2/client.ts';
 import { type BuildServer, folderWith, openBuildServer } from './build-server.ts';
+import { upgradedSocket } from './session-peer.ts';
 
 /* Requests of BuildKit's API that this daemon cannot honour. */
 
@@ -15,14 +14,8 @@ const SOLVE = {
   response: 'SolveResponse',
 } as const;
 
-async function connect(t: ExecutionContext, { socket: socketPath }: BuildServer): Promise<CallbackClient> {
-  const socket = await new Promise<Duplex>((resolve, reject) => {
-    request({ socketPath, method: 'POST', path: '/grpc', headers: { Connection: 'Upgrade', Upgrade: 'h2c' } })
-      .on('upgrade', (_response, upgraded) => resolve(upgraded))
-      .on('error', reject)
-      .end();
-  });
-  const client = new CallbackClient({ socket });
+async function connect(t: ExecutionContext, { socket }: BuildServer): Promise<CallbackClient> {
+  const client = new CallbackClient({ socket: await upgradedSocket(socket, '/grpc') });
   t.teardown(() => client[Symbol.dispose]());
   return client;
 }
