@@ -247,7 +247,7 @@ class Handler {
       body: request,
       signal: closeSignal(response),
       hijack: (contentType) => takeOver(request, response, contentType, this.#opts.headers),
-      upgrade: refuseWithout,
+      upgrade: (protocol) => refuseUpgrade(protocol, request.headers.upgrade),
     });
   }
 
@@ -259,7 +259,9 @@ class Handler {
       signal: closeSignal(socket),
       hijack: (contentType) => upgrade.accept(contentType, this.#opts.headers),
       upgrade: (protocol) =>
-        request.headers.upgrade?.toLowerCase() === protocol ? event : refuseWithout(protocol),
+        request.headers.upgrade?.toLowerCase() === protocol
+          ? event
+          : refuseUpgrade(protocol, request.headers.upgrade),
     });
   }
 
@@ -291,6 +293,11 @@ function closeSignal(stream: ServerResponse | Duplex): AbortSignal {
   return gone.signal;
 }
 
-function refuseWithout(protocol: string): never {
-  throw new ShoalError('INVALID_ARGUMENT', `this request needs the header "Upgrade: ${protocol}"`);
+function refuseUpgrade(protocol: string, requested: string | undefined): never {
+  const isOther = requested !== undefined && requested.toLowerCase() !== protocol;
+  const found = isOther ? `protocol ${requested} not supported` : 'no upgrade in the request';
+  throw new ShoalError(
+    'INVALID_ARGUMENT',
+    `${found}: this request needs the header "Upgrade: ${protocol}", with "Connection: Upgrade"`,
+  );
 }

@@ -113,6 +113,18 @@ const REFUSALS: readonly (readonly [
     403,
     /private \(none\) mode/,
   ],
+  [
+    'attach: a WebSocket without an upgrade',
+    () => api.call(`GET /containers/${running}/attach/ws`),
+    400,
+    /^no upgrade .*"Upgrade: websocket"/,
+  ],
+  [
+    'attach: a WebSocket with another protocol',
+    () => api.call(`GET /containers/${running}/attach/ws`, { headers: { upgrade: 'foo' } }),
+    400,
+    /^protocol foo not supported/,
+  ],
   ['start: an empty command', () => api.run({ Cmd: [''] }), 400, /exec: "": /],
   [
     'start: the PID namespace of a stopped container',
