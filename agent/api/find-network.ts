@@ -15,7 +15,7 @@ export async function findLocal(
   cluster: KnownCluster,
   ref: string,
 ): Promise<NetworkRecord | undefined> {
-  const all = networks.list();
+  const all = networks.list().filter(({ ofCluster }) => !ofCluster);
   const exact = all.find(({ id }) => id === ref) ?? all.find(({ name }) => name === ref);
   const beginsId = (): boolean => all.some(({ id }) => id.startsWith(ref));
   if (exact !== undefined || !beginsId() || (await findClusterNetworkByName(cluster, ref))) return exact;

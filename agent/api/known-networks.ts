@@ -40,7 +40,7 @@ function findUsed(networks: readonly NetworkInfo[], idOrName: string): NetworkIn
 
 function viewOf(network: NetworkInfo): NetworkView {
   const { id, name, driver, subnet, gateway, internal, attachable, options = {}, labels = {} } = network;
-  const { subnet6 } = network;
+  const { subnet6, perNode } = network;
   return {
     Name: name,
     Id: id,
@@ -53,14 +53,14 @@ function viewOf(network: NetworkInfo): NetworkView {
       Driver: 'default',
       Options: null,
       Config: [
-        { Subnet: subnet, Gateway: gateway },
+        ...(subnet === '' ? [] : [{ Subnet: subnet, Gateway: gateway }]),
         ...(subnet6 === undefined ? [] : [{ Subnet: subnet6, Gateway: ipv6For(network, gateway) ?? '' }]),
       ],
     },
     Internal: internal,
     Attachable: attachable,
     Ingress: false,
-    ConfigFrom: { Network: '' },
+    ConfigFrom: { Network: perNode?.configFrom ?? '' },
     ConfigOnly: false,
     Containers: null,
     Options: options,

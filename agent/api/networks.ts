@@ -54,7 +54,10 @@ const KEYS = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
 async function list({ engine, cluster }: NetworkModules, { query, version }: ApiRequest): Promise<Reply> {
   const members = version.minor <= MEMBERS_MINOR_MAX;
   const filters = parseFilters(query, KEYS);
-  const local = engine.modules.networks.list().map((record) => localNetworkView(engine, record, members));
+  const local = engine.modules.networks
+    .list()
+    .filter(({ ofCluster }) => !ofCluster)
+    .map((record) => localNetworkView(engine, record, members));
   const shared = (await askCluster(() => cluster?.()?.list(), [], NO_MANAGER_CODES)) ?? [];
   const all = [...local, ...shared];
   const chosen = all.filter((network) => isChosen(engine, network, filters));
@@ -215,9 +218,9 @@ async function prune({ engine, cluster }: NetworkModules, { query, caller }: Api
   const { networks, clock } = engine.modules;
   const isPruned = pruneFilter(query, clock.wallMs());
   const deleted: string[] = [];
-  for (const { id, name, labels, createdAt, configOnly } of networks.list()) {
+  for (const { id, name, labels, createdAt, configOnly, ofCluster } of networks.list()) {
     const used = engine.modules.containers.all().some(({ spec }) => name in spec.endpoints);
-    if (used || configOnly || networks.isBuiltIn(name) || networks.isReserved(name)) continue;
+    if (used || configOnly || ofCluster || networks.isBuiltIn(name) || networks.isReserved(name)) continue;
     if (!isPruned(labels, Date.parse(createdAt))) continue;
     await networks.remove(id, () => false);
     deleted.push(name);

@@ -1,7 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { Network, Node, SecretOrConfig, Service } from '#proto/types/objects.ts';
 import type { ServiceMode } from '#proto/types/specs.ts';
-import { PREDEFINED_LABEL } from '../leader/bootstrap.ts';
+import { PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
 import { type EventBatch, notifies, type Store, type StoreEvent } from '../store/view.ts';
 import { type VolumeEvent, volumeEvents } from './volumes/events.ts';

@@ -5,8 +5,8 @@ import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
+import { isPredefined } from '#proto/types/specs.ts';
 import { findNetwork } from '../control/lookup.ts';
-import { PREDEFINED_LABEL } from '../leader/bootstrap.ts';
 import { type ClusterNetworkView, networkRequest, networkView } from './convert/network.ts';
 import { type NetworkUsersView, networkUsersView } from './convert/network-users.ts';
 import { freshView, type Handlers, handlersOf } from './handlers.ts';
@@ -59,7 +59,7 @@ export function clusterNetworkProvider(modules: ClusterApiModules): ClusterNetwo
 }
 
 function isShown({ spec, pendingDelete }: Network): boolean {
-  return !pendingDelete && !(PREDEFINED_LABEL in (spec.labels ?? {}));
+  return !pendingDelete && !isPredefined(spec);
 }
 
 /**

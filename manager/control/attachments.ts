@@ -103,6 +103,11 @@ export class Attachments {
 function findAttachable(view: StoreView, ref: string): Network {
   const network = findNetwork(view, ref);
   if (network.spec.attachable && isOverlay(network)) return network;
+  if (network.spec.attachable)
+    throw new ShoalError(
+      'NOT_IMPLEMENTED',
+      `Could not attach to network ${ref}: only services can use a network of the swarm with the driver ${network.spec.driver}`,
+    );
   const reason = `rpc error: code = PermissionDenied desc = network ${network.spec.name} not manually attachable`;
   throw new ShoalError('FORBIDDEN', `Could not attach to network ${ref}: ${reason}`);
 }

@@ -5,9 +5,8 @@ import type { Random } from '#proto/base/random.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { type NetworkId, newId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Network } from '#proto/types/objects.ts';
-import { type NetworkSpec, networkIdsOf } from '#proto/types/specs.ts';
+import { isPredefined, type NetworkSpec, networkIdsOf, PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { checkAddressing, isOverlay } from '../allocator/networks.ts';
-import { PREDEFINED_LABEL } from '../leader/bootstrap.ts';
 import { hasTasksOn } from '../orchestrator/network-tasks.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findNetwork } from './lookup.ts';
@@ -24,6 +23,8 @@ export interface NetworksModules {
 }
 
 const INTERNAL_LABEL = 'com.docker.swarm.internal';
+/** With the last two, each node creates a network of its own for its tasks. */
+const DRIVERS = ['overlay', 'bridge', 'macvlan'];
 /** Names of the networks that every node has locally. */
 const PREDEFINED_NAMES = ['bridge', 'host', 'none', 'default'];
 
@@ -44,10 +45,12 @@ export class Networks {
     return mutex.run(async () => {
       checkNetworkSpec(spec);
       checkAgainstOthers(store.view(), spec);
-      const encryption = encryptionFor(store.view(), spec, clock.wallMs(), random);
+      const encryption = isOverlay({ spec })
+        ? encryptionFor(store.view(), spec, clock.wallMs(), random)
+        : undefined;
       const network = {
         id: newId<'network'>(random),
-        spec: { ...spec, driver: 'overlay' },
+        spec: { driver: 'overlay', ...spec },
         ...(encryption === undefined ? {} : { encryption }),
       };
       await store.update({ changes: [{ kind: 'putNetwork', network }] });
@@ -120,7 +123,8 @@ export class Networks {
   }
 }
 
-function checkNetworkSpec({ name, labels, driver, options, ipam, ingress, attachable }: NetworkSpec): void {
+function checkNetworkSpec(spec: NetworkSpec): void {
+  const { name, labels, options, ipam, ingress, attachable } = spec;
   if (PREDEFINED_NAMES.includes(name))
     throw new ShoalError('FORBIDDEN', `${name} is a pre-defined network and cannot be created`);
   checkName(name);
@@ -129,11 +133,30 @@ function checkNetworkSpec({ name, labels, driver, options, ipam, ingress, attach
       'FORBIDDEN',
       `label ${INTERNAL_LABEL} is for predefined internal networks and cannot be applied by users`,
     );
-  if (driver !== undefined && driver !== 'overlay')
-    throw notYet(name, `networks of the swarm with the driver ${driver} are`);
+  checkDriver(spec);
   if (ipam?.driver !== undefined && ipam.driver !== 'default') throw invalid('invalid IPAM specified');
   if (ingress && ENCRYPTED_OPTION in (options ?? {})) throw notYet(name, 'encrypted ingress networks are');
   if (ingress && attachable) throw invalid('ingress network cannot be attachable');
+}
+
+function checkDriver({
+  name,
+  driver = 'overlay',
+  ingress,
+  configFrom,
+  ipv6,
+  ipam,
+  options,
+}: NetworkSpec): void {
+  if (!DRIVERS.includes(driver)) throw notYet(name, `networks of the swarm with the driver ${driver} are`);
+  if (ingress && driver !== 'overlay') throw notYet(name, `ingress networks with the driver ${driver} are`);
+  if (configFrom === undefined) return;
+  if (driver === 'overlay') throw notYet(name, 'overlay networks made from a configuration are');
+  if (ipv6 || ipam?.configs || ipam?.options || options)
+    throw new ShoalError(
+      'FORBIDDEN',
+      'user specified configurations are not supported if the network depends on a configuration network',
+    );
 }
 
 function checkAgainstOthers(view: StoreView, spec: NetworkSpec): void {
@@ -146,7 +169,7 @@ function checkAgainstOthers(view: StoreView, spec: NetworkSpec): void {
 }
 
 function refuseRemoval(view: StoreView, { id, spec }: Network): void {
-  if (PREDEFINED_LABEL in (spec.labels ?? {}))
+  if (isPredefined(spec))
     throw new ShoalError('FORBIDDEN', `${spec.name} is a pre-defined network and cannot be removed`);
   for (const service of view.services.all()) {
     if (service.pendingDelete) continue;
@@ -173,7 +196,7 @@ function attachmentOn(view: StoreView, network: NetworkId): ContainerAttachment 
 
 /** Returns whether `docker network prune` may remove the network: created by a user, and without services or containers. */
 function isUnused(view: StoreView, network: Network): boolean {
-  if (network.pendingDelete || network.spec.ingress || !isOverlay(network)) return false;
+  if (network.pendingDelete || network.spec.ingress || isPredefined(network.spec)) return false;
   for (const { spec, pendingDelete } of view.services.all())
     if (!pendingDelete && networkIdsOf(spec.task).includes(network.id)) return false;
   return !hasTasksOn(view, network.id) && attachmentOn(view, network.id) === undefined;

@@ -21,7 +21,13 @@ import type {
   Task,
 } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
-import { type ClusterSpec, networkIdsOf, secretsAndConfigsOf, withPinnedImage } from '#proto/types/specs.ts';
+import {
+  type ClusterSpec,
+  isPredefined,
+  networkIdsOf,
+  secretsAndConfigsOf,
+  withPinnedImage,
+} from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
 import { isPeer } from '../store/row-tables.ts';
@@ -149,6 +155,7 @@ export function networkInfo(network: Network): NetworkInfo {
     ...(labels === undefined ? {} : { labels }),
     ...(encryption === undefined ? {} : { encryption }),
     ...(subnet6 === undefined ? {} : { subnet6 }),
+    ...(driver !== 'overlay' && !isPredefined(network.spec) && { perNode: network.spec }),
   };
 }
 

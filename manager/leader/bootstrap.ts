@@ -1,10 +1,7 @@
 import type { Random } from '#proto/base/random.ts';
 import { type NetworkId, newId } from '#proto/types/ids.ts';
-import type { IpamConfig, NetworkSpec } from '#proto/types/specs.ts';
+import { type IpamConfig, type NetworkSpec, PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import type { Change } from '../store/changes.ts';
-
-/** Swarm's label for predefined networks, which cannot be removed. */
-export const PREDEFINED_LABEL = 'com.docker.swarm.predefined';
 
 /** The addresses of the ingress network with the default address pool. */
 const DEFAULT_INGRESS: IpamConfig = { subnet: '10.0.0.0/24', gateway: '10.0.0.1' };

@@ -13,7 +13,7 @@ import type {
   ServiceInfo,
 } from '../types/assignments.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
-import { networkEncryption } from './network.ts';
+import { networkEncryption, networkSpec } from './network.ts';
 import { assignedSecretOrConfig } from './secret-or-config.ts';
 import { revision, endpoint as serviceEndpoint } from './service.ts';
 import {
@@ -82,6 +82,7 @@ export const assignedNetwork = messageConverter<NetworkInfo, wire.NetworkInfo>('
   labels: optional(textMap),
   encryption: optional(networkEncryption),
   subnet6: optional(text),
+  perNode: optional(networkSpec),
 });
 
 const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {

@@ -35,7 +35,7 @@ const ipam = messageConverter<IpamOptions, wire.IpamOptions>('IPAM options', {
   configs: optional(ipamConfigs),
 });
 
-const networkSpec = messageConverter<NetworkSpec, wire.NetworkSpec>('network spec', {
+export const networkSpec = messageConverter<NetworkSpec, wire.NetworkSpec>('network spec', {
   name: text,
   labels: optional(textMap),
   driver: optional(text),
@@ -45,6 +45,7 @@ const networkSpec = messageConverter<NetworkSpec, wire.NetworkSpec>('network spe
   attachable: optional(flag),
   ingress: optional(flag),
   ipam: optional(ipam),
+  configFrom: optional(since({ release: '0.4.0', what: 'networks made from a configuration' }, text)),
 });
 
 export const networkEncryption = messageConverter<NetworkEncryption, wire.NetworkEncryption>(

@@ -1,7 +1,7 @@
 import type { NetworkEncryption } from './encryption.ts';
 import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
-import type { LabelMap } from './specs.ts';
+import type { LabelMap, NetworkSpec } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
 import type { AssignedVolume } from './volumes/assigned.ts';
 
@@ -70,6 +70,8 @@ export interface NetworkInfo {
    * IPv4 subnet (dual-stack.ts).
    */
   readonly subnet6?: string;
+  /** Present if each node with a task on the network creates a bridge or macvlan network of its own from this spec. */
+  readonly perNode?: NetworkSpec;
 }
 
 /** Version of the PROXY protocol: text or binary. */

@@ -326,6 +326,15 @@ export interface NetworkSpec extends Annotations {
   readonly attachable?: boolean;
   readonly ingress?: boolean;
   readonly ipam?: IpamOptions;
+  /** Name of the configuration network from which each node takes the settings. Not for overlay networks. */
+  readonly configFrom?: string;
+}
+
+/** Swarm's label for predefined networks, which cannot be removed. */
+export const PREDEFINED_LABEL = 'com.docker.swarm.predefined';
+
+export function isPredefined({ labels = {} }: Pick<NetworkSpec, 'labels'>): boolean {
+  return PREDEFINED_LABEL in labels;
 }
 
 export interface IpamOptions {

@@ -115,6 +115,7 @@ function openWorker(report: TestAgent['session']['report']): Worker {
     clock: systemClock,
     containers: watched('containers', containers, ['create', 'start']),
     images: watched('images', { ensure: async () => undefined }, ['ensure']),
+    instances: { removeUnused: async () => undefined },
     describe: async () => DESCRIPTION,
   } as unknown as ContainerExecutorModules);
   const controller: ContainerExecutor['controller'] = (context) =>

@@ -37,10 +37,15 @@ export interface NetworkRecord extends Partial<PoolRecord> {
   readonly configOnly?: { readonly ipv4: boolean; readonly ipv6: boolean };
   /** Name of the network from which the settings were taken (`--config-from`). */
   readonly configFrom?: string;
+  /** The network is this node's instance of the cluster's network with the same id, and is shown only as that one. */
+  readonly ofCluster?: true;
 }
 
 /** The fields of POST /networks/create that apply to a local network. The engine chooses missing subnets and gateways. */
-export interface NetworkRequest extends Omit<NetworkRecord, 'id' | 'createdAt' | 'driver' | 'ipv6'> {
+export interface NetworkRequest
+  extends Omit<NetworkRecord, 'id' | 'createdAt' | 'driver' | 'ipv6' | 'ofCluster'> {
+  /** Id of the cluster's network of which this is an instance. */
+  readonly clusterId?: string;
   readonly driver: string;
   readonly withoutIpv4?: true;
   readonly ipv6?: Partial<PoolRecord>;

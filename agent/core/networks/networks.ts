@@ -226,6 +226,7 @@ export class LocalNetworks {
       request;
     const common = {
       ...this.#identity(name),
+      ...(request.clusterId !== undefined && { id: request.clusterId, ofCluster: true as const }),
       ...{ internal, attachable, options, labels },
       ...(ipamOptions !== undefined && { ipamOptions }),
       ...(ipamConfigs && { ipamConfigs }),

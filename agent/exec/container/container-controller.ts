@@ -5,6 +5,7 @@ import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images } from '../../core/engine.ts';
 import { tryParseReference } from '../../core/image/reference.ts';
+import type { NodeInstances } from '../../core/networks/node-instances.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
 import { exitError } from '../../task/status.ts';
 import {
@@ -30,6 +31,7 @@ export interface ContainerControllerModules {
   readonly containers: Containers;
   readonly images: Images;
   readonly network: Pick<NodeNetwork, 'inboundConnections' | 'forgetFlows'>;
+  readonly instances: Pick<NodeInstances, 'createOn' | 'removeUnused'>;
   readonly portWaits: Pick<PortWaits, 'listening'>;
   readonly files: Pick<TaskFiles, 'of'>;
   readonly claims: Pick<ResourceClaims, 'claim'>;
@@ -50,7 +52,7 @@ export class ContainerController implements TaskController {
 
   async prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void> {
     if (this.#container() !== undefined) return;
-    const { images, containers, files, claims } = this.#modules;
+    const { images, containers, files, claims, instances } = this.#modules;
     files.of(this.#context);
     const { container } = this.#context.revision.task;
     const { image, registryAuth } = container;
@@ -64,7 +66,8 @@ export class ContainerController implements TaskController {
           'named' in each && isDevicePath(each.named) ? [each.named] : [],
         ),
       });
-      await containers.create(name, request, extras);
+      const create = (): Promise<unknown> => containers.create(name, request, extras);
+      await (this.#needsInstances() ? instances.createOn(this.#context.networks, create) : create());
     });
   }
 
@@ -144,6 +147,10 @@ export class ContainerController implements TaskController {
       await clock.sleep(wait.pauseMs(clock.monotonicMs()), signal);
   }
 
+  #needsInstances(): boolean {
+    return this.#context.networks.some(({ perNode }) => perNode !== undefined);
+  }
+
   #isOnOverlay(): boolean {
     return this.#context.networks.some(({ driver }) => driver === 'overlay');
   }
@@ -160,11 +167,10 @@ export class ContainerController implements TaskController {
 
   async remove(_signal: AbortSignal): Promise<void> {
     const container = this.#container();
-    if (container === undefined) return;
-    await ignoring(
-      'NOT_FOUND',
-      this.#modules.containers.remove(container.id, { force: true, volumes: true }),
-    );
+    const { containers, instances } = this.#modules;
+    if (container !== undefined)
+      await ignoring('NOT_FOUND', containers.remove(container.id, { force: true, volumes: true }));
+    if (this.#needsInstances()) await instances.removeUnused();
   }
 
   phase(): TaskPhase {

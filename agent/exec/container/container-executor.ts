@@ -53,7 +53,7 @@ export class ContainerExecutor implements Executor {
   }
 
   async sweep(keep: ReadonlySet<TaskKey>, signal: AbortSignal): Promise<void> {
-    const { containers } = this.#modules;
+    const { containers, instances } = this.#modules;
     const all = containers.withLabel(TASK_LABEL);
     const left = all.filter(({ labels }) => !keep.has(labels[TASK_LABEL] as TaskKey));
     const failures: unknown[] = [];
@@ -63,6 +63,7 @@ export class ContainerExecutor implements Executor {
       for (const removal of await Promise.allSettled(removals))
         if (removal.status === 'rejected') failures.push(removal.reason);
     }
+    await instances.removeUnused();
     if (failures.length > 0) throw failures[0];
   }
 

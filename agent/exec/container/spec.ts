@@ -55,7 +55,7 @@ export function containerOf(
     request: {
       config: configOf(spec, context, name),
       hostConfig: hostConfigOf(spec, context),
-      endpoints: {},
+      endpoints: endpointsOf(context),
     },
     extras: { ...extrasOf(context), ...(resources.length === 0 ? {} : { resources }) },
   };
@@ -209,6 +209,17 @@ function networkModeOf({ networks }: TaskContext): string {
   const local = networks.find(({ driver }) => driver !== 'overlay');
   if (local === undefined) return networks[0]?.name ?? 'default';
   return local.driver === 'null' ? 'none' : local.name;
+}
+
+/** Returns the task's endpoints on the networks of which each node has its own instance. */
+function endpointsOf({ networks, revision }: TaskContext): CreateRequest['endpoints'] {
+  const endpoints = (revision.task.networks ?? []).flatMap(
+    ({ target, aliases = null, driverOpts = null }) => {
+      const network = networks.find(({ id }) => id === target);
+      return network?.perNode ? [[network.name, { Aliases: aliases, DriverOpts: driverOpts }] as const] : [];
+    },
+  );
+  return Object.fromEntries(endpoints);
 }
 
 function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {

@@ -1,3 +1,4 @@
+import { NodeInstances } from '#agent/core/networks/node-instances.ts';
 import { ContainerExecutor } from '#agent/exec/container/container-executor.ts';
 import type { Executor } from '#agent/exec/executor.ts';
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
@@ -189,6 +190,7 @@ export function executorOf(
   return new ContainerExecutor({
     clock,
     containers: engine.containers,
+    instances: new NodeInstances(engine.modules),
     images,
     network,
     describe: async () => describe(),

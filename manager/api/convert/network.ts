@@ -7,6 +7,7 @@ import { VXLAN_IDS } from '../../allocator/vxlan-ids.ts';
 import {
   booleanField,
   decodeBody,
+  type Field,
   listField,
   objectField,
   textField,
@@ -31,6 +32,13 @@ const ipam = objectField<IpamOptions>({
   configs: ['Config', ipamConfigs],
 });
 
+const configReference = objectField<{ readonly name?: string }>({ name: ['Network', textField] });
+
+const configFrom: Field<string> = {
+  decode: (json, path) => configReference.decode(json, path)?.name,
+  encode: (name) => name && configReference.encode({ name }),
+};
+
 const request = objectField<NetworkSpec>(
   {
     name: ['Name', withDefault(textField, '')],
@@ -42,11 +50,11 @@ const request = objectField<NetworkSpec>(
     attachable: ['Attachable', booleanField],
     ingress: ['Ingress', booleanField],
     ipam: ['IPAM', ipam],
+    configFrom: ['ConfigFrom', configFrom],
   },
   {
     refused: {
       ConfigOnly: 'networks that are only a configuration',
-      ConfigFrom: 'networks made from a configuration',
     },
   },
 );
@@ -101,7 +109,7 @@ export function networkView(network: Network): ClusterNetworkView {
     Internal: spec.internal ?? false,
     Attachable: spec.attachable ?? false,
     Ingress: spec.ingress ?? false,
-    ConfigFrom: { Network: '' },
+    ConfigFrom: { Network: spec.configFrom ?? '' },
     ConfigOnly: false,
     Containers: null,
     Options: optionsOf(network),

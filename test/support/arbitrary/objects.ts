@@ -247,23 +247,26 @@ export const anyIpamConfigs = shortList(
   object<specs.IpamConfig>({}, { subnet: text, range: text, gateway: text, auxiliary: textMap }),
 );
 
+const networkSpec = object<specs.NetworkSpec>(
+  { name: text },
+  {
+    labels: textMap,
+    driver: text,
+    options: textMap,
+    ipv6: flag,
+    internal: flag,
+    attachable: flag,
+    configFrom: text,
+    ingress: flag,
+    ipam: object({}, { driver: text, options: textMap, configs: anyIpamConfigs }),
+  },
+);
+
 export const anyNetwork = object<Network>(
   {
     ...stored,
     id: anyId<'network'>(),
-    spec: object<specs.NetworkSpec>(
-      { name: text },
-      {
-        labels: textMap,
-        driver: text,
-        options: textMap,
-        ipv6: flag,
-        internal: flag,
-        attachable: flag,
-        ingress: flag,
-        ipam: object({}, { driver: text, options: textMap, configs: anyIpamConfigs }),
-      },
-    ),
+    spec: networkSpec,
   },
   { vni: uint32, ipam: anyIpamConfigs, pendingDelete: flag, encryption: networkEncryption },
 );
@@ -369,7 +372,7 @@ const networkInfo = object<NetworkInfo>(
     internal: flag,
     attachable: flag,
   },
-  { options: textMap, labels: textMap, encryption: networkEncryption, subnet6: text },
+  { options: textMap, labels: textMap, encryption: networkEncryption, subnet6: text, perNode: networkSpec },
 );
 
 export const anySecretOrConfig = object<SecretOrConfig>(

@@ -15,7 +15,10 @@ test('sweep: removes containers of unknown tasks, also after one of them cannot 
       removed.push(id);
     },
   };
-  const executor = new ContainerExecutor({ containers } as never);
+  const executor = new ContainerExecutor({
+    containers,
+    instances: { removeUnused: () => Promise.resolve() },
+  } as never);
   const swept = executor.sweep(new Set(['t0', 't39'] as TaskKey[]), FOREVER);
   await t.throwsAsync(swept, { message: 'it did not end' });
   const expected = tasks.filter((task) => !['t0', 't3', 't39'].includes(task));

@@ -97,9 +97,9 @@ const refused: readonly (readonly [body: object, code: FailureCode, message: str
     'network x: encrypted ingress networks are not supported yet',
   ],
   [
-    { Name: 'x', Driver: 'macvlan' },
+    { Name: 'x', Driver: 'ipvlan' },
     'NOT_IMPLEMENTED',
-    'network x: networks of the swarm with the driver macvlan are not supported yet',
+    'network x: networks of the swarm with the driver ipvlan are not supported yet',
   ],
   [
     { Name: 'x', ConfigOnly: true },

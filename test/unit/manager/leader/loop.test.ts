@@ -1,11 +1,11 @@
 import test from 'ava';
-import { PREDEFINED_LABEL } from '#manager/leader/bootstrap.ts';
 import { LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { NodeId, SecretOrConfigId, TaskId } from '#proto/types/ids.ts';
+import { PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
 import { lead, quiet, service, tasks, WEB, web } from './leading.ts';
