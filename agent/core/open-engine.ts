@@ -14,7 +14,7 @@ import { Creator } from './containers/creator.ts';
 import { ExitHandler } from './containers/exits.ts';
 import { Remover } from './containers/remover.ts';
 import { Starter } from './containers/starter.ts';
-import { StepRuns } from './containers/step-runs.ts';
+import { StepRuns } from './containers/steps/step-runs.ts';
 import { Updater } from './containers/updater.ts';
 import type { CoreModules } from './core-modules.ts';
 import { checkDefaults, type EngineOpts, engineGroup } from './defaults.ts';

@@ -176,6 +176,33 @@ test.serial('SSH address: the key of the client opens the repository, as context
   t.is(contentOf(remote.folder, 'version'), 'one\n');
 });
 
+test.serial(
+  'address with a query: selects version and folder for ADD and contexts, and checks the commit',
+  async (t) => {
+    const repository = join(daemon.folder, 'repositories/open.git');
+    const commit = execFileSync('git', ['-C', repository, 'rev-parse', 'v1']).toString().slice(0, 12);
+    const dockerfile = `FROM scratch
+ADD ${HOST}/open.git?tag=v1&subdir=app&checksum=${commit} /added/
+ADD ${HOST}/open.git?branch=main&keep-git-dir&submodules=false /repo/
+COPY --from=named version /named
+`;
+    const context = write(join(daemon.folder, 'contexts/query'), { Dockerfile: dockerfile });
+    const { code, err, folder } = await build(
+      'query',
+      `--build-context=named=${HOST}/open.git?ref=v1&subdir=app`,
+      context,
+    );
+    t.is(code, 0, err);
+    t.deepEqual(
+      ['added/version', 'repo/app/version', 'named'].map((path) => contentOf(folder, path)),
+      ['one\n', 'two\n', 'one\n'],
+    );
+    t.regex(contentOf(folder, 'repo/.git/HEAD'), /^[0-9a-f]{40}/);
+    const other = await build('other-commit', `${HOST}/open.git?subdir=app&commit=${commit}`);
+    t.regex(other.err, new RegExp(`expected checksum to match ${commit}, got `));
+  },
+);
+
 test.serial('unknown version or folder: the build fails with the reason', async (t) => {
   t.regex((await build('ref', `${HOST}/open.git#none`)).err, /couldn't find remote ref none/);
   t.regex((await build('folder', `${HOST}/open.git#v1:none`)).err, /open\.git has no folder none/);

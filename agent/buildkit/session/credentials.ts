@@ -1,9 +1,10 @@
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
-import { BuildArgs } from '../../core/build/language/build-args.ts';
 import { readDockerfile } from '../../core/build/language/instruction-parser.ts';
 import { expandWord } from '../../core/build/language/shell-words.ts';
 import { localImage } from '../../core/build/platform-images.ts';
+import { sourcesOf } from '../../core/build/stage-references.ts';
+import { selectTarget, targetPlatform } from '../../core/build/target.ts';
 import type { RegistryAuth } from '../../core/engine.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import { DEFAULT_DOMAIN, tryParseReference } from '../../core/image/reference.ts';
@@ -28,12 +29,12 @@ interface AuthsOpts {
 export async function fetchAuths(
   session: Caller,
   text: string,
-  { buildArgs, pull }: Pick<BuildOptions, 'buildArgs' | 'pull'>,
+  options: Pick<BuildOptions, 'buildArgs' | 'pull' | 'platform' | 'target'>,
   { contexts, store, signal }: AuthsOpts,
 ): Promise<BuildOptions['auths']> {
   const inContexts = contexts.flatMap((value) => /^docker-image:(?:\/\/)?(.+)$/.exec(value)?.[1] ?? []);
-  const names = [...imageNames(text, buildArgs), ...inContexts];
-  const missing = names.filter((name) => pull || !localImage({ store }, name));
+  const names = [...imageNames(text, options), ...inContexts];
+  const missing = names.filter((name) => options.pull || !localImage({ store }, name));
   const domains = new Set(missing.flatMap((name) => tryParseReference(name)?.domain ?? []));
   const auths: [string, BuildOptions['auths'][string]][] = [];
   for (const domain of domains) {
@@ -65,16 +66,16 @@ function noneIfUnimplemented(error: unknown): { username: string; secret: string
 }
 
 /** Returns the images that FROM and `--from` name. Invalid instructions are reported by the build itself. */
-function imageNames(text: string, buildArgs: BuildOptions['buildArgs']): string[] {
+function imageNames(
+  text: string,
+  options: Pick<BuildOptions, 'buildArgs' | 'platform' | 'target'>,
+): string[] {
   try {
-    const { stages, metaArgs, escape: escapeSign } = readDockerfile(text);
-    const opts = { escape: escapeSign };
-    const args = new BuildArgs(buildArgs, new Map());
-    for (const { name, value } of metaArgs.flatMap((instruction) => instruction.args))
-      args.declareMeta(name, value === undefined ? undefined : expandWord(value, args.meta(), opts));
-    const sources = stages.flatMap(({ instructions }) =>
-      instructions.flatMap((instruction) => ('from' in instruction ? (instruction.from ?? []) : [])),
-    );
+    const target = { ...options, labels: {}, style: 'buildkit', platform: targetPlatform(options) } as const;
+    const { dockerfile, args } = selectTarget(readDockerfile(text), target);
+    const { stages } = dockerfile;
+    const opts = { escape: dockerfile.escape };
+    const sources = stages.flatMap(({ instructions }) => instructions.flatMap(sourcesOf));
     const known = new Set(['scratch', ...stages.flatMap(({ name }) => name ?? [])]);
     const names = [...stages.map(({ base }) => base), ...sources];
     return names

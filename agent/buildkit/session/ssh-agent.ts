@@ -1,4 +1,4 @@
-import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,8 +39,6 @@ export class ForwardedAgent implements Disposable {
     await new Promise<void>((resolve, reject) => {
       agent.#server.once('error', reject).listen(agent.path, resolve);
     });
-    // Steps see only the socket, not its folder, and may run as any user.
-    chmodSync(agent.path, 0o666);
     stack.move();
     return agent;
   }

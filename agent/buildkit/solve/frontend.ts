@@ -5,8 +5,8 @@ import { type SourceFile, sourceError } from './source-errors.ts';
 /** The options that a client passes to the Dockerfile frontend, by name. */
 export type FrontendOptions = Readonly<Record<string, string>>;
 
-/** Matches the frontend images that the built-in frontend stands in for, with any tag and digest. */
-const OWN_SYNTAX = /^(docker\.io\/)?docker\/dockerfile(-upstream)?(:[\w.-]+)?(@sha256:[0-9a-f]+)?$/;
+/** Matches the frontend images that the built-in frontend stands in for, with any tag and digest, and behind any mirror. */
+const OWN_SYNTAX = /^(\S+\/)?docker\/dockerfile(-upstream)?(:[\w.-]+)?(@sha256:[0-9a-f]+)?$/;
 const SYNTAX_ARG = 'build-arg:BUILDKIT_SYNTAX';
 
 /** Refuses unsupported subrequests (`docker build --call`), and frontends that a client names by an option. */

@@ -1,11 +1,10 @@
 import type { BuildOptions } from '../../core/build/build.ts';
-import { BuildArgs } from '../../core/build/language/build-args.ts';
 import { readDockerfile } from '../../core/build/language/instruction-parser.ts';
 import type { LintResult } from '../../core/build/language/lint/lint.ts';
 import { RULES, ruleUrl } from '../../core/build/language/lint/rules.ts';
 import { type OutlineMount, outlineOf, targetsOf } from '../../core/build/language/outline.ts';
 import { neededStages } from '../../core/build/needed.ts';
-import { withoutLaterStages } from '../../core/build/target.ts';
+import { selectTarget, targetPlatform } from '../../core/build/target.ts';
 import { type SourceFile, subrequestError } from './source-errors.ts';
 
 /** The result of `docker build --check` or `--call`, under BuildKit's keys. */
@@ -30,7 +29,7 @@ export function checkSubrequest(name: string): void {
 export function answerSubrequest(
   question: string,
   file: SourceFile,
-  options: Pick<BuildOptions, 'buildArgs' | 'target' | 'labels'>,
+  options: Pick<BuildOptions, 'buildArgs' | 'target' | 'labels' | 'platform'>,
   lint: () => LintResult,
 ): Answer {
   switch (question) {
@@ -96,11 +95,11 @@ function targetsAnswer({ text }: SourceFile): Answer {
 
 function outlineAnswer(
   { text }: SourceFile,
-  options: Pick<BuildOptions, 'buildArgs' | 'target' | 'labels'>,
+  options: Pick<BuildOptions, 'buildArgs' | 'target' | 'labels' | 'platform'>,
 ): Answer {
-  const dockerfile = withoutLaterStages(readDockerfile(text), options);
-  const metaArgs = new BuildArgs(options.buildArgs, new Map()).meta();
-  const outline = outlineOf(text, neededStages(dockerfile, metaArgs), options.buildArgs);
+  const opts = { ...options, style: 'buildkit', platform: targetPlatform(options) } as const;
+  const { dockerfile, args } = selectTarget(readDockerfile(text), opts);
+  const outline = outlineOf(text, neededStages(dockerfile, args.meta()), options.buildArgs);
   const mounts = (list: readonly OutlineMount[]): object[] =>
     list.map(({ id, required, line }) => ({
       name: id,

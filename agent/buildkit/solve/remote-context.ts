@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { parseBoolean } from '#proto/base/text.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { withInvalidArgument } from '../../core/build/build.ts';
 import { parseGitUrl, withoutCredentials } from '../../core/build/git/git-url.ts';
@@ -78,8 +79,8 @@ function sourceOf(definition: BuildMessages['Definition']): RemoteSource {
 
 function repositoryAt(address: string, options: SourceOpts['options']): RemoteSource | undefined {
   const repository = withInvalidArgument(() => parseGitUrl(address, true));
-  const keepGitDir = /^(1|t|true)$/i.test(options['build-arg:BUILDKIT_CONTEXT_KEEP_GIT_DIR'] ?? '');
-  return repository && { repository, keepGitDir };
+  const keepGitDir = parseBoolean(options['build-arg:BUILDKIT_CONTEXT_KEEP_GIT_DIR'] ?? '');
+  return repository && { repository: keepGitDir ? { ...repository, keepGitDir } : repository };
 }
 
 async function* uploaded({ session, build }: ClientFiles, address: string): AsyncGenerator<Uint8Array> {

@@ -1,6 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
+import { percentDecoded } from '#proto/base/text.ts';
 import { type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 import { withInvalidArgument } from '../../core/build/build.ts';
 import { type CheckoutModules, checkOut } from '../../core/build/git/checkout.ts';
@@ -16,7 +17,6 @@ export type RemoteSource = Repository | Download;
 
 interface Repository {
   readonly repository: GitSource;
-  readonly keepGitDir: boolean;
 }
 
 interface Download {
@@ -31,6 +31,7 @@ interface Download {
 
 /** Name of a downloaded file without a name of its own, as in BuildKit. */
 const FILE_NAME = 'context';
+const INVALID_NAME = /^\.{0,2}$|[/\0]/;
 
 /**
  * Parses a Git or web address that a user gave to `--build-context`; undefined for other addresses. As in BuildKit, an
@@ -38,9 +39,15 @@ const FILE_NAME = 'context';
  */
 export function parseRemoteSource(address: string): RemoteSource | undefined {
   const repository = withInvalidArgument(() => parseGitUrl(address));
-  if (repository) return { repository, keepGitDir: false };
+  if (repository) return { repository };
   const url = parseWebUrl(address);
-  return url && { url, name: FILE_NAME, unpack: false };
+  return url && { url, name: fileNameIn(url), unpack: false };
+}
+
+/** Returns the last part of a URL's path, or BuildKit's default if that is no valid name. */
+function fileNameIn({ pathname }: URL): string {
+  const name = posix.basename(percentDecoded(pathname));
+  return INVALID_NAME.test(name) ? 'download' : name;
 }
 
 /**
@@ -63,13 +70,21 @@ function repositoryIn({ identifier, attrs }: BuildMessages['SourceOp']): Reposit
   const [address = '', version = ''] = identifier.split(/#(.*)/s);
   const remote = (attrs['git.fullurl'] ?? address).replace(/#.*$/s, '');
   const repository = withInvalidArgument(() => gitSourceOf(remote, version));
-  return { repository, keepGitDir: attrs['git.keepgitdir'] === 'true' };
+  const checksum = attrs['git.checksum'];
+  return {
+    repository: {
+      ...repository,
+      ...(checksum && { checksum }),
+      ...(attrs['git.keepgitdir'] === 'true' && { keepGitDir: true }),
+      ...(attrs['git.skipsubmodules'] === 'true' && { submodules: false }),
+    },
+  };
 }
 
 function downloadIn({ identifier, attrs }: BuildMessages['SourceOp']): Download | undefined {
   const url = parseWebUrl(identifier);
   const name = attrs['http.filename'] ?? FILE_NAME;
-  if (!url || /^\.{0,2}$|[/\0]/.test(name)) return undefined;
+  if (!url || INVALID_NAME.test(name)) return undefined;
   const checksum = attrs['http.checksum'];
   return { url, name, unpack: false, ...(checksum !== undefined && { checksum }) };
 }
@@ -107,7 +122,7 @@ export async function fetchRemote(
   { images: { store, web }, clock, sources }: FetchModules,
 ): Promise<string> {
   if ('repository' in source) {
-    const opts = { folder: join(folder, 'repository'), keepGitDir: source.keepGitDir, signal };
+    const opts = { folder: join(folder, 'repository'), signal };
     return (await checkOut(source.repository, opts, { web, clock, sources })).path;
   }
   const { url, unpack, folder: wanted = '', ...file } = source;

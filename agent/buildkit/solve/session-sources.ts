@@ -4,6 +4,8 @@ import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { BuildSources, NamedContext, NamedImage } from '../../core/build/build-sources.ts';
 import { withoutCredentials } from '../../core/build/git/git-url.ts';
 import type { Images } from '../../core/image/images.ts';
+import type { Platform } from '../../core/image/oci.ts';
+import { parsePlatform, samePlatform } from '../../core/image/platform.ts';
 import { receiveFiles } from '../files/receive.ts';
 import { TreeUpdate } from '../files/tree-update.ts';
 import { GET_SECRET } from '../session/session-methods.ts';
@@ -46,7 +48,7 @@ export class SessionSources implements BuildSources, Disposable {
   readonly #held = new DisposableStack();
   /** Fetched folders. The key is a URL or the folder's name in the session, plus the paths if only some were fetched. */
   readonly #folders = new Map<string, Promise<string>>();
-  /** Images of the client by the name of their context. */
+  /** Images of the client by their digest. */
   readonly #layouts = new Map<string, Promise<NamedImage>>();
 
   constructor(client: ClientFiles, modules: SourceModules, opts: SourceOpts) {
@@ -66,8 +68,12 @@ export class SessionSources implements BuildSources, Disposable {
     return await this.#fetch('load build context', 'context', this.#opts.exclude, follow);
   }
 
-  async namedContext(name: string): Promise<NamedContext | undefined> {
-    const source = contextNamed(name, withPrefix(this.#opts.options, 'context:'));
+  hasNamedContext(name: string, platform: Platform): boolean {
+    return contextNamed(name, platform, this.#opts.options) !== undefined;
+  }
+
+  async namedContext(name: string, platform: Platform): Promise<NamedContext | undefined> {
+    const source = contextNamed(name, platform, this.#opts.options);
     if (source === undefined) return undefined;
     const [, kind = '', value = ''] = /^(local|docker-image|input):(?:\/\/)?(.*)$/.exec(source) ?? [];
     if (kind === 'docker-image') return { image: value };
@@ -105,11 +111,11 @@ export class SessionSources implements BuildSources, Disposable {
     const { build, session } = this.#client;
     const platforms = wantedPlatforms(this.#opts.options['platform']);
     const image =
-      this.#layouts.get(name) ??
+      this.#layouts.get(layout.digest) ??
       build.show(`[context ${name}] OCI load from client`, (vertex) =>
         fetchLayout(layout, { session, platforms, vertex, signal: build.signal }, this.#modules.images),
       );
-    this.#layouts.set(name, image);
+    this.#layouts.set(layout.digest, image);
     return image;
   }
 
@@ -166,12 +172,18 @@ export class SessionSources implements BuildSources, Disposable {
   }
 }
 
-/** Finds a context by its name, with or without `:latest` and a platform. */
-function contextNamed(name: string, contexts: Readonly<Record<string, string>>): string | undefined {
+/** Returns the address of a context. One named `NAME::PLATFORM` takes precedence on that platform. */
+function contextNamed(name: string, platform: Platform, options: FrontendOptions): string | undefined {
+  if (/^(scratch|context)$/i.test(name)) return undefined;
   const plain = (text: string): string =>
     text
-      .replace(/::.*$/, '')
-      .replace(/^docker\.io\/(library\/)?/, '')
+      .replace(/^(index\.)?docker\.io\//, '')
+      .replace(/^library\//, '')
       .replace(/:latest$/, '');
-  return Object.entries(contexts).find(([known]) => plain(known) === plain(name))?.[1];
+  const found = Object.entries(withPrefix(options, 'context:')).flatMap(([key, address]) => {
+    const [known = '', only] = key.split('::');
+    return plain(known) === plain(name) ? { address, only } : [];
+  });
+  const exact = found.find(({ only }) => only !== undefined && samePlatform(parsePlatform(only), platform));
+  return (exact ?? found.find(({ only }) => only === undefined))?.address;
 }

@@ -1,3 +1,5 @@
+import type { Platform } from '../image/oci.ts';
+
 /** Files of a named context: a folder, or the name of an image. */
 export type NamedContext = { readonly folder: string } | NamedImage;
 
@@ -18,7 +20,9 @@ export interface BuildSources {
    */
   context(paths: readonly string[] | undefined): Promise<string>;
   /** Returns the context that `--build-context NAME=…` defines; undefined if there is none. */
-  namedContext(name: string): Promise<NamedContext | undefined>;
+  namedContext(name: string, platform: Platform): Promise<NamedContext | undefined>;
+  /** Tells without fetching it whether there is such a context. If this is absent, no context replaces a stage. */
+  hasNamedContext?(name: string, platform: Platform): boolean;
   /** Returns the secret with this id; undefined if the client has none. */
   secret(id: string): Promise<Uint8Array | undefined>;
   /** Returns the path of a socket that forwards to the client's SSH agent; undefined if it offers none. */

@@ -1,8 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
 import { shortId } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import type { Platform } from '../image/oci.ts';
-import { formatPlatform, HOST_PLATFORM, parsePlatform } from '../image/platform.ts';
+import { HOST_PLATFORM } from '../image/platform.ts';
 import { familiarName, type Reference, withDefaultTag } from '../image/reference.ts';
 import { type BuilderModules, type BuildOptions, randomId } from './build.ts';
 import { type BuildSources, NO_SOURCES } from './build-sources.ts';
@@ -11,7 +10,6 @@ import { CacheSources } from './cache-sources.ts';
 import { ClassicReport } from './classic-report.ts';
 import { prepareContext } from './context.ts';
 import { BuildFolders } from './folders.ts';
-import { BuildArgs } from './language/build-args.ts';
 import { readDockerfile } from './language/instruction-parser.ts';
 import type { Dockerfile } from './language/instructions.ts';
 import type { BuildOutput } from './output.ts';
@@ -20,7 +18,7 @@ import type { BuildReport } from './report.ts';
 import { runStages } from './run-stages.ts';
 import { StepResults } from './step-results.ts';
 import type { BuildStyle } from './style.ts';
-import { withoutLaterStages } from './target.ts';
+import { selectTarget, targetPlatform } from './target.ts';
 
 export { remoteContext } from './remote-context.ts';
 
@@ -49,9 +47,7 @@ export async function solve(
   const { store } = modules.images;
   using folders = new BuildFolders(store, randomId(modules.random).slice(0, 12));
   const dockerfile = readDockerfile(request.text);
-  const { image, warning } = await run('buildkit', { ...request, dockerfile, folders }, modules);
-  if (warning !== undefined) await request.report.warning(warning);
-  return image;
+  return (await run('buildkit', { ...request, dockerfile, folders }, modules)).image;
 }
 
 /**
@@ -105,16 +101,17 @@ interface PreparedRequest extends Omit<BuildRequest, 'text'> {
 }
 
 async function run(style: BuildStyle, request: PreparedRequest, modules: BuilderModules): Promise<Solved> {
-  const { options, dockerfile } = request;
+  const { options, sources } = request;
   const { store } = modules.images;
-  const platform = style === 'buildkit' && options.platform ? parsePlatform(options.platform) : HOST_PLATFORM;
-  const args = new BuildArgs(options.buildArgs, platformArgs(platform));
+  const platform = style === 'buildkit' ? targetPlatform(options) : HOST_PLATFORM;
+  const hasContext = sources.hasNamedContext?.bind(sources);
+  const { dockerfile, args } = selectTarget(request.dockerfile, { ...options, style, platform, hasContext });
   const image = await runStages({
     ...request,
     style,
     platform,
     modules,
-    dockerfile: withoutLaterStages(dockerfile, options),
+    dockerfile,
     args,
     cacheSources: new CacheSources(
       store.table,
@@ -133,15 +130,4 @@ async function run(style: BuildStyle, request: PreparedRequest, modules: Builder
 function knownImages({ images }: BuilderModules, names: readonly string[]): StoredImage[] | undefined {
   if (names.length === 0) return undefined;
   return names.flatMap((name) => localImage(images, name) ?? []);
-}
-
-/** Returns the predefined platform arguments such as `TARGETARCH` and `BUILDPLATFORM`. */
-function platformArgs(target: Platform): Map<string, string> {
-  const valuesOf = (side: string, platform: Platform): [string, string][] => [
-    [`${side}PLATFORM`, formatPlatform(platform)],
-    [`${side}OS`, platform.os],
-    [`${side}ARCH`, platform.architecture],
-    [`${side}VARIANT`, platform.variant ?? ''],
-  ];
-  return new Map([...valuesOf('TARGET', target), ...valuesOf('BUILD', HOST_PLATFORM)]);
 }

@@ -2,7 +2,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { RunConfig } from '../image/run-config.ts';
 import { expandInstruction } from './language/expand.ts';
 import { parseInstruction } from './language/instruction-parser.ts';
-import type { Instruction } from './language/instructions.ts';
+import type { ExpandedInstruction, Instruction } from './language/instructions.ts';
 import { parseDockerfile } from './language/parser.ts';
 import { applyMetadata, type MetadataInstruction, type StageConfig } from './steps/metadata.ts';
 import { workdirIn } from './steps/workdir.ts';
@@ -32,7 +32,7 @@ export function applyChanges(run: RunConfig, changes: readonly string[]): RunCon
     const { nodes, escape: escapeChar } = parseDockerfile(lines);
     let config: StageConfig = { run, cmdSet: false, author: '' };
     for (const node of nodes) {
-      const instruction = parseInstruction(node, escapeChar);
+      const instruction = parseInstruction(node);
       if (!ALLOWED.includes(instruction.kind))
         throw new Error(`${node.name.toLowerCase()} is not a valid change command`);
       config = applyInstruction(
@@ -47,7 +47,7 @@ export function applyChanges(run: RunConfig, changes: readonly string[]): RunCon
   }
 }
 
-function applyInstruction(config: StageConfig, instruction: Instruction): StageConfig {
+function applyInstruction(config: StageConfig, instruction: ExpandedInstruction): StageConfig {
   if (instruction.kind !== 'workdir') return applyMetadata(instruction as MetadataInstruction, config).config;
   return {
     ...config,

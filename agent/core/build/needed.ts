@@ -1,8 +1,10 @@
 import { posix } from 'node:path';
 import type { CopyInstruction, Dockerfile, Instruction, Stage } from './language/instructions.ts';
 import { resultOrNothing } from './language/lint/lint-file.ts';
+import { mountsAsWritten } from './language/run-mounts.ts';
 import { type Environment, expandWord } from './language/shell-words.ts';
-import { findStage } from './stages.ts';
+import { sourcesOf } from './stage-references.ts';
+import { findStage, stageByName } from './stages.ts';
 import { isRemote } from './steps/remote.ts';
 
 /** The instructions that change files. The others only change the image's configuration. */
@@ -31,11 +33,14 @@ export function dependenciesOf(
   expand: (text: string) => string,
 ): number[] {
   const stage = stages[index] as Stage;
-  const base = resultOrNothing(() => findStage(stages, expand(stage.base), index));
-  const copied = referencesOf(stage).map((from) =>
-    from === undefined ? undefined : resultOrNothing(() => findStage(stages, from, index)),
+  const base = resultOrNothing(() => stageByName(stages, expand(stage.base), index));
+  const copied = stage.instructions
+    .flatMap(sourcesOf)
+    .map((from) => resultOrNothing(() => findStage(stages, from, index)));
+  // Steps read the files of a build context directly, so its stage runs only for FROM.
+  return [base, ...copied.filter((found) => !stages[found ?? -1]?.isContext)].filter(
+    (found) => found !== undefined,
   );
-  return [base, ...copied].filter((found) => found !== undefined);
 }
 
 /** Returns whether a step after instruction `at` of a stage reads files. The last stage is the target of the build. Pure. */
@@ -46,14 +51,6 @@ export function areFilesNeededAfter(
 ): boolean {
   const later = stages[index]?.instructions.slice(at + 1) ?? [];
   return index < stages.length - 1 || later.some(({ kind }) => FILE_STEPS.includes(kind));
-}
-
-function referencesOf({ instructions }: Stage): (string | undefined)[] {
-  return instructions.flatMap((instruction) => {
-    if (instruction.kind === 'run')
-      return instruction.mounts.flatMap((mount) => ('from' in mount ? [mount.from] : []));
-    return instruction.kind === 'copy' || instruction.kind === 'add' ? [instruction.from] : [];
-  });
 }
 
 /**
@@ -80,7 +77,7 @@ export function plainPath(path: string): string {
 
 function pathsOf(instruction: Instruction): string[] {
   if (instruction.kind === 'run')
-    return instruction.mounts.flatMap((mount) =>
+    return mountsAsWritten(instruction.mounts).flatMap((mount) =>
       mount.type === 'bind' && mount.from === undefined ? [mount.source] : [],
     );
   return instruction.kind === 'copy' || instruction.kind === 'add' ? copiedPaths(instruction) : [];

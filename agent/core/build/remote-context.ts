@@ -44,7 +44,7 @@ async function* archiveOfRepository(
 ): AsyncGenerator<Uint8Array> {
   const [folder, target] = [store.blobs.temporary(), store.blobs.temporary()];
   try {
-    const opts = { folder, keepGitDir: false, signal };
+    const opts = { folder, signal };
     const { path: tree } = await checkOut(repository, opts, { web, clock, sources });
     await store.pool.run('pack', { tree, target, whiteouts: false }, { signal });
     yield* chunksOf(target);

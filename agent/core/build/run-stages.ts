@@ -1,14 +1,14 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import { type Build, withInvalidArgument } from './build.ts';
-import { expandInstruction } from './language/expand.ts';
+import type { Build } from './build.ts';
+import { environmentOf } from './changes.ts';
 import type { Instruction, Stage, Written } from './language/instructions.ts';
 import { areFilesNeededAfter, contextPaths, neededStages } from './needed.ts';
 import { planSteps, type StepPlan } from './plan-steps.ts';
 import { type StepReport, UNSEEN_STEP } from './report.ts';
-import { baseImage } from './sources.ts';
 import { StageBuild } from './stage-build.ts';
-import { Stages } from './stages.ts';
+import { type BuiltStage, Stages } from './stages.ts';
+import { baseOf, copyBaseFolder } from './steps/from-step.ts';
 import { instructionStep, runTriggers } from './steps/steps.ts';
 
 /** Runs the stages of a Dockerfile whose last stage is the target, and returns the image of that stage. */
@@ -18,11 +18,10 @@ export async function runStages(
   const { dockerfile, report, args, style } = given;
   // BuildKit's clients already get these warnings from the build checks.
   if (style === 'classic') for (const warning of dockerfile.warnings) await report.warning(warning);
-  const metaArgs = declareMetaArgs(given);
   const indexes = style === 'classic' ? [...dockerfile.stages.keys()] : neededStages(dockerfile, args.meta());
   const plan = planSteps(dockerfile, indexes, style, args.meta());
   report.planned([...plan.values()]);
-  for (const written of metaArgs) await beginStep(given, plan, written);
+  for (const written of dockerfile.metaArgs) await beginStep(given, plan, written);
   const failure = new AbortController();
   const build: Build = {
     ...given,
@@ -31,14 +30,6 @@ export async function runStages(
     stages: new Stages(dockerfile.stages, (index) => runStage(build, index, plan)),
   };
   return style === 'classic' ? await runInOrder(build, indexes) : await runTogether(build, indexes, failure);
-}
-
-function declareMetaArgs({ dockerfile, args }: Pick<Build, 'dockerfile' | 'args'>): readonly Instruction[] {
-  for (const instruction of dockerfile.metaArgs) {
-    const known = withInvalidArgument(() => expandInstruction(instruction, args.meta(), dockerfile.escape));
-    if (known.kind === 'arg') for (const { name, value } of known.args) args.declareMeta(name, value);
-  }
-  return dockerfile.metaArgs;
 }
 
 function beginStep(
@@ -52,7 +43,7 @@ function beginStep(
 
 async function runInOrder({ stages }: Build, indexes: readonly number[]): Promise<StoredImage | undefined> {
   let image: StoredImage | undefined;
-  for (const index of indexes) image = await stages.result(index);
+  for (const index of indexes) ({ image } = await stages.result(index));
   return image;
 }
 
@@ -66,13 +57,13 @@ async function runTogether(
   for (const result of results) result.catch((error: unknown) => failure.abort(error));
   await Promise.allSettled(results);
   failure.signal.throwIfAborted();
-  return await results.at(-1);
+  return (await results.at(-1))?.image;
 }
 
-async function runStage(build: Build, index: number, plan: StepPlan): Promise<StoredImage | undefined> {
+async function runStage(build: Build, index: number, plan: StepPlan): Promise<BuiltStage> {
   const written = build.dockerfile.stages[index] as Stage;
   const { name } = written;
-  if (name !== undefined && build.stages.byName(name, index) !== undefined)
+  if (build.style === 'classic' && name !== undefined && build.stages.byName(name, index) !== undefined)
     throw invalid(`${name} stage name already used`);
   const stage = await located(build, written, () => startStage(build, index, plan));
   for (const [at, instruction] of written.instructions.entries()) {
@@ -81,7 +72,7 @@ async function runStage(build: Build, index: number, plan: StepPlan): Promise<St
     stage.report = await beginStep(build, plan, instruction);
     await located(build, instruction, () => withReport(stage, () => instructionStep(stage, instruction)));
   }
-  return await stage.finish();
+  return { image: await stage.finish(), args: stage.args };
 }
 
 async function located<T>({ report }: Build, written: Written, work: () => Promise<T>): Promise<T> {
@@ -96,8 +87,11 @@ async function located<T>({ report }: Build, written: Written, work: () => Promi
 async function startStage(build: Build, index: number, plan: StepPlan): Promise<StageBuild> {
   const report = await beginStep(build, plan, build.dockerfile.stages[index] as Stage);
   try {
-    const stage = new StageBuild(build, index, await baseImage(build, index, report.progress));
+    const base = await baseOf(build, index, report.progress);
+    const stage = new StageBuild(build, index, base.image);
     stage.report = report;
+    if (base.args) stage.args.inherit(base.args, environmentOf(stage.run));
+    if (base.context !== undefined) await copyBaseFolder(stage, base.context);
     await runTriggers(stage);
     await report.completed(stage.image);
     return stage;

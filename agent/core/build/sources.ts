@@ -1,67 +1,21 @@
-import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { RegistryAuth } from '../engine.ts';
 import { isDigest } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import {
-  configPlatform,
-  formatPlatform,
-  HOST_PLATFORM,
-  parsePlatform,
-  samePlatform,
-} from '../image/platform.ts';
+import { configPlatform, HOST_PLATFORM, samePlatform } from '../image/platform.ts';
 import type { ProgressSink } from '../image/progress.ts';
 import { DEFAULT_DOMAIN, parseReference, type Reference } from '../image/reference.ts';
 import { type Build, withInvalidArgument } from './build.ts';
 import type { NamedImage } from './build-sources.ts';
-import type { Stage } from './language/instructions.ts';
-import { expandWord } from './language/shell-words.ts';
 import { plainPath } from './needed.ts';
 import { imageForPlatform, localImage } from './platform-images.ts';
 import type { StageBuild } from './stage-build.ts';
+import { checkOrder, stageNamed } from './stage-references.ts';
 
 /** Name of the empty base image. */
 const SCRATCH = 'scratch';
 /** The key under which `docker login` saves the credentials of the default registry. */
 const DEFAULT_AUTH_KEY = 'https://index.docker.io/v1/';
-
-/** Returns the base image of a stage; undefined for `FROM scratch` or a stage without an image. */
-export async function baseImage(
-  build: Build,
-  index: number,
-  progress: ProgressSink,
-): Promise<StoredImage | undefined> {
-  const stage = build.dockerfile.stages[index] as Stage;
-  const name = expandMetaArgs(build, stage.base);
-  if (name === '') throw invalid(`base name (${stage.base}) should not be blank`);
-  const earlier = build.stages.byName(name, index);
-  if (earlier !== undefined) return await build.stages.result(earlier);
-  const context = await build.sources.namedContext(name);
-  if (context && 'folder' in context)
-    throw invalid(`FROM ${name}: the build context ${name} is a folder, not an image`);
-  if (!context && name === SCRATCH) return undefined;
-  const wanted = expandMetaArgs(build, stage.platform ?? build.options.platform ?? '');
-  const platform = build.style === 'buildkit' && wanted !== '' ? parsePlatform(wanted) : build.platform;
-  const image = await findOrPullImage(build, imageIn(build, context, platform) ?? name, progress, platform);
-  if (build.style === 'classic' && wanted !== '') await checkPlatform(build, image, wanted);
-  return image;
-}
-
-function expandMetaArgs(build: Build, text: string): string {
-  return withInvalidArgument(() => expandWord(text, build.args.meta(), { escape: build.dockerfile.escape }));
-}
-
-/**
- * Warns if the base image has another platform than requested. The build uses the image nevertheless, as the classic
- * builder only builds for this machine's platform.
- */
-async function checkPlatform({ report }: Build, image: StoredImage, wanted: string): Promise<void> {
-  const platform = parsePlatform(wanted);
-  const found = configPlatform(image.config);
-  if (samePlatform(platform, found)) return;
-  await report.warning(
-    `[Warning] The requested platform (${formatPlatform(platform)}) is not the image's (${formatPlatform(found)}): build is ignored`,
-  );
-}
 
 /**
  * Returns the files that `--from` refers to: an earlier stage by name or number, a named context, or an image by
@@ -69,13 +23,11 @@ async function checkPlatform({ report }: Build, image: StoredImage, wanted: stri
  */
 export async function filesFrom(stage: StageBuild, from: string): Promise<CopiedFrom> {
   const { build, index } = stage;
-  if (build.style === 'buildkit') checkStageOrder(build, from, index);
+  const name = build.style === 'buildkit' ? outsideName(stage, from) : undefined;
   try {
-    const earlier = build.stages.find(from, index);
-    if (earlier !== undefined) return { image: await build.stages.result(earlier) };
-    const context = await build.sources.namedContext(from);
-    if (context && 'folder' in context) return context;
-    return { image: await findOrPullImage(build, imageIn(build, context) ?? from, stage.report.progress) };
+    const earlier = name === undefined ? build.stages.find(from, index) : undefined;
+    if (earlier !== undefined) return { image: (await build.stages.result(earlier)).image };
+    return await contextOrImage(build, name ?? from, stage.report.progress);
   } catch (error) {
     build.signal.throwIfAborted();
     const code = codeOf(error) === 'INTERNAL' ? 'INVALID_ARGUMENT' : codeOf(error);
@@ -107,17 +59,30 @@ function imageIn(
   return context?.variants?.find(suits) ?? context?.image;
 }
 
-/** Throws INVALID_ARGUMENT with BuildKit's message if `from` names the current stage or a later one. */
-function checkStageOrder({ dockerfile: { stages } }: Build, from: string, current: number): void {
-  const named = stages.findIndex(({ name }) => name === from.toLowerCase());
-  const found = named < 0 && /^\d+$/.test(from) ? Number(from) : named;
-  if (found < current) return;
-  const name = stages[current]?.name ?? `stage-${current}`;
-  throw invalid(
-    found === current
-      ? `circular dependency detected on stage: ${name}`
-      : `cannot copy from stage ${JSON.stringify(from)}, it needs to be defined before current stage ${JSON.stringify(name)}`,
-  );
+/** Returns the name of the context or image that `from` stands for in BuildKit; undefined for an earlier stage. */
+function outsideName(
+  { build, index }: Pick<StageBuild, 'build' | 'index'>,
+  from: string,
+): string | undefined {
+  const { stages } = build.dockerfile;
+  const source = withInvalidArgument(() => stageNamed(stages, from));
+  if (source === undefined) return from;
+  // The instructions of the Dockerfile were checked before the build, but not the triggers of base images.
+  withInvalidArgument(() => checkOrder(stages, source, index));
+  return stages[source]?.isContext ? stages[source].name : undefined;
+}
+
+/** Returns the named context or image with this name, which is not that of a stage. */
+export async function contextOrImage(
+  build: Build,
+  name: string,
+  progress: ProgressSink,
+  platform = build.platform,
+): Promise<CopiedFrom> {
+  const context = await build.sources.namedContext(name, platform);
+  if (context && 'folder' in context) return context;
+  const image = imageIn(build, context, platform) ?? name;
+  return { image: image === SCRATCH ? undefined : await findOrPullImage(build, image, progress, platform) };
 }
 
 /** A folder, or an image; undefined for an image without files. */

@@ -7,7 +7,7 @@ import { ClassicSteps } from './cache/classic-steps.ts';
 import type { LayerStep, ResolvedStep, StageSteps } from './cache/stage-steps.ts';
 import { environmentOf } from './changes.ts';
 import type { ExecuteStep } from './execute/step-tools.ts';
-import type { StageArgs } from './language/build-args.ts';
+import { StageArgs } from './language/build-args.ts';
 import type { Environment } from './language/shell-words.ts';
 import { type StepReport, UNSEEN_STEP } from './report.ts';
 import { type StageConfig, shellOf, withEnv } from './steps/metadata.ts';
@@ -28,13 +28,11 @@ export class StageBuild {
   /** Whether a later step of the build reads the files that the current one leaves. */
   areFilesNeeded = true;
   readonly #steps: StageSteps;
-  /** Arguments declared after an ENV variable of the same name. In BuildKit builds they override that variable. */
-  readonly #laterArgs = new Set<string>();
 
   constructor(it: Build, index: number, base: StoredImage | undefined) {
     this.build = it;
     this.index = index;
-    this.args = it.args.forStage();
+    this.args = new StageArgs(it.args);
     this.usesCache = !isWithoutCache(it, index);
     this.#steps = new (it.style === 'classic' ? ClassicSteps : BuildkitSteps)(it, base, this.usesCache);
     const initial = it.style === 'buildkit' && base === undefined ? { WorkingDir: '/' } : {};
@@ -61,27 +59,9 @@ export class StageBuild {
     this.config = { ...this.config, run: { ...this.config.run, ...run } };
   }
 
-  /** Declares an ARG of the stage. BuildKit lets it hide an earlier ENV variable, the classic builder does not. */
-  declareArg(name: string, value: string | undefined): void {
-    this.args.declare(name, value);
-    if (this.build.style === 'buildkit' && this.args.values().has(name)) this.#laterArgs.add(name);
-  }
-
   /** Returns the variables that instructions can use: ENV variables, and the build arguments that they do not hide. */
   environment(): Environment {
-    return new Map([...environmentOf(this.run), ...this.visibleArgs()]);
-  }
-
-  /** Returns the build arguments that no ENV variable hides. */
-  visibleArgs(): Map<string, string> {
-    const env = environmentOf(this.run);
-    return new Map([...this.args.values()].filter(([name]) => !env.has(name) || this.#laterArgs.has(name)));
-  }
-
-  /** Sets the container defaults. `variables` are the ENV names just set, which now override earlier ARGs. */
-  configure(config: StageConfig, variables: readonly string[]): void {
-    this.config = config;
-    for (const name of variables) this.#laterArgs.delete(name);
+    return this.args.environment(environmentOf(this.run));
   }
 
   /** Returns the command of a step that runs nothing: `/bin/sh -c #(nop) …` as in Docker's classic builder. */

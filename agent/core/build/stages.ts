@@ -1,8 +1,14 @@
 import type { StoredImage } from '../image/image-table.ts';
+import type { StageArgs } from './language/build-args.ts';
 import type { Stage } from './language/instructions.ts';
 
-/** The result of a stage. Undefined for a stage that started from scratch and added nothing. */
-export type StageResult = Promise<StoredImage | undefined>;
+export interface BuiltStage {
+  /** Undefined for a stage that started from scratch and added nothing. */
+  readonly image: StoredImage | undefined;
+  readonly args: StageArgs;
+}
+
+type StageResult = Promise<BuiltStage>;
 
 /** The stages of a build. A stage runs when its result is needed for the first time, and only once. */
 export class Stages {
@@ -21,7 +27,7 @@ export class Stages {
     return result;
   }
 
-  /** Finds the stage with this name among those before the stage `current`. */
+  /** Finds the last stage with this name among those before the stage `current`. */
   byName(name: string, current: number): number | undefined {
     return stageByName(this.#stages, name, current);
   }
@@ -32,8 +38,8 @@ export class Stages {
   }
 }
 
-function stageByName(stages: readonly Stage[], wanted: string, current: number): number | undefined {
-  const index = stages.slice(0, current).findIndex(({ name }) => name === wanted.toLowerCase());
+export function stageByName(stages: readonly Stage[], wanted: string, current: number): number | undefined {
+  const index = stages.slice(0, current).findLastIndex(({ name }) => name === wanted.toLowerCase());
   return index < 0 ? undefined : index;
 }
 

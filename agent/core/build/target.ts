@@ -1,27 +1,69 @@
 import { invalid } from '#proto/base/errors.ts';
-import type { BuildOptions } from './build.ts';
+import type { Platform } from '../image/oci.ts';
+import { formatPlatform, HOST_PLATFORM, parsePlatform } from '../image/platform.ts';
+import { type BuildOptions, withInvalidArgument } from './build.ts';
+import { BuildArgs } from './language/build-args.ts';
 import type { Dockerfile, Instruction, Stage } from './language/instructions.ts';
+import { suggestion } from './language/suggestion.ts';
+import { checkStages, type HasContext, withContexts } from './stage-references.ts';
+import type { BuildStyle } from './style.ts';
 
-/**
- * Returns the Dockerfile without the stages after the target stage. The labels of the command line are added to the
- * target stage.
- */
-export function withoutLaterStages(
-  dockerfile: Dockerfile,
-  { target, labels }: Pick<BuildOptions, 'target' | 'labels'>,
-): Dockerfile {
-  const last = target === undefined ? dockerfile.stages.length - 1 : indexOfTarget(dockerfile, target);
-  const stages = dockerfile.stages.slice(0, last + 1);
-  const wanted = stages.pop();
-  if (!wanted) return dockerfile;
-  return { ...dockerfile, stages: [...stages, withLabels(wanted, labels)] };
+export interface TargetOpts extends Pick<BuildOptions, 'target' | 'labels' | 'buildArgs'> {
+  readonly style: BuildStyle;
+  readonly platform: Platform;
+  readonly hasContext?: HasContext | undefined;
 }
 
-function indexOfTarget({ stages }: Dockerfile, target: string): number {
-  const byName = stages.findIndex(({ name }) => name === target.toLowerCase());
+export interface Target {
+  /** Ends with the target stage, which has the labels of the command line. */
+  readonly dockerfile: Dockerfile;
+  readonly args: BuildArgs;
+}
+
+/** Prepares a Dockerfile for one build. INVALID_ARGUMENT for errors that show before any step runs. Pure. */
+export function selectTarget(written: Dockerfile, opts: TargetOpts): Target {
+  const { style, buildArgs: given, platform, hasContext = () => false } = opts;
+  if (style === 'buildkit' && written.stages.length === 0)
+    throw invalid('dockerfile contains no stages to build');
+  const stageName = opts.target ?? written.stages.at(-1)?.name ?? 'default';
+  const predefined = new Map([...platformArgs('BUILD', HOST_PLATFORM), ...platformArgs('TARGET', platform)]);
+  predefined.set('TARGETSTAGE', stageName);
+  const args = withInvalidArgument(() => new BuildArgs(written, { style, given, predefined }));
+  const last = indexOfTarget(written, opts.target);
+  let dockerfile = written;
+  if (style === 'buildkit') {
+    dockerfile = withContexts(written, args.meta(), platform, hasContext);
+    checkStages(dockerfile, args.meta(), last);
+  }
+  const stages = dockerfile.stages
+    .slice(0, last + 1)
+    .map((stage, at) => (at === last ? withLabels(stage, opts.labels) : stage));
+  return { dockerfile: { ...dockerfile, stages }, args };
+}
+
+/** Returns the platform of a build's image: the first one that the options name, else that of this machine. */
+export function targetPlatform({ platform }: Pick<BuildOptions, 'platform'>): Platform {
+  const [first] = platform?.split(',') ?? [];
+  return first ? parsePlatform(first) : HOST_PLATFORM;
+}
+
+function platformArgs(side: 'BUILD' | 'TARGET', platform: Platform): [string, string][] {
+  return [
+    [`${side}PLATFORM`, formatPlatform(platform)],
+    [`${side}OS`, platform.os],
+    [`${side}OSVERSION`, ''],
+    [`${side}ARCH`, platform.architecture],
+    [`${side}VARIANT`, platform.variant ?? ''],
+  ];
+}
+
+function indexOfTarget({ stages }: Dockerfile, target: string | undefined): number {
+  if (target === undefined) return stages.length - 1;
+  const byName = stages.findLastIndex(({ name }) => name === target.toLowerCase());
   const index = byName < 0 && /^\d+$/.test(target) ? Number(target) : byName;
   if (index >= 0 && index < stages.length) return index;
-  throw invalid(`target stage ${JSON.stringify(target)} could not be found`);
+  const names = stages.flatMap(({ name }) => name ?? []);
+  throw invalid(`target stage ${JSON.stringify(target)} could not be found${suggestion(target, names)}`);
 }
 
 function withLabels(stage: Stage, labels: BuildOptions['labels']): Stage {

@@ -24,11 +24,20 @@ export function writeMemoryFiles(
   return files.map(({ destination, data, uid, gid, mode }, index) => {
     const path = join(folder, String(index));
     writeFileSync(path, data, { mode: 0o600 });
-    const { users: uids, groups: gids } = users?.maps ?? {};
-    chownSync(path, uids ? hostId(uids, uid) : uid, gids ? hostId(gids, gid) : gid);
-    chmodSync(path, mode);
+    setAttributes(path, { uid, gid, mode }, users);
     return bindMount(path, destination, mode & ANY_EXECUTE ? OPTIONS : [...OPTIONS, 'noexec']);
   });
+}
+
+/** Gives a file of this machine the owner and mode that a container is to see. */
+export function setAttributes(
+  path: string,
+  { uid, gid, mode }: Pick<MemoryFile, 'uid' | 'gid' | 'mode'>,
+  users: UserNamespace | undefined,
+): void {
+  const { users: uids, groups: gids } = users?.maps ?? {};
+  chownSync(path, uids ? hostId(uids, uid) : uid, gids ? hostId(gids, gid) : gid);
+  chmodSync(path, mode);
 }
 
 /** Maps a container id to a host id. An unmapped owner becomes the container's root, so other users get no access. */

@@ -7,6 +7,7 @@ import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { CacheRequest } from '../cache/folders.ts';
 import type { Unkeyed } from '../cache/step-key.ts';
 import type { RunMount, SecretMount, SshMount } from '../language/run-mounts.ts';
+import type { RunStep } from '../steps/step-runner.ts';
 import type { StepTools } from './step-tools.ts';
 
 /** Files of the context, a stage or an image. `hash` identifies them, wherever they are. */
@@ -31,11 +32,7 @@ type CacheMount = WithoutSource<'cache'> & {
 export type ResolvedMount = BindMount | CacheMount | Exclude<RunMount, { type: 'bind' | 'cache' }>;
 
 /** The mounts of a RUN step, ready for its container. Disposal unmounts and releases them. */
-export interface PreparedMounts extends Disposable {
-  readonly mounts: readonly MountPoint[];
-  readonly files: readonly MemoryFile[];
-  readonly env: readonly string[];
-}
+export type PreparedMounts = Disposable & Pick<RunStep, 'mounts' | 'files' | 'env' | 'sockets'>;
 
 export async function prepareMounts(
   mounts: readonly ResolvedMount[],
@@ -48,6 +45,7 @@ export async function prepareMounts(
   const points: MountPoint[] = [];
   const files: MemoryFile[] = [];
   const env: string[] = [];
+  const sockets: RunStep['sockets'][number][] = [];
   for (const mount of mounts) {
     switch (mount.type) {
       case 'bind':
@@ -56,33 +54,42 @@ export async function prepareMounts(
       case 'cache':
         points.push(pointOf(paths[caches.indexOf(mount)] as string, mount.target, mount.writable));
         break;
-      case 'tmpfs': {
-        const options = mount.sizeBytes === undefined ? [] : [`size=${mount.sizeBytes}`];
-        points.push({ ...pointOf('', mount.target, true), type: 'tmpfs', options });
+      case 'tmpfs':
+        points.push(tmpfsOf(mount));
         break;
-      }
       case 'secret': {
         const data = await secretOf(mount, tools);
         const { target: destination, uid, gid, mode } = mount;
         if (data && destination !== undefined) files.push({ destination, data, uid, gid, mode });
-        if (data && mount.env !== undefined) env.push(`${mount.env}=${Buffer.from(data).toString()}`);
+        if (mount.env !== undefined) env.push(`${mount.env}=${Buffer.from(data ?? []).toString()}`);
         break;
       }
       case 'ssh': {
-        const socket = await agentOf(mount, tools);
-        if (socket !== undefined) points.push(pointOf(socket, mount.target, true));
-        // As in BuildKit, SSH_AUTH_SOCK names the first ssh mount, and is set even if the client offers no agent.
-        if (!env.some((item) => item.startsWith('SSH_AUTH_SOCK='))) env.push(`SSH_AUTH_SOCK=${mount.target}`);
+        const path = await agentOf(mount, tools);
+        if (path === undefined) break;
+        points.push(pointOf(path, mount.target, true));
+        sockets.push({ ...mount, path });
         break;
       }
     }
   }
   const mountStack = stack.move();
-  return { mounts: points, files, env, [Symbol.dispose]: () => mountStack.dispose() };
+  return { mounts: points, files, env, sockets, [Symbol.dispose]: () => mountStack.dispose() };
 }
 
 function pointOf(source: string, destination: string, rw: boolean): MountPoint {
   return { type: 'bind', source, destination, mode: '', rw, propagation: 'rprivate' };
+}
+
+/** Unlike the tmpfs of a container, that of a step may hold programs and devices. */
+function tmpfsOf({ target, writable, sizeBytes }: Extract<RunMount, { type: 'tmpfs' }>): MountPoint {
+  const options = [
+    'exec',
+    'dev',
+    ...(writable ? [] : ['ro']),
+    ...(sizeBytes === undefined ? [] : [`size=${sizeBytes}`]),
+  ];
+  return { ...pointOf('', target, writable), type: 'tmpfs', options };
 }
 
 function bindOf(

@@ -1,17 +1,21 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { MemoryFile } from '../../engine.ts';
 import { canRunOn, configPlatform, formatPlatform, HOST_PLATFORM } from '../../image/platform.ts';
 import { hasEmulatorFor } from '../../linux/emulators.ts';
 import type { Unkeyed } from '../cache/step-key.ts';
+import type { WritableOverlay } from '../folders.ts';
 import { StepFailed } from '../output.ts';
-import type { RunStep } from '../steps/step-runner.ts';
+import type { RunStep, StepResult } from '../steps/step-runner.ts';
 import type { BuildStyle } from '../style.ts';
 import { missingMountPoints, removeMountPoints } from './mount-points.ts';
 import { prepareMounts, type ResolvedMount } from './mounts.ts';
 import type { ChangedFiles, StepTools } from './step-tools.ts';
 
 /** Settings of a step's container. */
-export type ContainerSettings = Partial<Pick<RunStep, 'env' | 'network' | 'host' | 'image'>>;
+export type ContainerSettings = Partial<Pick<RunStep, 'env' | 'network' | 'host' | 'image'>> & {
+  /** `--rm=false`: the container is also kept if its command succeeds. */
+  readonly keepsSuccess?: boolean;
+};
 
 /** The input of a RUN step. */
 export interface RunInput extends Pick<RunStep, 'args' | 'workdir' | 'user' | 'hostname'> {
@@ -30,12 +34,27 @@ export async function executeRun(input: RunInput, tools: StepTools): Promise<Cha
   if (input.style === 'buildkit') checkArchitecture(tools);
   const overlay = await folders.writable(base);
   using prepared = await prepareMounts(input.mounts, tools);
-  const { mounts, env } = prepared;
+  const { mounts, env, sockets } = prepared;
   const files = [...prepared.files, ...scriptFiles(input)];
   const missing = missingMountPoints(folders, overlay, [...mounts, ...files]);
-  await run(input, { ...overlay, mounts, files, env }, tools);
+  const kept = input.machine.value.keepsSuccess && {
+    copyChanges: (target: string) => copyChanges(overlay, target, tools),
+  };
+  await run(input, { ...overlay, ...kept, mounts, files, env, sockets }, tools);
   removeMountPoints(overlay.upper, missing);
   return { tree: overlay.upper };
+}
+
+/** Copies the changes of a step through an archive, which keeps the marks of deleted files. */
+async function copyChanges(
+  { upper, lowers }: WritableOverlay,
+  target: string,
+  { folders, modules, signal }: StepTools,
+): Promise<void> {
+  const { pool } = modules.images.store;
+  const blob = folders.fresh('changes');
+  await pool.run('pack', { tree: upper, target: blob, whiteouts: true }, { signal });
+  await pool.run('unpack', { blob, target, lowers }, { signal });
 }
 
 function scriptFiles({ script }: RunInput): MemoryFile[] {
@@ -57,12 +76,16 @@ function checkArchitecture({ base, modules }: StepTools): void {
 
 async function run(
   { style, settings, machine, script: _script, mounts: _mounts, ...command }: RunInput,
-  prepared: Pick<RunStep, 'lowers' | 'upper' | 'work' | 'env' | 'mounts' | 'files'>,
+  prepared: Pick<
+    RunStep,
+    'lowers' | 'upper' | 'work' | 'env' | 'mounts' | 'files' | 'sockets' | 'copyChanges'
+  >,
   { modules, signal, report, containerId }: StepTools,
 ): Promise<void> {
   signal.throwIfAborted();
   const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
-  const { exitCode } = await modules.runner.run({
+  const running = modules.runner.run({
+    style,
     network: 'default',
     ...command,
     ...settings,
@@ -74,6 +97,9 @@ async function run(
     signal,
     output: (stream, data) => report.output(stream, decoders[stream].decode(data, { stream: true })),
   });
+  const { exitCode } = await (style === 'classic'
+    ? running
+    : running.catch((error: unknown) => startFailure(error, report)));
   signal.throwIfAborted();
   if (exitCode === 0) return;
   const line = command.args.join(' ');
@@ -82,4 +108,12 @@ async function run(
       ? `The command '${line}' returned a non-zero code: ${exitCode}`
       : `process "${line}" did not complete successfully: exit code: ${exitCode}`;
   throw new StepFailed(message, exitCode);
+}
+
+/** In BuildKit, a program that cannot be started ends with exit code 1, and the reason is its output. */
+async function startFailure(error: unknown, report: StepTools['report']): Promise<StepResult> {
+  const reason = /unable to start container process: .*/s.exec(messageOf(error))?.[0];
+  if (reason === undefined) throw error;
+  await report.output('stderr', `${reason.replace(/: unknown$/, '')}\n`);
+  return { exitCode: 1 };
 }

@@ -13,8 +13,6 @@ import { type GitSource, withoutCredentials } from './git-url.ts';
 export interface CheckoutOpts {
   /** Folder for the repository. It must not exist. */
   readonly folder: string;
-  /** Keep the folder `.git`. */
-  readonly keepGitDir: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -40,7 +38,7 @@ const FREE_BYTES = 64 * 1024 * 1024;
 /** Checks out a version of a Git repository. INVALID_ARGUMENT with git's message if that fails. */
 export async function checkOut(
   source: GitSource,
-  { folder, keepGitDir, signal }: CheckoutOpts,
+  { folder, signal }: CheckoutOpts,
   modules: CheckoutModules,
 ): Promise<Checkout> {
   mkdirSync(folder, { mode: 0o755 });
@@ -51,21 +49,32 @@ export async function checkOut(
   try {
     await git('init', '--quiet', '--template=');
     await git('config', 'remote.origin.url', withoutCredentials(source.remote));
-    await git('checkout', '--quiet', '--detach', await fetchVersion(git, source));
-    if (lstatSync(join(folder, '.gitmodules'), { throwIfNoEntry: false })) await git(...SUBMODULES);
+    const version = await fetchVersion(git, source);
+    await git('checkout', '--quiet', '--detach', version);
     const commit = await git('rev-parse', 'HEAD');
-    if (!keepGitDir) await rm(join(folder, '.git'), { recursive: true, force: true });
+    if (source.checksum !== undefined) checkId(source.checksum, commit, await git('rev-parse', version));
+    const hasSubmodules = lstatSync(join(folder, '.gitmodules'), { throwIfNoEntry: false }) !== undefined;
+    if (hasSubmodules && source.submodules !== false) await git(...SUBMODULES);
+    if (!source.keepGitDir) await rm(join(folder, '.git'), { recursive: true, force: true });
     const path = pathInRoot(folder, source.folder);
     if (existsSync(path)) return { path, commit };
   } catch (error) {
     signal.throwIfAborted();
     if (!(error instanceof ShoalError) || error.code !== 'INVALID_ARGUMENT') throw error;
-    const isWithoutKey = !/^https?:/.test(source.remote) && access.sshAgent === undefined;
+    const isWithoutKey = !/^(https?|git):/.test(source.remote) && access.sshAgent === undefined;
     const remedy = isWithoutKey ? ' (for a repository that needs an SSH key, build with --ssh default)' : '';
     const message = `failed to fetch ${withoutCredentials(source.remote)}: ${messageOf(error)}${remedy}`;
     throw invalid(message, { cause: error });
   }
   throw invalid(`${withoutCredentials(source.remote)} has no folder ${source.folder}`);
+}
+
+/** Throws unless the checksum begins the id of the commit or of the fetched object, which may be an annotated tag. */
+function checkId(checksum: string, commit: string, fetched: string): void {
+  if (!/^[0-9a-f]+$/i.test(checksum))
+    throw invalid(`invalid checksum ${checksum} for Git URL, expected hex commit hash`);
+  if (![commit, fetched].some((id) => id.startsWith(checksum)))
+    throw invalid(`expected checksum to match ${checksum}, got ${commit}`);
 }
 
 /** Fetches one version without its history, and returns its name for `git checkout`. */

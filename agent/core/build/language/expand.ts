@@ -1,6 +1,6 @@
 import { contentOf } from './heredoc.ts';
-import type { CopyInstruction, Instruction, KeyValue } from './instructions.ts';
-import type { RunMount } from './run-mounts.ts';
+import type { CopyInstruction, ExpandedInstruction, Instruction, KeyValue, Written } from './instructions.ts';
+import { expandMounts } from './run-mounts.ts';
 import { type Environment, expandWord, expandWords } from './shell-words.ts';
 
 /**
@@ -11,7 +11,7 @@ export function expandInstruction(
   instruction: Instruction,
   env: Environment,
   escapeChar: string,
-): Instruction {
+): ExpandedInstruction {
   const word = (text: string): string => expandWord(text, env, { escape: escapeChar });
   switch (instruction.kind) {
     case 'arg':
@@ -28,14 +28,14 @@ export function expandInstruction(
       return instruction.literal ? instruction : { ...instruction, pairs: pairs(instruction.pairs, word) };
     case 'add':
     case 'copy':
-      return { ...instruction, ...copy(instruction, word, env) };
+      return copy(instruction, word, env);
     case 'expose': {
       // EXPOSE is the only instruction in which one variable may expand to several words.
       const ports = instruction.ports.flatMap((port) => expandWords(port, env, { escape: escapeChar }));
       return { ...instruction, ports };
     }
     case 'run':
-      return { ...instruction, mounts: instruction.mounts.map((mount) => expandMount(mount, word)) };
+      return { ...instruction, mounts: expandMounts(instruction.mounts, word) };
     case 'user':
       return { ...instruction, user: word(instruction.user) };
     case 'workdir':
@@ -49,26 +49,21 @@ export function expandInstruction(
   }
 }
 
-function expandMount(mount: RunMount, word: (text: string) => string): RunMount {
-  const target = mount.target === undefined ? {} : { target: word(mount.target) };
-  if (mount.type === 'tmpfs') return { ...mount, ...target };
-  if (mount.type === 'bind') return { ...mount, ...target, source: word(mount.source) };
-  const expanded = { ...mount, ...target, id: word(mount.id) };
-  return expanded.type === 'cache' ? { ...expanded, source: word(expanded.source) } : expanded;
-}
-
 function pairs(list: readonly KeyValue[], word: (text: string) => string): KeyValue[] {
   return list.map(({ name, value }) => ({ name: word(name), value: word(value) }));
 }
 
+/** As in BuildKit, the patterns of `--exclude` are not expanded. A flag that expands to nothing counts as absent. */
 function copy(
-  { sources, dest, chown, chmod, exclude, checksum }: CopyInstruction,
+  { sources, dest, chown, chmod, checksum, ...rest }: CopyInstruction & Written,
   word: (text: string) => string,
   env: Environment,
-): Pick<CopyInstruction, 'sources' | 'dest' | 'chown' | 'chmod' | 'exclude' | 'checksum'> {
+): CopyInstruction & Written {
+  const [owner, mode, digest] = [chown, chmod, checksum].map((flag) => flag && word(flag));
   // The escape directive does not apply to heredocs.
   const inHeredoc = { escape: '\\', plainQuotes: true } as const;
   return {
+    ...rest,
     sources: sources.map(({ path, heredoc }) => {
       if (!heredoc) return { path: word(path) };
       const content = contentOf(heredoc);
@@ -78,9 +73,8 @@ function copy(
       };
     }),
     dest: word(dest),
-    exclude: exclude.map(word),
-    ...(checksum !== undefined && { checksum: word(checksum) }),
-    ...(chown !== undefined && { chown: word(chown) }),
-    ...(chmod !== undefined && { chmod: word(chmod) }),
+    ...(digest && { checksum: digest }),
+    ...(owner && { chown: owner }),
+    ...(mode && { chmod: mode }),
   };
 }

@@ -1,4 +1,4 @@
-import { expandWord, expandWords } from './shell-words.ts';
+import { expandWords } from './shell-words.ts';
 
 /** A heredoc: `<<NAME` followed by lines of text, up to a line that contains only NAME. */
 export interface Heredoc {
@@ -10,35 +10,51 @@ export interface Heredoc {
   readonly content: string;
 }
 
+export interface HeredocStart extends Omit<Heredoc, 'content'> {
+  /** True for `<< NAME`, which may also be a shift in an arithmetic expression of the shell. */
+  readonly isSpaced: boolean;
+}
+
 /** Instructions that support heredocs. */
 export const HEREDOC_KEYWORDS: readonly string[] = ['add', 'copy', 'run'];
 
-const MARK = /^\d*<<(-?)([^<]*)$/s;
+const MARK = /^\d*<<(-?)(\s*)([^<]+)$/s;
+/** The escape directive does not apply to heredocs. */
+const AS_WRITTEN = { escape: '\\', keepUnset: true } as const;
 
-/** Parses the start of a heredoc, such as `<<EOF`. Undefined if the word is not one. */
-export function heredocOf(word: string, escapeChar: string): Omit<Heredoc, 'content'> | undefined {
-  const match = MARK.exec(word);
-  const rest = match?.[2];
-  if (!match || rest === undefined || rest === '') return undefined;
-  const plain = expandWord(rest, new Map(), { escape: escapeChar });
-  const names = expandWords(rest, new Map(), { escape: escapeChar, rawQuotes: true, keepUnset: true });
-  if (names.length !== 1 || /\s/.test(plain)) return undefined;
-  return { name: plain, chomp: match[1] === '-', expand: plain === rest };
+/** Parses the start of a heredoc, such as `<<EOF`. Undefined if the text is not one. */
+export function heredocOf(text: string): HeredocStart | undefined {
+  const [, dash, blanks, rest = ''] = MARK.exec(text) ?? [];
+  const [name, ...more] = wordsOf(rest, {});
+  if (name === undefined || more.length > 0) return undefined;
+  const quoted = wordsOf(rest, { rawQuotes: true });
+  return { name, chomp: dash === '-', expand: quoted[0] === name, isSpaced: blanks !== '' };
 }
 
 /** Returns the heredocs that start in a line, in order. */
-export function heredocsOf(line: string, escapeChar: string): Omit<Heredoc, 'content'>[] {
+export function heredocsOf(line: string): HeredocStart[] {
   if (!line.includes('<<')) return [];
-  const words = expandWords(line, new Map(), {
-    escape: escapeChar,
-    rawQuotes: true,
-    rawEscapes: true,
-    keepUnset: true,
-  });
-  return words.map((word) => heredocOf(word, escapeChar)).filter((heredoc) => heredoc !== undefined);
+  const words = wordsOf(line, { rawQuotes: true, rawEscapes: true });
+  return words.flatMap(
+    (word, at) => heredocOf(/^\d*<<$/.test(word) ? `${word} ${words[at + 1] ?? ''}` : word) ?? [],
+  );
+}
+
+/** Splits a text into words; none if its syntax is invalid. The shell reports that error when it runs the text. */
+function wordsOf(text: string, opts: { readonly rawQuotes?: true; readonly rawEscapes?: true }): string[] {
+  try {
+    return expandWords(text, new Map(), { ...AS_WRITTEN, ...opts });
+  } catch {
+    return [];
+  }
 }
 
 /** Returns the content of a heredoc; for `<<-` without leading tabs. */
 export function contentOf(heredoc: Heredoc): string {
-  return heredoc.chomp ? heredoc.content.replace(/^\t+/gm, '') : heredoc.content;
+  return heredoc.chomp ? heredoc.content.replace(/(^|\n)\t+/g, '$1') : heredoc.content;
+}
+
+/** Returns a line followed by its heredocs, as they were written. */
+export function withHeredocs(line: string, heredocs: readonly Heredoc[]): string {
+  return [line, ...heredocs.map(({ content, name }) => content + name)].join('\n');
 }

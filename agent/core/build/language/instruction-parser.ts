@@ -3,10 +3,10 @@ import { invalid } from '#proto/base/errors.ts';
 import type { HealthConfig } from '../../containers/container-types.ts';
 import type { BuildStyle } from '../style.ts';
 import { type FlagKind, readFlags } from './flags.ts';
-import { heredocOf } from './heredoc.ts';
+import { heredocOf, withHeredocs } from './heredoc.ts';
 import type { CommandLine, CopySource, Dockerfile, Instruction, KeyValue, Stage } from './instructions.ts';
 import { DockerfileError, type DockerfileNode, parseDockerfile } from './parser.ts';
-import { MountError, parseRunMount } from './run-mounts.ts';
+import { readMount } from './run-mounts.ts';
 import { suggestion } from './suggestion.ts';
 
 const NO_INSTRUCTIONS = 'file with no instructions';
@@ -27,11 +27,9 @@ export function readDockerfile(text: string, style: BuildStyle = 'buildkit'): Do
         : `failed to parse Dockerfile: ${message}${message === NO_INSTRUCTIONS ? '' : ` (line ${line})`}`,
   );
   const stages = withDockerfileErrors(
-    () => stagesOf(nodes, escapeChar),
-    ({ message, line, cause }) => {
-      const isBare = message === NO_STAGE || (style === 'buildkit' && cause instanceof MountError);
-      return isBare ? message : `dockerfile parse error on line ${line}: ${message}`;
-    },
+    () => stagesOf(nodes),
+    ({ message, line }) =>
+      message === NO_STAGE ? message : `dockerfile parse error on line ${line}: ${message}`,
   );
   return { escape: escapeChar, warnings: allWarnings(warnings), ...stages };
 }
@@ -50,10 +48,7 @@ function allWarnings(warnings: readonly string[]): string[] {
   return [...warnings, '[WARNING]: Empty continuation lines will become errors in a future release.'];
 }
 
-function stagesOf(
-  nodes: readonly DockerfileNode[],
-  escapeChar: string,
-): Pick<Dockerfile, 'metaArgs' | 'stages'> {
+function stagesOf(nodes: readonly DockerfileNode[]): Pick<Dockerfile, 'metaArgs' | 'stages'> {
   const metaArgs: Extract<Instruction, { kind: 'arg' }>[] = [];
   const stages: (Stage & { instructions: Instruction[] })[] = [];
   for (const node of nodes) {
@@ -61,7 +56,7 @@ function stagesOf(
       stages.push({ ...withLine(node, () => fromOf(node)), instructions: [] });
       continue;
     }
-    const instruction = withLine(node, () => parseInstruction(node, escapeChar));
+    const instruction = withLine(node, () => parseInstruction(node));
     const stage = stages.at(-1);
     if (stage) stage.instructions.push(instruction);
     else if (instruction.kind === 'arg') metaArgs.push(instruction);
@@ -105,12 +100,12 @@ function fromOf(node: DockerfileNode): Stage {
 }
 
 /** Parses one instruction. Errors have no line number; the caller adds it. */
-export function parseInstruction(node: DockerfileNode, escapeChar: string): Instruction {
+export function parseInstruction(node: DockerfileNode): Instruction {
   const keyword = node.name.toLowerCase();
-  const read = READERS[keyword];
+  const read = Object.hasOwn(READERS, keyword) ? READERS[keyword] : undefined;
   if (!read) throw new Error(`unknown instruction: ${node.name}${suggestion(node.name, NAMES)}`);
   const { original: text, startLine: line, endLine } = node;
-  return { ...read(node, keyword.toUpperCase(), escapeChar), text, line, endLine };
+  return { ...read(node, keyword.toUpperCase()), text, line, endLine };
 }
 
 type InstructionWithoutText = Instruction extends infer One
@@ -118,15 +113,15 @@ type InstructionWithoutText = Instruction extends infer One
     ? Omit<One, 'text' | 'line' | 'endLine'>
     : never
   : never;
-type Reader = (node: DockerfileNode, name: string, escapeChar: string) => InstructionWithoutText;
+type Reader = (node: DockerfileNode, name: string) => InstructionWithoutText;
 
 const READERS: Readonly<Record<string, Reader>> = {
   arg: (node, name) => ({ kind: 'arg', args: atLeastOne(node, name).map((word) => argOf(word, name)) }),
   env: (node, name) => ({ kind: 'env', pairs: pairsOf(node, name) }),
   label: (node, name) => ({ kind: 'label', pairs: pairsOf(node, name) }),
   maintainer: (node, name) => ({ kind: 'maintainer', name: exactlyOne(node, name) }),
-  add: (node, name, escapeChar) => copyOf(node, 'add', name, escapeChar),
-  copy: (node, name, escapeChar) => copyOf(node, 'copy', name, escapeChar),
+  add: (node, name) => copyOf(node, 'add', name),
+  copy: (node, name) => copyOf(node, 'copy', name),
   run: runOf,
   cmd: (node) => ({ kind: 'cmd', command: commandOf(node, plain(node)) }),
   entrypoint: (node) => ({ kind: 'entrypoint', command: commandOf(node, plain(node)) }),
@@ -185,45 +180,42 @@ const COPY_FLAGS: Readonly<Record<'add' | 'copy', Readonly<Record<string, FlagKi
   copy: { chown: 'text', chmod: 'text', link: 'bool', exclude: 'list', from: 'text', parents: 'bool' },
 };
 
-function copyOf(
-  node: DockerfileNode,
-  kind: 'add' | 'copy',
-  name: string,
-  escapeChar: string,
-): InstructionWithoutText {
+function copyOf(node: DockerfileNode, kind: 'add' | 'copy', name: string): InstructionWithoutText {
   const flags = readFlags(node.flags, COPY_FLAGS[kind]);
   const dest = node.args.at(-1);
-  if (dest === undefined) throw new Error(`${name} requires at least two arguments`);
-  if (node.args.length < 2) {
+  if (dest === undefined || node.args.length < 2) {
     throw new Error(
       `${name} requires at least two arguments, but only one was provided. Destination could not be determined`,
     );
   }
-  const heredocs = [...node.heredocs];
-  const sources = node.args.slice(0, -1).map((path): CopySource => {
-    const announced = node.json ? undefined : heredocOf(path, escapeChar);
-    if (!announced) return { path };
-    const heredoc = heredocs.shift();
-    if (!heredoc) throw new Error(`${name} has no content for ${path}`);
-    return { path: heredoc.name, heredoc };
-  });
+  if (heredocOf(dest)) throw new Error(`${name} cannot accept a heredoc as a destination`);
   const [from, chown, chmod, checksum] = ['from', 'chown', 'chmod', 'checksum'].map((flag) =>
     flags.text(flag),
   );
-  const hasUnpack = node.flags.some((flag) => /^--unpack(=|$)/.test(flag));
+  const [unpack, keepGitDir] = [flags.bool('unpack'), flags.bool('keep-git-dir')];
   return {
     kind,
-    sources,
+    sources: sourcesOf(node),
     dest,
     exclude: flags.list('exclude'),
-    parents: flags.bool('parents'),
-    keepGitDir: flags.bool('keep-git-dir'),
+    parents: flags.bool('parents') ?? false,
+    ...(keepGitDir !== undefined && { keepGitDir }),
     ...(checksum !== undefined && { checksum }),
-    ...(hasUnpack && { unpack: flags.bool('unpack') }),
+    ...(unpack !== undefined && { unpack }),
     ...(from !== undefined && { from }),
     ...(chown !== undefined && { chown }),
     ...(chmod !== undefined && { chmod }),
   };
+}
+
+/** Returns the sources of COPY or ADD in the order in which they are copied: heredocs come last. */
+function sourcesOf({ args, heredocs }: DockerfileNode): CopySource[] {
+  const sources = args.slice(0, -1).map((path): CopySource => {
+    const name = heredocOf(path)?.name;
+    const heredoc = heredocs.findLast((one) => one.name === name);
+    return heredoc ? { path: heredoc.name, heredoc } : { path };
+  });
+  return [...sources.filter(({ heredoc }) => !heredoc), ...sources.filter(({ heredoc }) => heredoc)];
 }
 
 /** Throws an Error for flags that BuildKit supports but this builder does not. */
@@ -238,7 +230,7 @@ function runOf(node: DockerfileNode, name: string): InstructionWithoutText {
   refuseFlags(node, ['device']);
   const flags = readFlags(node.flags, { network: 'text', security: 'text', mount: 'list' });
   const command = commandOf(node, node.args);
-  if (command.words.length === 0) throw new Error(`${name} requires at least one argument`);
+  if (command.words.length === 0 && node.json) throw new Error(`${name} requires at least one argument`);
   const network = flags.text('network');
   if (network !== undefined && !['default', 'none', 'host'].includes(network))
     throw new Error(`invalid network mode ${JSON.stringify(network)}`);
@@ -248,14 +240,14 @@ function runOf(node: DockerfileNode, name: string): InstructionWithoutText {
   return {
     kind: 'run',
     command,
-    mounts: flags.list('mount').map((text, at, all) => parseRunMount(text, countSsh(all.slice(0, at)))),
+    mounts: flags.list('mount').map(readMount),
     insecure: security === 'insecure',
     ...(network !== undefined && { network }),
   };
 }
 
 function commandOf(node: DockerfileNode, words: readonly string[]): CommandLine {
-  return { words, shell: !node.json && words.length > 0, heredocs: node.heredocs };
+  return { words, shell: !node.json, heredocs: node.heredocs };
 }
 
 function volumeOf(node: DockerfileNode, name: string): InstructionWithoutText {
@@ -272,11 +264,15 @@ function shellOf(node: DockerfileNode, name: string): InstructionWithoutText {
 
 function onbuildOf(node: DockerfileNode, name: string): InstructionWithoutText {
   if (!node.child) throw new Error(`${name} requires at least one argument`);
+  readFlags(node.flags, {});
   const trigger = node.child.name.toUpperCase();
   if (trigger === 'ONBUILD') throw new Error("Chaining ONBUILD via `ONBUILD ONBUILD` isn't allowed");
   if (trigger === 'MAINTAINER' || trigger === 'FROM')
     throw new Error(`${trigger} isn't allowed as an ONBUILD trigger`);
-  return { kind: 'onbuild', expression: node.original.replace(/^\s*ONBUILD\s+/i, '') };
+  return {
+    kind: 'onbuild',
+    expression: withHeredocs(node.original.replace(/^\s*ONBUILD\s+/i, ''), node.heredocs),
+  };
 }
 
 const NANOSECONDS = 1_000_000;
@@ -292,6 +288,8 @@ function healthcheckOf(node: DockerfileNode): HealthConfig {
   if (type === undefined) throw new Error('HEALTHCHECK requires at least one argument');
   if (type.toUpperCase() === 'NONE') {
     if (command.length > 0) throw new Error('HEALTHCHECK NONE takes no arguments');
+    // The flags mean nothing here, but a misspelt one is still refused.
+    healthcheckNumbers(node);
     return { Test: ['NONE'] };
   }
   if (type.toUpperCase() !== 'CMD')
@@ -306,7 +304,7 @@ function healthcheckNumbers(node: DockerfileNode): HealthConfig {
   const flags = readFlags(node.flags, known);
   const durations = names.map((name) => [DURATIONS[name], nanoseconds(name, flags.text(name))] as const);
   const retries = flags.text('retries');
-  if (retries !== undefined && !/^\d+$/.test(retries)) {
+  if (retries !== undefined && !/^\+?\d{1,9}$/.test(retries)) {
     throw new Error(`--retries must be a number of at least 0, not ${JSON.stringify(retries)}`);
   }
   return {
@@ -321,8 +319,4 @@ function nanoseconds(name: string, text: string | undefined): number {
   if (ms === undefined) throw new Error(`time: invalid duration ${JSON.stringify(text)}`);
   if (ms !== 0 && ms < 1) throw new Error(`Interval ${JSON.stringify(name)} cannot be less than 1ms`);
   return Math.round(ms * NANOSECONDS);
-}
-
-function countSsh(mounts: readonly string[]): number {
-  return mounts.filter((text) => /(^|,)type=ssh(,|$)/i.test(text)).length;
 }

@@ -1,6 +1,6 @@
 import type { HealthConfig } from '../../containers/container-types.ts';
 import type { Heredoc } from './heredoc.ts';
-import type { RunMount } from './run-mounts.ts';
+import type { RunMount, WrittenMount } from './run-mounts.ts';
 
 /*
  * Parsed Dockerfile instructions. Variables in them are not expanded yet.
@@ -40,17 +40,17 @@ export interface CopyInstruction {
   /** Expected digest of a file that ADD downloads, or commit of a Git repository. */
   readonly checksum?: string;
   /** For ADD of a Git repository: copy its folder `.git` as well. */
-  readonly keepGitDir: boolean;
+  readonly keepGitDir?: boolean;
   /** For ADD: whether to unpack archives. By default, local archives are unpacked and downloaded ones are not. */
   readonly unpack?: boolean;
 }
 
-export interface RunInstruction {
+export interface RunInstruction<Mount = RunMount> {
   readonly kind: 'run';
   readonly command: CommandLine;
   /** Network of the step: `default`, `none` or `host`. */
   readonly network?: string;
-  readonly mounts: readonly RunMount[];
+  readonly mounts: readonly Mount[];
   /** `--security=insecure`: the command has all privileges. */
   readonly insecure: boolean;
 }
@@ -63,14 +63,22 @@ export interface Written {
   readonly endLine?: number;
 }
 
-export type Instruction = Written &
+export interface ArgDeclaration {
+  readonly name: string;
+  readonly value?: string;
+}
+
+/** An instruction after the expansion of its variables. */
+export type ExpandedInstruction = Instruction<RunMount>;
+
+export type Instruction<Mount = WrittenMount> = Written &
   (
-    | { readonly kind: 'arg'; readonly args: readonly { readonly name: string; readonly value?: string }[] }
+    | { readonly kind: 'arg'; readonly args: readonly ArgDeclaration[] }
     | { readonly kind: 'env'; readonly pairs: readonly KeyValue[] }
     | { readonly kind: 'label'; readonly pairs: readonly KeyValue[]; readonly literal?: true }
     | { readonly kind: 'maintainer'; readonly name: string }
     | CopyInstruction
-    | RunInstruction
+    | RunInstruction<Mount>
     | { readonly kind: 'cmd' | 'entrypoint'; readonly command: CommandLine }
     | { readonly kind: 'healthcheck'; readonly config: HealthConfig }
     | { readonly kind: 'expose'; readonly ports: readonly string[] }
@@ -89,6 +97,8 @@ export interface Stage extends Written {
   readonly name?: string;
   readonly platform?: string;
   readonly instructions: readonly Instruction[];
+  /** The build context with the stage's name has replaced its base and its instructions. */
+  readonly isContext?: true;
 }
 
 export interface Dockerfile {

@@ -2,7 +2,7 @@ import { readDockerfile } from './instruction-parser.ts';
 import type { Instruction, Stage } from './instructions.ts';
 import { descriptionOf } from './lint/descriptions.ts';
 import { type LintFile, lintFileOf } from './lint/lint-file.ts';
-import type { RunMount } from './run-mounts.ts';
+import { mountsAsWritten, type RunMount } from './run-mounts.ts';
 
 export interface Target {
   /** Empty for a stage without a name. */
@@ -67,7 +67,7 @@ export function outlineOf(
   const steps = stages.flatMap(({ instructions }) => instructions);
   const target = file.stages[indexes.at(-1) ?? -1];
   const mounts = steps.flatMap((step) =>
-    step.kind === 'run' ? step.mounts.map((mount) => ({ mount, line: step.line ?? 0 })) : [],
+    step.kind === 'run' ? mountsAsWritten(step.mounts).map((mount) => ({ mount, line: step.line ?? 0 })) : [],
   );
   const ofType = (type: 'secret' | 'ssh' | 'cache'): OutlineMount[] => distinct(mounts, type);
   return {

@@ -94,16 +94,13 @@ class Parser {
    */
   #directive(line: string): void {
     if (!this.#mayBeDirective) return;
-    const match = DIRECTIVE.exec(line);
-    if (!match) {
-      this.#mayBeDirective = false;
-      return;
-    }
-    const name = (match[1] as string).toLowerCase();
-    if (!DIRECTIVES.includes(name)) return;
+    const [, written = '', value = ''] = DIRECTIVE.exec(line) ?? [];
+    const name = written.toLowerCase();
+    this.#mayBeDirective = DIRECTIVES.includes(name);
+    if (!this.#mayBeDirective) return;
     if (this.#seen.has(name)) throw this.#error(`only one ${name} parser directive can be used`);
     this.#seen.add(name);
-    if (name === 'escape') this.#setEscape(match[2] as string);
+    if (name === 'escape') this.#setEscape(value);
   }
 
   #setEscape(value: string): void {
@@ -141,32 +138,31 @@ class Parser {
 
   #node(line: string, startLine: number): DockerfileNode {
     const split = this.#split(line);
-    const heredocs = HEREDOC_KEYWORDS.includes(split.name.toLowerCase())
-      ? this.#heredocs(line, startLine)
-      : [];
+    const { name, json } = split.child ?? split;
+    const mayHaveHeredocs = !json && HEREDOC_KEYWORDS.includes(name.toLowerCase());
+    const heredocs = mayHaveHeredocs ? this.#heredocs(line, startLine) : [];
     return withLines(split, heredocs, startLine, this.line);
   }
 
   #heredocs(line: string, startLine: number): Heredoc[] {
-    let announced: Omit<Heredoc, 'content'>[];
-    try {
-      announced = heredocsOf(line, this.escape);
-    } catch {
-      // The line is not valid in the builder's shell syntax, so it has no heredocs. The shell will report the error
-      // when it runs the line.
-      return [];
-    }
-    return announced.map((heredoc) => ({ ...heredoc, content: this.#until(heredoc, startLine) }));
+    return heredocsOf(line).flatMap(({ isSpaced, ...heredoc }) => {
+      const content = this.#readContent(heredoc);
+      if (content !== undefined) return { ...heredoc, content };
+      if (isSpaced) return [];
+      throw new DockerfileError('unterminated heredoc', startLine, this.#lines.length);
+    });
   }
 
-  #until({ name, chomp }: Omit<Heredoc, 'content'>, startLine: number): string {
-    let content = '';
-    for (let raw = this.#read(); raw !== undefined; raw = this.#read()) {
-      const line = withoutNewline(raw);
-      if ((chomp ? line.replace(/^\t+/, '') : line) === name) return content;
-      content += raw;
+  /** Reads the lines of a heredoc and its last line. If that line is missing, reads nothing and returns undefined. */
+  #readContent({ name, chomp }: Omit<Heredoc, 'content'>): string | undefined {
+    const start = this.line;
+    for (let end = start; end < this.#lines.length; end++) {
+      const line = withoutNewline(this.#lines[end] as string);
+      if ((chomp ? line.replace(/^\t+/, '') : line) !== name) continue;
+      this.line = end + 1;
+      return this.#lines.slice(start, end).join('');
     }
-    throw new DockerfileError('unterminated heredoc', startLine, this.line);
+    return undefined;
   }
 
   #split(line: string): Split {
@@ -189,7 +185,7 @@ interface Split extends Pick<DockerfileNode, 'name' | 'flags' | 'args' | 'json' 
 function splitInstruction(line: string, escapeChar: string): Split {
   const original = line.trim();
   const [name, rest = ''] = splitFirst(original);
-  const { flags, rest: text } = takeFlags(rest);
+  const { flags, rest: text } = takeFlags(rest, escapeChar);
   const args = text.trim();
   const keyword = name.toLowerCase();
   if (keyword === 'onbuild' && args !== '') {

@@ -1,6 +1,18 @@
+import { posix } from 'node:path';
 import { parseByteSize } from '#proto/base/bytes.ts';
+import { parseBoolean } from '#proto/base/text.ts';
+import { splitCsv } from './split.ts';
+import { suggestion } from './suggestion.ts';
 
-/** A `--mount` of a RUN instruction. Paths and ids are not expanded yet. */
+/** A `--mount` as written. Its options are checked when the step runs, because they may contain variables. */
+export interface WrittenMount {
+  /** `key=value` or `key`. */
+  readonly fields: readonly string[];
+  /** The only option without variables, since it decides which stages are built. */
+  readonly from?: string;
+}
+
+/** A `--mount` of a RUN instruction. A relative or empty `target` starts at the working directory. */
 export type RunMount =
   | {
       readonly type: 'bind';
@@ -22,7 +34,12 @@ export type RunMount =
       readonly owner: { readonly uid: number; readonly gid: number };
       readonly mode: number;
     }
-  | { readonly type: 'tmpfs'; readonly target: string; readonly sizeBytes?: number }
+  | {
+      readonly type: 'tmpfs';
+      readonly target: string;
+      readonly writable: boolean;
+      readonly sizeBytes?: number;
+    }
   | SecretMount
   | SshMount;
 
@@ -49,29 +66,7 @@ export interface SshMount extends ClientMount {
 }
 
 const TYPES = ['bind', 'cache', 'tmpfs', 'secret', 'ssh'] as const;
-type Type = (typeof TYPES)[number];
-
-const COMMON = ['type', 'target', 'dst', 'destination'];
-const KEYS: Readonly<Record<Type, readonly string[]>> = {
-  bind: ['from', 'source', 'src', 'rw', 'readwrite', 'ro', 'readonly'],
-  cache: [
-    'id',
-    'from',
-    'source',
-    'src',
-    'sharing',
-    'rw',
-    'readwrite',
-    'ro',
-    'readonly',
-    'mode',
-    'uid',
-    'gid',
-  ],
-  tmpfs: ['size'],
-  secret: ['id', 'source', 'src', 'env', 'required', 'mode', 'uid', 'gid'],
-  ssh: ['id', 'required', 'mode', 'uid', 'gid'],
-};
+const SHARINGS = ['shared', 'private', 'locked'] as const;
 
 /** Where BuildKit puts secrets and agents without a target. */
 const SECRETS_FOLDER = '/run/secrets/';
@@ -79,142 +74,186 @@ const AGENT = '/run/buildkit/ssh_agent.';
 const CACHE_MODE = 0o755;
 const SECRET_MODE = 0o400;
 const AGENT_MODE = 0o600;
+const NUMBER_MAX = 2 ** 32 - 1;
 
-/** An invalid `--mount`. BuildKit reports it without the prefix "dockerfile parse error on line N". */
-export class MountError extends Error {}
-
-/** Parses the value of `--mount`. `index` numbers the default socket path of an ssh mount. Throws MountError. */
-export function parseRunMount(text: string, index: number): RunMount {
-  try {
-    return mountOf(text, index);
-  } catch (error) {
-    throw new MountError((error as Error).message, { cause: error });
-  }
+/** Splits the value of `--mount` into its options. Throws an Error if `from` contains a variable. */
+export function readMount(text: string): WrittenMount {
+  const fields = splitCsv(text);
+  const froms = fields.flatMap((field) => /^from=(.*)$/is.exec(field)?.[1] ?? []);
+  if (froms.some((from) => /\$./.test(from)))
+    throw new Error("'from' doesn't support variable expansion, define alias stage instead");
+  const from = froms.at(-1);
+  return { fields, ...(from && { from }) };
 }
 
-function mountOf(text: string, index: number): RunMount {
-  const options = optionsOf(text);
-  const type = options.text('type') ?? 'bind';
-  if (!isType(type)) throw new Error(`unsupported mount type ${JSON.stringify(type)}`);
-  options.allow([...COMMON, ...KEYS[type]], type);
-  const target = options.text('target', 'dst', 'destination');
-  switch (type) {
-    case 'bind':
-    case 'cache':
-      return sourceMount(type, options, required(target, type));
-    case 'tmpfs':
-      return { type, target: required(target, type), ...sizeOf(options.text('size')) };
-    case 'secret':
-      return secretMount(options, target);
-    case 'ssh':
-      return { type, ...clientMount(options, 'default', AGENT_MODE), target: target ?? `${AGENT}${index}` };
-  }
+/** Returns the mounts of one instruction, with `expand` applied to each value. Throws an Error for invalid options. */
+export function expandMounts(written: readonly WrittenMount[], expand: (text: string) => string): RunMount[] {
+  let agents = 0;
+  return written.map(({ fields }) => {
+    const options = fields.reduce<Options>((known, field) => withField(known, field, expand), DEFAULTS);
+    checkOptions(options);
+    return options.type === 'ssh' ? sshMount(options, agents++) : mountOf(options);
+  });
 }
 
-function sizeOf(text: string | undefined): { readonly sizeBytes?: number } {
-  if (text === undefined) return {};
-  const sizeBytes = parseByteSize(text);
-  if (sizeBytes === undefined) throw new Error(`invalid size ${JSON.stringify(text)} of a tmpfs mount`);
-  return { sizeBytes };
+/** The options of all types of mounts. A text that was not given is empty. */
+interface Options {
+  readonly type: (typeof TYPES)[number];
+  readonly from: string;
+  readonly source: string;
+  readonly target: string;
+  readonly id: string;
+  readonly env: string;
+  readonly required: boolean;
+  readonly writable?: boolean;
+  readonly sizeBytes?: number;
+  readonly sharing?: (typeof SHARINGS)[number];
+  readonly mode?: number;
+  readonly uid?: number;
+  readonly gid?: number;
 }
 
-function isType(text: string): text is Type {
-  return TYPES.some((type) => type === text);
+const DEFAULTS: Options = {
+  type: 'bind',
+  from: '',
+  source: '',
+  target: '',
+  id: '',
+  env: '',
+  required: false,
+};
+
+type Reader = (value: string, key: string, known: Options) => Partial<Options>;
+
+const READERS = new Map<string, Reader>([
+  ['type', (value) => ({ type: oneOf(TYPES, value, 'mount type') })],
+  ['from', (from) => ({ from })],
+  ...aliases(['source', 'src'], (source) => ({ source })),
+  ...aliases(['target', 'dst', 'destination'], (target) => ({ target })),
+  ...aliases(['readonly', 'ro'], (value, key) => ({ writable: !booleanOf(value, key) })),
+  ...aliases(['readwrite', 'rw'], (value, key) => ({ writable: booleanOf(value, key) })),
+  ['required', onlyFor(['secret', 'ssh'], (value, key) => ({ required: booleanOf(value, key) }))],
+  ['size', onlyFor(['tmpfs'], (value, key) => ({ sizeBytes: parseByteSize(value) ?? refuse(value, key) }))],
+  ['id', (id) => ({ id })],
+  ['sharing', (value) => ({ sharing: oneOf(SHARINGS, value, 'sharing value') })],
+  ['mode', (value, key) => ({ mode: numberOf(value, key, 8) })],
+  ['uid', (value, key) => ({ uid: numberOf(value, key, 10) })],
+  ['gid', (value, key) => ({ gid: numberOf(value, key, 10) })],
+  ['env', (env) => ({ env })],
+]);
+
+/** Options that are true if they have no value. */
+const SWITCHES = ['readonly', 'ro', 'readwrite', 'rw', 'required'];
+
+/** Applies one option. Of repeated options and their aliases, the last one counts. */
+function withField(known: Options, field: string, expand: (text: string) => string): Options {
+  const [name = '', value] = field.split(/=(.*)/s);
+  const key = name.toLowerCase();
+  if (value === undefined && !SWITCHES.includes(key))
+    throw new Error(`invalid field '${field}' must be a key=value pair`);
+  const read = READERS.get(key);
+  if (!read) throw new Error(`unexpected key '${key}' in '${field}'${suggestion(key, [...READERS.keys()])}`);
+  return { ...known, ...read(expand(value ?? 'true'), key, known) };
 }
 
-function required(target: string | undefined, type: string): string {
-  if (target !== undefined && target !== '') return target;
-  throw new Error(`invalid mount: ${type} mounts need a target`);
+function aliases(keys: readonly string[], read: Reader): [string, Reader][] {
+  return keys.map((key) => [key, read]);
 }
 
-function sourceMount(type: 'bind' | 'cache', options: Options, target: string): RunMount {
-  const from = options.text('from');
-  const isReadOnly = options.flag('ro', 'readonly');
-  const isWritable = options.flag('rw', 'readwrite');
-  const base = { target, source: options.text('source', 'src') ?? '', ...(from !== undefined && { from }) };
-  if (type === 'bind') return { type, ...base, writable: isWritable ?? isReadOnly === false };
-  const sharing = options.text('sharing') ?? 'shared';
-  if (sharing !== 'shared' && sharing !== 'private' && sharing !== 'locked')
-    throw new Error(`unsupported sharing value ${JSON.stringify(sharing)}`);
-  return {
-    type,
-    ...base,
-    id: options.text('id') ?? target,
-    sharing,
-    writable: !(isReadOnly ?? isWritable === false),
-    owner: { uid: options.number('uid', 10) ?? 0, gid: options.number('gid', 10) ?? 0 },
-    mode: options.number('mode', 8) ?? CACHE_MODE,
+/** Returns a reader for an option that must follow one of these types. */
+function onlyFor(types: readonly Options['type'][], read: Reader): Reader {
+  return (value, key, known) => {
+    if (types.includes(known.type)) return read(value, key, known);
+    throw new Error(`unexpected key '${key}' for mount type '${known.type}'`);
   };
 }
 
-function secretMount(options: Options, target: string | undefined): SecretMount {
-  const env = options.text('env');
-  const id = options.text('id') ?? (target === undefined ? env : target.split('/').at(-1));
-  if (id === undefined || id === '') throw new Error('one of source, target required');
-  const path = target ?? (env === undefined ? `${SECRETS_FOLDER}${id}` : undefined);
+function oneOf<T extends string>(names: readonly T[], value: string, what: string): T {
+  const found = names.find((name) => name === value.toLowerCase());
+  if (found) return found;
+  throw new Error(`unsupported ${what} ${JSON.stringify(value)}${suggestion(value, names)}`);
+}
+
+function booleanOf(value: string, key: string): boolean {
+  return parseBoolean(value) ?? refuse(value, key);
+}
+
+function refuse(value: string, key: string): never {
+  throw new Error(`invalid value for ${key}: ${value}`);
+}
+
+function numberOf(value: string, key: string, radix: 8 | 10): number {
+  const number = Number.parseInt(value, radix);
+  if ((radix === 8 ? /^[0-7]+$/ : /^\d+$/).test(value) && number <= NUMBER_MAX) return number;
+  throw new Error(`invalid value ${value} for ${key}`);
+}
+
+/** Refuses the combinations that BuildKit refuses. It accepts others that mean nothing, such as `ro` for a secret. */
+function checkOptions(options: Options): void {
+  const { type, sharing, source } = options;
+  const attribute = (['mode', 'uid', 'gid'] as const).find((key) => options[key] !== undefined);
+  if (attribute && (type === 'bind' || type === 'tmpfs'))
+    throw new Error(`${attribute} not allowed for "${type}" type mounts`);
+  if (type === 'secret') checkSecret(options);
+  if (sharing && type !== 'cache') throw new Error(`invalid cache sharing set for ${type} mount`);
+  if (type === 'ssh' && source !== '') throw new Error('ssh does not support source');
+}
+
+function checkSecret({ from, sharing, source, target, id }: Options): void {
+  if (from !== '') throw new Error('secret mount should not have a from');
+  if (sharing) throw new Error('secret mount should not define sharing');
+  if (source + target + id === '') throw new Error('invalid secret mount. one of source, target required');
+  if (source !== '' && id !== '') throw new Error("both source and id can't be set");
+}
+
+function mountOf(options: Options): RunMount {
+  const { type, target, source, from, sizeBytes, uid = 0, gid = 0, writable = type !== 'bind' } = options;
+  if (type === 'secret') return secretMount(options);
+  if (type === 'tmpfs') return { type, target, writable, ...(sizeBytes && { sizeBytes }) };
+  const files = { target, source, writable, ...(from && { from }) };
+  if (type === 'bind') return { type, ...files };
+  const { sharing = 'shared', mode = CACHE_MODE } = options;
+  const id = options.id || posix.normalize(target).replace(/(?<=.)\/$/, '');
+  return { type: 'cache', ...files, id, sharing, owner: { uid, gid }, mode };
+}
+
+function secretMount(options: Options): SecretMount {
+  const { env } = options;
+  const id = options.source || options.id || posix.basename(options.target);
+  const target = options.target || (env === '' ? `${SECRETS_FOLDER}${posix.basename(id)}` : '');
   return {
     type: 'secret',
     ...clientMount(options, id, SECRET_MODE),
-    ...(env !== undefined && { env }),
-    ...(path !== undefined && { target: path.startsWith('/') ? path : `${SECRETS_FOLDER}${path}` }),
+    ...(env && { env }),
+    ...(target && { target }),
   };
 }
 
-function clientMount(options: Options, id: string, mode: number): ClientMount {
-  return {
-    id: options.text('id', 'source', 'src') ?? id,
-    required: options.flag('required') ?? false,
-    uid: options.number('uid', 10) ?? 0,
-    gid: options.number('gid', 10) ?? 0,
-    mode: options.number('mode', 8) ?? mode,
-  };
+/** `index` counts the ssh mounts before this one. */
+function sshMount(options: Options, index: number): SshMount {
+  const target = options.target || `${AGENT}${index}`;
+  return { type: 'ssh', ...clientMount(options, options.id || 'default', AGENT_MODE), target };
 }
 
-interface Options {
-  text(...names: readonly string[]): string | undefined;
-  flag(...names: readonly string[]): boolean | undefined;
-  number(name: string, radix: 8 | 10): number | undefined;
-  /** Throws an Error if another option was given. */
-  allow(names: readonly string[], type: string): void;
+function clientMount(
+  { required, uid = 0, gid = 0, mode }: Options,
+  id: string,
+  defaultMode: number,
+): ClientMount {
+  return { id, required, uid, gid, mode: (mode ?? defaultMode) & 0o777 };
 }
 
-/** Parses `key=value,key,…`. A key without a value is true. */
-function optionsOf(text: string): Options {
-  const given = new Map(
-    text.split(',').map((field) => {
-      const equals = field.indexOf('=');
-      const key = (equals < 0 ? field : field.slice(0, equals)).trim().toLowerCase();
-      return [key, equals < 0 ? undefined : field.slice(equals + 1)] as const;
-    }),
-  );
-  const nameIn = (names: readonly string[]): string | undefined => names.find((name) => given.has(name));
-  return {
-    text(...names) {
-      const name = nameIn(names);
-      const value = name === undefined ? undefined : given.get(name);
-      if (name !== undefined && value === undefined)
-        throw new Error(`invalid field '${name}' must be a key=value pair`);
-      return value;
-    },
-    flag(...names) {
-      const name = nameIn(names);
-      if (name === undefined) return undefined;
-      const value = (given.get(name) ?? 'true').toLowerCase();
-      if (['true', '1', 't'].includes(value)) return true;
-      if (['false', '0', 'f'].includes(value)) return false;
-      throw new Error(`invalid value for ${name}: ${value}`);
-    },
-    number(name, radix) {
-      const value = given.get(name);
-      if (value === undefined) return undefined;
-      const pattern = radix === 8 ? /^[0-7]{1,5}$/ : /^\d{1,10}$/;
-      if (!pattern.test(value)) throw new Error(`invalid value ${value} for ${name}`);
-      return Number.parseInt(value, radix);
-    },
-    allow(names, type) {
-      const other = [...given.keys()].find((key) => !names.includes(key));
-      if (other !== undefined)
-        throw new Error(`unexpected key '${other}' in '${text}' for a mount of type ${type}`);
-    },
-  };
+/** Returns the mounts as far as they are known without variables; invalid ones are left out. */
+export function mountsAsWritten(written: readonly WrittenMount[]): RunMount[] {
+  return written.flatMap((mount) => {
+    try {
+      const fields = mount.fields.filter((field) => !VARIABLE_SETTING.test(field));
+      return expandMounts([{ fields }], (text) => text);
+    } catch {
+      return [];
+    }
+  });
 }
+
+/** An option with a variable, other than a path or an id. */
+const VARIABLE_SETTING = /^(type|sharing|mode|uid|gid|size|required|ro|rw|read\w+)=.*\$/is;

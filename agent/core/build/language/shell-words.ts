@@ -1,3 +1,5 @@
+import { withoutMatch, withReplacement } from './shell-patterns.ts';
+
 /*
  * Expands words in a Dockerfile with shell-like rules: quotes, escapes, `$name`, and `${name…}` with the POSIX
  * modifiers `:-` `:+` `:?` `-` `+` `?` `#` `##` `%` `%%` and the bash modifiers `/` `//`.
@@ -72,11 +74,13 @@ class Expansion {
   readonly #env: Environment;
   readonly #opts: ExpandOpts;
   #at = 0;
+  #rawEscapes: boolean;
 
   constructor(text: string, env: Environment, opts: ExpandOpts) {
     this.#chars = [...text];
     this.#env = env;
     this.#opts = opts;
+    this.#rawEscapes = opts.rawEscapes ?? false;
   }
 
   #peek(): string | undefined {
@@ -88,10 +92,7 @@ class Expansion {
   }
 
   /** Expands the text up to `stop`, which is consumed, or up to the end if `stop` is undefined. */
-  run(
-    stop: string | undefined,
-    rawEscapes = this.#opts.rawEscapes ?? false,
-  ): { text: string; words: string[] } {
+  run(stop: string | undefined): { text: string; words: string[] } {
     const words = new Words();
     let text = '';
     for (let char = this.#peek(); char !== undefined; char = this.#peek()) {
@@ -100,7 +101,7 @@ class Expansion {
         return { text, words: words.all() };
       }
       const quote = !this.#opts.plainQuotes && (char === "'" || char === '"');
-      const part = quote ? this.#quoted(char) : char === '$' ? this.#dollar() : this.#char(rawEscapes);
+      const part = quote ? this.#quoted(char) : char === '$' ? this.#dollar() : this.#char();
       text += typeof part === 'string' ? part : part.text;
       if (quote) words.quoted(part as string);
       else if (typeof part === 'string') words.plain(part);
@@ -111,7 +112,8 @@ class Expansion {
   }
 
   /** Reads one character, or an escape and the character that it protects. */
-  #char(rawEscapes: boolean): string | { text: string } {
+  #char(): string | { text: string } {
+    const rawEscapes = this.#rawEscapes;
     const char = this.#next() as string;
     if (char !== this.#opts.escape) return char;
     const protectedChar = this.#next();
@@ -158,12 +160,13 @@ class Expansion {
    * ordinary text.
    */
   #escapeInDouble(): string {
-    const { escape: mark, rawEscapes } = this.#opts;
+    const mark = this.#opts.escape;
+    const kept = this.#rawEscapes ? mark : '';
     const next = this.#peek();
-    if (next === undefined) return rawEscapes ? mark : '';
-    if (next !== '"' && next !== '$' && next !== mark) return mark;
+    if (next === undefined) return kept;
+    if (next !== '"' && next !== '$' && next !== mark) return kept + mark;
     this.#next();
-    return (rawEscapes ? mark : '') + next;
+    return kept + next;
   }
 
   #dollar(): string {
@@ -190,15 +193,24 @@ class Expansion {
   #modified(name: string, char: string): string {
     const modifier = char === ':' ? char + (this.#next() ?? '') : this.#doubled(char);
     const kind = modifier.at(-1) as string;
-    const isPattern = ['#', '%', '/'].includes(kind) && char !== ':';
+    if (char === '/') return this.#replaced(name, modifier);
+    const isPattern = ['#', '%'].includes(kind) && char !== ':';
     if (!isPattern && !['-', '+', '?'].includes(kind)) {
       throw new Error(`unsupported modifier (${modifier}) in substitution`);
     }
     const word = this.#operand('}', isPattern);
     const value = this.#env.get(name);
     if (value === undefined && this.#opts.keepUnset) return `\${${name}${modifier}${word}}`;
-    if (isPattern) return applyPatternModifier(value ?? '', modifier, word);
+    if (isPattern) return withoutMatch(value ?? '', modifier, word);
     return applyModifier(name, value, modifier, word);
+  }
+
+  #replaced(name: string, modifier: string): string {
+    const pattern = this.#operand('/', true);
+    const replacement = this.#operand('}', true);
+    const value = this.#env.get(name);
+    if (value === undefined && this.#opts.keepUnset) return `\${${name}${modifier}${pattern}/${replacement}}`;
+    return withReplacement(value ?? '', pattern, replacement, modifier === '//');
   }
 
   #doubled(char: string): string {
@@ -207,20 +219,26 @@ class Expansion {
     return char + char;
   }
 
-  #operand(stop: string, rawEscapes: boolean): string {
+  #operand(stop: '}' | '/', rawEscapes: boolean): string {
+    const outer = this.#rawEscapes;
+    this.#rawEscapes = rawEscapes;
     try {
-      return this.run(stop, rawEscapes).text;
+      return this.run(stop).text;
     } catch (error) {
-      if (this.#peek() === undefined) throw new Error("syntax error: missing '}'", { cause: error });
-      throw error;
+      if (this.#peek() !== undefined) throw error;
+      throw new Error(`syntax error: missing '${stop}'${stop === '/' ? ` in \${}` : ''}`, { cause: error });
+    } finally {
+      this.#rawEscapes = outer;
     }
   }
 
   /** Reads a variable name: letters, digits and underscores, a number, or a special parameter of the shell. */
   #name(): string {
-    const rest = this.#chars.slice(this.#at).join('');
-    const name = /^(\d+|[@*#?\-$!]|[\p{L}_][\p{L}\p{Nd}_]*)/u.exec(rest)?.[0] ?? '';
-    this.#at += [...name].length;
+    const first = this.#peek() ?? '';
+    if (/[@*#?\-$!]/.test(first)) return this.#next() as string;
+    const allowed = /\p{Nd}/u.test(first) ? /\p{Nd}/u : /[\p{L}\p{Nd}_]/u;
+    let name = '';
+    while (allowed.test(this.#peek() ?? '')) name += this.#next() as string;
     return name;
   }
 }
@@ -243,51 +261,6 @@ function applyModifier(name: string, value: string | undefined, modifier: string
       throw new Error(`${name}: ${word === '' ? otherwise : word}`);
     }
   }
-}
-
-function applyPatternModifier(value: string, modifier: string, word: string): string {
-  switch (modifier) {
-    case '#':
-      return value.replace(new RegExp(`^${patternSource(word, false)}`, 's'), '');
-    case '##':
-      return value.replace(new RegExp(`^${patternSource(word, true)}`, 's'), '');
-    case '%':
-      return withoutSuffix(value, word, false);
-    case '%%':
-      return withoutSuffix(value, word, true);
-    default: {
-      const [, pattern = '', by = ''] = /^((?:\\.|[^\\/])*)(?:\/(.*))?$/s.exec(word) ?? [];
-      if (pattern === '') return value;
-      return value.replace(new RegExp(patternSource(pattern, true), modifier === '//' ? 'gs' : 's'), () =>
-        unescaped(by),
-      );
-    }
-  }
-}
-
-function withoutSuffix(value: string, pattern: string, longest: boolean): string {
-  const whole = new RegExp(`^${patternSource(pattern, true)}$`, 's');
-  const cuts = Array.from({ length: value.length + 1 }, (_item, index) =>
-    longest ? index : value.length - index,
-  );
-  const cut = cuts.find((at) => whole.test(value.slice(at)));
-  return cut === undefined ? value : value.slice(0, cut);
-}
-
-function patternSource(pattern: string, greedy: boolean): string {
-  return pattern.replace(/\\(.)|./gs, (part, escaped: string | undefined) => {
-    if (escaped !== undefined) return literal(escaped);
-    if (part === '*') return greedy ? '.*' : '.*?';
-    return part === '?' ? '.' : literal(part);
-  });
-}
-
-function unescaped(text: string): string {
-  return text.replace(/\\(.)/gs, '$1');
-}
-
-function literal(char: string): string {
-  return char.replace(/[\\^$.*+?()[\]{}|/-]/g, '\\$&');
 }
 
 function isBlank(char: string): boolean {

@@ -26,20 +26,20 @@ export function splitAtBlanks(text: string): string[] {
  * Reads flags such as `--name=value` from the start of a line and removes quotes and escapes in them. `--` ends the
  * flags.
  */
-export function takeFlags(line: string): FlagsAndRest {
+export function takeFlags(line: string, escapeChar: string): FlagsAndRest {
   const flags: string[] = [];
   let rest = line;
   for (;;) {
     rest = rest.replace(/^\s+/, '');
     if (!rest.startsWith('--')) return { flags, rest };
-    const { word, length } = firstWord(rest);
+    const { word, length } = firstWord(rest, escapeChar);
     rest = rest.slice(length);
     if (word === '--') return { flags, rest };
     flags.push(word);
   }
 }
 
-function firstWord(text: string): { word: string; length: number } {
+function firstWord(text: string, escapeChar: string): { word: string; length: number } {
   let word = '';
   let quote = '';
   let at = 0;
@@ -49,7 +49,7 @@ function firstWord(text: string): { word: string; length: number } {
     if (quote === '' && (char === "'" || char === '"')) quote = char;
     else if (char === quote) quote = '';
     else {
-      if (char === '\\') {
+      if (char === escapeChar) {
         at += 1;
         char = text[at] ?? '';
       }
@@ -99,4 +99,16 @@ export function parseJsonWords(text: string): string[] | undefined {
     throw new Error('when using JSON array syntax, arrays must be comprised of strings only');
   }
   return parsed as string[];
+}
+
+/** Splits a line of comma-separated values. A field in double quotes may contain commas, and `""` for a quote. */
+export function splitCsv(text: string): string[] {
+  const field = /(?:"((?:[^"]|"")*)"|([^",]*))(,|$)/y;
+  const fields: string[] = [];
+  for (;;) {
+    const [, quoted, plain = '', separator] = field.exec(text) ?? [];
+    if (separator === undefined) throw new Error(`misplaced quote in ${text}`);
+    fields.push(quoted?.replaceAll('""', '"') ?? plain);
+    if (separator === '') return fields;
+  }
 }

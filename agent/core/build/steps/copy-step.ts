@@ -4,7 +4,7 @@ import { withInvalidArgument } from '../build.ts';
 import { keyOf, unkeyed } from '../cache/step-key.ts';
 import { type CopyInput, type CopySource, executeCopy } from '../execute/copy.ts';
 import { checkOut } from '../git/checkout.ts';
-import { parseGitUrl } from '../git/git-url.ts';
+import { parseGitUrl, withFlags } from '../git/git-url.ts';
 import type { CopyInstruction } from '../language/instructions.ts';
 import { copiedPaths } from '../needed.ts';
 import { contextFolder, filesFrom } from '../sources.ts';
@@ -116,22 +116,19 @@ interface RemoteSource extends HashSource {
 }
 
 /** Fetches a Git repository or a URL of ADD. */
-async function fetchSource(
-  stage: StageBuild,
-  source: string,
-  { checksum, keepGitDir }: CopyInstruction,
-): Promise<RemoteSource> {
-  const repository = withInvalidArgument(() => parseGitUrl(source));
-  if (!repository) return await downloadSource(stage, source, checksum);
+async function fetchSource(stage: StageBuild, source: string, flags: CopyInstruction): Promise<RemoteSource> {
+  const address = withInvalidArgument(() => parseGitUrl(source));
+  if (!address) return await downloadSource(stage, source, flags.checksum);
+  const repository = withInvalidArgument(() => withFlags(address, flags));
   const { folders, signal, modules, sources } = stage.build;
-  const opts = { folder: folders.fresh('git'), keepGitDir, signal };
+  const opts = { folder: folders.fresh('git'), signal };
   const { path, commit } = await checkOut(repository, opts, {
     ...{ clock: modules.clock, web: modules.images.web, sources },
   });
-  if (checksum !== undefined && !commit.startsWith(checksum))
-    throw invalid(`expected checksum to match ${checksum}, got ${commit}`);
   // Files below `.git` contain times, so their hash differs after each fetch.
-  const key = keepGitDir ? { key: `git:${commit}:${repository.folder}` } : {};
+  const key = repository.keepGitDir
+    ? { key: `git:${commit}:${repository.folder}:${repository.submodules ?? true}` }
+    : {};
   return { root: path, path: '.', isContext: false, ...key };
 }
 

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { constants } from 'node:os';
 import { invalid } from '#proto/base/errors.ts';
 import type { RunConfig } from '../../image/run-config.ts';
@@ -28,7 +29,7 @@ export function shellOf(run: RunConfig): readonly string[] {
 
 /** Returns the arguments to run a command with. A shell command is passed to the stage's shell. */
 export function commandArguments(command: CommandLine, run: RunConfig): string[] {
-  return command.shell ? [...shellOf(run), ...command.words] : [...command.words];
+  return command.shell ? [...shellOf(run), command.words.join(' ')] : [...command.words];
 }
 
 /** Instructions that change only the container defaults and no files. */
@@ -138,19 +139,28 @@ function withPorts(run: RunConfig, specs: readonly string[]): Record<string, obj
 
 const PORTS_MAX = 65_535;
 
-/** Returns the ports of a specification such as `8000-8010/tcp`. INVALID_ARGUMENT if it is malformed. */
+/** Returns the container ports of `[[address:]host ports:]ports[/protocol]`. INVALID_ARGUMENT if it is malformed. */
 export function portsOf(spec: string): string[] {
-  const [range = '', protocol = 'tcp', ...more] = spec.split('/');
-  const container = range.slice(range.lastIndexOf(':') + 1);
-  const match = /^(\d+)(?:-(\d+))?$/.exec(container);
-  const [from, to] = [Number(match?.[1]), Number(match?.[2] ?? match?.[1])];
-  if (!match || more.length > 0 || from > to || to > PORTS_MAX) {
-    throw invalid(`invalid containerPort: ${container}`);
-  }
-  if (!['tcp', 'udp', 'sctp'].includes(protocol.toLowerCase())) {
-    throw invalid(`invalid proto: ${protocol}`);
-  }
-  return Array.from({ length: to - from + 1 }, (_item, index) => `${from + index}/${protocol.toLowerCase()}`);
+  const [last = '', host = '', ...address] = spec.split(':').reverse();
+  const [container = '', written = ''] = last.split(/\/(.*)/s);
+  const protocol = written.toLowerCase() || 'tcp';
+  const ip = address
+    .reverse()
+    .join(':')
+    .replace(/^\[(.*)\]$/, '$1');
+  if (ip !== '' && isIP(ip) === 0) throw invalid(`invalid IP address: ${ip}`);
+  const { first, count } = rangeOf(container, 'containerPort');
+  if (host !== '' && rangeOf(host, 'hostPort').count !== count && count > 1)
+    throw invalid(`invalid ranges specified for container and host Ports: ${container} and ${host}`);
+  if (!['tcp', 'udp', 'sctp'].includes(protocol)) throw invalid(`invalid proto: ${written}`);
+  return Array.from({ length: count }, (_item, index) => `${first + index}/${protocol}`);
+}
+
+function rangeOf(text: string, what: string): { first: number; count: number } {
+  const [, from, to = from] = /^\+?(\d+)(?:-\+?(\d+))?$/.exec(text) ?? [];
+  const [first, last] = [Number(from), Number(to)];
+  if (first <= last && last <= PORTS_MAX) return { first, count: last - first + 1 };
+  throw invalid(`invalid ${what}: ${text}`);
 }
 
 function withVolumes(run: RunConfig, paths: readonly string[]): Record<string, object> {
@@ -158,12 +168,13 @@ function withVolumes(run: RunConfig, paths: readonly string[]): Record<string, o
   return { ...run.Volumes, ...Object.fromEntries(paths.map((path) => [path, {}])) };
 }
 
-const SIGNAL_MAX = 64;
+/** Names that Node does not know: SIGCLD, and the real-time signals from RTMIN to RTMIN+15 and RTMAX-14 to RTMAX. */
+const OTHER_SIGNALS = /^SIG(CLD|RTMIN(\+([1-9]|1[0-5]))?|RTMAX(-([1-9]|1[0-4]))?)$/;
 
+/** Like Docker, accepts any number but 0. */
 function checkedSignal(signal: string): string {
   const name = signal.toUpperCase().replace(/^(SIG)?/, 'SIG');
-  const isNumber = /^\d+$/.test(signal) && Number(signal) > 0 && Number(signal) <= SIGNAL_MAX;
-  const isName = name in constants.signals || /^SIGRT(MIN(\+\d+)?|MAX(-\d+)?)$/.test(name);
-  if (!isNumber && !isName) throw invalid(`invalid signal: ${signal}`);
-  return signal;
+  const isNumber = /^[+-]?\d+$/.test(signal) && Number(signal) !== 0;
+  if (isNumber || name in constants.signals || OTHER_SIGNALS.test(name)) return signal;
+  throw invalid(`invalid signal: ${signal}`);
 }

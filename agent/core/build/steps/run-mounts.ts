@@ -1,3 +1,4 @@
+import { invalid } from '#proto/base/errors.ts';
 import { hasOwnAttributes } from '../cache/folders.ts';
 import { unkeyed } from '../cache/step-key.ts';
 import type { MountedFiles, ResolvedMount } from '../execute/mounts.ts';
@@ -14,11 +15,16 @@ export async function resolveMounts(
 ): Promise<ResolvedMount[]> {
   const resolved: ResolvedMount[] = [];
   for (const mount of mounts) {
-    const target =
-      mount.target === undefined ? {} : { target: workdirIn(stage.run.WorkingDir, mount.target) };
+    const target = mount.target === undefined ? {} : { target: targetOf(stage, mount.target) };
     resolved.push(await withFiles(stage, { ...mount, ...target }, stack));
   }
   return resolved;
+}
+
+function targetOf(stage: StageBuild, written: string): string {
+  const target = workdirIn(stage.run.WorkingDir, written);
+  if (target === '/') throw invalid('invalid mount target "/"');
+  return target;
 }
 
 async function withFiles(stage: StageBuild, mount: RunMount, stack: DisposableStack): Promise<ResolvedMount> {

@@ -1,7 +1,8 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { unkeyed } from '../cache/step-key.ts';
+import { environmentOf } from '../changes.ts';
 import { executeRun, type RunInput } from '../execute/run.ts';
-import { contentOf, type Heredoc } from '../language/heredoc.ts';
+import { contentOf, heredocOf, withHeredocs } from '../language/heredoc.ts';
 import type { CommandLine, RunInstruction } from '../language/instructions.ts';
 import type { StageBuild } from '../stage-build.ts';
 import { commandArguments, shellOf } from './metadata.ts';
@@ -28,7 +29,7 @@ export async function runStep(stage: StageBuild, instruction: RunInstruction): P
     mounts: await resolveMounts(stage, instruction.mounts, sources),
     ...settingsOf(stage, instruction),
   };
-  const command = withArgs(stage, stage.visibleArgs(), args);
+  const command = withArgs(stage, args);
   const text = `RUN ${recordedCommand(stage, args)} # buildkit`;
   await stage.commitFiles({ input, command, text, hasContainer: true }, executeRun);
 }
@@ -50,13 +51,17 @@ function checkPrivileges({ network, insecure }: RunInstruction, { build }: Stage
  */
 function settingsOf(
   stage: StageBuild,
-  { network: written = 'default', insecure }: RunInstruction,
+  { network: written = 'default', insecure, mounts }: RunInstruction,
 ): Pick<RunInput, 'settings' | 'machine'> {
   const { options, style } = stage.build;
-  const { env, proxies } = variablesOf(stage);
+  const { env, proxies } = variablesOf(stage, mounts);
   const network = written === 'default' ? options.network : written;
   const host = insecure ? { ...options.host, Privileged: true } : options.host;
-  const kept = stage.image && !options.forceRemove && { image: { id: stage.image.id, config: stage.run } };
+  const kept = stage.image &&
+    !options.forceRemove && {
+      image: { id: stage.image.id, config: stage.run },
+      keepsSuccess: !options.remove,
+    };
   const machine = unkeyed({ env: proxies, network, host, ...kept });
   if (style === 'classic') return { settings: { env }, machine };
   const counting = Object.fromEntries(Object.entries(host).filter(([name]) => !/^(Cpu|Memory)/.test(name)));
@@ -66,36 +71,40 @@ function settingsOf(
   return { settings: { env, network, host: { ...counting, ...hostNames } }, machine };
 }
 
-/** Returns the variables of a step as `NAME=value`. `proxies` are the predefined arguments that no ARG declares. */
-function variablesOf(stage: StageBuild): { readonly env: string[]; readonly proxies: string[] } {
-  const visible = stage.visibleArgs();
-  const { env = [], proxies = [] } = Object.groupBy(stage.environment(), ([name]) =>
-    visible.has(name) && !stage.build.args.isRecorded(name) ? 'proxies' : 'env',
-  );
-  const text = ([name, value]: readonly [string, string]): string => `${name}=${value}`;
-  return { env: env.map(text), proxies: proxies.map(text) };
+/**
+ * Returns the variables of a step as `NAME=value`. The `proxies` come from `--build-arg`; in BuildKit they replace ENV
+ * variables of the same name. SSH_AUTH_SOCK names the first ssh mount as written, even if the client offers no agent.
+ */
+function variablesOf(
+  stage: StageBuild,
+  mounts: RunInstruction['mounts'],
+): { readonly env: string[]; readonly proxies: string[] } {
+  const { args, style } = stage.build;
+  const own = environmentOf(stage.run);
+  const env = new Map([...own, ...stage.args.visible(own)]);
+  const agent = mounts.find((mount) => mount.type === 'ssh');
+  if (agent && !env.has('SSH_AUTH_SOCK')) env.set('SSH_AUTH_SOCK', agent.target);
+  const proxies = [...args.proxies].filter(([name]) => style === 'buildkit' || !env.has(name));
+  return { env: [...env].map(assignment), proxies: proxies.map(assignment) };
+}
+
+function assignment([name, value]: readonly [string, string]): string {
+  return `${name}=${value}`;
 }
 
 /** Returns the command for BuildKit's history, preceded by the stage's ARG declarations: `|2 B=2 A=1 /bin/sh -c …`. */
 function recordedCommand(stage: StageBuild, args: readonly string[]): string {
   const values = stage.environment();
-  const declared = stage.args.declarations().map((name) => `${name}=${values.get(name) ?? ''}`);
+  const declared = stage.args.declarations.map((name) => `${name}=${values.get(name) ?? ''}`);
   return [...(declared.length > 0 ? [`|${declared.length}`] : []), ...declared, ...args].join(' ');
 }
 
-/**
- * Returns the command for the classic history, preceded by the build arguments: `|2 A=1 B=2 /bin/sh -c
- * …`.
- */
-function withArgs(
-  stage: StageBuild,
-  visible: ReadonlyMap<string, string>,
-  args: readonly string[],
-): string[] {
-  const counting = [...visible].filter(([name]) => stage.build.args.isRecorded(name));
-  if (visible.size === 0) return [...args];
-  const env = counting.map(([name, value]) => `${name}=${value}`).sort();
-  return [`|${env.length}`, ...env, ...args];
+/** Returns the command for the classic history, preceded by the build arguments: `|2 A=1 B=2 /bin/sh -c …`. */
+function withArgs(stage: StageBuild, args: readonly string[]): string[] {
+  const own = environmentOf(stage.run);
+  if (stage.environment().size === own.size) return [...args];
+  const declared = [...stage.args.visible(own)].map(assignment).sort();
+  return [`|${declared.length}`, ...declared, ...args];
 }
 
 interface Command {
@@ -112,14 +121,9 @@ function commandOf(command: CommandLine, stage: StageBuild): Command {
   const [line = ''] = command.words;
   const [first] = command.heredocs;
   if (!command.shell || !first) return { args: commandArguments(command, stage.run) };
-  const isScript = command.heredocs.length === 1 && /^<<-?\s*["']?[^\s"']+["']?$/.test(line.trim());
-  const text = isScript ? contentOf(first) : [line, ...command.heredocs.map(heredocText)].join('\n');
-  if (!isScript || !text.startsWith('#!')) return { args: [...shellOf(stage.run), text] };
+  const isScript = heredocOf(line) !== undefined;
+  const text = isScript ? contentOf(first) : withHeredocs(line, command.heredocs);
+  if (!isScript || !first.content.startsWith('#!')) return { args: [...shellOf(stage.run), text] };
   const path = `${SCRIPTS_FOLDER}${first.name}`;
   return { args: [...shellOf(stage.run), path], script: { path, text } };
-}
-
-/** Returns a heredoc in shell syntax: content and end marker, with the tabs of `<<-`. */
-function heredocText(heredoc: Heredoc): string {
-  return heredoc.content + heredoc.name;
 }

@@ -2,6 +2,7 @@ import type { HostConfig } from '../../containers/container-types.ts';
 import type { MountPoint } from '../../containers/record.ts';
 import type { MemoryFile } from '../../engine.ts';
 import type { RunConfig } from '../../image/run-config.ts';
+import type { BuildStyle } from '../style.ts';
 
 /** The command of a RUN instruction and its environment. */
 export interface RunStep {
@@ -12,6 +13,10 @@ export interface RunStep {
    * `--force-rm`.
    */
   readonly image?: { readonly id: string; readonly config: RunConfig };
+  /** Set if the container is to be kept after a success, too. Copies `upper` into an empty folder. */
+  readonly copyChanges?: (target: string) => Promise<void>;
+  /** `buildkit`: the command sees BuildKit's sandbox instead of an ordinary container. */
+  readonly style: BuildStyle;
   /** Layer folders, top first. There is at least one. */
   readonly lowers: readonly string[];
   /** Empty folder that receives the changed files. `upper` and `work` are different folders on the same file system. */
@@ -29,7 +34,9 @@ export interface RunStep {
   readonly mounts: readonly MountPoint[];
   /** Files that only exist in memory: secrets. */
   readonly files: readonly MemoryFile[];
-  /** Default: the start of the id. */
+  /** Sources of `mounts` that are SSH agents, with the owner and mode that the command is to see. */
+  readonly sockets: readonly (Pick<MemoryFile, 'uid' | 'gid' | 'mode'> & { readonly path: string })[];
+  /** Default: that of BuildKit's sandbox, or the start of the id. */
   readonly hostname?: string;
   /** Resource limits and similar settings from the build options. */
   readonly host: Partial<HostConfig>;

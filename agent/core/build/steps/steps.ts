@@ -1,19 +1,21 @@
 import { invalid } from '#proto/base/errors.ts';
 import { withInvalidArgument } from '../build.ts';
+import { environmentOf } from '../changes.ts';
 import { executeWorkdir } from '../execute/copy.ts';
 import { expandInstruction } from '../language/expand.ts';
 import { parseInstruction } from '../language/instruction-parser.ts';
-import type { Instruction } from '../language/instructions.ts';
+import type { ArgDeclaration, Instruction } from '../language/instructions.ts';
 import { parseDockerfile } from '../language/parser.ts';
 import type { StageBuild } from '../stage-build.ts';
 import { withBuildkitHistory } from './buildkit-metadata.ts';
 import { copyStep } from './copy-step.ts';
 import { applyMetadata, type MetadataInstruction } from './metadata.ts';
 import { runStep } from './run-step.ts';
-import { workdirIn } from './workdir.ts';
+import { workdirIn, workdirOf } from './workdir.ts';
 
 /** Runs one instruction of a stage. */
 export async function instructionStep(stage: StageBuild, written: Instruction): Promise<void> {
+  if (written.kind === 'arg') return await argStep(stage, written.args);
   const { dockerfile } = stage.build;
   const instruction = withInvalidArgument(() =>
     expandInstruction(written, stage.environment(), dockerfile.escape),
@@ -26,10 +28,8 @@ export async function instructionStep(stage: StageBuild, written: Instruction): 
       return await copyStep(stage, instruction);
     case 'workdir':
       return await workdirStep(stage, instruction.path);
-    case 'arg':
-      return await argStep(stage, instruction);
     default:
-      return await metadataStep(stage, instruction);
+      return await metadataStep(stage, instruction as MetadataInstruction);
   }
 }
 
@@ -37,25 +37,29 @@ async function metadataStep(stage: StageBuild, instruction: MetadataInstruction)
   const change = applyMetadata(instruction, stage.config);
   const { config, comment, note } =
     stage.build.style === 'buildkit' ? withBuildkitHistory(instruction, change) : change;
-  stage.configure(config, instruction.kind === 'env' ? instruction.pairs.map(({ name }) => name) : []);
+  stage.config = config;
+  if (instruction.kind === 'env') stage.args.hide(instruction.pairs.map(({ name }) => name));
   if (note !== undefined) await stage.report.note(note);
   if (comment !== undefined) await stage.commitMetadata(comment);
 }
 
-async function argStep(stage: StageBuild, { args }: Extract<Instruction, { kind: 'arg' }>): Promise<void> {
-  for (const { name, value } of args) stage.declareArg(name, value);
-  const words = args.map(({ name, value }) => (value === undefined ? name : `${name}=${value}`));
+async function argStep(stage: StageBuild, args: readonly ArgDeclaration[]): Promise<void> {
+  const words = withInvalidArgument(() => stage.args.declare(args, environmentOf(stage.run)));
   await stage.commitMetadata(`ARG ${words.join(' ')}`);
 }
 
 async function workdirStep(stage: StageBuild, requested: string): Promise<void> {
-  const path = workdirIn(stage.run.WorkingDir, requested);
+  const path = workdirOf(stage.run.WorkingDir, requested, stage.build.style);
   stage.change({ WorkingDir: path });
   if (stage.build.style === 'buildkit' && path === '/') return await stage.commitMetadata(`WORKDIR ${path}`);
   const command = stage.metadataCommand(`#(nop) WORKDIR ${path}`);
   const { style } = stage.build;
   const user = stage.run.User ?? '';
-  const input = { dest: path, style, ...(style === 'buildkit' && user !== '' && { chown: user }) };
+  const input = {
+    dest: workdirIn('/', path),
+    style,
+    ...(style === 'buildkit' && user !== '' && { chown: user }),
+  };
   await stage.commitFiles({ input, command, text: `WORKDIR ${path}`, hasContainer: true }, executeWorkdir);
 }
 
@@ -64,13 +68,12 @@ export async function runTriggers(stage: StageBuild): Promise<void> {
   const triggers = stage.run.OnBuild ?? [];
   if (triggers.length === 0) return;
   stage.change({ OnBuild: null });
-  const { dockerfile } = stage.build;
   await stage.report.note(`# Executing ${triggers.length} build trigger${triggers.length > 1 ? 's' : ''}\n`);
   for (const trigger of triggers) {
     const instruction = withInvalidArgument(() => {
       const [node, ...more] = parseDockerfile(trigger).nodes;
       if (!node || more.length > 0) throw invalid('onbuild trigger should be a single expression');
-      return parseInstruction(node, dockerfile.escape);
+      return parseInstruction(node);
     });
     await instructionStep(stage, instruction);
   }

@@ -132,6 +132,8 @@ test('build: the container of a failed step is kept with its files', async (t) =
   const { exitCode } = await lab.engine.steps.run({
     ...{ id, upper, work, lowers: [join(lab.folder, 'busybox')], workdir: '/', user: '', network: 'none' },
     ...{
+      style: 'classic',
+      sockets: [],
       host: {},
       mounts: [],
       files: [],

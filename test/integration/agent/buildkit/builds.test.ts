@@ -97,13 +97,13 @@ test('build without files of the context: the client sends none', async (t) => {
   t.notRegex(err, /load build context/);
 });
 
-test('ssh agent: a step that does not run as root can use it', async (t) => {
+test('ssh agent: a step that does not run as root can use it if the mount names its user', async (t) => {
   const server = await openBuildServer(t);
   const agent = join(temporaryFolder(t), 'agent');
   const listener = createServer();
   t.teardown(() => listener.close());
   await new Promise<void>((resolve) => void listener.listen(agent, resolve));
-  const run = 'RUN --mount=type=ssh test -w "$SSH_AUTH_SOCK"';
+  const run = 'RUN --mount=type=ssh,uid=101 test -w "$SSH_AUTH_SOCK"';
   const folder = folderWith(t, { Dockerfile: `FROM busybox\nUSER web\n${run}\n` });
   const { code, err } = await server.docker([...PLAIN, '--ssh', `default=${agent}`, folder]);
   t.is(code, 0, err);

@@ -22,10 +22,10 @@ async function serve(t: ExecutionContext, files: Readonly<Record<string, string>
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test('--build-context NAME=URL: the file is called `context`, an archive is not unpacked', async (t) => {
+test('--build-context NAME=URL: the file has its name in the URL, an archive is not unpacked', async (t) => {
   const server = await openBuildServer(t);
   const address = await serve(t, { 'sub/text': 'in the archive', single: 'a single file' });
-  const dockerfile = 'FROM scratch\nCOPY --from=archive context /all.tgz\nCOPY --from=file context /\n';
+  const dockerfile = 'FROM scratch\nCOPY --from=archive all.tgz /all.tgz\nCOPY --from=file single /\n';
   const folder = folderWith(t, { Dockerfile: dockerfile });
   const contexts = [
     '--build-context',
@@ -40,7 +40,7 @@ test('--build-context NAME=URL: the file is called `context`, an archive is not 
     encoding: 'utf8',
   });
   t.is(archived, 'in the archive');
-  t.is(readFileSync(join(target, 'context'), 'utf8'), 'a single file');
+  t.is(readFileSync(join(target, 'single'), 'utf8'), 'a single file');
   const missing = ['--build-context', `archive=${address}/none`, folder];
   const refused = await server.docker(['buildx', 'build', ...missing]);
   t.regex(refused.err, /failed to GET http:.*\/none with status 404: no such file/);

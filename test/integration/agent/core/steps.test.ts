@@ -39,6 +39,8 @@ function stepOf(line: string, more: Partial<RunStep> = {}): { step: RunStep; sai
     host: {},
     mounts: [],
     files: [],
+    sockets: [],
+    style: 'classic',
     output: async (stream, data) => void output.push(`${stream}: ${data}`),
     signal: new AbortController().signal,
     ...more,

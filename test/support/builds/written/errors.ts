@@ -23,6 +23,7 @@ export const ERRORS: BuildCases = {
   'RUN with a mount of an unknown type': {
     dockerfile: 'FROM busybox\nRUN --mount=type=other,target=/x true\n',
   },
+  'RUN of a missing program': { dockerfile: 'FROM busybox\nRUN ["/missing"]\n' },
   'RUN with an unknown network': { dockerfile: 'FROM busybox\nRUN --network=other true\n' },
   'RUN without a required secret': {
     dockerfile: 'FROM busybox\nRUN --mount=type=secret,id=key,required=true true\n',

@@ -29,9 +29,9 @@ export interface LintFile {
   readonly stages: readonly LintStage[];
 }
 
-const PLATFORM_ARGS = ['TARGET', 'BUILD'].flatMap((side) =>
-  ['PLATFORM', 'OS', 'ARCH', 'VARIANT'].map((name) => side + name),
-);
+const PLATFORM_ARGS = ['TARGET', 'BUILD']
+  .flatMap((side) => ['PLATFORM', 'OS', 'OSVERSION', 'ARCH', 'VARIANT'].map((name) => side + name))
+  .concat('TARGETSTAGE');
 
 /** Parses a Dockerfile for the checks. Throws DockerfileError for a syntax error. */
 export function lintFileOf(text: string): LintFile {
@@ -40,7 +40,7 @@ export function lintFileOf(text: string): LintFile {
   const globals = first < 0 ? nodes : nodes.slice(0, first);
   const globalArgs = new Map(PLATFORM_ARGS.map((name) => [name, name.endsWith('PLATFORM') ? 'linux' : '']));
   for (const node of globals) {
-    const parsed = parsedNode(node, escapeChar);
+    const parsed = parsedNode(node);
     const known = parsed && resultOrNothing(() => expandInstruction(parsed, globalArgs, escapeChar));
     if (known?.kind === 'arg') for (const { name, value = '' } of known.args) globalArgs.set(name, value);
   }
@@ -70,8 +70,8 @@ function isSame(a: string, b: string): boolean {
 }
 
 /** Parses an instruction; undefined if it is invalid. The build itself reports that error. */
-export function parsedNode(node: DockerfileNode, escapeChar: string): Instruction | undefined {
-  return resultOrNothing(() => parseInstruction(node, escapeChar));
+export function parsedNode(node: DockerfileNode): Instruction | undefined {
+  return resultOrNothing(() => parseInstruction(node));
 }
 
 export function resultOrNothing<T>(work: () => T): T | undefined {

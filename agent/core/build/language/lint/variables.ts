@@ -15,15 +15,13 @@ export function* checkVariables(file: LintFile, envOf: EnvOfImage): Iterable<Lin
   const envOfStages: (readonly string[] | undefined)[] = [];
   for (const { base, parent, nodes } of file.stages) {
     const inherited = parent === undefined ? (base === 'scratch' ? [] : envOf(base)) : envOfStages[parent];
-    const env = new Set(inherited);
-    const args = new Set([...ALWAYS, ...ALWAYS.map((name) => name.toLowerCase())]);
+    // A stage inherits both the variables and the arguments of the stage that it starts from.
+    const known = new Set([...(inherited ?? []), ...ALWAYS, ...ALWAYS.map((name) => name.toLowerCase())]);
     for (const node of nodes) {
-      if (inherited !== undefined && node.original.includes('$'))
-        yield* checkNode(file, node, new Set([...env, ...args]));
-      const isArg = node.name.toLowerCase() === 'arg';
-      for (const name of definedNames(node)) (isArg ? args : env).add(name);
+      if (inherited !== undefined && node.original.includes('$')) yield* checkNode(file, node, known);
+      for (const name of definedNames(node)) known.add(name);
     }
-    envOfStages.push(inherited && [...env]);
+    envOfStages.push(inherited && [...known]);
   }
 }
 
@@ -32,7 +30,7 @@ function* checkNode(
   node: LintFile['globals'][number],
   known: ReadonlySet<string>,
 ): Iterable<LintWarning> {
-  const parsed = parsedNode(node, escapeChar);
+  const parsed = parsedNode(node);
   if (!parsed) return;
   const used = new UsedVariables([...known].map((name) => [name, name]));
   resultOrNothing(() => expandInstruction(parsed, used, escapeChar));

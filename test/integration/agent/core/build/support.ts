@@ -10,7 +10,7 @@ import { CacheFolders } from '#agent/core/build/cache/folders.ts';
 import type { CacheRule } from '#agent/core/build/cache/records.ts';
 import type { BuildOutput } from '#agent/core/build/output.ts';
 import type { RunStep, StepResult, StepRunner } from '#agent/core/build/steps/step-runner.ts';
-import { writeMemoryFiles } from '#agent/core/containers/memory-files.ts';
+import { setAttributes, writeMemoryFiles } from '#agent/core/containers/memory-files.ts';
 import { accountsIn } from '#agent/core/files/accounts.ts';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
@@ -64,6 +64,7 @@ export class CrunRunner implements StepRunner {
     mountOverlay({ lowers: [init, ...step.lowers], writable: step }, rootfs);
     try {
       mkdirSync(join(rootfs, step.workdir), { recursive: true });
+      for (const socket of step.sockets) setAttributes(socket.path, socket, undefined);
       const config = configOf(step, rootfs, writeMemoryFiles(bundle, step.files, undefined));
       writeFileSync(join(bundle, 'config.json'), JSON.stringify(config));
       const crun = [`--root=${this.#root}/crun`, '--cgroup-manager=disabled'];

@@ -20,8 +20,12 @@ const ARCHIVE = 'https://example.com/a.tgz';
 
 test('address: a Git repository, or a file, which is not unpacked', (t) => {
   const repository = { remote: 'https://example.com/a.git', ref: 'v1', folder: 'sub' };
-  t.deepEqual(parseRemoteSource('https://example.com/a.git#v1:sub'), { repository, keepGitDir: false });
-  t.deepEqual(parseRemoteSource(ARCHIVE), { url: new URL(ARCHIVE), name: 'context', unpack: false });
+  t.deepEqual(parseRemoteSource('https://example.com/a.git#v1:sub'), { repository });
+  t.deepEqual(parseRemoteSource(ARCHIVE), {
+    url: new URL(ARCHIVE),
+    name: ARCHIVE.split('/').at(-1),
+    unpack: false,
+  });
   for (const other of ['oci-layout://x', '/a', 'file:///a']) t.is(parseRemoteSource(other), undefined, other);
 });
 
@@ -29,8 +33,7 @@ test('definition: a repository, a file or an archive, and a folder in them', (t)
   const attrs = { 'git.fullurl': 'https://example.com/a', 'git.keepgitdir': 'true' };
   const repository = source('git://example.com/a#main:sub', attrs);
   t.deepEqual(remoteSourceIn(definitionOf(repository, copy({ src: 'app' }))), {
-    repository: { remote: 'https://example.com/a', ref: 'main', folder: 'sub/app' },
-    keepGitDir: true,
+    repository: { remote: 'https://example.com/a', ref: 'main', folder: 'sub/app', keepGitDir: true },
   });
   const file = source(ARCHIVE, { 'http.filename': 'Dockerfile' });
   const found = { url: new URL(ARCHIVE), name: 'Dockerfile' };

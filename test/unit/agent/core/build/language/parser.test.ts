@@ -84,15 +84,28 @@ test('Dockerfile parser: text that only resembles a heredoc is not one', (t) => 
     'RUN echo "<<EOF"',
     'RUN [ 1 << 2 ]',
     'CMD <<EOF',
-    'RUN <<"a b" x',
+    'RUN ["cat", "<<EOF"]',
   ]) {
     t.deepEqual(only(`${line}\n`).heredocs, [], line);
   }
 });
 
+test('Dockerfile parser: a heredoc may follow blanks or ONBUILD, and its name may be quoted in any way', (t) => {
+  const found = (text: string): unknown => only(text).heredocs.map(({ name, expand }) => [name, expand]);
+  t.deepEqual(found('RUN cat << EOF > f\na\nEOF'), [['EOF', true]]);
+  t.deepEqual(found('ONBUILD COPY <<"a b" /f\na\na b'), [['a b', false]]);
+  t.deepEqual(found("RUN 3<<E'O'F <<\\A\nEOF\nA"), [
+    ['EOF', false],
+    ['A', true],
+  ]);
+  t.deepEqual(found('# escape=`\nRUN <<`A\n`A'), [['`A', true]]);
+});
+
 test('Dockerfile parser: directives are valid only at the top, and each only once', (t) => {
   t.is(parseDockerfile('# escape=`\nRUN a `\n b').nodes[0]?.original, 'RUN a  b');
   t.is(parseDockerfile('# a comment\n# escape=`\nRUN a `').escape, '\\');
+  t.is(parseDockerfile('# other=1\n# escape=`\nRUN a').escape, '\\');
+  t.deepEqual(only('# escape=`\nCOPY --chown=a\\b` c x y').flags, ['--chown=a\\b c']);
   t.is(parseDockerfile('\n# escape=`\nRUN a').escape, '\\');
   t.throws(() => parseDockerfile('# escape=`\n# escape=`\nRUN a'), {
     message: 'only one escape parser directive can be used',

@@ -1,51 +1,87 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: Dockerfiles have placeholders of their own
 import test from 'ava';
-import { readDockerfile } from '#agent/core/build/language/instruction-parser.ts';
-import { parseRunMount } from '#agent/core/build/language/run-mounts.ts';
+import { expandMounts, type RunMount, readMount } from '#agent/core/build/language/run-mounts.ts';
+import { expandWord } from '#agent/core/build/language/shell-words.ts';
+import fc from '#test/support/fast-check.ts';
 
-test('--mount: defaults of each type are those of BuildKit', (t) => {
-  t.deepEqual(parseRunMount('target=/src', 0), { type: 'bind', target: '/src', source: '', writable: false });
-  t.like(parseRunMount('type=cache,target=/c', 0), {
-    id: '/c',
-    sharing: 'shared',
-    writable: true,
-    mode: 0o755,
-  });
-  t.deepEqual(parseRunMount('type=tmpfs,target=/t,size=64m', 0), {
-    type: 'tmpfs',
-    target: '/t',
-    sizeBytes: 64 * 1024 * 1024,
-  });
-  t.like(parseRunMount('type=secret,id=key', 0), {
-    target: '/run/secrets/key',
-    mode: 0o400,
-    required: false,
-  });
-  t.like(parseRunMount('type=secret,target=/a/b', 0), { id: 'b', target: '/a/b' });
-  t.false('target' in parseRunMount('type=secret,id=key,env=KEY', 0));
-  t.like(parseRunMount('type=ssh,required', 1), {
-    id: 'default',
-    target: '/run/buildkit/ssh_agent.1',
-    required: true,
-  });
+const ENV = new Map(Object.entries({ N: '1000', TYPE: 'cache', YES: 'true', LIST: 'a,b=c', MODE: '0777' }));
+
+function mountsOf(...texts: readonly string[]): RunMount[] {
+  return expandMounts(texts.map(readMount), (text) => expandWord(text, ENV, { escape: '\\' }));
+}
+
+const ACCEPTED: readonly [text: string, mount: object][] = [
+  ['from=a', { type: 'bind', from: 'a', target: '', source: '', writable: false }],
+  ['type=cache,target=/c/./d/', { id: '/c/d', sharing: 'shared', writable: true, mode: 0o755 }],
+  ['type=tmpfs,dst=t,size=64m,ro', { target: 't', sizeBytes: 64 * 1024 * 1024, writable: false }],
+  ['type=secret,id=a/key', { id: 'a/key', target: '/run/secrets/key', mode: 0o400, required: false }],
+  ['type=secret,target=a/.npmrc,ro', { id: '.npmrc', target: 'a/.npmrc' }],
+  ['type=secret,src=key,env=KEY', { id: 'key', env: 'KEY', target: undefined }],
+  ['type=ssh,required=$YES,uid=${N}', { id: 'default', required: true, uid: 1000, mode: 0o600 }],
+  ['type=$TYPE,target=/c,gid=$N,mode=$MODE', { type: 'cache', owner: { uid: 0, gid: 1000 }, mode: 0o777 }],
+  ['TYPE=Cache,Sharing=LOCKED,id=$UNSET,target=/c', { sharing: 'locked', id: '/c' }],
+  ['target=/a,dst=/b,rw,ro,src=x,source=y', { target: '/b', source: 'y', writable: false }],
+  ['target=$LIST', { target: 'a,b=c' }],
+  ['"target=/a,b",from=', { target: '/a,b', from: undefined }],
+];
+
+test('--mount: defaults, aliases and variables are those of BuildKit', (t) => {
+  for (const [text, mount] of ACCEPTED) t.like(mountsOf(text)[0], mount, text);
 });
 
-test('--mount: options that the type does not have, and wrong values, are refused', (t) => {
-  const refused = [
-    ['type=volume,target=/a', /unsupported mount type "volume"/],
-    ['type=bind', /need a target/],
-    ['type=tmpfs,target=/a,id=b', /unexpected key 'id'/],
-    ['type=cache,target=/a,sharing=some', /unsupported sharing value "some"/],
-    ['type=cache,target=/a,mode=9', /invalid value 9 for mode/],
-    ['type=tmpfs,target=/a,size=many', /invalid size "many"/],
-    ['type=secret,required=perhaps,id=a', /invalid value for required: perhaps/],
-    ['target', /must be a key=value pair/],
-  ] as const;
-  for (const [text, message] of refused) t.throws(() => parseRunMount(text, 0), { message }, text);
+const REFUSED: readonly [text: string, message: string][] = [
+  ['type=volume', 'unsupported mount type "volume"'],
+  ['tagret=/a', "unexpected key 'tagret' in 'tagret=/a' (did you mean target?)"],
+  ['type=cache,sharing=some', 'unsupported sharing value "some"'],
+  ['type=cache,mode=9', 'invalid value 9 for mode'],
+  ['type=cache,uid=$UNSET', 'invalid value  for uid'],
+  ['type=cache,size=1m', "unexpected key 'size' for mount type 'cache'"],
+  ['type=tmpfs,size=many', 'invalid value for size: many'],
+  ['type=tmpfs,uid=1', 'uid not allowed for "tmpfs" type mounts'],
+  ['required,type=secret,id=a', "unexpected key 'required' for mount type 'bind'"],
+  ['type=secret,env=KEY', 'invalid secret mount. one of source, target required'],
+  ['type=secret,id=a,source=b', "both source and id can't be set"],
+  ['type=secret,id=a,from=b', 'secret mount should not have a from'],
+  ['type=ssh,source=a', 'ssh does not support source'],
+  ['sharing=locked', 'invalid cache sharing set for bind mount'],
+  ['target', "invalid field 'target' must be a key=value pair"],
+  ['from=$N', "'from' doesn't support variable expansion, define alias stage instead"],
+];
+
+test('--mount: unknown options, wrong values and contradictions are refused', (t) => {
+  for (const [text, message] of REFUSED) t.throws(() => mountsOf(text), { message }, text);
 });
 
 test('ssh mount: its default target counts only the ssh mounts before it', (t) => {
-  const run = 'RUN --mount=type=cache,target=/c --mount=type=ssh --mount=type=ssh,id=b true';
-  const [step] = readDockerfile(`FROM x\n${run}\n`).stages[0]?.instructions ?? [];
-  const targets = step?.kind === 'run' ? step.mounts.map(({ target }) => target) : [];
-  t.deepEqual(targets, ['/c', '/run/buildkit/ssh_agent.0', '/run/buildkit/ssh_agent.1']);
+  t.deepEqual(
+    mountsOf('type=cache,target=/c', 'type=ssh', 'type=SSH,id=b').map(({ target }) => target),
+    ['/c', '/run/buildkit/ssh_agent.0', '/run/buildkit/ssh_agent.1'],
+  );
+});
+
+test('--mount: any text gives a mount or a plain Error', (t) => {
+  const pieces = [
+    'type=',
+    'cache',
+    'secret',
+    'id=',
+    'uid=',
+    'ro',
+    'constructor',
+    ',',
+    '=',
+    '"',
+    '$N',
+    '${',
+    '7',
+  ];
+  fc.assert(
+    fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 10 }), (parts) => {
+      try {
+        t.is(mountsOf(parts.join('')).length, 1);
+      } catch (error) {
+        t.is((error as Error).constructor, Error);
+      }
+    }),
+  );
 });

@@ -63,6 +63,10 @@ const MODIFIERS: readonly [text: string, expanded: string][] = [
   ['${path/local/share}', '/usr/share/lib.tar.gz'],
   ['${path//\\//-}', '-usr-local-lib.tar.gz'],
   ['${path/l?b/x}', '/usr/local/x.tar.gz'],
+  ['${path//$slash/-}', '-usr-local-lib.tar.gz'],
+  ['${star//*/x}', 'x'],
+  ['${star/$empty/x}', 'xa*'],
+  ['${star/a/\\/}', '\\/*'],
   ['${none#x}', ''],
   ['${star%\\*}', 'a'],
   ['${path-x}', '/usr/local/lib.tar.gz'],
@@ -78,8 +82,11 @@ test('word expansion: modifiers remove, replace and provide text', (t) => {
     ['path', '/usr/local/lib.tar.gz'],
     ['empty', ''],
     ['star', 'a*'],
+    ['slash', '/'],
   ]);
   for (const [text, expanded] of MODIFIERS) t.is(expandWord(text, env, BACKSLASH), expanded, text);
+  t.throws(() => expandWord('${path/a}', env, BACKSLASH), { message: /missing '\/' in \$\{\}$/ });
+  t.throws(() => expandWord('${path#\\a}', env, BACKSLASH), { message: /invalid escape/ });
 });
 
 test('word expansion: supports another escape character, and can keep quotes and unset variables', (t) => {

@@ -1,6 +1,5 @@
 import test from 'ava';
 import { applyChanges } from '#agent/core/build/changes.ts';
-import { BuildArgs } from '#agent/core/build/language/build-args.ts';
 import { duration, goQuoted, quotedHealthcheck, quotedList } from '#agent/core/build/language/format.ts';
 import { destinationIn, workdirIn } from '#agent/core/build/steps/workdir.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -64,39 +63,11 @@ for (const [change, message] of [
   });
 }
 
-test('ARG: --build-arg values take precedence over defaults, and global defaults apply if a stage has none', (t) => {
-  const args = new BuildArgs(
-    new Map([
-      ['GIVEN', 'g'],
-      ['HTTP_PROXY', 'p'],
-      ['LOST', 'l'],
-    ]),
-    new Map([['TARGETARCH', 'amd64']]),
-  );
-  args.declareMeta('GIVEN', 'default');
-  args.declareMeta('FILE', 'f');
-  t.deepEqual(Object.fromEntries(args.meta()), {
-    TARGETARCH: 'amd64',
-    GIVEN: 'g',
-    FILE: 'f',
-    HTTP_PROXY: 'p',
-  });
-  const stage = args.forStage();
-  t.deepEqual(
-    Object.fromEntries(stage.values()),
-    { HTTP_PROXY: 'p' },
-    'a stage sees only arguments that it declares',
-  );
-  for (const name of ['GIVEN', 'FILE', 'UNSET', 'TARGETARCH']) stage.declare(name, undefined);
-  stage.declare('OWN', 'o');
-  t.deepEqual(Object.fromEntries(stage.values()), {
-    GIVEN: 'g',
-    FILE: 'f',
-    TARGETARCH: 'amd64',
-    OWN: 'o',
-    HTTP_PROXY: 'p',
-  });
-  t.false(args.isRecorded('HTTP_PROXY'));
-  t.deepEqual(Object.fromEntries(args.forStage().values()), { HTTP_PROXY: 'p' });
-  t.deepEqual(args.unused(), ['LOST']);
+test('EXPOSE: addresses and host ports are checked and left out', (t) => {
+  const ports = (text: string): string[] =>
+    Object.keys(applyChanges({}, [`EXPOSE ${text}`]).ExposedPorts ?? {});
+  t.deepEqual(ports('[::1]:8080:80/UDP 81/ 90-99:82'), ['81/tcp', '82/tcp', '80/udp']);
+  t.throws(() => ports('host:1:2'), { message: 'invalid IP address: host' });
+  t.throws(() => ports('web:80'), { message: 'invalid hostPort: web' });
+  t.throws(() => ports('1-2:80-82'), { message: /^invalid ranges specified/ });
 });

@@ -1,20 +1,22 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { RunStep, StepResult, StepRunner } from '../build/steps/step-runner.ts';
-import type { CoreModules } from '../core-modules.ts';
-import { EventBus } from '../events.ts';
-import { ContainerIo } from '../execs/io.ts';
-import { mappedLayers, mountOverlayAsync } from '../linux/files/overlay.ts';
-import { readExit } from '../linux/processes/exit-watch.ts';
-import { signalProcess } from '../linux/processes/process.ts';
-import type { UserNamespace } from '../linux/security/user-namespace.ts';
-import { BundleWriter } from './bundle.ts';
-import { checkUserNamespace } from './conflicts.ts';
-import { Container, type ContainerStorage } from './container.ts';
-import type { Creator } from './creator.ts';
-import { keepFailedStep } from './failed-steps.ts';
-import { type ContainerSpec, NEW_RUN, timestamp } from './record.ts';
-import { completedHostConfig } from './settings.ts';
-import { Starter } from './starter.ts';
+import type { RunStep, StepResult, StepRunner } from '../../build/steps/step-runner.ts';
+import type { CoreModules } from '../../core-modules.ts';
+import { EventBus } from '../../events.ts';
+import { ContainerIo } from '../../execs/io.ts';
+import { mappedLayers, mountOverlayAsync } from '../../linux/files/overlay.ts';
+import { readExit } from '../../linux/processes/exit-watch.ts';
+import { signalProcess } from '../../linux/processes/process.ts';
+import type { UserNamespace } from '../../linux/security/user-namespace.ts';
+import { BundleWriter } from '../bundle.ts';
+import { checkUserNamespace } from '../conflicts.ts';
+import { Container, type ContainerStorage } from '../container.ts';
+import type { Creator } from '../creator.ts';
+import { setAttributes } from '../memory-files.ts';
+import { type ContainerSpec, NEW_RUN, timestamp } from '../record.ts';
+import { completedHostConfig } from '../settings.ts';
+import { Starter } from '../starter.ts';
+import { keepStep } from './kept-steps.ts';
+import { SANDBOX_HOSTNAME, SandboxBundleWriter, sandboxMountPoints } from './sandbox.ts';
 
 const SIGKILL = 9;
 /**
@@ -28,10 +30,11 @@ const FORGETFUL: ContainerStorage = {
   commitSync: () => undefined,
 };
 
-/** Runs build steps in containers that are neither listed nor stored. Only the container of a failed step is kept. */
+/** Runs build steps in containers that are neither listed nor stored. The classic builder may keep them afterwards. */
 export class StepRuns implements StepRunner {
   readonly #core: CoreModules;
   readonly #creator: Pick<Creator, 'restore'>;
+  #sandboxMountPoints: string | undefined;
 
   constructor(core: CoreModules, modules: { creator: Pick<Creator, 'restore'> }) {
     this.#core = core;
@@ -42,8 +45,7 @@ export class StepRuns implements StepRunner {
     step.signal.throwIfAborted();
     const container = this.#container(step);
     const result = await this.#run(step, container);
-    if (result.exitCode !== 0)
-      await keepFailedStep(container, step, result.exitCode, { core: this.#core, creator: this.#creator });
+    await keepStep(container, step, result.exitCode, { core: this.#core, creator: this.#creator });
     return result;
   }
 
@@ -54,6 +56,7 @@ export class StepRuns implements StepRunner {
       container.io.dropSlowClients();
       if (container.run.init) signalProcess(container.run.init, SIGKILL);
     };
+    for (const socket of step.sockets) setAttributes(socket.path, socket, this.#core.userNamespace);
     await starter.start(container, step.files);
     step.signal.addEventListener('abort', kill, { once: true });
     try {
@@ -88,7 +91,10 @@ export class StepRuns implements StepRunner {
   }
 
   #spec(step: RunStep): ContainerSpec {
-    const { machine, clock, networks } = this.#core;
+    const { machine, clock, networks, opts } = this.#core;
+    const isSandbox = step.style === 'buildkit';
+    // As in Docker, the daemon's defaults for containers apply only to the steps of the classic builder.
+    const defaults = isSandbox ? undefined : opts.defaults;
     const [path = '', ...args] = step.args;
     const NetworkMode = step.network === '' || step.network === 'default' ? 'bridge' : step.network;
     const LogConfig = { Type: 'none' };
@@ -101,12 +107,17 @@ export class StepRuns implements StepRunner {
       imageId: '',
       config: {
         Image: '',
-        Env: step.env,
+        // A name without a value removes the variable that containers get by default.
+        Env: isSandbox ? ['HOSTNAME', ...step.env] : step.env,
         User: step.user,
         WorkingDir: step.workdir,
-        Hostname: step.hostname ?? step.id.slice(0, 12),
+        Hostname: step.hostname ?? (isSandbox ? SANDBOX_HOSTNAME : step.id.slice(0, 12)),
       },
-      hostConfig: completedHostConfig({ ...step.host, NetworkMode, LogConfig, Init: false }, machine),
+      hostConfig: completedHostConfig(
+        { ...step.host, NetworkMode, LogConfig, Init: false },
+        machine,
+        defaults,
+      ),
       path,
       args,
       mounts: step.mounts,
@@ -114,9 +125,15 @@ export class StepRuns implements StepRunner {
     };
   }
 
+  #mountPoints(style: RunStep['style']): string {
+    if (style === 'classic') return this.#core.rootfs.mountPoints;
+    this.#sandboxMountPoints ??= sandboxMountPoints(this.#core.opts.dataRoot);
+    return this.#sandboxMountPoints;
+  }
+
   /** Returns a starter that uses the step's folders as root file system and emits no events. */
-  #starter({ lowers, upper, work }: RunStep): Starter {
-    const layers = { lowers: [...lowers, this.#core.rootfs.mountPoints], writable: { upper, work } };
+  #starter({ lowers, upper, work, style }: RunStep): Starter {
+    const layers = { lowers: [...lowers, this.#mountPoints(style)], writable: { upper, work } };
     const rootfs = {
       mount: (_id: string, _image: string, target: string, users?: UserNamespace) =>
         mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target),
@@ -124,6 +141,8 @@ export class StepRuns implements StepRunner {
       logPath: () => '',
     };
     const core = { ...this.#core, rootfs, events: new EventBus(this.#core) };
-    return new Starter(core, { bundles: new BundleWriter(core) });
+    return new Starter(core, {
+      bundles: new (style === 'buildkit' ? SandboxBundleWriter : BundleWriter)(core),
+    });
   }
 }
