@@ -1,6 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
-import { decodeFileName, nameOf } from '../../core/image/tar/entry.ts';
+import { decodeFileName } from '../../core/image/tar/entry.ts';
 
 /*
  * The exchange of files between a build client and a daemon (fsutil): one side lists its files with STAT, the other one
@@ -25,7 +25,13 @@ export function listedFile({
   devmajor,
   devminor,
 }: BuildMessages['Stat']): ListedFile {
-  return { path: nameOf(path), linkname: nameOf(linkname), mode, size, modTime, devmajor, devminor };
+  return { path: latin1Of(path), linkname: latin1Of(linkname), mode, size, modTime, devmajor, devminor };
+}
+
+function latin1Of(bytes: Uint8Array): string {
+  return bytes.length === 0
+    ? ''
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
 }
 
 /** Modes are those of Go: permissions in the lowest 9 bits, the kind of file in the highest ones. */

@@ -3,7 +3,7 @@ import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { BuildInput } from '#proto/rpc/h2/buildkit-codec.ts';
 import type { CallOpts, Exchange } from '#proto/rpc/h2/client.ts';
 import { chunksOf } from '../../core/image/blobs.ts';
-import { decodeFileName, nameOf, pathOf } from '../../core/image/tar/entry.ts';
+import { nameOf, pathOf } from '../../core/image/tar/entry.ts';
 import { itemsOf, type TreeItem } from '../../core/image/tree/tree-reader.ts';
 import { SEND_FILES } from '../session/session-methods.ts';
 import type { ClientSession } from '../session/sessions.ts';
@@ -71,11 +71,7 @@ async function listFiles(
 function statOf({ entry }: TreeItem, epoch = entry.mtime): BuildInput<'Stat'> | undefined {
   const { type, mode, uid, gid, size } = entry;
   if (type === 'char' || type === 'block') return undefined;
-  const linkname = decodeFileName(entry.linkName);
+  const linkname = pathOf(entry.linkName);
   const attributes = { uid, gid, size, linkname, modTime: Math.round(epoch * 1e9) };
-  return {
-    path: decodeFileName(entry.name),
-    mode: goMode(type === 'link' ? 'file' : type, mode),
-    ...attributes,
-  };
+  return { path: pathOf(entry.name), mode: goMode(type === 'link' ? 'file' : type, mode), ...attributes };
 }

@@ -76,7 +76,7 @@ export class RemoteResults {
   stat({ ref, path }: BuildMessages['StatFileRequest']): BuildInput<'Stat'> {
     const { stats } = this.#find(ref, path);
     const mode = goMode(stats.isDirectory() ? 'directory' : 'file', stats.mode & 0o7777);
-    return { path, mode, size: stats.size, modTime: Math.round(stats.mtimeMs * 1e6) };
+    return { path: Buffer.from(path), mode, size: stats.size, modTime: Math.round(stats.mtimeMs * 1e6) };
   }
 
   #find(id: string, path: string): { file: string; stats: Stats } {

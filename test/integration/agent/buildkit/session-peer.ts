@@ -8,7 +8,11 @@ import { readBatches, writeMessage } from '#proto/rpc/h2/messages.ts';
 const FILES = '/moby.filesync.v1.FileSync/DiffCopy';
 
 /** A file as a build client lists it, with its content. */
-export type PeerFile = BuildInput<'Stat'> & { readonly content?: string };
+export interface PeerFile extends Omit<BuildInput<'Stat'>, 'path' | 'linkname'> {
+  readonly path: string;
+  readonly linkname?: string;
+  readonly content?: string;
+}
 
 /** Opens a connection of BuildKit's API: `/session` or `/grpc`. */
 export function upgradedSocket(
@@ -77,8 +81,10 @@ async function serveFiles(stream: ServerHttp2Stream, files: readonly PeerFile[])
   stream.on('error', () => undefined);
   stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });
   stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
-  for (const { content = '', ...stat } of files)
-    await writeMessage(stream, 'Packet', { stat: { size: content.length, ...stat } });
+  for (const { content = '', path, linkname = '', ...stat } of files) {
+    const names = { path: Buffer.from(path), linkname: Buffer.from(linkname) };
+    await writeMessage(stream, 'Packet', { stat: { size: content.length, ...names, ...stat } });
+  }
   await writeMessage(stream, 'Packet', {});
   for await (const { type, id } of packetsOf(stream)) {
     if (type === 3) {

@@ -1,0 +1,32 @@
+import { execFileSync } from 'node:child_process';
+import { lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { nameOf, pathOf } from '#agent/core/image/tar/entry.ts';
+import { temporaryFolder } from '../core/image/support.ts';
+import { folderWith, openBuildServer } from './build-server.ts';
+
+const at = (folder: string, name: string): Buffer => pathOf(`${nameOf(folder)}/${name}`);
+
+test('context: pipes and names that are not UTF-8 reach the output, and leave it with the next build', async (t) => {
+  const server = await openBuildServer(t);
+  const context = folderWith(t, {
+    Dockerfile: 'FROM scratch\nCOPY . /\n',
+    '.dockerignore': 'Dockerfile\n.*',
+  });
+  mkdirSync(at(context, 'caf\xe9'));
+  writeFileSync(at(context, 'caf\xe9/\xfc'), 'content');
+  symlinkSync(pathOf('caf\xe9/\xfc'), at(context, 'link'));
+  execFileSync('mkfifo', [join(context, 'pipe')]);
+  const build = async (): Promise<string> => {
+    const output = temporaryFolder(t);
+    const { code, err } = await server.docker(['buildx', 'build', '-o', output, context]);
+    t.is(code, 0, err);
+    return output;
+  };
+  const first = await build();
+  t.is(readFileSync(at(first, 'link'), 'utf8'), 'content');
+  t.true(lstatSync(at(first, 'pipe')).isFIFO());
+  rmSync(at(context, 'caf\xe9'), { recursive: true });
+  t.deepEqual(readdirSync(await build()).sort(), ['link', 'pipe']);
+});
