@@ -3,7 +3,7 @@ import { ZERO_TIME } from '../../core/containers/record.ts';
 import type { Digest } from '../../core/image/digest.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { ImageName, StoredImage } from '../../core/image/image-table.ts';
-import { createdMs } from '../../core/image/list.ts';
+import { createdMs, listImages } from '../../core/image/list.ts';
 import { familiarName, parseReference } from '../../core/image/reference.ts';
 import { isDigestName } from '../../core/image/remove.ts';
 import { configFields, optionalFields } from './image-config.ts';
@@ -65,11 +65,11 @@ export function summaryShape(
   };
 }
 
-/** Returns the chain ids of the layers that several images contain. Build cache does not count as an image. */
-export function sharedLayers({ table }: ImageStore): Set<Digest> {
+/** Returns the chain ids of the layers that several images contain. Build cache and intermediate images do not count. */
+export function sharedLayers(store: ImageStore): Set<Digest> {
   const [seen, shared] = [new Set<Digest>(), new Set<Digest>()];
-  for (const { chain, removed, hidden } of table.images())
-    if (!removed && !hidden) for (const chainId of chain) (seen.has(chainId) ? shared : seen).add(chainId);
+  for (const { image } of listImages(store, new Map(), false))
+    for (const chainId of image.chain) (seen.has(chainId) ? shared : seen).add(chainId);
   return shared;
 }
 

@@ -267,3 +267,11 @@ test('images API: the filter until excludes an image made at that time', async (
   const createdMs = Date.parse(api.base.config.created ?? '');
   t.deepEqual([await listed(createdMs), await listed(createdMs + 1)], [0, 1]);
 });
+
+test('images API: SharedSize counts the layers of other listed images, not those of intermediate ones', async (t) => {
+  const api = await openApi(t);
+  await api.ask('POST', '/build?t=app', { body: contextOf('FROM busybox\nRUN echo 12345 > /x\nENV A=1\n') });
+  const { text } = await api.ask('GET', '/images/json?shared-size=1&filters={"reference":["app"]}');
+  const base = api.store.sizeOf(api.base);
+  t.like(JSON.parse(text), [{ Size: base + 6, SharedSize: base }]);
+});
