@@ -1,5 +1,7 @@
+import { withoutPrefixLength } from '#proto/base/ip.ts';
+import { isWithin } from '../core/networks/network-pools.ts';
 import type { IpamConfig } from '../core/networks/network-record.ts';
-import { familyOf, isIn, rangeOf, takenIn } from '../net/plan/attachment/pools.ts';
+import { familyOf, isIn, maybeNumber, rangeOf, takenIn } from '../net/plan/attachment/pools.ts';
 import type { NetworkView } from './network-views.ts';
 
 /** Docker's counts are 64 bits wide, and saturate. */
@@ -28,9 +30,12 @@ function subnetStatus(
   { Subnet: subnet = '', Gateway, IPRange, AuxiliaryAddresses }: IpamConfig,
   use: AddressUse,
 ): unknown {
-  const reserved = [...(Gateway ? [Gateway] : []), ...Object.values(AuxiliaryAddresses ?? {})];
+  // The managers, and release 0.3.0 for IPv6, store reserved addresses and ranges without a check.
+  const reserved = [Gateway ?? '', ...Object.values(AuxiliaryAddresses ?? {})].filter(
+    (address) => maybeNumber(withoutPrefixLength(address), familyOf(subnet)) !== undefined,
+  );
   const taken = takenIn({ subnet, reserved }, use.addresses);
-  const range = rangeOf(IPRange || subnet);
+  const range = rangeOf(IPRange && isWithin(IPRange, subnet) ? IPRange : subnet);
   const takenInRange = [...taken].filter((number) => isIn(range, number)).length + use.count;
   return {
     IPsInUse: taken.size + use.count,

@@ -1,4 +1,4 @@
-import { isIpv6, macOf, subnetOf } from '#proto/base/ip.ts';
+import { isIpv6, macOf, subnetOf, withoutPrefixLength } from '#proto/base/ip.ts';
 import { subnetsOverlap } from '../core/networks/network-pools.ts';
 import {
   type IpamConfig,
@@ -59,7 +59,10 @@ export function localNetworkView(engine: Engine, record: NetworkRecord, members:
     ConfigFrom: { Network: record.configFrom ?? '' },
     ConfigOnly: record.configOnly !== undefined,
     Containers: members ? networkContainersView(engine, record.id) : {},
-    Options: record.name === 'bridge' ? { ...DEFAULT_BRIDGE, ...record.options } : record.options,
+    Options:
+      record.name === 'bridge' && record.driver === 'bridge'
+        ? { ...DEFAULT_BRIDGE, ...record.options }
+        : record.options,
     Labels: record.labels,
   };
 }
@@ -126,13 +129,14 @@ export function balancerName({ Name }: Pick<NetworkView, 'Name'>): string {
 export function clusterContainersView(engine: Engine, network: NetworkView): Record<string, unknown> {
   const containers = networkContainersView(engine, network.Id);
   if (Object.keys(containers).length === 0 || network.Driver !== 'overlay') return containers;
-  const { Subnet, Gateway } = network.IPAM.Config?.find((config) => !isIpv6(config.Subnet ?? '')) ?? {};
+  const { Subnet, Gateway = '' } = network.IPAM.Config?.find((config) => !isIpv6(config.Subnet ?? '')) ?? {};
   if (!Subnet || !Gateway) return containers;
+  const address = withoutPrefixLength(Gateway);
   const balancer = {
     Name: balancerName(network),
     EndpointID: derivedId('balancer', network.Id),
-    MacAddress: macOf(Gateway),
-    IPv4Address: `${Gateway}/${subnetOf(Subnet).bits}`,
+    MacAddress: macOf(address),
+    IPv4Address: `${address}/${subnetOf(Subnet).bits}`,
     IPv6Address: '',
   };
   return { ...containers, [`lb-${network.Name}`]: balancer };

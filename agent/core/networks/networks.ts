@@ -47,7 +47,8 @@ export class LocalNetworks {
     for (const record of modules.table.all() as NetworkRecord[]) this.#byId.set(record.id, record);
     for (const [name, driver] of Object.entries(BUILT_IN))
       if (!this.#named(name)) this.#builtIn(name, driver);
-    this.#adaptBridge();
+    if (modules.defaults?.bridge?.name === 'none') this.#disableBridge();
+    else this.#adaptBridge();
   }
 
   list(): NetworkRecord[] {
@@ -160,6 +161,12 @@ export class LocalNetworks {
     };
     this.#byId.set(record.id, record);
     this.#modules.table.put(record.id, record);
+  }
+
+  /** Makes `bridge` a network without interfaces. The stored record stays, for a start without that option. */
+  #disableBridge(): void {
+    const { id, name, createdAt, internal, attachable, labels } = this.find('bridge');
+    this.#byId.set(id, { id, name, createdAt, internal, attachable, labels, driver: 'null', options: {} });
   }
 
   /** Updates the stored network `bridge`, because the daemon's options may have changed since it was created. */

@@ -95,9 +95,10 @@ export function localFragment(context: PlanContext, network: LocalNetwork): Frag
   return new Map([[NODE_NAMESPACE, fragmentPart({ items, elements })]]);
 }
 
-function ipv6Items(device: string, { id, gateway: gateway4, ipv6 }: LocalNetwork): Item[] {
+function ipv6Items(device: string, { id, gateway: gateway4, ipv6, gatewayMode6 }: LocalNetwork): Item[] {
   if (ipv6 === undefined) return [];
-  if (ipv6.gateway === undefined) return [deviceSetting(device, 'disable_ipv6', 1, 'ipv6')];
+  if (ipv6.gateway === undefined || gatewayMode6 === 'isolated')
+    return [deviceSetting(device, 'disable_ipv6', 1, 'ipv6')];
   return [
     deviceSetting(device, 'disable_ipv6', 0, 'ipv6'),
     deviceSetting(device, 'accept_ra', 0, 'ipv6'),

@@ -193,3 +193,25 @@ test("networks: subnets are returned in the client's order and spelling, complet
   t.deepEqual(shown(), chosen, 'a network that an older release stored');
   t.deepEqual(shown([{ Subnet: '10.1.0.0/16', Gateway: '', AuxiliaryAddresses: null }]), chosen);
 });
+
+test('networks: an id wins over a name that is spelled like it, and the list may end with a slash', async (t) => {
+  const nodeEngine = engine();
+  nodeEngine.modules.networks.list = () => [{ ...own, id: 'b'.repeat(64), name: own.id }, own];
+  t.is((await ask(noManager, 'GET', `/networks/${own.id}`, undefined, nodeEngine)).body.Name, 'own');
+  t.is((await ask(noManager, 'GET', '/networks/', undefined, nodeEngine)).body.length, 2);
+});
+
+test('networks: since API 1.52 inspect has the use of addresses, and the list no containers', async (t) => {
+  const Subnets = { '10.0.1.0/24': { IPsInUse: 6, DynamicIPsAvailable: 250 } };
+  const cluster = { ...manager, find: () => ({ ...shared, EnableIPv4: true }) };
+  t.deepEqual((await ask(cluster, 'GET', '/v1.52/networks/shared')).body.Status, { IPAM: { Subnets } });
+  t.false('Status' in (await ask(cluster, 'GET', '/v1.51/networks/shared')).body);
+  t.false('Containers' in (await ask(cluster, 'GET', '/v1.52/networks')).body[0]);
+});
+
+test("networks: disconnecting an overlay network's balancer succeeds, so that clients go on to remove the network", async (t) => {
+  t.is(
+    (await ask(manager, 'POST', '/networks/shared/disconnect', { Container: 'shared-endpoint' })).status,
+    200,
+  );
+});

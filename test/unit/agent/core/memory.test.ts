@@ -231,7 +231,14 @@ test.serial('networks: IPv6 subnets are given or chosen; macvlan needs a parent 
   await t.throwsAsync(networks.create({ ...macvlan, options: { parent: 'e0', macvlan_mode: 'odd' } }), {
     message: 'unknown macvlan mode: odd',
   });
-  t.is((await networks.create({ ...macvlan, options: { parent: 'e0' } })).driver, 'macvlan');
+  const morePools = [{ subnet: '10.68.1.0/24' }];
+  t.like(await networks.create({ ...macvlan, options: { parent: 'e0' }, morePools }), {
+    driver: 'macvlan',
+    morePools: [{ gateway: '10.68.1.1' }],
+  });
+  await t.throwsAsync(networks.create({ ...request, name: 'two', morePools }), {
+    message: /multiple subnets/,
+  });
 });
 
 test.serial('networks: invalid bridge options are refused', async (t) => {
@@ -291,6 +298,12 @@ test.serial("networks: the default bridge follows the daemon's options at each s
   t.throws(() => networksOf(state, [], { bridge: { cidr: '10.1.0.1/16' } }), {
     message: 'bridge address 10.1.0.1/16 overlaps with network net',
   });
+  t.like(networksOf(state, [], { bridge: { name: 'none' } }).find('bridge'), {
+    id,
+    driver: 'null',
+    subnet: undefined,
+  });
+  t.like(networksOf(state).find('bridge'), { driver: 'bridge', subnet: '10.7.0.0/24' });
   t.deepEqual(networksOf(state).find('bridge').options, {});
 });
 

@@ -2,6 +2,7 @@ import test from 'ava';
 import type { LocalNetwork, PortBinding, SandboxRequest } from '#agent/net/node-network.ts';
 import { type ChoiceFacts, chooseSandbox, withNetworkChange } from '#agent/net/plan/choose.ts';
 import { conflictsWithSocket } from '#agent/net/plan/choose-ports.ts';
+import { deviceOf } from '#agent/net/plan/sandbox-record.ts';
 import { Cluster, NETWORK } from '#test/support/net/cluster.ts';
 import { BRIDGE, containerOnBridge, containerOnOverlay, idOf } from '#test/support/net/plan-input.ts';
 
@@ -219,4 +220,35 @@ test('invalid address or MAC: refused', (t) => {
   t.throws(choose({ mac: 'ff dev lo' }), { message: 'invalid MAC address ff dev lo' });
   t.throws(choose({ address: '172.18.0.5; x' }), { message: /no configured subnet contains/ });
   t.throws(choose({ networkId: NETWORK.id, address: 'x' }), { message: 'invalid IPv4 address: x' });
+});
+
+test('subnets: a network with several uses the next when one is full, or the one of the requested address', (t) => {
+  const network: LocalNetwork = {
+    ...{ ...BRIDGE, driver: 'macvlan', subnet: '10.1.0.0/30', gateway: '10.1.0.1', reserved: ['10.1.0.2'] },
+    morePools: [{ subnet: '10.2.0.0/24', gateway: '10.2.0.254' }],
+  };
+  const facts = factsOf({ locals: new Map([[network.id, network]]) });
+  t.like(chooseSandbox(requestOf(), facts).attachments, [{ address: '10.2.0.1/24', gateway: '10.2.0.254' }]);
+  const attachments = [{ networkId: network.id, aliases: [], address: '10.2.0.9' }];
+  t.like(chooseSandbox(requestOf({ attachments }), facts).attachments, [{ address: '10.2.0.9/24' }]);
+});
+
+test("interfaces: get the first free name with their network's prefix that no other network requests", (t) => {
+  const networks = ['a', 'b', 'c'].map((name) => ({
+    ...BRIDGE,
+    id: name,
+    name,
+    ...(name === 'c' && { devicePrefix: 'net' }),
+  }));
+  const facts = factsOf({ locals: new Map(networks.map((network) => [network.id, network])) });
+  const attachments = networks.map(({ id }) => ({
+    networkId: id,
+    aliases: [],
+    ...(id === 'b' && { device: 'eth0' }),
+  }));
+  t.deepEqual(chooseSandbox(requestOf({ attachments }), facts).attachments.map(deviceOf), [
+    'eth1',
+    'eth0',
+    'net0',
+  ]);
 });
