@@ -9,6 +9,7 @@ import { type GitSource, gitSourceOf, parseGitUrl } from '../../core/build/git/g
 import { downloadFile } from '../../core/build/steps/download.ts';
 import type { Images } from '../../core/image/images.ts';
 import type { ProgressSink } from '../../core/image/progress.ts';
+import { nameOf } from '../../core/image/tar/entry.ts';
 import { pathInRoot } from '../../core/linux/files/root-path.ts';
 import { parseWebUrl } from '../../core/registry/web.ts';
 
@@ -131,7 +132,7 @@ export async function fetchRemote(
   if (!unpack) return download;
   const root = join(folder, 'content');
   await mkdir(root, { mode: 0o755 });
-  const sourceFile = { root: download, path: name, unpack, exclude: [] };
+  const sourceFile = { root: download, path: nameOf(name), unpack, exclude: [] };
   const args = { root, dest: '/', style: 'buildkit', mtime: 0, sources: [sourceFile] } as const;
   await store.pool.run('copy', args, { signal });
   return pathInRoot(root, wanted);

@@ -1,4 +1,3 @@
-import { posix } from 'node:path';
 import type { CopyInstruction, Dockerfile, Instruction, Stage } from './language/instructions.ts';
 import { resultOrNothing } from './language/lint/lint-file.ts';
 import { mountsAsWritten } from './language/run-mounts.ts';
@@ -6,6 +5,7 @@ import { type Environment, expandWord } from './language/shell-words.ts';
 import { sourcesOf } from './stage-references.ts';
 import { findStage, stageByName } from './stages.ts';
 import { isRemote } from './steps/remote.ts';
+import { plainPath } from './tree/source-files.ts';
 
 /** The instructions that change files. The others only change the image's configuration. */
 export const FILE_STEPS: readonly Instruction['kind'][] = ['run', 'copy', 'add', 'workdir'];
@@ -64,15 +64,8 @@ export function contextPaths(
   const paths = new Set<string>();
   for (const { instructions } of indexes.flatMap((index) => stages[index] ?? []))
     for (const path of instructions.flatMap(pathsOf)) paths.add(plainPath(path));
-  const isKnown = [...paths].every(
-    (path) => !path.includes('$') && path !== '' && path !== '.' && path !== './',
-  );
+  const isKnown = [...paths].every((path) => !path.includes('$') && path !== '');
   return isKnown ? [...paths].sort() : undefined;
-}
-
-/** Normalizes a path of the build context and makes it relative, as in the result of `contextPaths`. */
-export function plainPath(path: string): string {
-  return posix.normalize(path).replace(/^\/+/, '');
 }
 
 function pathsOf(instruction: Instruction): string[] {

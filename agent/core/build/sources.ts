@@ -7,10 +7,10 @@ import type { ProgressSink } from '../image/progress.ts';
 import { DEFAULT_DOMAIN, parseReference, type Reference } from '../image/reference.ts';
 import { type Build, withInvalidArgument } from './build.ts';
 import type { NamedImage } from './build-sources.ts';
-import { plainPath } from './needed.ts';
 import { imageForPlatform, localImage } from './platform-images.ts';
 import type { StageBuild } from './stage-build.ts';
 import { checkOrder, stageNamed } from './stage-references.ts';
+import { plainPath } from './tree/source-files.ts';
 
 /** Name of the empty base image. */
 const SCRATCH = 'scratch';

@@ -1,6 +1,8 @@
+import { invalid } from '#proto/base/errors.ts';
 import type { PackedFile } from '../../image/write.ts';
 import { settleBoth } from '../../settle-both.ts';
 import type { Unkeyed } from '../cache/step-key.ts';
+import { namesAccount } from '../tree/owner.ts';
 import type { CopyArgs, CopySourceFile } from '../tree/tree-copy.ts';
 import type { ChangedFiles, StepTools } from './step-tools.ts';
 
@@ -28,6 +30,7 @@ const SMALL_FILE_BYTES = 6 * 1024;
 
 export async function executeCopy(input: CopyInput, tools: StepTools): Promise<ChangedFiles> {
   const { folders, base } = tools;
+  checkOwner(input, tools);
   const overlay = await folders.writable(base);
   if (input.sources.length === 0) return { tree: overlay.upper };
   const root = folders.mount(overlay.lowers, overlay);
@@ -39,11 +42,21 @@ export async function executeCopy(input: CopyInput, tools: StepTools): Promise<C
 /** Creates the folder `dest`, as WORKDIR does. */
 export async function executeWorkdir(input: CopyOptions, tools: StepTools): Promise<ChangedFiles> {
   const { folders, base, modules, signal } = tools;
+  checkOwner(input, tools);
   const overlay = await folders.writable(base);
   const root = folders.mount(overlay.lowers, overlay);
   await modules.images.store.pool.run('copy', { ...input, root, sources: [], mtime: 0 }, { signal });
   folders.unmount(root);
   return { tree: overlay.upper };
+}
+
+/** Refuses a name as owner in a stage without files. The message begins with that of BuildKit. */
+function checkOwner({ chown, style }: CopyOptions, { base }: StepTools): void {
+  const hasFiles = base !== undefined && base.config.rootfs.diff_ids.length > 0;
+  if (style === 'classic' || hasFiles || chown === undefined || !namesAccount(chown)) return;
+  throw invalid(
+    `invalid user index: -1: the stage has no files in which to look up the owner ${chown}: use numbers, or copy /etc/passwd and /etc/group first`,
+  );
 }
 
 /** Copies into the overlay mount at `root`. Returns the archive of the layer if it was packed meanwhile. */

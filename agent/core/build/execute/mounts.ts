@@ -3,6 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import type { MountPoint } from '../../containers/record.ts';
 import type { MemoryFile } from '../../engine.ts';
+import { nameOf } from '../../image/tar/entry.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { CacheRequest } from '../cache/folders.ts';
 import type { Unkeyed } from '../cache/step-key.ts';
@@ -122,7 +123,7 @@ async function copySeed(files: MountedFiles, root: string, { modules, signal }: 
   if (!statSync(path).isDirectory())
     throw invalid(`source ${files.path.value} of a cache mount is a file: name the folder that contains it`);
   copyOwnerAndMode(path, root);
-  const source = { root: files.root.value, path: files.path.value, unpack: false, exclude: [] };
+  const source = { root: files.root.value, path: nameOf(files.path.value), unpack: false, exclude: [] };
   const args = { root, dest: '/', sources: [source], mtime: 0, keepOwners: true, style: 'buildkit' } as const;
   await modules.images.store.pool.run('copy', args, { signal });
 }

@@ -26,7 +26,12 @@ export interface DownloadOpts {
   readonly checksum?: string;
   /** Name of the file in the folder; default: its name in the URL. */
   readonly name?: string;
+  /** Name of the file if neither the URL nor the response has one; default: the download fails. */
+  readonly fallbackName?: string;
 }
+
+/** Docker's name for a download that has none. */
+export const UNNAMED = '__unnamed__';
 
 /** Mode of downloaded files, the same as in Docker. */
 const MODE = 0o600;
@@ -45,7 +50,7 @@ export async function download(source: string, opts: DownloadOpts): Promise<Down
 /** Downloads a URL into a folder. */
 export async function downloadFile(url: URL, opts: DownloadOpts): Promise<Downloaded> {
   const response = await openUrl(url, opts.http, opts.signal);
-  const name = opts.name ?? fileNameOf(url, response);
+  const name = opts.name ?? fileNameOf(url, response, opts);
   await mkdir(opts.folder, { mode: 0o700 });
   await save(response, join(opts.folder, name), opts);
   if (opts.checksum !== undefined) await checkDigest(join(opts.folder, name), opts.checksum, url);
@@ -69,15 +74,25 @@ function urlOf(source: string): URL {
   );
 }
 
+/** Returns the name that BuildKit gives to a download: the last part of the URL's path, even before a final slash. */
+export function buildkitFileName(source: string): string {
+  const name = posix.basename(percentDecoded(urlOf(source).pathname));
+  return isFileName(name) ? name : UNNAMED;
+}
+
 /** Returns the file name: the last part of the URL's path, else the name in the Content-Disposition header. */
-function fileNameOf(url: URL, response: HttpResponse): string {
-  const inPath = url.pathname.endsWith('/') ? '' : percentDecoded(posix.basename(url.pathname));
+function fileNameOf(url: URL, response: HttpResponse, { fallbackName }: DownloadOpts): string {
+  const inPath = url.pathname.endsWith('/') ? '' : posix.basename(percentDecoded(url.pathname));
   const offered = /filename="?([^";]+)"?/.exec(response.headers['content-disposition'] ?? '')?.[1] ?? '';
   const name = inPath === '' ? posix.basename(offered.replaceAll('\\', '/')) : inPath;
-  const isPlain = name !== '' && name !== '.' && name !== '..' && !/[/\0]/.test(name);
-  if (isPlain) return name;
+  if (isFileName(name)) return name;
+  if (fallbackName !== undefined) return fallbackName;
   response.drop();
   throw invalid(`cannot determine filename from url: ${url.href}`);
+}
+
+function isFileName(name: string): boolean {
+  return name !== '' && name !== '.' && name !== '..' && !name.includes('\0');
 }
 
 async function save(response: HttpResponse, path: string, opts: DownloadOpts): Promise<void> {

@@ -19,7 +19,7 @@ export function workdirIn(current: string | undefined, requested: string): strin
 
 /** Returns the absolute destination of a COPY. A path that names a folder ends with a slash. */
 export function destinationIn(workdir: string | undefined, requested: string): string {
-  const isFolder = /(^|\/)\.{0,2}$/.test(requested);
+  const isFolder = /(^|\/)\.?$/.test(requested);
   const path = workdirIn(workdir, requested);
   return isFolder && !path.endsWith('/') ? `${path}/` : path;
 }

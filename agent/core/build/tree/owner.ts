@@ -23,12 +23,21 @@ export function resolveOwner(chown: string, root: string): Owner {
  * number. An unknown user name resolves to root, and an unknown group name to the default group.
  */
 export function buildkitOwner(chown: string, root: string): Owner {
-  const [user = '', group] = chown.split(/:(.*)/s);
+  const [user = '', group] = partsOf(chown);
   const id = fixedId(user);
   const fields = id === undefined ? accountOf(user, root, '/etc/passwd')?.slice(2, 4) : [id, id];
   const [uid = 0, own = 0] = (fields ?? []).map((field) => Number(field) || 0);
   if (group === undefined) return { uid, gid: own };
   return { uid, gid: fixedId(group) ?? (Number(accountOf(group, root, '/etc/group')?.[2] ?? own) || 0) };
+}
+
+/** True if BuildKit needs /etc/passwd or /etc/group to resolve `--chown`. */
+export function namesAccount(chown: string): boolean {
+  return partsOf(chown).some((part) => fixedId(part) === undefined);
+}
+
+function partsOf(chown: string): string[] {
+  return chown.split(/:(.*)/s, 2);
 }
 
 /** Returns the id that BuildKit uses without reading an account file: 0 for `root`, or a number of 31 bits. */

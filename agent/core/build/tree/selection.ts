@@ -60,7 +60,9 @@ export function* selectedFiles(
       yield file;
     }
     if (!stats.isDirectory()) continue;
-    if (!verdict.maySelectBelow || !enters(name)) closed.add(name);
+    // A file in a refused folder may still be the reason to yield the folders above it.
+    const isSkipped = !enters(name) && levels.at(-1)?.isYielded !== false;
+    if (!verdict.maySelectBelow || isSkipped) closed.add(name);
     const parent = { name, path: `${folder}/${name}`, stats, isParentOnly: true } as const;
     levels.push({ ...verdict, file: parent, isYielded: verdict.isSelected });
   }

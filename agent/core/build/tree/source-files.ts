@@ -17,6 +17,15 @@ export function plainPath(path: string): string {
   return posix.resolve('/', path).slice(1);
 }
 
+/**
+ * Splits a source of `COPY --parents` into the folder that is copied from, which may have wildcards, and the pattern of the
+ * paths that are kept below it. `/./` separates the two; without it, the folder is the root.
+ */
+export function splitAtPivot(source: string): { readonly path: string; readonly include: string } {
+  const pivot = source.indexOf('/./');
+  return { path: source.slice(0, Math.max(pivot, 0)), include: plainPath(source.slice(pivot + 1)) };
+}
+
 /** Returns the path on disk of a name in a tree, with all symbolic links resolved. Missing parts stay as they are. */
 export function resolvedIn(root: string, name: string): string {
   const top = nameOf(root);

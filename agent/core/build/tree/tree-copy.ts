@@ -29,8 +29,6 @@ export type CopySourceFile =
       readonly root: string;
       /** Name below `root` in latin1 form (tar/entry.ts), without wildcards. */
       readonly path: string;
-      /** Overrides the copy's destination for this source. */
-      readonly dest?: string;
       /** Unpack the source if it is an archive. */
       readonly unpack: boolean;
     })
@@ -83,17 +81,16 @@ export async function copyFiles(args: CopyArgs, context: JobContext): Promise<Co
   const owner = chownOf(args);
   const fileOwner = owner ?? (args.keepOwners ? undefined : ROOT);
   // Each source resolves the destination anew, as an earlier one may have written a link there.
-  const next = (dest = args.dest): CopyContext => ({
-    args: { ...args, dest },
-    dest: resolvedIn(args.root, nameOf(dest)),
+  const next = (): CopyContext => ({
+    args,
+    dest: resolvedIn(args.root, nameOf(args.dest)),
     owner,
     fileOwner,
     context,
   });
   if (args.sources.length === 0) makeFolders(next().dest, owner, args);
   let layer: CopyResult;
-  for (const source of args.sources)
-    layer = await copyOne(source, next('dest' in source ? source.dest : undefined));
+  for (const source of args.sources) layer = await copyOne(source, next());
   return layer;
 }
 

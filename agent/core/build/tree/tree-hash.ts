@@ -60,8 +60,6 @@ export function hashSources({ sources, digests: known }: HashArgs, context: JobC
   const found = sources.flatMap((source) =>
     pathsOf(source).map((path) => hashOne(source, path, digests, context)),
   );
-  if (found.length === 0 && sources.some(({ ref }) => ref === undefined))
-    throw invalid('no source files were specified');
   return { found, ...(digests && { digests: digests.records() }) };
 }
 
