@@ -7,7 +7,7 @@ import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#agent/core/imag
 import type { CaseFile, CaseFiles, Compression } from './build-case.ts';
 
 /** Modification time of all files of a case, in seconds. */
-const FILE_TIME = Date.UTC(2020, 0, 2, 3, 4, 5) / 1000;
+export const FILE_TIME = Date.UTC(2020, 0, 2, 3, 4, 5) / 1000;
 const FOLDER: CaseFile = { folder: 0o755 };
 
 const COMPRESSORS: Readonly<Record<Compression, (input: Buffer) => Buffer>> = {
@@ -39,8 +39,11 @@ export function archiveOfBytes(files: Readonly<Record<string, Buffer>>): Buffer 
   return packed(Object.entries(files).map(([name, data]) => ({ ...EMPTY_FILE_ENTRY, name, data })));
 }
 
+/** Returns the modification time of a file with this content, in seconds. */
+export type TimeOf = (content: Buffer) => number;
+
 /** Creates a folder with the files. The folder itself keeps the current time. */
-export function writeFiles(folder: string, files: CaseFiles): void {
+export function writeFiles(folder: string, files: CaseFiles, timeOf: TimeOf = () => FILE_TIME): void {
   const inFolder = (name: string): Buffer => pathOf(`${nameOf(folder)}/${name}`);
   const entries = entriesOf(files);
   fs.mkdirSync(folder);
@@ -55,7 +58,8 @@ export function writeFiles(folder: string, files: CaseFiles): void {
       fs.chmodSync(path, mode);
     }
   }
-  for (const { name } of entries) fs.lutimesSync(inFolder(name), FILE_TIME, FILE_TIME);
+  for (const { name, type, data } of entries)
+    if (type !== 'link') fs.lutimesSync(inFolder(name), timeOf(data), timeOf(data));
 }
 
 interface Entry extends TarEntry {
@@ -71,7 +75,8 @@ function packed(entries: readonly Entry[]): Buffer {
   return Buffer.concat([...parts, TAR_END]);
 }
 
-function entriesOf(files: CaseFiles): Entry[] {
+/** Returns the archive entries of the files, each after its parent folders. */
+export function entriesOf(files: CaseFiles): Entry[] {
   const defaults = { ...EMPTY_FILE_ENTRY, mtime: FILE_TIME, data: Buffer.alloc(0) };
   return [...withParents(files)].map(([path, file]) => ({
     ...defaults,

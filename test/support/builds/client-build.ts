@@ -7,8 +7,9 @@ import { buffer } from 'node:stream/consumers';
 import { EngineClient } from '#deploy/cli/engine-client.ts';
 import { type DockerAnswer, DockerCli } from '../docker-cli.ts';
 import { PATIENCE_MS } from '../wait-for.ts';
+import { buildByApi, canBuildByApi } from './api-client/api-client.ts';
 import type { BuildCase } from './build-case.ts';
-import { archiveOf, archiveOfBytes, writeFiles } from './case-files.ts';
+import { archiveOf, archiveOfBytes, type TimeOf, writeFiles } from './case-files.ts';
 import { type BuildFailure, failureIn } from './failure.ts';
 import { BASE_IMAGES, type BaseImage } from './fixtures.ts';
 import {
@@ -30,6 +31,14 @@ export interface BuildOpts {
    * one context, and transfers only files whose time or size has changed.
    */
   readonly contextName?: string;
+  /** Modification times of the context's files. */
+  readonly timeOf?: TimeOf;
+  /** Builds with one namespace share their cache mounts, which is part of the steps' keys; by default a new one. */
+  readonly cacheNamespace?: string;
+  /** Keeps the image until `removeResults`. In the classic builder it is the cache of the last step. */
+  readonly keepsImage?: boolean;
+  /** Calls BuildKit's API from this process instead of starting buildx, if the case allows it. */
+  readonly usesApi?: boolean;
 }
 
 /** The version that all engines support. */
@@ -43,6 +52,7 @@ export class ClientBuilder implements Disposable {
   readonly #cli = new DockerCli('builds');
   readonly #folder = mkdtempSync(join(tmpdir(), 'shoal-builds-'));
   readonly #baseDiffIds = new Set<string>();
+  readonly #keptTags: string[] = [];
 
   constructor(socket: string) {
     this.#socket = socket;
@@ -67,23 +77,51 @@ export class ClientBuilder implements Disposable {
       const answer = await this.#runClient(given, { folder, id }, opts);
       const log = answer.out + answer.err;
       if (answer.code !== 0) return { outcome: { failure: failureIn(answer) }, log };
-      const image = await (given.output ? exportedFiles(given.output, folder) : this.#takeImage(tagOf(id)));
+      const image = await (given.output
+        ? exportedFiles(given.output, folder)
+        : this.#takeImage(tagOf(id), opts));
       return { outcome: { image }, log };
     } finally {
       rmSync(folder, { recursive: true, force: true });
     }
   }
 
-  /** Removes the build cache that no running build uses. */
-  async prune(): Promise<void> {
-    await this.#client.call('POST', '/build/prune', { query: { all: '1' } });
+  /** Removes the build cache that no running build uses, or its records of one type. */
+  async prune(type?: string): Promise<void> {
+    const filters = JSON.stringify(type === undefined ? {} : { type: [type] });
+    await this.#client.call('POST', '/build/prune', { query: { all: '1', filters } });
+  }
+
+  /** Removes the kept images, and the caches of both builders. */
+  async removeResults(): Promise<void> {
+    for (const tag of this.#keptTags.splice(0)) await this.#client.call('DELETE', `/images/${tag}`);
+    await this.#client.call('POST', '/images/prune');
+    await this.prune();
   }
 
   #runClient(given: BuildCase, place: Place, opts: BuildOpts): Promise<DockerAnswer> {
-    const context = join(place.folder, opts.contextName ?? basename(place.folder));
-    writeFiles(context, { ...given.files, Dockerfile: given.dockerfile });
+    const {
+      useCache = false,
+      contextName = basename(place.folder),
+      cacheNamespace = place.id,
+      timeOf,
+    } = opts;
+    const limit = { timeoutMs: HANG_MS };
+    if (opts.usesApi && canBuildByApi(given)) {
+      const tag = tagOf(place.id);
+      return buildByApi(this.#socket, given, {
+        tag,
+        useCache,
+        contextName,
+        cacheNamespace,
+        timeOf,
+        ...limit,
+      });
+    }
+    const context = join(place.folder, contextName);
+    writeFiles(context, { ...given.files, Dockerfile: given.dockerfile }, timeOf);
     const args = [
-      ...(opts.useCache ? [] : ['--no-cache']),
+      ...(useCache ? [] : ['--no-cache']),
       ...pairs('build-arg', given.buildArgs),
       ...pairs('label', given.labels),
       ...(given.target === undefined ? [] : [`--target=${given.target}`]),
@@ -91,15 +129,21 @@ export class ClientBuilder implements Disposable {
       given.output ? `--output=${given.output},dest=${place.folder}/output` : `--tag=${tagOf(place.id)}`,
       context,
     ];
-    const limit = { timeoutMs: HANG_MS };
     if (given.isClassic) return this.#cli.run(this.#socket, ['build', '--force-rm', ...args], limit);
-    return this.#cli.runBuildx(this.#socket, ['build', ...buildkitArgs(given, place), ...args], limit);
+    const namespace = `--build-arg=BUILDKIT_CACHE_MOUNT_NS=${cacheNamespace}`;
+    return this.#cli.runBuildx(
+      this.#socket,
+      ['build', namespace, ...buildkitArgs(given, place), ...args],
+      limit,
+    );
   }
 
-  async #takeImage(tag: string): Promise<ImageSummary> {
+  async #takeImage(tag: string, { keepsImage }: BuildOpts): Promise<ImageSummary> {
     const summary = await this.#summaryOf(tag);
+    if (keepsImage) this.#keptTags.push(tag);
     // Parents stay: the classic builder's cache consists of them, and another build may be using one.
-    await this.#client.call('DELETE', `/images/${tag}`, { query: { noprune: '1' } }).catch(() => undefined);
+    else
+      await this.#client.call('DELETE', `/images/${tag}`, { query: { noprune: '1' } }).catch(() => undefined);
     return summary;
   }
 
@@ -143,7 +187,6 @@ function buildkitArgs({ secrets = {}, ssh = [], contexts = {} }: BuildCase, { fo
   });
   return [
     '--progress=plain',
-    `--build-arg=BUILDKIT_CACHE_MOUNT_NS=${id}`,
     ...Object.entries(secrets).map(
       ([name, text], at) => `--secret=id=${name},src=${written(`secret-${at}`, text)}`,
     ),

@@ -8,12 +8,16 @@ import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { parseIndex } from '#agent/core/image/oci.ts';
 import { parseReference } from '#agent/core/image/reference.ts';
+import {
+  openSession,
+  openSessionByCall,
+  type PeerFile,
+} from '#test/support/builds/api-client/session-peer.ts';
 import { messages } from '../api/image-api.ts';
 import { fileIn } from '../core/build/support.ts';
 import { tarOf, temporaryFolder } from '../core/image/support.ts';
 import { startRegistry } from '../core/registry/registry-process.ts';
 import { type BuildServer, openBuildServer } from './build-server.ts';
-import { openSession, openSessionByCall, type PeerFile } from './session-peer.ts';
 
 /* `POST /build?version=2`, as SDKs and docker 18.09 to 22 send it. */
 

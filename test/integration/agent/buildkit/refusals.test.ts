@@ -3,8 +3,8 @@ import test, { type ExecutionContext } from 'ava';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import type { BuildInput } from '#proto/rpc/h2/buildkit-codec.ts';
 import { CallbackClient } from '#proto/rpc/h2/client.ts';
+import { upgradedSocket } from '#test/support/builds/api-client/session-peer.ts';
 import { type BuildServer, folderWith, openBuildServer } from './build-server.ts';
-import { upgradedSocket } from './session-peer.ts';
 
 /* Requests of BuildKit's API that this daemon cannot honour. */
 
