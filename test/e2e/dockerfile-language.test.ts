@@ -167,3 +167,15 @@ test.serial('classic build with --rm=false: keeps the container of each RUN with
   const changes = await docker('diff', (await docker('ps', '--all', '--quiet')).trim());
   t.deepEqual(changes.trim().split('\n').sort(), ['A /made', 'C /bin', 'D /bin/vi']);
 });
+
+test.serial(
+  'classic build: an image from scratch has the requested platform, also with a warm cache',
+  async (t) => {
+    const folder = folderWith({ Dockerfile: 'FROM scratch\nLABEL a=b\n' });
+    for (const architecture of ['riscv64', 's390x']) {
+      const args = ['build', '--tag=foreign', `--platform=linux/${architecture}`, folder];
+      await cli.output(daemon.socket, args, { env: { DOCKER_BUILDKIT: '0' } });
+      t.is(await docker('image', 'inspect', '--format={{.Architecture}}', 'foreign'), architecture);
+    }
+  },
+);

@@ -4,7 +4,7 @@ import { readDockerfile } from '../../core/build/language/instruction-parser.ts'
 import { expandWord } from '../../core/build/language/shell-words.ts';
 import { localImage } from '../../core/build/platform-images.ts';
 import { sourcesOf } from '../../core/build/stage-references.ts';
-import { selectTarget, targetPlatform } from '../../core/build/target.ts';
+import { globalArgs, targetPlatform } from '../../core/build/target.ts';
 import type { RegistryAuth } from '../../core/engine.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import { DEFAULT_DOMAIN, tryParseReference } from '../../core/image/reference.ts';
@@ -71,8 +71,8 @@ function imageNames(
   options: Pick<BuildOptions, 'buildArgs' | 'platform' | 'target'>,
 ): string[] {
   try {
-    const target = { ...options, labels: {}, style: 'buildkit', platform: targetPlatform(options) } as const;
-    const { dockerfile, args } = selectTarget(readDockerfile(text), target);
+    const dockerfile = readDockerfile(text);
+    const args = globalArgs(dockerfile, { ...options, style: 'buildkit', platform: targetPlatform(options) });
     const { stages } = dockerfile;
     const opts = { escape: dockerfile.escape };
     const sources = stages.flatMap(({ instructions }) => instructions.flatMap(sourcesOf));

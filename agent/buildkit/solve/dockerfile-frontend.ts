@@ -24,6 +24,7 @@ import type { BuildResult, BuildResultsById } from './results.ts';
 import { SessionSources } from './session-sources.ts';
 import { SolveFailure, solvePlatforms, wantedPlatforms } from './solve-platforms.ts';
 import { type SourceFile, sourceError } from './source-errors.ts';
+import { targetStages } from './target-stages.ts';
 
 const NO_RESULT: BuildResult = {
   id: '',
@@ -64,10 +65,15 @@ export async function solveDockerfile(
   const { file, vertex, exclude } = await fetchDefinition(client, options, remote?.path);
   checkSyntaxLine(file, options);
   const plain = { ...buildOptionsOf(options, build.auths), ...privileges };
-  const check = (): LintResult => checkDockerfile(file, options, images.store);
+  const stages = (): number[] => targetStages(file.text, plain, options);
+  // `docker build --check` without a target checks all stages.
+  const checksAll = Boolean(options['requestid']) && plain.target === undefined;
+  const check = (): LintResult =>
+    checkDockerfile(file, options, checksAll ? undefined : stages(), images.store);
   try {
     const question = options['requestid'];
-    if (question) return { ...NO_RESULT, answer: answerSubrequest(question, file, plain, check) };
+    if (question)
+      return { ...NO_RESULT, answer: answerSubrequest(question, file, plain, { stages, lint: check }) };
     showWarnings(build, file, vertex, check());
   } catch (error) {
     throw describe(error, file, {});

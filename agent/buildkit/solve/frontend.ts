@@ -32,7 +32,7 @@ function syntaxLine(text: string): { image: string; line: number } | undefined {
     const [, name = '', value = ''] = /^\s*(?:#|\/\/)\s*([a-z]+)\s*=\s*(.+?)\s*$/i.exec(content) ?? [];
     if (name.toLowerCase() === 'syntax') return { image: value, line: index + 1 };
     const isShebang = index === 0 && content.startsWith('#!');
-    if (name === '' && !isShebang) return undefined;
+    if (!/^(escape|check)$/i.test(name) && !isShebang) return undefined;
   }
   return undefined;
 }

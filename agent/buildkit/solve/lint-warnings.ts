@@ -4,6 +4,7 @@ import { RULES, ruleUrl } from '../../core/build/language/lint/rules.ts';
 import { DockerfileError } from '../../core/build/language/parser.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import { findName } from '../../core/image/lookup.ts';
+import type { RunConfig } from '../../core/image/run-config.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { FrontendOptions } from './frontend.ts';
 import type { SourceFile } from './source-errors.ts';
@@ -11,18 +12,27 @@ import type { SourceFile } from './source-errors.ts';
 /** The build argument that replaces the line `# check=…` of a Dockerfile. */
 const CHECK_ARG = 'build-arg:BUILDKIT_DOCKERFILE_CHECK';
 
-/** Applies the build checks. The checks know the ENV variables of a base image only if this node has the image. */
+/**
+ * Applies the build checks. They know the ENV variables and triggers of a base image only if this node has the image.
+ * `needed` are the stages of the build; undefined to check all.
+ */
 export function checkDockerfile(
   { text }: SourceFile,
   options: FrontendOptions,
+  needed: readonly number[] | undefined,
   { table }: Pick<ImageStore, 'table'>,
 ): LintResult {
-  const envOf = (name: string): string[] | undefined => {
+  const configOf = (name: string): RunConfig | undefined => {
     const found = findName(table, name);
     const image = found && table.get(found.image);
-    return image && (image.config.config?.Env ?? []).map((item) => item.replace(/=.*$/s, ''));
+    return image && (image.config.config ?? {});
   };
-  return lint(text, { envOf, check: options[CHECK_ARG] });
+  const envOf = (name: string): string[] | undefined => {
+    const config = configOf(name);
+    return config && (config.Env ?? []).map((item) => item.replace(/=.*$/s, ''));
+  };
+  const triggersOf = (name: string): readonly string[] => configOf(name)?.OnBuild ?? [];
+  return lint(text, { envOf, triggersOf, needed, check: options[CHECK_ARG] });
 }
 
 /** Shows the warnings to the client of a build. INVALID_ARGUMENT if the Dockerfile has `# check=error=true`. */

@@ -1,10 +1,7 @@
 import type { BuildOptions } from '../../core/build/build.ts';
-import { readDockerfile } from '../../core/build/language/instruction-parser.ts';
 import type { LintResult } from '../../core/build/language/lint/lint.ts';
 import { RULES, ruleUrl } from '../../core/build/language/lint/rules.ts';
 import { type OutlineMount, outlineOf, targetsOf } from '../../core/build/language/outline.ts';
-import { neededStages } from '../../core/build/needed.ts';
-import { selectTarget, targetPlatform } from '../../core/build/target.ts';
 import { type SourceFile, subrequestError } from './source-errors.ts';
 
 /** The result of `docker build --check` or `--call`, under BuildKit's keys. */
@@ -29,8 +26,8 @@ export function checkSubrequest(name: string): void {
 export function answerSubrequest(
   question: string,
   file: SourceFile,
-  options: Pick<BuildOptions, 'buildArgs' | 'target' | 'labels' | 'platform'>,
-  lint: () => LintResult,
+  options: Pick<BuildOptions, 'buildArgs'>,
+  { stages, lint }: { readonly stages: () => readonly number[]; readonly lint: () => LintResult },
 ): Answer {
   switch (question) {
     case 'frontend.lint':
@@ -38,7 +35,7 @@ export function answerSubrequest(
     case 'frontend.targets':
       return targetsAnswer(file);
     case 'frontend.outline':
-      return outlineAnswer(file, options);
+      return outlineAnswer(file, stages(), options.buildArgs);
     default:
       return describeAnswer();
   }
@@ -95,11 +92,10 @@ function targetsAnswer({ text }: SourceFile): Answer {
 
 function outlineAnswer(
   { text }: SourceFile,
-  options: Pick<BuildOptions, 'buildArgs' | 'target' | 'labels' | 'platform'>,
+  stages: readonly number[],
+  buildArgs: BuildOptions['buildArgs'],
 ): Answer {
-  const opts = { ...options, style: 'buildkit', platform: targetPlatform(options) } as const;
-  const { dockerfile, args } = selectTarget(readDockerfile(text), opts);
-  const outline = outlineOf(text, neededStages(dockerfile, args.meta()), options.buildArgs);
+  const outline = outlineOf(text, stages, buildArgs);
   const mounts = (list: readonly OutlineMount[]): object[] =>
     list.map(({ id, required, line }) => ({
       name: id,

@@ -5,15 +5,14 @@ import type { BuildSources, NamedContext, NamedImage } from '../../core/build/bu
 import { withoutCredentials } from '../../core/build/git/git-url.ts';
 import type { Images } from '../../core/image/images.ts';
 import type { Platform } from '../../core/image/oci.ts';
-import { parsePlatform, samePlatform } from '../../core/image/platform.ts';
 import { receiveFiles } from '../files/receive.ts';
 import { TreeUpdate } from '../files/tree-update.ts';
 import { GET_SECRET } from '../session/session-methods.ts';
 import { ForwardedAgent } from '../session/ssh-agent.ts';
 import { type ClientFiles, fetchIgnorePatterns } from './dockerfile-source.ts';
 import type { FrontendOptions } from './frontend.ts';
+import { contextNamed } from './named-contexts.ts';
 import { fetchLayout, type OciLayout, parseOciLayoutAddress } from './oci-layout.ts';
-import { withPrefix } from './options.ts';
 import { type FetchModules, fetchRemote, parseRemoteSource, type RemoteSource } from './remote-source.ts';
 import { type BuildResultsById, resultIdIn } from './results.ts';
 import { wantedPlatforms } from './solve-platforms.ts';
@@ -170,20 +169,4 @@ export class SessionSources implements BuildSources, Disposable {
     const agent = await ForwardedAgent.open(this.#client.session, id);
     return agent && this.#held.use(agent).path;
   }
-}
-
-/** Returns the address of a context. One named `NAME::PLATFORM` takes precedence on that platform. */
-function contextNamed(name: string, platform: Platform, options: FrontendOptions): string | undefined {
-  if (/^(scratch|context)$/i.test(name)) return undefined;
-  const plain = (text: string): string =>
-    text
-      .replace(/^(index\.)?docker\.io\//, '')
-      .replace(/^library\//, '')
-      .replace(/:latest$/, '');
-  const found = Object.entries(withPrefix(options, 'context:')).flatMap(([key, address]) => {
-    const [known = '', only] = key.split('::');
-    return plain(known) === plain(name) ? { address, only } : [];
-  });
-  const exact = found.find(({ only }) => only !== undefined && samePlatform(parsePlatform(only), platform));
-  return (exact ?? found.find(({ only }) => only === undefined))?.address;
 }

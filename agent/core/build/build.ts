@@ -75,7 +75,7 @@ export interface BuilderModules {
 export interface Build {
   readonly style: BuildStyle;
   readonly options: BuildOptions;
-  /** The platform of the image; that of this machine in classic builds. */
+  /** The platform of the image. */
   readonly platform: Platform;
   readonly modules: BuilderModules;
   readonly folders: BuildFolders;

@@ -1,7 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
 import { shortId } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import { HOST_PLATFORM } from '../image/platform.ts';
 import { familiarName, type Reference, withDefaultTag } from '../image/reference.ts';
 import { type BuilderModules, type BuildOptions, randomId } from './build.ts';
 import { type BuildSources, NO_SOURCES } from './build-sources.ts';
@@ -103,7 +102,7 @@ interface PreparedRequest extends Omit<BuildRequest, 'text'> {
 async function run(style: BuildStyle, request: PreparedRequest, modules: BuilderModules): Promise<Solved> {
   const { options, sources } = request;
   const { store } = modules.images;
-  const platform = style === 'buildkit' ? targetPlatform(options) : HOST_PLATFORM;
+  const platform = targetPlatform(options);
   const hasContext = sources.hasNamedContext?.bind(sources);
   const { dockerfile, args } = selectTarget(request.dockerfile, { ...options, style, platform, hasContext });
   const image = await runStages({

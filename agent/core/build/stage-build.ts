@@ -42,7 +42,7 @@ export class StageBuild {
     this.config = {
       run: hasPath ? run : { ...run, Env: withEnv(env, [{ name: 'PATH', value: DEFAULT_PATH }]) },
       cmdSet: false,
-      author: base?.config.author ?? '',
+      author: it.style === 'classic' ? '' : (base?.config.author ?? ''),
     };
   }
 

@@ -22,13 +22,10 @@ export interface Target {
 
 /** Prepares a Dockerfile for one build. INVALID_ARGUMENT for errors that show before any step runs. Pure. */
 export function selectTarget(written: Dockerfile, opts: TargetOpts): Target {
-  const { style, buildArgs: given, platform, hasContext = () => false } = opts;
+  const { style, platform, hasContext = () => false } = opts;
   if (style === 'buildkit' && written.stages.length === 0)
     throw invalid('dockerfile contains no stages to build');
-  const stageName = opts.target ?? written.stages.at(-1)?.name ?? 'default';
-  const predefined = new Map([...platformArgs('BUILD', HOST_PLATFORM), ...platformArgs('TARGET', platform)]);
-  predefined.set('TARGETSTAGE', stageName);
-  const args = withInvalidArgument(() => new BuildArgs(written, { style, given, predefined }));
+  const args = globalArgs(written, opts);
   const last = indexOfTarget(written, opts.target);
   let dockerfile = written;
   if (style === 'buildkit') {
@@ -39,6 +36,16 @@ export function selectTarget(written: Dockerfile, opts: TargetOpts): Target {
     .slice(0, last + 1)
     .map((stage, at) => (at === last ? withLabels(stage, opts.labels) : stage));
   return { dockerfile: { ...dockerfile, stages }, args };
+}
+
+/** Evaluates the arguments before the first FROM. INVALID_ARGUMENT if a default value is invalid. Pure. */
+export function globalArgs(
+  dockerfile: Dockerfile,
+  { style, buildArgs: given, platform, target }: Omit<TargetOpts, 'labels'>,
+): BuildArgs {
+  const predefined = new Map([...platformArgs('BUILD', HOST_PLATFORM), ...platformArgs('TARGET', platform)]);
+  predefined.set('TARGETSTAGE', target ?? dockerfile.stages.at(-1)?.name ?? 'default');
+  return withInvalidArgument(() => new BuildArgs(dockerfile, { style, given, predefined }));
 }
 
 /** Returns the platform of a build's image: the first one that the options name, else that of this machine. */

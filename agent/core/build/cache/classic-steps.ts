@@ -33,7 +33,13 @@ export class ClassicSteps implements StageSteps {
   async addFiles(step: LayerStep, { config, report }: StageState): Promise<void> {
     const { input, command } = step;
     const { author } = config;
-    const key = keyOf({ image: this.image?.id, author, run: withoutEmptyFields(config.run), command, input });
+    const key = keyOf({
+      image: this.image?.id ?? this.#build.platform,
+      author,
+      run: withoutEmptyFields(config.run),
+      command,
+      input,
+    });
     const createdBy = command.join(' ');
     const found = this.#usesCache ? await this.#find(key, createdBy, config) : undefined;
     if (found) {
@@ -99,7 +105,7 @@ export class ClassicSteps implements StageSteps {
   ): Promise<StoredImage> {
     const { modules, results } = this.#build;
     const image = { base: this.image, run, cacheKey, lease: results.lease, ...made };
-    return writeImage(modules.images.store, image);
+    return writeImage(modules.images.store, { ...image, platform: this.#build.platform });
   }
 
   #advanceTo(image: StoredImage, key: string): void {

@@ -1,6 +1,5 @@
 import { invalid } from '#proto/base/errors.ts';
-import type { StoredImage } from '../../image/image-table.ts';
-import { configPlatform, formatPlatform, parsePlatform, samePlatform } from '../../image/platform.ts';
+import { parsePlatform } from '../../image/platform.ts';
 import type { ProgressSink } from '../../image/progress.ts';
 import { type Build, withInvalidArgument } from '../build.ts';
 import type { Stage } from '../language/instructions.ts';
@@ -23,13 +22,14 @@ export async function baseOf(build: Build, index: number, progress: ProgressSink
   if (name === '') throw invalid(`base name (${stage.base}) should not be blank`);
   const earlier = build.stages.byName(name, index);
   if (earlier !== undefined) return await build.stages.result(earlier);
-  const wanted = expandGlobals(build, stage.platform ?? build.options.platform ?? '');
-  const platform = build.style === 'buildkit' && wanted !== '' ? parsePlatform(wanted) : build.platform;
-  const found = await contextOrImage(build, name, progress, platform);
-  if ('folder' in found) return { context: name };
-  if (found.image && build.style === 'classic' && wanted !== '')
-    await checkPlatform(build, found.image, wanted);
-  return found;
+  const wanted = expandGlobals(build, stage.platform ?? '');
+  const found = await contextOrImage(
+    build,
+    name,
+    progress,
+    wanted === '' ? build.platform : parsePlatform(wanted),
+  );
+  return 'folder' in found ? { context: name } : found;
 }
 
 /** Makes the files of a named context the first layer of a stage. */
@@ -46,17 +46,4 @@ export async function copyBaseFolder(stage: StageBuild, from: string): Promise<v
 
 function expandGlobals(build: Build, text: string): string {
   return withInvalidArgument(() => expandWord(text, build.args.meta(), { escape: build.dockerfile.escape }));
-}
-
-/**
- * Warns if the base image has another platform than requested. The build uses the image nevertheless, as the classic
- * builder only builds for this machine's platform.
- */
-async function checkPlatform({ report }: Build, image: StoredImage, wanted: string): Promise<void> {
-  const platform = parsePlatform(wanted);
-  const found = configPlatform(image.config);
-  if (samePlatform(platform, found)) return;
-  await report.warning(
-    `[Warning] The requested platform (${formatPlatform(platform)}) is not the image's (${formatPlatform(found)}): build is ignored`,
-  );
 }

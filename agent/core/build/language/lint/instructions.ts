@@ -86,9 +86,9 @@ export function* checkCommands({ stages }: LintFile): Iterable<LintWarning> {
 /** Warns if the first WORKDIR of a stage, including its base stages, is a relative path. */
 export function* checkWorkdirs({ stages }: LintFile): Iterable<LintWarning> {
   const hasWorkdir: boolean[] = [];
-  for (const { nodes, parent } of stages) {
+  for (const { triggers, nodes, parent } of stages) {
     let isSet = parent !== undefined && hasWorkdir[parent] === true;
-    for (const node of nodes.filter((one) => kindOf(one) === 'WORKDIR')) {
+    for (const node of [...triggers, ...nodes].filter((one) => kindOf(one) === 'WORKDIR')) {
       const [path = ''] = node.args;
       const isKnown = path.startsWith('/') || path.includes('$');
       const message = `Relative workdir ${JSON.stringify(path)} can have unexpected results if the base image changes`;

@@ -10,6 +10,8 @@ import type { LintWarning, RuleName } from './rules.ts';
 export interface LintStage {
   readonly from: DockerfileNode;
   readonly nodes: readonly DockerfileNode[];
+  /** The ONBUILD instructions of its base, with the lines of its FROM. */
+  readonly triggers: readonly DockerfileNode[];
   /** Name as written; empty if it has none. */
   readonly name: string;
   /** The name of the base image, expanded with the default values of the global arguments. */
@@ -33,8 +35,11 @@ const PLATFORM_ARGS = ['TARGET', 'BUILD']
   .flatMap((side) => ['PLATFORM', 'OS', 'OSVERSION', 'ARCH', 'VARIANT'].map((name) => side + name))
   .concat('TARGETSTAGE');
 
+/** Returns the ONBUILD instructions of a base image; none if the image is not known. */
+export type TriggersOfImage = (name: string) => readonly string[];
+
 /** Parses a Dockerfile for the checks. Throws DockerfileError for a syntax error. */
-export function lintFileOf(text: string): LintFile {
+export function lintFileOf(text: string, triggersOf: TriggersOfImage = () => []): LintFile {
   const { nodes, escape: escapeChar } = parseDockerfile(text);
   const first = nodes.findIndex(isFrom);
   const globals = first < 0 ? nodes : nodes.slice(0, first);
@@ -52,7 +57,11 @@ export function lintFileOf(text: string): LintFile {
     const [written = '', , name = ''] = from.args;
     const base = resultOrNothing(() => expandWord(written, globalArgs, { escape: escapeChar })) ?? '';
     const parent = stages.findLastIndex((stage) => stage.name !== '' && isSame(stage.name, base));
+    const inherited =
+      stages[parent]?.nodes.flatMap(({ child }) => child ?? []) ??
+      triggersOf(base).flatMap((trigger) => resultOrNothing(() => parseDockerfile(trigger).nodes) ?? []);
     stages.push({
+      triggers: inherited.map((node) => ({ ...node, startLine: from.startLine, endLine: from.endLine })),
       ...{ from, name, base, nodes: next < 0 ? rest : rest.slice(0, next) },
       parent: parent < 0 ? undefined : parent,
     });

@@ -9,12 +9,15 @@ import {
   checkRepeated,
   checkWorkdirs,
 } from './instructions.ts';
-import { type LintFile, lintFileOf } from './lint-file.ts';
-import { EXPERIMENTAL, type LintWarning } from './rules.ts';
+import { type LintFile, lintFileOf, type TriggersOfImage } from './lint-file.ts';
+import { EXPERIMENTAL, type LintWarning, type RuleName } from './rules.ts';
 import { checkVariables, type EnvOfImage } from './variables.ts';
 
 export interface LintOpts {
   readonly envOf: EnvOfImage;
+  readonly triggersOf?: TriggersOfImage;
+  /** Indexes of the stages that the build needs; default: all. */
+  readonly needed?: readonly number[] | undefined;
   /** Overrides the Dockerfile's `# check=…` directive, and has the same syntax: `skip=RULE,RULE;error=true`. */
   readonly check?: string | undefined;
 }
@@ -27,6 +30,18 @@ export interface LintResult {
 
 /** Larger Dockerfiles are not checked, as some checks compare every instruction with all others. */
 const INSTRUCTIONS_MAX = 2_000;
+
+/** Rules that BuildKit applies only to the stages that it builds. */
+const NEEDED_ONLY: readonly RuleName[] = [
+  'ExposeInvalidFormat',
+  'ExposeProtoCasing',
+  'JSONArgsRecommended',
+  'LegacyKeyValueFormat',
+  'MultipleInstructionsDisallowed',
+  'SecretsUsedInArgOrEnv',
+  'UndefinedVar',
+  'WorkdirRelativePath',
+];
 
 type Check = (file: LintFile, envOf: EnvOfImage) => Iterable<LintWarning>;
 
@@ -49,13 +64,19 @@ const CHECKS: readonly Check[] = [
  * Applies Docker's build checks to a Dockerfile and returns the warnings by line. Throws the errors of readDockerfile()
  * if it is invalid. Pure.
  */
-export function lint(text: string, { envOf, check }: LintOpts): LintResult {
+export function lint(text: string, { envOf, triggersOf, needed, check }: LintOpts): LintResult {
   readDockerfile(text);
-  const file = lintFileOf(text);
+  const file = lintFileOf(text, triggersOf);
   const options = optionsIn(check ?? checkLine(file.lines));
   const [skipped, wanted] = [options.get('skip') ?? [], options.get('experimental') ?? []];
-  const applies = ({ rule }: LintWarning): boolean =>
-    !isIn(skipped, rule) && (!EXPERIMENTAL.includes(rule) || isIn(wanted, rule));
+  const isNeeded = (line: number): boolean => {
+    const stage = file.stages.findLastIndex(({ from }) => from.startLine <= line);
+    return stage < 0 || (needed?.includes(stage) ?? true);
+  };
+  const applies = ({ rule, start }: LintWarning): boolean =>
+    (!NEEDED_ONLY.includes(rule) || isNeeded(start)) &&
+    !isIn(skipped, rule) &&
+    (!EXPERIMENTAL.includes(rule) || isIn(wanted, rule));
   const size = file.stages.reduce((sum, { nodes }) => sum + nodes.length + 1, file.globals.length);
   const checks = size > INSTRUCTIONS_MAX ? [] : CHECKS;
   const warnings = checks.flatMap((one) => [...one(file, envOf)]).filter(applies);

@@ -13,11 +13,11 @@ const ALWAYS = ['PATH', 'HTTP_PROXY', 'HTTPS_PROXY', 'FTP_PROXY', 'NO_PROXY', 'A
 /** Warns of undefined variables. Skips stages whose base image is unknown. */
 export function* checkVariables(file: LintFile, envOf: EnvOfImage): Iterable<LintWarning> {
   const envOfStages: (readonly string[] | undefined)[] = [];
-  for (const { base, parent, nodes } of file.stages) {
+  for (const { base, parent, triggers, nodes } of file.stages) {
     const inherited = parent === undefined ? (base === 'scratch' ? [] : envOf(base)) : envOfStages[parent];
     // A stage inherits both the variables and the arguments of the stage that it starts from.
     const known = new Set([...(inherited ?? []), ...ALWAYS, ...ALWAYS.map((name) => name.toLowerCase())]);
-    for (const node of nodes) {
+    for (const node of [...triggers, ...nodes]) {
       if (inherited !== undefined && node.original.includes('$')) yield* checkNode(file, node, known);
       for (const name of definedNames(node)) known.add(name);
     }

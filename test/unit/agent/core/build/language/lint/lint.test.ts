@@ -152,3 +152,17 @@ test('pages of the documentation: the name of the rule in lower case with hyphen
   t.regex(ruleUrl('JSONArgsRecommended'), /\/rule\/json-args-recommended\/$/);
   t.regex(ruleUrl('SecretsUsedInArgOrEnv'), /\/rule\/secrets-used-in-arg-or-env\/$/);
 });
+
+test('triggers of the base set the working directory and variables of a stage', (t) => {
+  const opts = { envOf: () => [], triggersOf: () => ['WORKDIR /a', 'ARG A'] };
+  const text = 'FROM x AS base\nWORKDIR b\nONBUILD ARG B\nFROM base\nUSER $A$B\n';
+  t.deepEqual(found(text, opts), []);
+});
+
+test('stage that the build does not need: only the rules about syntax apply', (t) => {
+  const text = 'FROM x\nCMD a\nMAINTAINER a\nFROM y\n';
+  t.deepEqual(
+    lint(text, { ...UNKNOWN_IMAGES, needed: [1] }).warnings.map(({ rule }) => rule),
+    ['MaintainerDeprecated'],
+  );
+});
