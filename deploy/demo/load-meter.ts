@@ -18,8 +18,16 @@ export class LoadMeter implements AsyncDisposable {
   readonly #child: ChildProcess;
   #counts = NOTHING;
 
-  /** Sends `perSecond` requests a second to each URL. */
-  constructor(urls: readonly string[], perSecond: number) {
+  /** Sends `perSecond` requests a second to each URL. Resolves when the first one is sent. */
+  static async start(urls: readonly string[], perSecond: number): Promise<LoadMeter> {
+    const meter = new LoadMeter(urls, perSecond);
+    const ended = new AbortController();
+    meter.#child.once('close', () => ended.abort());
+    while (meter.counts.sent === 0) await once(meter.#child, 'message', { signal: ended.signal });
+    return meter;
+  }
+
+  private constructor(urls: readonly string[], perSecond: number) {
     const program = join(import.meta.dirname, 'load.ts');
     this.#child = fork(program, [String(perSecond), ...urls], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -37,7 +45,8 @@ export class LoadMeter implements AsyncDisposable {
   async finish(): Promise<LoadCounts> {
     if (this.#child.connected) {
       this.#child.send('stop');
-      await once(this.#child, 'exit');
+      // Unlike 'exit', this comes after the last message.
+      await once(this.#child, 'close');
     }
     return this.#counts;
   }

@@ -70,7 +70,7 @@ export class Scenario implements AsyncDisposable {
       await buildWebService(builder, IMAGES.second, '2');
     });
     await this.phase(`create it with ${REPLICAS.start} replicas on port ${PORT}`, () => this.#create());
-    this.#meter = new LoadMeter(this.#urls(), LOAD_PER_NODE);
+    this.#meter = await LoadMeter.start(this.#urls(), LOAD_PER_NODE);
     await this.phase(`scale to ${REPLICAS.scaled}`, () => this.#scale());
     await this.phase('upgrade to version 2, start-first, and kill the leading manager', () =>
       this.#upgrade(),

@@ -55,7 +55,7 @@ test('worker’s daemon killed and restarted: containers and their traffic are n
       'what is compared shows ports',
     );
     const urls = cluster.nodes.map(({ address }) => `http://${address}:${PORT}/`);
-    await using load = new LoadMeter(urls, LOAD_PER_NODE);
+    await using load = await LoadMeter.start(urls, LOAD_PER_NODE);
     await answers(load);
     await cluster.kill('w1');
     await answers(load);

@@ -20,7 +20,7 @@ test.serial('root rotation: no request fails, no node is lost, and a stopped nod
     const root = await cluster.docker('m1', 'swarm', 'ca');
     const token = await cluster.docker('m1', 'swarm', 'join-token', '-q', 'worker');
 
-    await using load = new LoadMeter(
+    await using load = await LoadMeter.start(
       nodes.map(({ address }) => `http://${address}:${PORT}/`),
       LOAD_PER_NODE,
     );

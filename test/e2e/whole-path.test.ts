@@ -14,7 +14,7 @@ test('whole path: an image is built, served by all nodes, updated and rolled bac
     await builds(t, cluster);
     await deploys(t, cluster);
     await isReached(t, cluster);
-    await using load = new LoadMeter(
+    await using load = await LoadMeter.start(
       cluster.nodes.map(({ address }) => `http://${address}:${PORT}/`),
       LOAD_PER_NODE,
     );

@@ -98,7 +98,7 @@ test('canaries: a new version that listens on the wrong port is rolled back with
       ...['--label', 'shoal.update.canary=1', '--label', 'shoal.update.canary.errors=5%'],
     ]);
     const urls = cluster.nodes.map(({ address }) => `http://${address}:${PORT}/`);
-    await using _load = new LoadMeter(urls, REQUESTS_PER_SECOND);
+    await using _load = await LoadMeter.start(urls, REQUESTS_PER_SECOND);
     await cluster.docker('m1', 'service', 'update', '-q', '-d', '--args', 'httpd -f -p 81 -h /www', 'web');
     const format = '{{.UpdateStatus.State}} {{.UpdateStatus.Message}}';
     const status = await waitFor('the update is rolled back', async () => {
