@@ -134,6 +134,7 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'agent/core/linux': { sees: ['proto/base', 'proto/types', 'agent/core/linux'], packages: ['koffi'] },
+  'agent/core/cdi': { sees: ['proto', 'agent/core'], packages: ['ajv', 'yaml'] },
   'agent/net': { sees: ['proto', 'agent'], packages: ['dns-packet'] },
   'agent/net/tunnel': { sees: ['proto/base', 'agent/core/linux', 'agent/net/tunnel'], packages: ['koffi'] },
   'agent/session': { sees: ['proto', 'agent'], packages: ['@peculiar/x509', 'reflect-metadata'] },

@@ -8,7 +8,7 @@ const OLD_SECURITY_MINOR_MAX = 24;
 const RUNTIME_PATHS_MINOR_MAX = 43;
 /** Up to API 1.48 `RuncCommit` and similar fields include `Expected`, and the response has no `FirewallBackend`. */
 const EXPECTED_COMMIT_MINOR_MAX = 48;
-/** Up to API 1.49 the response has the fields `BridgeNfIptables` and `BridgeNfIp6tables`. */
+/** Up to API 1.49 the response has the fields `BridgeNfIptables` and `BridgeNfIp6tables`, and no `DiscoveredDevices`. */
 const BRIDGE_FILTER_MINOR_MAX = 49;
 /** Up to API 1.51 the response has the field `KernelMemoryTCP`. */
 const KERNEL_MEMORY_MINOR_MAX = 51;
@@ -23,7 +23,11 @@ export function infoOfVersion(info: Info, minor: number): Info {
     ...rest,
     RegistryConfig: minor <= EXPECTED_COMMIT_MINOR_MAX ? withArtifacts(RegistryConfig) : RegistryConfig,
     ...(minor <= KERNEL_MEMORY_MINOR_MAX && { KernelMemoryTCP: false }),
-    ...(minor <= BRIDGE_FILTER_MINOR_MAX && { BridgeNfIptables: false, BridgeNfIp6tables: false }),
+    ...(minor <= BRIDGE_FILTER_MINOR_MAX && {
+      BridgeNfIptables: false,
+      BridgeNfIp6tables: false,
+      DiscoveredDevices: undefined,
+    }),
     ...(minor <= EXPECTED_COMMIT_MINOR_MAX && { ...expectedCommits(info), FirewallBackend: undefined }),
     ...(minor <= RUNTIME_PATHS_MINOR_MAX && { Runtimes: runtimePaths(info), CDISpecDirs: undefined }),
     ...(minor <= OLD_SECURITY_MINOR_MAX && {

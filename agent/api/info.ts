@@ -5,6 +5,7 @@ import { timestamp } from '../core/containers/record.ts';
 import type { EngineDefaults } from '../core/defaults.ts';
 import type { LimitKind } from '../core/linux/cgroups/cgroup-limits.ts';
 import { openFileCount, readSetting } from '../core/linux/settings.ts';
+import { LOG_DRIVERS } from '../core/logs/options.ts';
 import { machineLimitWarnings } from '../core/oci/missing-limits.ts';
 import { NO_SECCOMP } from '../core/oci/security.ts';
 import type { Engine } from '../core/open-engine.ts';
@@ -56,10 +57,18 @@ const FIXED = {
   RuncCommit: { ID: '' },
   InitCommit: { ID: '' },
   FirewallBackend: { Driver: 'nftables' },
-  CDISpecDirs: [],
 };
 
-function warningsOf({ net, machine, volumes }: Engine['modules'], opts: InfoOpts): readonly string[] | null {
+function devicesOf({ cdi }: Engine['modules']): Record<string, unknown> {
+  const { folders, devices } = cdi.read();
+  const found = [...devices.keys()].map((ID) => ({ Source: 'cdi', ID }));
+  return { CDISpecDirs: folders, ...(found.length > 0 && { DiscoveredDevices: found }) };
+}
+
+function warningsOf(
+  { net, machine, volumes, cdi }: Engine['modules'],
+  opts: InfoOpts,
+): readonly string[] | null {
   // Label warnings of volumes are reported here, because `docker volume create` cannot show warnings.
   const ofVolumes = volumes
     .list()
@@ -72,6 +81,7 @@ function warningsOf({ net, machine, volumes }: Engine['modules'], opts: InfoOpts
     ...(opts.warnings ?? []),
     ...(net.problems?.() ?? []),
     ...machineLimitWarnings(machine),
+    ...cdi.read().problems.map((problem) => `CDI: ${problem}`),
     ...(machine.seccomp ? [] : [NO_SECCOMP]),
     ...ofVolumes.take(LABEL_WARNINGS_MAX),
   ];
@@ -97,7 +107,7 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
       Volume: ['local', ...modules.volumeDrivers.plugins.names()],
       Network: ['bridge', 'host', 'macvlan', 'null', 'overlay'],
       Authorization: null,
-      Log: ['json-file', 'local', 'none'],
+      Log: LOG_DRIVERS,
     },
     ...limits(engine),
     Debug: opts.debug ?? false,
@@ -128,6 +138,7 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
     HttpsProxy: withoutPassword(opts.proxies?.https ?? ''),
     NoProxy: opts.proxies?.no ?? '',
     ...FIXED,
+    ...devicesOf(modules),
     Warnings: warningsOf(modules, opts),
     ...conditionsView(opts),
     SecurityOptions: [

@@ -13,7 +13,7 @@ import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
 import type { IdMaps } from './linux/security/id-map.ts';
-import { checkLogOptions, LOG_DRIVERS, logOptions } from './logs/options.ts';
+import { checkLogOptions, LOG_DRIVERS } from './logs/options.ts';
 import { checkBridgeOptions, type DriverOptions } from './networks/network-options.ts';
 import { checkedPool } from './networks/network-pools.ts';
 import type { PoolRecord } from './networks/network-record.ts';
@@ -32,6 +32,10 @@ export interface EngineOpts {
   readonly isShuttingDown?: boolean;
   /** Folders with the sockets and spec files of volume plugins; by default none. */
   readonly pluginFolders?: readonly string[];
+  /** Folders with the files of the Container Device Interface; by default none. */
+  readonly cdiFolders?: readonly string[];
+  /** By default that of systemd. */
+  readonly journalSocket?: string;
   readonly crun?: string;
   readonly conmon?: string;
   /** Number of shell processes in the pool that launches conmon and crun. */
@@ -92,10 +96,8 @@ function checkLogDefaults({ logDriver = 'json-file', logOpts = {} }: EngineDefau
     throw invalid(
       `logger: no log driver named '${logDriver}' is registered: log-driver must be one of ${LOG_DRIVERS.join(', ')}`,
     );
-  const config = { LogConfig: { Type: logDriver, Config: logOpts } };
   try {
-    checkLogOptions(config);
-    logOptions(config);
+    checkLogOptions({ LogConfig: { Type: logDriver, Config: logOpts } });
   } catch (error) {
     throw invalid(`log-opts: ${messageOf(error)}`);
   }

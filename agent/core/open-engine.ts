@@ -5,6 +5,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NodeNetwork } from '../net/node-network.ts';
+import { CdiRegistry } from './cdi/registry.ts';
 import { BundleWriter } from './containers/bundle.ts';
 import type { Container } from './containers/container.ts';
 import { emitContainer } from './containers/container-events.ts';
@@ -43,6 +44,7 @@ import { Spawner } from './linux/processes/spawner.ts';
 import { SeccompFilters } from './linux/security/seccomp.ts';
 import { UserNamespace } from './linux/security/user-namespace.ts';
 import { joinNewSessionKeyring } from './linux/sys.ts';
+import { LogForwarder } from './logs/forward/forwarder.ts';
 import { LogRotator } from './logs/rotator.ts';
 import { randomId } from './names.ts';
 import { updateLinkedHosts } from './networks/links.ts';
@@ -106,6 +108,7 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   );
   const onStarted = (container: Container): void => {
     logs.watch(container);
+    core.logForwarder.watch(container.spec);
     updateLinkedHosts(container, { containers: core.containers, bundles });
     container.stopHealth = watchHealth(container, { ...core, execs });
     watchOom(container, core);
@@ -114,7 +117,7 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
     new ExitHandler(core, {
       starter,
       onStarted,
-      onEnded: (container) => logs.finish(container),
+      onEnded: (container) => core.logForwarder.finish(container.spec).then(() => logs.finish(container)),
       remove: (container) => remover.removeLocked(container, true),
     }),
   );
@@ -128,7 +131,6 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   const steps = new StepRuns(core, { creator });
   const files = new ContainerFiles(core);
   const running = stack.move();
-  const dispose = (): Promise<void> => running.disposeAsync();
   return {
     id: engineId(core),
     modules: core,
@@ -138,7 +140,7 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
     updater,
     steps,
     files,
-    [Symbol.asyncDispose]: dispose,
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
 }
 
@@ -160,6 +162,7 @@ function makeModules(
   stack.defer(() => removeGroups(opts, cgroups));
   const { spawner, runtime } = openRuntime(opts, cgroups, { clock, log }, stack);
   stack.defer(() => closeRuntime(opts, runtime, containers));
+  const rootfs = new RootFilesystems({ dataRoot: opts.dataRoot }, { images });
   const helpers = stack.use(new FileHelpers({ silenceMsMax: opts.fileSilenceMsMax }, { clock }));
   return {
     ...{
@@ -179,7 +182,9 @@ function makeModules(
       spawner,
       runtime,
     },
-    rootfs: new RootFilesystems({ dataRoot: opts.dataRoot }, { images }),
+    rootfs,
+    cdi: new CdiRegistry(opts.cdiFolders ?? []),
+    logForwarder: stack.use(openLogForwarder(opts, { clock, random, log, machine, rootfs })),
     helpers,
     ...openVolumes(opts, { state, containers, events, clock, random, log, helpers }),
     networks: new LocalNetworks({
@@ -217,6 +222,14 @@ function openRuntime(
   const runtime = new Runtime({ execRoot, crun, conmon, keyrings }, { spawner });
   runtime.open();
   return { spawner, runtime };
+}
+
+function openLogForwarder(
+  { journalSocket = '/run/systemd/journal/socket' }: EngineOpts,
+  { machine, rootfs, ...modules }: Pick<CoreModules, 'clock' | 'random' | 'log' | 'machine' | 'rootfs'>,
+): LogForwarder {
+  const sender = { hostname: machine.hostname, pid: process.pid, journalSocket };
+  return new LogForwarder(sender, { ...modules, pathOf: (id) => rootfs.logPath(id) });
 }
 
 async function maybeOpenUserNamespace(

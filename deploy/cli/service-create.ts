@@ -48,7 +48,12 @@ function addContainerSettings(create: Command): void {
     .option('--secret <name>', 'secret to give to the containers', collectValues, [])
     .option('--config <name>', 'config to give to the containers', collectValues, [])
     .option('--privileged', 'give the containers all privileges and devices of their node', false)
-    .option('--device <path>', 'device of the node: PATH[:PATH-IN-CONTAINER][:rwm]', collectValues, [])
+    .option(
+      '--device <path>',
+      'device of the node: PATH[:PATH-IN-CONTAINER][:rwm], or a CDI name',
+      collectValues,
+      [],
+    )
     .option('--shm-size <size>', 'size of /dev/shm', parseBytes)
     .option('--pid <mode>', 'PID namespace: host')
     .option('--ipc <mode>', 'IPC namespace: host, none, private or shareable')

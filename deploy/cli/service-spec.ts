@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from 'commander';
+import { isCdiName } from '#proto/types/cdi-names.ts';
 import { parseKeyValues } from './context.ts';
 import { mountOf } from './mount-option.ts';
 import { parseFields, parseFileMode } from './option-values.ts';
@@ -154,9 +155,9 @@ function referenceOf(kind: 'secret' | 'config', text: string, idOf: SecretOrConf
     : { ConfigID: id, ConfigName: source, File };
 }
 
-/** For example `/dev/fuse`, `/dev/fuse:/dev/f` or `/dev/fuse:/dev/f:rw`. */
+/** For example `/dev/fuse`, `/dev/fuse:/dev/f`, `/dev/fuse:/dev/f:rw` or `nvidia.com/gpu=0`. */
 function deviceOf(text: string): object {
-  const [host = '', second, third] = text.split(':');
+  const [host = '', second, third] = isCdiName(text) ? [text] : text.split(':');
   const isAccess = third === undefined && second !== undefined && /^[rwm]+$/.test(second);
   return {
     PathOnHost: host,

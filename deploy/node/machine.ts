@@ -128,6 +128,7 @@ function engineOptsOf(opts: RemappedOpts & Pick<EngineOpts, 'isShuttingDown'>): 
     instance: instanceOf(opts.dataRoot) || 'default',
     defaults: opts,
     pluginFolders: opts.pluginFolders,
+    cdiFolders: opts.cdiFolders,
     ...(opts.idMaps && { idMaps: opts.idMaps }),
     isShuttingDown: opts.isShuttingDown ?? false,
     crun: runtimeProgram('crun') ?? '/usr/bin/crun',

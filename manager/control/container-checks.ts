@@ -1,4 +1,5 @@
 import { invalid } from '#proto/base/errors.ts';
+import { isCdiName } from '#proto/types/cdi-names.ts';
 import {
   checkNamespaceModes,
   checkReadOnlyOptions,
@@ -28,6 +29,7 @@ export function checkHostSettings(spec: ContainerSpec): void {
 }
 
 function checkDevice({ pathOnHost, pathInContainer, cgroupPermissions = '' }: DeviceMapping): void {
+  if (isCdiName(pathOnHost) && (pathInContainer ?? pathOnHost) === pathOnHost) return;
   for (const path of [pathOnHost, pathInContainer ?? pathOnHost])
     if (!path.startsWith('/'))
       throw invalid(`ContainerSpec: invalid device path ${JSON.stringify(path)}: it must be absolute`);

@@ -6,6 +6,7 @@ import type { Container } from '../../core/containers/container.ts';
 import { emitContainer } from '../../core/containers/container-events.ts';
 import type { LogOpts, LogRecord } from '../../core/engine.ts';
 import type { Attachment } from '../../core/execs/io.ts';
+import { logAttributes, logTag } from '../../core/logs/attributes.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { parseDetachKeys } from './detach-keys.ts';
 import { streamFrame, streamMediaType } from './frames.ts';
@@ -14,15 +15,15 @@ import { pumpInput, writeTo } from './pump.ts';
 const NS_PER_SECOND = 1_000_000_000n;
 
 /** Handles GET /containers/{id}/logs. */
-export function logs({ containers }: Engine, { ref, query, version, signal }: ApiRequest): Reply {
+export function logs({ containers, modules }: Engine, { ref, query, version, signal }: ApiRequest): Reply {
   const opts = logOpts(query);
   const container = containers.findWithLogs(ref);
-  const { Tty: tty = false, Labels } = container.spec.config;
+  const { Tty: tty = false } = container.spec.config;
   const records = containers.logs(container.id, opts, signal);
   const shape: LogShape = {
     tty,
     timestamps: boolQuery(query, 'timestamps'),
-    details: boolQuery(query, 'details') ? detailsOf(container, Labels ?? {}) : undefined,
+    details: boolQuery(query, 'details') ? detailsOf(container, modules.machine.hostname) : undefined,
   };
   return streamReply(streamMediaType(tty, version.minor), shaped(records, shape));
 }
@@ -75,15 +76,12 @@ function prefixOf({ at }: LogRecord, { timestamps, details }: LogShape): string 
   return `${timestamps ? `${at} ` : ''}${details === undefined ? '' : `${details} `}`;
 }
 
-/** Returns the labels and variables that `--log-opt labels=…` and `env=…` add to each line. */
-function detailsOf({ spec }: Container, labels: Readonly<Record<string, string>>): string {
-  const { labels: labelNames = '', env: envNames = '' } = spec.hostConfig.LogConfig?.Config ?? {};
-  const env = new Map((spec.config.Env ?? []).map((entry) => [entry.split('=', 1)[0] as string, entry]));
-  const chosen = [
-    ...labelNames.split(',').flatMap((name) => (name in labels ? [`${name}=${labels[name]}`] : [])),
-    ...envNames.split(',').flatMap((name) => env.get(name) ?? []),
-  ];
-  return chosen.sort().join(',');
+/** Returns what the log options add to each line. The client splits it at `,` and `=`, so names and values are escaped. */
+function detailsOf({ spec }: Container, hostname: string): string {
+  const details = logAttributes(spec);
+  if (spec.hostConfig.LogConfig?.Config?.tag) details.set('tag', logTag(spec, hostname));
+  const pairs = [...details].toSorted(([a], [b]) => (a < b ? -1 : 1));
+  return pairs.map((pair) => new URLSearchParams([pair]).toString()).join(',');
 }
 
 /** Handles POST /containers/{id}/attach: the connection then carries the container's streams. */

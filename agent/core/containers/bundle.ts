@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
+import { withCdiEdits } from '../cdi/edits.ts';
+import { requestedEdits } from '../cdi/requests.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { type EngineOpts, engineGroup, resolverOf } from '../defaults.ts';
 import { accountsIn } from '../files/accounts.ts';
@@ -27,7 +29,7 @@ import type { ContainerSpec, MountPoint } from './record.ts';
 
 type Modules = Pick<
   CoreModules,
-  'opts' | 'log' | 'machine' | 'containers' | 'networks' | 'seccomp' | 'runtime' | 'userNamespace'
+  'opts' | 'log' | 'machine' | 'containers' | 'networks' | 'seccomp' | 'runtime' | 'userNamespace' | 'cdi'
 >;
 
 const INIT_PROGRAMS = [
@@ -84,7 +86,7 @@ export class BundleWriter {
     { sandbox, sources, mounts }: Prepared,
     filter: string | undefined,
   ): OciConfig {
-    const { opts, machine, containers } = this.#modules;
+    const { opts, machine, containers, cdi } = this.#modules;
     const { config, hostConfig } = spec;
     const withInit = hostConfig.Init ?? opts.defaults?.container?.init ?? false;
     const command = [spec.path, ...spec.args];
@@ -121,7 +123,7 @@ export class BundleWriter {
       ...(propagation === undefined ? {} : { rootfsPropagation: propagation }),
       ...(users === undefined ? {} : { idMaps: users.maps }),
     };
-    return ociConfig(plan);
+    return requestedEdits(hostConfig, () => cdi.read()).reduce(withCdiEdits, ociConfig(plan));
   }
 
   /** Returns the hostname. A container that joins another container's network namespace inherits its hostname. */

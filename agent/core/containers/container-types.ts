@@ -83,7 +83,12 @@ interface DeviceThrottle {
 /** A request for devices such as `--gpus`. */
 export interface DeviceRequest {
   readonly Driver?: string;
+  /** -1 for all. */
+  readonly Count?: number;
+  readonly DeviceIDs?: readonly string[] | null;
+  /** Alternatives, each with the capabilities that the driver must have. */
   readonly Capabilities?: readonly (readonly string[])[] | null;
+  readonly Options?: Readonly<Record<string, string>> | null;
 }
 
 export interface HostConfig {

@@ -14,8 +14,8 @@ interface Modules {
   readonly starter: Starter;
   /** Starts the health check, log rotation and memory watch; called after every start. */
   readonly onStarted: (container: Container) => void;
-  /** Rotates the container's log a last time. */
-  readonly onEnded: (container: Container) => void;
+  /** Sends the last lines of the container's log, and rotates it a last time. */
+  readonly onEnded: (container: Container) => Promise<void>;
   /** Removes a container with `--rm`. */
   readonly remove: (container: Container) => Promise<void>;
 }
@@ -113,7 +113,7 @@ export class ExitHandler implements Disposable {
     // The state is written before the exit file is deleted: after a crash in between, one of them still reports the
     // exit.
     await settleBoth(this.#storeExit(container, after), starter.releaseResources(container, sandbox));
-    this.#modules.onEnded(container);
+    await this.#modules.onEnded(container);
     container.io.finish();
     if (sawMore) emitContainer(events, container, 'oom');
     emitContainer(events, container, 'die', {

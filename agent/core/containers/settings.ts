@@ -5,7 +5,7 @@ import { checkSecurityOption, checkShmSize } from '#proto/types/container-rules.
 import { type EngineDefaults, logConfigOf } from '../defaults.ts';
 import type { Machine } from '../linux/machine.ts';
 import { signalNumber } from '../linux/processes/signals.ts';
-import { checkLogOptions, LOG_DRIVERS } from '../logs/options.ts';
+import { checkLogOptions } from '../logs/options.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { MASKED_PATHS, READONLY_PATHS } from '../oci/config.ts';
 import { missingLimitWarnings, withoutMissingLimits } from '../oci/missing-limits.ts';
@@ -154,9 +154,6 @@ export function checkConfig(config: ContainerConfig, hostConfig: HostConfig, mac
   if (!machine.seccomp) refuseNamedSeccomp(hostConfig);
   if ('' in (hostConfig.Annotations ?? {}))
     throw invalid('invalid Annotations: the empty string is not permitted as an annotation key');
-  const driver = hostConfig.LogConfig?.Type ?? '';
-  if (driver !== '' && !LOG_DRIVERS.includes(driver))
-    throw invalid(`logger: no log driver named '${driver}' is registered`);
   checkLogOptions(hostConfig);
   checkModes(hostConfig);
   const { OomScoreAdj: score = 0, ShmSize: shm = 0 } = hostConfig;

@@ -53,6 +53,7 @@ export type StarterModules = Pick<
   | 'events'
   | 'helpers'
   | 'attachable'
+  | 'logForwarder'
   | 'net'
   | 'networks'
   | 'runtime'
@@ -97,8 +98,9 @@ export class Starter implements AsyncDisposable {
   }
 
   async #startOrThrow(container: Container, files: readonly MemoryFile[]): Promise<void> {
-    const { runtime, rootfs, cgroupMoves, networks, helpers, volumeDrivers } = this.#core;
+    const { runtime, rootfs, cgroupMoves, networks, helpers, volumeDrivers, logForwarder } = this.#core;
     cgroupMoves.prepareMove();
+    await logForwarder.requireTarget(container.spec);
     const attachments = await this.#resolveSettings(container);
     const { spec } = container;
     const bundle = runtime.bundle(spec.id);

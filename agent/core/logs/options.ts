@@ -1,14 +1,33 @@
 import { invalid } from '#proto/base/errors.ts';
 import type { HostConfig } from '../containers/container-types.ts';
+import { ATTRIBUTE_OPTIONS, checkAttributeOptions } from './attributes.ts';
+import { SYSLOG_OPTIONS, syslogSettings } from './forward/syslog-options.ts';
 
 const MIB = 1024 * 1024;
 
+/** Options of the file that a forwarding driver sends its lines from. Docker calls it the cache. */
+const CACHE_OPTIONS = ['cache-disabled', 'cache-max-size', 'cache-max-file', 'cache-compress'];
+const FILE_OPTIONS = ['max-size', 'max-file', 'compress'];
+/** Containers never wait for their log, so these options of every driver change nothing. */
+const MODE_OPTIONS = ['mode', 'max-buffer-size'];
+
+const OPTIONS = {
+  journald: [...CACHE_OPTIONS, ...MODE_OPTIONS, ...ATTRIBUTE_OPTIONS],
+  'json-file': [...FILE_OPTIONS, ...MODE_OPTIONS, ...ATTRIBUTE_OPTIONS],
+  local: [...FILE_OPTIONS, ...MODE_OPTIONS, ...ATTRIBUTE_OPTIONS],
+  none: undefined,
+  syslog: [...CACHE_OPTIONS, ...MODE_OPTIONS, ...ATTRIBUTE_OPTIONS, ...SYSLOG_OPTIONS],
+} as const;
+
+type LogDriver = keyof typeof OPTIONS;
+type WithLogConfig = Pick<HostConfig, 'LogConfig'>;
+
 /** Log drivers that Shoal supports. */
-export const LOG_DRIVERS: readonly string[] = ['json-file', 'local', 'none'];
+export const LOG_DRIVERS: readonly string[] = Object.keys(OPTIONS);
 
 /** Log driver and rotation limits of a container. */
 export interface LogSettings {
-  readonly driver: 'json-file' | 'local' | 'none';
+  readonly driver: LogDriver;
   /** Size at which a log file is rotated; absent for no limit. */
   readonly bytesMax?: number;
   /** Number of log files, including the current one. */
@@ -17,43 +36,45 @@ export interface LogSettings {
 
 const UNITS: Readonly<Record<string, number>> = { '': 1, b: 1, k: 1024, m: MIB, g: 1024 * MIB };
 
-/** Parses `--log-driver` and `--log-opt max-size, max-file`. Throws INVALID_ARGUMENT for invalid values. */
-export function logOptions({ LogConfig }: Pick<HostConfig, 'LogConfig'>): LogSettings {
-  const driver = LogConfig?.Type || 'json-file';
-  const options = LogConfig?.Config ?? {};
-  const size = options['max-size'];
-  const files = Number(options['max-file'] ?? (driver === 'local' ? 5 : 1));
-  if (!Number.isInteger(files) || files < 1)
-    throw invalid(`invalid value for max-file: ${options['max-file']}: must be 1 or more`);
+/** Parses `--log-driver` and the options that limit its files. Throws INVALID_ARGUMENT for invalid values. */
+export function logOptions({ LogConfig }: WithLogConfig): LogSettings {
+  const driver = driverOf(LogConfig?.Type);
   if (driver === 'none') return { driver, filesMax: 1 };
-  if (driver === 'local') return { driver, bytesMax: size ? parseSize(size) : 20 * MIB, filesMax: files };
-  return {
-    driver: 'json-file',
-    filesMax: files,
-    ...(size && size !== '-1' ? { bytesMax: parseSize(size) } : {}),
-  };
+  const prefix = driver === 'journald' || driver === 'syslog' ? 'cache-' : '';
+  const { [`${prefix}max-size`]: size, [`${prefix}max-file`]: files } = LogConfig?.Config ?? {};
+  const filesMax = Number(files ?? (driver === 'json-file' ? 1 : 5));
+  if (!Number.isInteger(filesMax) || filesMax < 1)
+    throw invalid(`invalid value for ${prefix}max-file: ${files}: must be 1 or more`);
+  if (driver === 'json-file' && (!size || size === '-1')) return { driver, filesMax };
+  return { driver, bytesMax: size ? parseSize(size, `${prefix}max-size`) : 20 * MIB, filesMax };
 }
 
-const OPTIONS: Readonly<Record<string, readonly string[]>> = {
-  'json-file': [
-    ...['max-size', 'max-file', 'compress', 'mode', 'max-buffer-size'],
-    ...['labels', 'labels-regex', 'env', 'env-regex', 'tag'],
-  ],
-  local: ['max-size', 'max-file', 'compress', 'mode', 'max-buffer-size'],
-};
-
-/** Throws INVALID_ARGUMENT for an option that the driver does not have. */
-export function checkLogOptions({ LogConfig }: Pick<HostConfig, 'LogConfig'>): void {
-  const driver = LogConfig?.Type || 'json-file';
-  const known = OPTIONS[driver];
-  const unknown = Object.keys(LogConfig?.Config ?? {}).find((name) => known && !known.includes(name));
+/** Throws INVALID_ARGUMENT for an unknown driver, an option that the driver does not have, or an invalid value. */
+export function checkLogOptions(config: WithLogConfig): void {
+  const { driver } = logOptions(config);
+  const known: readonly string[] | undefined = OPTIONS[driver];
+  if (known === undefined) return;
+  const options = config.LogConfig?.Config ?? {};
+  const unknown = Object.keys(options).find((name) => !known.includes(name));
   if (unknown !== undefined) throw invalid(`unknown log opt '${unknown}' for ${driver} log driver`);
+  if (/^(1|t|true)$/i.test(options['cache-disabled'] ?? ''))
+    throw invalid(
+      `cache-disabled: the ${driver} log driver sends its lines from that file. Limit it with cache-max-size and cache-max-file`,
+    );
+  checkAttributeOptions(options);
+  if (driver === 'syslog') syslogSettings(options);
 }
 
-function parseSize(text: string): number {
-  const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([bkmg]?)b?$/i.exec(text) ?? [];
+function driverOf(name: string | undefined): LogDriver {
+  if (!name) return 'json-file';
+  if (LOG_DRIVERS.includes(name)) return name as LogDriver;
+  throw invalid(`logger: no log driver named '${name}' is registered: expected ${LOG_DRIVERS.join(', ')}`);
+}
+
+function parseSize(text: string, option: string): number {
+  const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([bkmg]?)i?b?$/i.exec(text) ?? [];
   const bytes = Number(number) * (UNITS[unit.toLowerCase()] ?? 1);
   if (number === '' || bytes < 1)
-    throw invalid(`invalid size: '${text}': max-size takes a number and a unit, such as 10m`);
+    throw invalid(`invalid size: '${text}': ${option} takes a number and a unit, such as 10m`);
   return Math.floor(bytes);
 }

@@ -7,6 +7,8 @@ import { LineCutter, nanosecondsOf, type ParsedRecord, parseRecord } from './for
 const PIECE_BYTES = 64 * 1024;
 /** Number of bytes at the end of the newest file that are searched first for the last lines. */
 const TAIL_BYTES = 1024 * 1024;
+/** Times of files are coarser than those of records. */
+const FILE_TIME_SLACK_MS = 2_000;
 
 /**
  * Yields the kept output of a container, oldest record first, from all rotated files. With `follow`, continues with
@@ -38,6 +40,23 @@ export async function* readLog(
       if (!skipping(record) && wanted(record)) yield record;
     }
   }
+}
+
+/**
+ * Yields the records of all files that were written since `sinceMs`, which may begin earlier, and then new output, like
+ * `readLog`.
+ */
+export async function* followLog(
+  path: string,
+  sinceMs: number,
+  ended: AbortSignal,
+  signal: AbortSignal,
+): AsyncGenerator<ParsedRecord> {
+  for (const file of (await logFiles(path)).slice(0, -1)) {
+    const writtenMs = (await stat(file).catch(() => undefined))?.mtimeMs ?? 0;
+    if (writtenMs + FILE_TIME_SLACK_MS >= sinceMs) yield* fileRecords(file, 0, signal);
+  }
+  yield* followed(path, 0, ended, signal);
 }
 
 /** Returns the existing files of a log, oldest first: `log.2`, `log.1`, `log`. */

@@ -3,8 +3,8 @@ import type { ContainerConfig, HostConfig } from '../containers/container-types.
 import type { Machine } from '../linux/machine.ts';
 import { type IdMaps, type IdRange, idCount } from '../linux/security/id-map.ts';
 import { requestedCapabilities } from './capabilities.ts';
-import { devicesOf, type PassedDevice } from './devices.ts';
-import { bindMount, defaultMounts, replacesDev, sortedMounts } from './mounts.ts';
+import { boundDevice, devicesOf } from './devices.ts';
+import { defaultMounts, replacesDev, sortedMounts } from './mounts.ts';
 import { resourcesOf, rlimitsOf } from './resources.ts';
 import type { OciConfig, OciIdMapping, OciMount, OciNamespace, OciProcess } from './types.ts';
 import type { ResolvedUser } from './user.ts';
@@ -99,14 +99,6 @@ function systemMounts({ hostConfig, mounts }: ContainerPlan): OciMount[] {
     writableCgroups: securitySwitch(hostConfig.SecurityOpt, 'writable-cgroups'),
   });
   return replacesDev(mounts) ? usual.filter(({ destination }) => !destination.startsWith('/dev/')) : usual;
-}
-
-/**
- * The kernel refuses to open device nodes that were created in a user namespace, so the host's nodes are
- * bind-mounted.
- */
-function boundDevice({ source, node }: PassedDevice): OciMount {
-  return bindMount(source, node.path, ['bind', 'rw', 'nosuid', 'noexec']);
 }
 
 function initProcess(plan: ContainerPlan): OciProcess {

@@ -1,9 +1,11 @@
 import { lstatSync, readdirSync, realpathSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
+import { isCdiName } from '#proto/types/cdi-names.ts';
 import { splitDeviceRule } from '#proto/types/container-rules.ts';
 import type { HostConfig } from '../containers/container-types.ts';
-import type { OciDevice, OciDeviceRule } from './types.ts';
+import { bindMount } from './mounts.ts';
+import type { OciDevice, OciDeviceRule, OciMount } from './types.ts';
 
 const CHARACTER = 'c' as const;
 const BLOCK = 'b' as const;
@@ -43,13 +45,14 @@ export interface PassedDevice {
   readonly node: OciDevice;
 }
 
-/** Returns the device nodes of a container and its device access rules. */
+/** Returns the device nodes of a container and its device access rules, without those of CDI devices. */
 export function devicesOf(config: HostConfig): { nodes: PassedDevice[]; rules: readonly OciDeviceRule[] } {
   if (config.Privileged)
     return { nodes: hostDevices('/dev'), rules: [{ allow: true, type: 'a', access: 'rwm' }] };
   const nodes: PassedDevice[] = [];
   const rules: OciDeviceRule[] = [...DEFAULT_RULES];
   for (const { PathOnHost, PathInContainer, CgroupPermissions } of config.Devices ?? []) {
+    if (isCdiName(PathOnHost)) continue;
     for (const device of devicesAt(PathOnHost, PathInContainer || PathOnHost)) {
       nodes.push(device);
       const { type, major, minor } = device.node;
@@ -57,6 +60,14 @@ export function devicesOf(config: HostConfig): { nodes: PassedDevice[]; rules: r
     }
   }
   return { nodes, rules: [...rules, ...(config.DeviceCgroupRules ?? []).map(parseDeviceRule)] };
+}
+
+/**
+ * The kernel refuses to open device nodes that were created in a user namespace, so the host's nodes are
+ * bind-mounted.
+ */
+export function boundDevice({ source, node }: PassedDevice): OciMount {
+  return bindMount(source, node.path, ['bind', 'rw', 'nosuid', 'noexec']);
 }
 
 /** Parses a rule such as `c 1:3 rwm` or `a *:* r`. Throws INVALID_ARGUMENT for any other text. */
@@ -73,16 +84,24 @@ export function parseDeviceRule(rule: string): OciDeviceRule {
 
 /** Returns the device at a host path, or all devices below it if it is a folder. */
 function devicesAt(host: string, inside: string): PassedDevice[] {
-  let real: string;
+  const real = realPathOf(host);
+  return lstatSync(real).isDirectory() ? hostDevices(real, inside) : [hostDevice(host, inside)];
+}
+
+/** Returns the device at a host path. Throws FAILED_PRECONDITION if there is none. */
+export function hostDevice(host: string, inside: string): PassedDevice {
+  const source = realPathOf(host);
+  const node = deviceNode(source, inside);
+  if (node === undefined) throw gathering(host, 'not a device node');
+  return { source, node };
+}
+
+function realPathOf(host: string): string {
   try {
-    real = realpathSync(host);
+    return realpathSync(host);
   } catch {
     throw gathering(host, 'no such file or directory');
   }
-  if (lstatSync(real).isDirectory()) return hostDevices(real, inside);
-  const node = deviceNode(real, inside);
-  if (node === undefined) throw gathering(host, 'not a device node');
-  return [{ source: real, node }];
 }
 
 function gathering(path: string, reason: string): ShoalError {

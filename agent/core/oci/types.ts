@@ -85,6 +85,14 @@ export interface OciBlockIo {
   readonly throttleWriteIOPSDevice?: readonly Throttled[];
 }
 
+export interface OciHook {
+  readonly path: string;
+  readonly args?: readonly string[];
+  readonly env?: readonly string[];
+  /** In seconds. */
+  readonly timeout?: number;
+}
+
 export interface OciConfig {
   readonly ociVersion: '1.0.2';
   readonly process: OciProcess;
@@ -92,6 +100,8 @@ export interface OciConfig {
   readonly hostname?: string;
   readonly domainname?: string;
   readonly mounts: readonly OciMount[];
+  /** Programs that crun runs, by the step of the start. */
+  readonly hooks?: Readonly<Record<string, readonly OciHook[]>>;
   readonly linux: {
     readonly cgroupsPath: string;
     readonly resources: OciResources;

@@ -19,7 +19,7 @@ import {
 import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import type { PortWaits } from './port-waits.ts';
-import { isDevicePath, type ResourceClaims } from './resource-claims.ts';
+import { isDevice, type ResourceClaims } from './resource-claims.ts';
 import { containerOf, TASK_LABEL } from './spec.ts';
 import type { TaskFiles } from './task-files.ts';
 
@@ -62,9 +62,7 @@ export class ContainerController implements TaskController {
     await claims.claim(this.#context, async (resources) => {
       const { name, request, extras } = containerOf(this.#context, {
         resources,
-        devices: resources.flatMap((each) =>
-          'named' in each && isDevicePath(each.named) ? [each.named] : [],
-        ),
+        devices: resources.flatMap((each) => ('named' in each && isDevice(each.named) ? [each.named] : [])),
       });
       const create = (): Promise<unknown> => containers.create(name, request, extras);
       await (this.#needsInstances() ? instances.createOn(this.#context.networks, create) : create());

@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { isCdiName } from '#proto/types/cdi-names.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { GenericResource } from '#proto/types/specs.ts';
 import type { ContainerSummary, Containers } from '../../core/engine.ts';
@@ -56,9 +57,9 @@ function willRun({ state: { Running, Status, ExitCode } }: ContainerSummary): bo
   return Running || (Status === 'created' && ExitCode === 0);
 }
 
-/** Returns whether a named resource is the path of a device, which the container then gets. */
-export function isDevicePath(name: string): boolean {
-  if (!name.startsWith('/')) return false;
+/** Returns whether a named resource is the path or the CDI name of a device, which the container then gets. */
+export function isDevice(name: string): boolean {
+  if (!name.startsWith('/')) return isCdiName(name);
   const stats = statSync(name, { throwIfNoEntry: false });
   return stats !== undefined && (stats.isCharacterDevice() || stats.isBlockDevice());
 }

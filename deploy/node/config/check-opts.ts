@@ -4,6 +4,7 @@ import { checkDefaults } from '#agent/core/defaults.ts';
 import { mirrorUrl } from '#agent/core/registry/endpoints.ts';
 import { networksIn } from '#agent/core/registry/networks.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
+import { isCdiName } from '#proto/types/cdi-names.ts';
 import { hostPortOf } from '../swarm/addresses.ts';
 import type { DaemonOpts } from './flags.ts';
 
@@ -49,7 +50,9 @@ function checkInsecureRegistry(text: string): void {
 }
 
 function checkGenericResource(text: string): void {
-  if (!/^[^=]+=[^=]+$/.test(text)) throw new Error(`found "${text}", expected KIND=COUNT or KIND=NAME`);
+  const [kind, value = ''] = text.split(/=(.*)/s);
+  if (!kind || !(/^[^=]+$/.test(value) || isCdiName(value)))
+    throw new Error(`found "${text}", expected KIND=COUNT or KIND=NAME`);
 }
 
 function checkListenAddress(text: string): void {

@@ -57,6 +57,8 @@ export interface DaemonOpts extends HostOpts {
   readonly usernsRemap?: string;
   /** Folders with the sockets and spec files of volume plugins. */
   readonly pluginFolders: readonly string[];
+  /** Folders with the files of the Container Device Interface. */
+  readonly cdiFolders: readonly string[];
   /** Makes the node act as another release of Shoal, in what it reports and which state it can read. Only tests set it. */
   readonly release?: string;
 }
@@ -81,6 +83,7 @@ const DEFAULTS = {
   pidFile: '/run/shoal.pid',
   host: 'unix:///run/shoal/docker.sock',
   pluginFolders: ['/run/docker/plugins', '/etc/docker/plugins', '/usr/lib/docker/plugins'],
+  cdiFolders: ['/etc/cdi', '/var/run/cdi'],
 } as const;
 
 /** The daemon's configuration, and the settings that have no effect. */
@@ -164,6 +167,7 @@ interface Values {
   readonly mtu?: number;
   readonly 'cgroup-parent'?: string;
   readonly 'userns-remap'?: string;
+  readonly 'cdi-spec-dirs'?: readonly string[];
   readonly 'volume-plugin-dirs'?: readonly string[];
 }
 
@@ -196,6 +200,7 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
     executor: values.executor ?? 'container',
     genericResources: values['node-generic-resources'] ?? [],
     pluginFolders: values['volume-plugin-dirs'] ?? DEFAULTS.pluginFolders,
+    cdiFolders: values['cdi-spec-dirs'] ?? DEFAULTS.cdiFolders,
     ...present('metricsAddr', values['metrics-addr']),
     ...present('networkOptions', values['default-network-opts']),
     ...present('mtu', values.mtu || undefined),

@@ -65,7 +65,6 @@ const ROWS: readonly Row[] = [
   ['raw-logs', SWITCH, LOG],
   ['cpu-rt-period cpu-rt-runtime', NUMBER, 'containers have no realtime share of processors'],
   ['selinux-enabled', SWITCH, 'containers get no SELinux labels'],
-  ['cdi-spec-dirs:cdi-spec-dir', LIST, 'devices are given by path'],
   ['experimental', SWITCH, API],
   ['api-cors-header min-api-version', TEXT, API],
   ['deprecated-key-path', TEXT, API],

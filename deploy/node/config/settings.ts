@@ -265,6 +265,13 @@ const CONTAINERS: readonly Row[] = [
   ],
   ['userns-remap', '--userns-remap <user>', TEXT, 'run containers as other users: default, or user[:group]'],
   [
+    'cdi-spec-dirs',
+    '--cdi-spec-dir <dir>',
+    LIST,
+    'folder with the files that describe GPUs and other devices (CDI)',
+    '/etc/cdi, /var/run/cdi',
+  ],
+  [
     'volume-plugin-dirs',
     '--volume-plugin-dir <dir>',
     LIST,

@@ -1,5 +1,6 @@
 import { availableParallelism, totalmem } from 'node:os';
 import { NODE_PLATFORM } from '#agent/core/image/platform.ts';
+import { LOG_DRIVERS } from '#agent/core/logs/options.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { GenericResource } from '#proto/types/specs.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';
@@ -11,7 +12,7 @@ const CPU_NANOS = 1_000_000_000;
 /** The engine's drivers, which services may require of a node. */
 const PLUGINS = [
   ...['bridge', 'host', 'null', 'overlay'].map((name) => ({ type: 'Network', name })),
-  ...['json-file', 'local', 'none'].map((name) => ({ type: 'Log', name })),
+  ...LOG_DRIVERS.map((name) => ({ type: 'Log', name })),
   { type: 'Volume', name: 'local' },
 ];
 
@@ -55,6 +56,6 @@ function labelsOf(items: readonly string[]): Record<string, string> {
 
 /** Parses `gpu=2` (a count) or `gpu=UUID1` (a name). */
 function genericOf(item: string): GenericResource {
-  const [kind = '', value = ''] = item.split('=', 2);
+  const [kind = '', value = ''] = item.split(/=(.*)/s);
   return /^\d+$/.test(value) ? { kind, count: Number(value) } : { kind, named: value };
 }

@@ -75,6 +75,8 @@ export class EngineLab implements AsyncDisposable {
         instance: this.instance,
         spawnWorkers: 2,
         pluginFolders: [join(this.folder, 'plugins')],
+        cdiFolders: [join(this.folder, 'cdi')],
+        journalSocket: join(this.folder, 'journal'),
         ...this.#opts,
       },
       { clock: systemClock, random: systemRandom, log: nullLog, images: this.images, net: this.network },

@@ -7,15 +7,17 @@ import { streamOf } from './raw-stream.ts';
 /** conmon's read buffer for one packet. */
 const PACKET_BYTES_MAX = 32_768;
 
-/** A SOCK_SEQPACKET connection, which preserves packet boundaries. Each 'data' event is one packet. */
+const TYPES = { seqpacket: SOCKET_CONSTANTS.SEQPACKET, datagram: 2 } as const;
+
+/** A connection to a Unix socket that preserves packet boundaries. Each 'data' event is one packet. */
 export class PacketSocket {
   readonly socket: Socket;
 
   /** Connects immediately. `path` may exceed the length limit of socket addresses. */
-  constructor(path: string) {
+  constructor(path: string, type: keyof typeof TYPES = 'seqpacket') {
     const fd = rawSocket.open(
       SOCKET_CONSTANTS.AF_UNIX,
-      SOCKET_CONSTANTS.SEQPACKET | SOCKET_CONSTANTS.NONBLOCK | SOCKET_CONSTANTS.CLOEXEC,
+      TYPES[type] | SOCKET_CONSTANTS.NONBLOCK | SOCKET_CONSTANTS.CLOEXEC,
       0,
     );
     try {

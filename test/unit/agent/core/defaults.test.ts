@@ -59,7 +59,7 @@ test('bridge: its address is the gateway of its subnet', (t) => {
 });
 
 const refused: readonly [string, EngineDefaults, RegExp][] = [
-  ['an unknown log driver', { logDriver: 'syslog' }, /no log driver named 'syslog'/],
+  ['an unknown log driver', { logDriver: 'gelf' }, /no log driver named 'gelf'/],
   [
     'a nameserver that is no IP address',
     { dns: ['dns.example'] },

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { ContainerSummary } from '#agent/core/engine.ts';
-import { isDevicePath, ResourceClaims } from '#agent/exec/container/resource-claims.ts';
+import { isDevice, ResourceClaims } from '#agent/exec/container/resource-claims.ts';
 import { type TaskContext, TemporaryError } from '#agent/exec/executor.ts';
 
 const gpu = (named: string) => ({ kind: 'gpu', named });
@@ -54,6 +54,7 @@ test('claim: without a free resource, the task tries again later', async (t) => 
 });
 
 test('device path: only a path at which there is a device', (t) => {
-  t.true(isDevicePath('/dev/null'));
-  for (const name of ['UUID1', 'null', '/dev', '/dev/no-such-device']) t.false(isDevicePath(name), name);
+  t.true(isDevice('/dev/null'));
+  t.true(isDevice('nvidia.com/gpu=0'));
+  for (const name of ['UUID1', 'null', '/dev', '/dev/no-such-device']) t.false(isDevice(name), name);
 });

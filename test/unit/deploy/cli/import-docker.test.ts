@@ -60,8 +60,8 @@ test('what Shoal lacks is reported with the reason; what it has already is left 
       { ...network, Name: 'odd', Driver: 'weave' },
     ],
     containers: [
-      container('gpu', { HostConfig: { DeviceRequests: [{ Driver: 'nvidia' }] } }),
-      container('logs', { HostConfig: { LogConfig: { Type: 'syslog' } } }),
+      container('quota', { HostConfig: { StorageOpt: { size: '1G' } } }),
+      container('logs', { HostConfig: { LogConfig: { Type: 'gelf' } } }),
       container('task', { Config: { Image: 'web', Labels: { 'com.docker.swarm.task.id': 'x' } } }),
       container('had', { State: { Running: true } }),
     ],
@@ -87,13 +87,13 @@ test('what Shoal lacks is reported with the reason; what it has already is left 
   t.deepEqual(plan.starts, ['had']);
   const expected = [
     /^containers of swarm services/,
-    /^container gpu: .*nvidia/,
+    /^container quota: --storage-opt/,
     /^image had:1: Shoal has another/,
   ];
   expected.push(
     /^volume far: its driver rexray/,
     /^network odd: its driver weave/,
-    /^container logs: log driver syslog/,
+    /^container logs: log driver gelf/,
   );
   t.is(plan.lost.length, expected.length, plan.lost.join('\n'));
   for (const [at, pattern] of expected.entries()) t.regex(plan.lost[at] ?? '', pattern);

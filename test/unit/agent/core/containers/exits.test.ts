@@ -29,7 +29,7 @@ function running(overrides: Partial<ContainerStorage>) {
   const exits = new ExitHandler(parts as unknown as ConstructorParameters<typeof ExitHandler>[0], {
     starter: starter as unknown as ConstructorParameters<typeof ExitHandler>[1]['starter'],
     onStarted: () => undefined,
-    onEnded: () => undefined,
+    onEnded: () => Promise.resolve(),
     remove: async () => undefined,
   });
   return { container, exits, reported };

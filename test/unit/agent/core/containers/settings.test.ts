@@ -161,9 +161,9 @@ test('warnings: block I/O weights are discarded if the machine does not support 
 
 const unsupported: readonly [string, HostConfig, RegExp][] = [
   [
-    'device requests',
-    { DeviceRequests: [{ Capabilities: [['gpu', 'x'], ['y']] }] },
-    /could not select device driver "" with capabilities: \[\[gpu x\] \[y\]\]/,
+    'options of devices',
+    { DeviceRequests: [{ Options: { a: 'b' } }] },
+    /unexpected options in device request/,
   ],
   ['storage options', { StorageOpt: { size: '1G' } }, /--storage-opt is supported only for/],
   ['an unknown user namespace mode', { UsernsMode: 'private' }, /invalid user namespace mode: private/],

@@ -22,7 +22,7 @@ function check(settings: object): ReturnType<typeof readFlags>['opts'] {
 const text = fileWith('text', 'no certificate');
 
 const REFUSED: readonly (readonly [settings: object, message: RegExp])[] = [
-  [{ 'log-driver': 'journald' }, /'journald'.*log-driver must be one of json-file, local, none/],
+  [{ 'log-driver': 'fluentd' }, /'fluentd'.*log-driver must be one of journald, json-file, local/],
   [{ 'log-opts': { 'max-size': '10 megs' } }, /log-opts: invalid size: '10 megs'.*such as 10m/],
   [{ 'log-opts': { 'max-file': '0' } }, /log-opts: invalid value for max-file: 0/],
   [{ 'log-opts': { maxsize: '10m' } }, /log-opts: unknown log opt 'maxsize'/],

@@ -1,0 +1,70 @@
+import { invalid, messageOf } from '#proto/base/errors.ts';
+import { executeTemplate, type TemplateFunctions } from '#proto/go-template/execute.ts';
+import { parseTemplate } from '#proto/go-template/parse.ts';
+import type { ContainerSpec } from '../containers/record.ts';
+import { shortId } from '../image/digest.ts';
+
+/* What a log says of its container: the tag, and chosen labels and variables. */
+
+export const ATTRIBUTE_OPTIONS = ['tag', 'labels', 'labels-regex', 'env', 'env-regex'];
+
+type Options = Readonly<Record<string, string>>;
+export type LoggedContainer = Pick<
+  ContainerSpec,
+  'id' | 'name' | 'imageId' | 'path' | 'args' | 'config' | 'hostConfig'
+>;
+
+const TAG_FUNCTIONS: TemplateFunctions = {
+  lower: (text = '') => String(text).toLowerCase(),
+  upper: (text = '') => String(text).toUpperCase(),
+  truncate: (text = '', length = 0) => String(text).slice(0, Number(length)),
+};
+
+/** Throws INVALID_ARGUMENT for a tag that is no template, or a pattern that is no regular expression. */
+export function checkAttributeOptions(options: Options): void {
+  parseTemplate(options.tag ?? '');
+  for (const option of ['labels-regex', 'env-regex']) patternOf(options, option);
+}
+
+/** Returns the expanded `--log-opt tag`; by default the container's short id. */
+export function logTag(container: LoggedContainer, hostname: string): string {
+  const { id, name, imageId, path, args, config, hostConfig } = container;
+  const image = config.Image ?? '';
+  const fields = {
+    ...{ ID: shortId(id), FullID: id, ContainerID: id, Name: name, ContainerName: `/${name}` },
+    ...{ ImageID: shortId(imageId), ImageFullID: imageId, ImageName: image, ContainerImageName: image },
+    ...{ Command: [path, ...args].join(' '), Hostname: hostname, DaemonName: 'docker' },
+    ContainerLabels: new Map(Object.entries(config.Labels ?? {})),
+  };
+  return executeTemplate(hostConfig.LogConfig?.Config?.tag || '{{.ID}}', fields, TAG_FUNCTIONS);
+}
+
+/** Returns the labels and variables that the log options choose. A variable replaces a label of the same name. */
+export function logAttributes({ config, hostConfig }: LoggedContainer): Map<string, string> {
+  const options = hostConfig.LogConfig?.Config ?? {};
+  const variables = (config.Env ?? [])
+    .filter((entry) => entry.includes('='))
+    .map((entry) => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)] as const);
+  return new Map([
+    ...Object.entries(config.Labels ?? {}).filter(chosenBy(options, 'labels')),
+    ...variables.filter(chosenBy(options, 'env')),
+  ]);
+}
+
+function chosenBy(options: Options, option: string): (entry: readonly [string, string]) => boolean {
+  const names = options[option]?.split(',') ?? [];
+  const pattern = patternOf(options, `${option}-regex`);
+  return ([name]) => names.includes(name) || pattern?.test(name) === true;
+}
+
+function patternOf(options: Options, option: string): RegExp | undefined {
+  const text = options[option];
+  if (!text) return undefined;
+  // Go writes the flag for any case into the pattern.
+  const [, anyCase, source = ''] = /^(\(\?i\))?(.*)$/s.exec(text) ?? [];
+  try {
+    return new RegExp(source, anyCase === undefined ? '' : 'i');
+  } catch (error) {
+    throw invalid(`invalid value for ${option}: ${messageOf(error)}`);
+  }
+}

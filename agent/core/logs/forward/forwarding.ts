@@ -1,0 +1,142 @@
+import { existsSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { backoffMs } from '#proto/base/backoff.ts';
+import type { Clock } from '#proto/base/clock.ts';
+import type { Log } from '#proto/base/log.ts';
+import type { Random } from '#proto/base/random.ts';
+import { maybeReadText } from '../../linux/files/maybe-read.ts';
+import { followLog } from '../reader.ts';
+import { addressText, connectToLog, type LogConnection } from './connection.ts';
+import type { LogTarget } from './messages.ts';
+import { LOG_START, type LogMark, unsentLines } from './unsent-lines.ts';
+
+const CONNECT_MS_MAX = 10_000;
+const RETRY = { firstMs: 200, maxMs: 15_000 };
+/** After a crash of the daemon, the lines of this time are sent twice. */
+const STORE_AFTER_MS = 1_000;
+
+export interface ForwardingModules {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+}
+
+/** Connects within a time limit. */
+export async function connectInTime(
+  { address }: LogTarget,
+  clock: Pick<Clock, 'timer'>,
+  signal?: AbortSignal,
+): Promise<LogConnection> {
+  const late = new AbortController();
+  const cancel = clock.timer(CONNECT_MS_MAX, () => late.abort());
+  try {
+    return await connectToLog(address, AbortSignal.any([late.signal, ...(signal ? [signal] : [])]));
+  } catch (error) {
+    throw late.signal.aborted ? new Error(`no answer within ${CONNECT_MS_MAX / 1000} s`) : error;
+  } finally {
+    cancel();
+  }
+}
+
+/**
+ * Sends the lines of one log file to a target. The file is the queue, and a file beside it records how far it was sent,
+ * so the container waits neither for the target nor for the daemon.
+ */
+export class Forwarding {
+  /** Resolves when all lines of an ended container are sent, its log is deleted, or after `stop`. */
+  readonly done: Promise<void>;
+  readonly #path: string;
+  readonly #target: LogTarget;
+  readonly #modules: ForwardingModules;
+  readonly #ended = new AbortController();
+  readonly #stopping = new AbortController();
+  #mark = LOG_START;
+  #failures = 0;
+  #cancelStore: (() => void) | undefined;
+
+  /** Begins when `previous`, the forwarding of the container's last run, has stopped. */
+  constructor(path: string, target: LogTarget, modules: ForwardingModules, previous?: Forwarding) {
+    this.#path = path;
+    this.#target = target;
+    this.#modules = modules;
+    this.done = this.#run(previous);
+  }
+
+  get isFailing(): boolean {
+    return this.#failures > 0;
+  }
+
+  /** Must be called when the container has written its last output. */
+  finish(): void {
+    this.#ended.abort();
+  }
+
+  stop(): Promise<void> {
+    this.#stopping.abort();
+    return this.done;
+  }
+
+  async #run(previous: Forwarding | undefined): Promise<void> {
+    const { clock, random, log } = this.#modules;
+    const { signal } = this.#stopping;
+    await previous?.stop();
+    this.#mark = readMark(this.#markPath);
+    const isWanted = (): boolean => !signal.aborted && existsSync(dirname(this.#path));
+    while (isWanted()) {
+      try {
+        await this.#sendAll(signal);
+        break;
+      } catch (err) {
+        const where = { log: this.#path, to: addressText(this.#target.address), err };
+        if (this.#failures === 0 && isWanted())
+          log.warn('cannot send the log of a container, retrying', where);
+        await clock.sleep(backoffMs(RETRY, this.#failures++, random), signal).catch(() => undefined);
+      }
+    }
+    if (this.#cancelStore !== undefined) this.#storeMark();
+  }
+
+  async #sendAll(signal: AbortSignal): Promise<void> {
+    using stack = new DisposableStack();
+    const connection = stack.use(await connectInTime(this.#target, this.#modules.clock, signal));
+    // A write to a target that does not read ends only with the connection.
+    const close = (): void => connection[Symbol.dispose]();
+    signal.addEventListener('abort', close);
+    stack.defer(() => signal.removeEventListener('abort', close));
+    const records = followLog(this.#path, Date.parse(this.#mark.at) || 0, this.#ended.signal, signal);
+    for await (const { line, mark } of unsentLines(records, this.#mark)) {
+      signal.throwIfAborted();
+      const message = this.#target.encode(line);
+      if (message !== undefined) await connection.send(message);
+      signal.throwIfAborted();
+      this.#failures = 0;
+      if (mark !== undefined) this.#advance(mark);
+    }
+  }
+
+  #advance(mark: LogMark): void {
+    this.#mark = mark;
+    this.#cancelStore ??= this.#modules.clock.timer(STORE_AFTER_MS, () => this.#storeMark());
+  }
+
+  #storeMark(): void {
+    this.#cancelStore?.();
+    this.#cancelStore = undefined;
+    try {
+      writeFileSync(this.#markPath, `${this.#mark.at} ${this.#mark.count}\n`);
+    } catch (err) {
+      if ((err as NodeJS.ErrnoException).code === 'ENOENT') return;
+      this.#modules.log.warn('cannot record how far a log was sent', { log: this.#path, err });
+    }
+  }
+
+  get #markPath(): string {
+    return `${this.#path}.sent`;
+  }
+}
+
+/** A missing or damaged file gives the start of the log: lines are rather repeated than lost. */
+function readMark(path: string): LogMark {
+  const [, at, count] = /^(\S+Z) (\d+)\n$/.exec(maybeReadText(path) ?? '') ?? [];
+  return at === undefined ? LOG_START : { at, count: Number(count) };
+}
