@@ -103,12 +103,15 @@ function contentOf(...path: readonly string[]): string {
   return execFileSync('cat', [join(...path)]).toString();
 }
 
-test.serial('context: a folder of a repository at a tag, without what .dockerignore excludes', async (t) => {
-  const { code, err, folder } = await build('tag', `${HOST}/open.git#v1:app`);
-  t.is(code, 0, err);
-  t.deepEqual(filesIn(folder), ['./.dockerignore', './version']);
-  t.is(contentOf(folder, 'version'), 'one\n');
-});
+test.serial(
+  'context: a folder of a repository at a tag; as in BuildKit, .dockerignore does not apply',
+  async (t) => {
+    const { code, err, folder } = await build('tag', `${HOST}/open.git#v1:app`);
+    t.is(code, 0, err);
+    t.deepEqual(filesIn(folder), ['./.dockerignore', './Dockerfile', './ignored', './version']);
+    t.is(contentOf(folder, 'version'), 'one\n');
+  },
+);
 
 test.serial('--build-context and bake: a repository gives files, bake file and build context', async (t) => {
   const context = write(join(daemon.folder, 'contexts/named'), {

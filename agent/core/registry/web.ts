@@ -12,8 +12,13 @@ export function parseWebUrl(text: string): URL | undefined {
 }
 
 /** Sends a GET request. INVALID_ARGUMENT if the server returns an error status, UNAVAILABLE if it cannot be reached. */
-export async function openUrl(url: URL, http: HttpClient, signal: AbortSignal): Promise<HttpResponse> {
-  const response = await http.send({ method: 'GET', url, signal });
+export async function openUrl(
+  url: URL,
+  http: HttpClient,
+  signal: AbortSignal,
+  headers: Readonly<Record<string, string>> = {},
+): Promise<HttpResponse> {
+  const response = await http.send({ method: 'GET', url, headers, signal });
   if (response.status < 300) return response;
   const responseBody = await response.bytes().catch(() => Buffer.alloc(0));
   const words = responseBody.toString('utf8', 0, WORDS_MAX).trim();

@@ -92,7 +92,7 @@ async function downloadSource(
   const { folders, modules, signal, style } = build;
   const folder = folders.fresh('download');
   const { name } = await download(url, {
-    ...{ http: modules.images.web, folder, progress: report.progress, signal },
+    ...{ http: modules.images.web, folder, progress: report.progress, signal, secrets: build.sources },
     ...(checksum !== undefined && { checksum }),
     ...(style === 'buildkit' && { name: buildkitFileName(url) }),
     ...(!dest.endsWith('/') && { fallbackName: UNNAMED }),

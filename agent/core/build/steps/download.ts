@@ -10,6 +10,7 @@ import type { ProgressSink } from '../../image/progress.ts';
 import { countStreamed } from '../../linux/memory.ts';
 import type { HttpClient, HttpResponse } from '../../registry/http.ts';
 import { openUrl, parseWebUrl, wholeBody } from '../../registry/web.ts';
+import type { BuildSources } from '../build-sources.ts';
 
 export interface Downloaded {
   /** Name of the downloaded file in the target folder. */
@@ -28,6 +29,8 @@ export interface DownloadOpts {
   readonly name?: string;
   /** Name of the file if neither the URL nor the response has one; default: the download fails. */
   readonly fallbackName?: string;
+  /** The secrets of the build, which may hold credentials for the URL's host. */
+  readonly secrets?: Pick<BuildSources, 'secret'>;
 }
 
 /** Docker's name for a download that has none. */
@@ -49,12 +52,25 @@ export async function download(source: string, opts: DownloadOpts): Promise<Down
 
 /** Downloads a URL into a folder. */
 export async function downloadFile(url: URL, opts: DownloadOpts): Promise<Downloaded> {
-  const response = await openUrl(url, opts.http, opts.signal);
+  const response = await openUrl(url, opts.http, opts.signal, await credentialsFor(url, opts));
   const name = opts.name ?? fileNameOf(url, response, opts);
   await mkdir(opts.folder, { mode: 0o700 });
   await save(response, join(opts.folder, name), opts);
   if (opts.checksum !== undefined) await checkDigest(join(opts.folder, name), opts.checksum, url);
   return { name };
+}
+
+/** Returns the Authorization header from the secret `HTTP_AUTH_TOKEN_HOST` or `HTTP_AUTH_HEADER_HOST`, as in BuildKit. */
+async function credentialsFor({ hostname }: URL, { secrets }: DownloadOpts): Promise<Record<string, string>> {
+  const host = hostname.replace(/^\[|\]$/g, '');
+  const [token, header] = await Promise.all(
+    ['TOKEN', 'HEADER'].map(async (kind) => {
+      const bytes = await secrets?.secret(`HTTP_AUTH_${kind}_${host}`);
+      return bytes && Buffer.from(bytes).toString().trim();
+    }),
+  );
+  const authorization = token === undefined ? header : `Bearer ${token}`;
+  return authorization === undefined ? {} : { authorization };
 }
 
 async function checkDigest(path: string, expected: string, url: URL): Promise<void> {

@@ -40,9 +40,9 @@ function partsOf(chown: string): string[] {
   return chown.split(/:(.*)/s, 2);
 }
 
-/** Returns the id that BuildKit uses without reading an account file: 0 for `root`, or a number of 31 bits. */
+/** Returns the id that BuildKit uses without reading an account file: 0 for `root` and for no name, or a number of 31 bits. */
 function fixedId(name: string): number | undefined {
-  if (name === 'root') return 0;
+  if (name === 'root' || name === '') return 0;
   return /^\+?\d+$/.test(name) && Number(name) < 2 ** 31 ? Number(name) : undefined;
 }
 

@@ -179,7 +179,7 @@ export class TreeWriter implements TarSink {
 
   #rootAttributes(entry: TarEntry): void {
     if (entry.type !== 'directory') throw breakout(entry.name);
-    if (this.#opts.asChroot) return;
+    if (this.#opts.asChroot && entry.name !== '') return;
     this.#folderAttributes(`${this.#folders.ensure([]).path}/.`, entry);
     this.#folderTimes.set('', entry.mtime);
   }

@@ -110,6 +110,7 @@ export const BUILDKIT: readonly CopyCase[] = [
     `${WITH_SYSTEM}COPY --chown=root a.txt /r\nCOPY --chown=web a.txt /s\nCOPY --chown=:web a.txt /t\nFROM scratch\nCOPY --from=0 /? /`,
     'r s(101:102) t(0:103)',
   ],
+  ['COPY --chown=1: a.txt /', 'a.txt(1:0)'],
   ['COPY --chown=web a.txt /', /invalid user index/],
   ['COPY --chown=1:web a.txt /', /invalid user index/],
   ['COPY --chmod=9 none* /', /chmod/],
