@@ -5,7 +5,7 @@ import { listView } from './containers/container-list.ts';
 import type { ImageStoreInfo } from './images/image-facts.ts';
 import { volumeView } from './volumes.ts';
 
-/** API 1.52 replaced the lists of objects by a summary for each type. That version alone has both. */
+/** API 1.52 adds a summary for each type. With `verbose`, the summaries have the objects instead of the lists. */
 const SUMMARIES_SINCE_MINOR = 52;
 
 const TYPES = ['container', 'image', 'volume', 'build-cache'];
@@ -37,7 +37,7 @@ export async function diskUsage(modules: UsageModules, request: ApiRequest): Pro
   const { minor } = request.version;
   if (minor < SUMMARIES_SINCE_MINOR) return lists(usages);
   const verbose = boolQuery(request.query, 'verbose');
-  return { ...summaries(usages, verbose), ...(minor === SUMMARIES_SINCE_MINOR && !verbose && lists(usages)) };
+  return { ...summaries(usages, verbose), ...(!verbose && lists(usages)) };
 }
 
 async function measure({ engine, images }: UsageModules, { query, version }: ApiRequest): Promise<Usages> {

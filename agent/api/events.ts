@@ -35,8 +35,8 @@ export function eventRoutes({ engine }: { engine: Engine }): Route[] {
   return [route('GET /events', 'view', (request) => events(engine, request))];
 }
 
-/** From API 1.52 the client chooses the format of the stream, and events lack the fields `status`, `id` and `from`. */
-const NEW_FORMAT_SINCE_MINOR = 52;
+/** From API 1.52 the client chooses the format of the stream. */
+const FORMATS_SINCE_MINOR = 52;
 const JSON_SEQUENCE = 'application/json-seq';
 const STREAM_TYPES = ['application/jsonl', 'application/x-ndjson', JSON_SEQUENCE];
 /** Begins each text of a JSON sequence (RFC 7464). */
@@ -44,10 +44,10 @@ const RECORD_SEPARATOR = '\x1e';
 
 function events({ modules }: Engine, { query, headers, version, signal }: ApiRequest): Reply {
   const wanted = wantedEvents(query, modules.clock.wallMs());
-  const isOld = version.minor < NEW_FORMAT_SINCE_MINOR;
+  const isOld = version.minor < FORMATS_SINCE_MINOR;
   const type = (isOld ? undefined : preferredType(headers.accept, STREAM_TYPES)) ?? 'application/json';
   const prefix = type === JSON_SEQUENCE ? RECORD_SEPARATOR : '';
-  const format = (event: EngineEvent): string => `${prefix}${eventJson(event, isOld)}\n`;
+  const format = (event: EngineEvent): string => `${prefix}${eventJson(event)}\n`;
   return streamReply(type, lines(modules, wanted, format, signal));
 }
 
@@ -89,10 +89,10 @@ async function* lines(
 }
 
 /** Inserts the time as text, because nanoseconds since 1970 exceed the exact range of JavaScript numbers. */
-function eventJson(event: EngineEvent, withOldFields: boolean): string {
+function eventJson(event: EngineEvent): string {
   const { type, action, id, attributes, scope, timeNs } = event;
   const body = {
-    ...(withOldFields && oldFields(event)),
+    ...oldFields(event),
     Type: type,
     Action: action,
     Actor: { ID: id, Attributes: attributes },

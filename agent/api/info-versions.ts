@@ -10,8 +10,6 @@ const RUNTIME_PATHS_MINOR_MAX = 43;
 const EXPECTED_COMMIT_MINOR_MAX = 48;
 /** Up to API 1.49 the response has the fields `BridgeNfIptables` and `BridgeNfIp6tables`, and no `DiscoveredDevices`. */
 const BRIDGE_FILTER_MINOR_MAX = 49;
-/** Up to API 1.51 the response has the field `KernelMemoryTCP`. */
-const KERNEL_MEMORY_MINOR_MAX = 51;
 
 type Info = Readonly<Record<string, unknown>>;
 type Commit = { readonly ID: string };
@@ -22,7 +20,6 @@ export function infoOfVersion(info: Info, minor: number): Info {
   return {
     ...rest,
     RegistryConfig: minor <= EXPECTED_COMMIT_MINOR_MAX ? withArtifacts(RegistryConfig) : RegistryConfig,
-    ...(minor <= KERNEL_MEMORY_MINOR_MAX && { KernelMemoryTCP: false }),
     ...(minor <= BRIDGE_FILTER_MINOR_MAX && {
       BridgeNfIptables: false,
       BridgeNfIp6tables: false,

@@ -43,6 +43,7 @@ function registryConfig({ registryMirrors = [], insecureRegistries = [] }: InfoO
 
 /** Fields of GET /info with the same value on every machine. */
 const FIXED = {
+  KernelMemoryTCP: false,
   ExperimentalBuild: false,
   Runtimes: {
     crun: { path: 'crun', status: {} },

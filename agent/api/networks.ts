@@ -46,7 +46,7 @@ export function networkRoutes(modules: NetworkModules): Route[] {
 
 /** Up to API 1.27 GET /networks lists the containers of each network. */
 const MEMBERS_MINOR_MAX = 27;
-/** Since API 1.52 a network has `Status`, and the list has no field `Containers`. */
+/** Since API 1.52 a network has `Status`. */
 const STATUS_MINOR = 52;
 
 const KEYS = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
@@ -60,8 +60,7 @@ async function list({ engine, cluster }: NetworkModules, { query, version }: Api
     .map((record) => localNetworkView(engine, record, members));
   const shared = (await askCluster(() => cluster?.()?.list(), [], NO_MANAGER_CODES)) ?? [];
   const all = [...local, ...shared];
-  const chosen = all.filter((network) => isChosen(engine, network, filters));
-  return json(version.minor < STATUS_MINOR ? chosen : chosen.map(({ Containers: _, ...summary }) => summary));
+  return json(all.filter((network) => isChosen(engine, network, filters)));
 }
 
 function isChosen(engine: Engine, network: NetworkView, filters: Filters): boolean {

@@ -77,8 +77,6 @@ const HOST_CONFIG_DEFAULTS: HostConfig & Readonly<Record<string, unknown>> = {
 const ALIASES_AS_GIVEN_MINOR = 45;
 
 const MANIFEST_SINCE_MINOR = 48;
-/** Since API 1.52, addresses appear only in `Networks`, and `Config` has no `MacAddress` and no empty `OnBuild`. */
-const WITHOUT_DEPRECATED_MINOR = 52;
 
 /** Returns the body of GET /containers/{id}/json for API 1.`minor`, without sizes. */
 export function inspectView(engine: Engine, container: Container, minor: number): Record<string, unknown> {
@@ -111,7 +109,7 @@ export function inspectView(engine: Engine, container: Container, minor: number)
     },
     GraphDriver: { Data: layersView(engine, container), Name: 'overlay2' },
     Mounts: mountsView(container),
-    Config: configView(container, minor),
+    Config: configView(container),
     ...manifestView(container, minor),
     NetworkSettings: networkSettings(container, minor),
   };
@@ -157,7 +155,7 @@ function layersView({ modules: { rootfs, runtime } }: Engine, { spec }: Containe
   };
 }
 
-function configView({ spec }: Container, minor: number): Record<string, unknown> {
+function configView({ spec }: Container): Record<string, unknown> {
   const { config } = spec;
   const mac = requestedMacAddress(spec, Object.keys(spec.endpoints)[0] ?? '');
   return {
@@ -172,10 +170,6 @@ function configView({ spec }: Container, minor: number): Record<string, unknown>
     Entrypoint: config.Entrypoint ?? null,
     OnBuild: config.OnBuild ?? null,
     Labels: config.Labels ?? {},
-    ...(minor >= WITHOUT_DEPRECATED_MINOR && {
-      MacAddress: undefined,
-      OnBuild: config.OnBuild?.length ? config.OnBuild : undefined,
-    }),
   };
 }
 
@@ -208,7 +202,7 @@ function networkSettings(container: Container, minor: number): Record<string, un
     SandboxID: sandbox ? derivedId(container.id, 'sandbox') : '',
     SandboxKey: sandbox?.netnsPath ?? '',
     Ports: container.hasProcess ? portsView(container) : {},
-    ...(minor < WITHOUT_DEPRECATED_MINOR && defaultBridgeFields(networks['bridge'])),
+    ...defaultBridgeFields(networks['bridge']),
     Networks: networks,
   };
 }

@@ -24,10 +24,6 @@ export function requestOfVersion(
   const names = Object.keys(request.endpoints);
   if (minor < 44 && names.length > 1)
     throw invalid(`Container cannot be created with multiple network endpoints: ${names.join(', ')}`);
-  if (minor >= 52 && request.config.MacAddress)
-    throw invalid(
-      'container-wide MAC address no longer supported; use endpoint-specific MAC address instead (NetworkingConfig.EndpointsConfig)',
-    );
   const usesHostCgroups = minor < 41 && machine.cgroupVersion === 1 && !request.hostConfig.CgroupnsMode;
   return {
     config: configOfVersion(request.config, minor),

@@ -1,7 +1,6 @@
 import { ZERO_TIME } from '../../core/containers/record.ts';
 import type { ImageConfig } from '../../core/image/oci.ts';
 import type { RunConfig } from '../../core/image/run-config.ts';
-import { isEmpty } from '../../core/image/write.ts';
 
 /*
  * The image configuration in GET /images/{name}/json, whose fields depend on the API version (moby's
@@ -14,14 +13,6 @@ const CREATED_MINOR_MAX = 43;
 const CONTAINER_MINOR_MAX = 44;
 /** Up to API 1.49 `Config` has all fields of a container configuration. */
 const CONTAINER_FIELDS_MINOR_MAX = 49;
-/** Up to API 1.51 optional fields are present even if they are empty. */
-const EMPTY_FIELDS_MINOR_MAX = 51;
-
-/** Returns the fields, from API 1.52 without the empty ones. */
-export function optionalFields(minor: number, fields: object): object {
-  if (minor <= EMPTY_FIELDS_MINOR_MAX) return fields;
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)));
-}
 
 /** The defaults of a container's configuration. Older API versions show them for images, too. */
 export const CONTAINER_FIELDS = {
@@ -47,7 +38,6 @@ function stepCommand(history: ImageConfig['history']): string[] | undefined {
 
 /** Returns the fields `Created` and `Config`, and for older API versions `Container` and `ContainerConfig`. */
 export function configFields(image: Omit<Partial<ImageConfig>, 'rootfs'>, minor: number): object {
-  const config = runConfigFields(image.config ?? {}, minor);
   const created = image.created ?? (minor <= CREATED_MINOR_MAX ? ZERO_TIME : undefined);
   return {
     ...(created !== undefined && { Created: created }),
@@ -57,7 +47,7 @@ export function configFields(image: Omit<Partial<ImageConfig>, 'rootfs'>, minor:
       Container: image.container ?? '',
       ContainerConfig: containerConfig(image, minor),
     }),
-    Config: optionalFields(minor, config),
+    Config: runConfigFields(image.config ?? {}, minor),
   };
 }
 

@@ -6,7 +6,7 @@ import type { ImageName, StoredImage } from '../../core/image/image-table.ts';
 import { createdMs, listImages } from '../../core/image/list.ts';
 import { familiarName, parseReference } from '../../core/image/reference.ts';
 import { isDigestName } from '../../core/image/remove.ts';
-import { configFields, optionalFields } from './image-config.ts';
+import { configFields } from './image-config.ts';
 
 /*
  * Images in the format of the Engine API. Clients depend on which fields are null, empty or absent.
@@ -92,12 +92,10 @@ export function inspectShape(
     Id: image.id,
     RepoTags: tagsOf(names),
     RepoDigests: digestsOf(names),
-    ...optionalFields(version.minor, {
-      Parent: image.parent ?? '',
-      Comment: config.comment ?? config.history?.at(-1)?.comment ?? '',
-      DockerVersion: '',
-      Author: config.author ?? '',
-    }),
+    Parent: image.parent ?? '',
+    Comment: config.comment ?? config.history?.at(-1)?.comment ?? '',
+    DockerVersion: '',
+    Author: config.author ?? '',
     ...configFields(config, version.minor),
     Architecture: config.architecture,
     ...(config.variant !== undefined && { Variant: config.variant }),

@@ -240,14 +240,10 @@ test("API: null, which Docker's Go SDK sends for unset maps and lists, counts as
     t.is((await api.ask('GET', target)).status, 200, target);
 });
 
-test('images API: from API 1.52, inspect leaves out empty fields', async (t) => {
+test('images API: inspect has the same fields in API 1.54 as in 1.51', async (t) => {
   const api = await openApi(t);
-  const inspected = JSON.parse((await api.ask('GET', '/v1.52/images/busybox/json')).text) as object;
-  t.deepEqual(
-    ['Parent', 'Comment', 'DockerVersion', 'Author', 'Descriptor'].filter((name) => name in inspected),
-    [],
-  );
-  t.deepEqual(Object.entries(inspected).find(([name]) => name === 'Config')?.[1], { Cmd: ['sh'] });
+  const inspect = async (version: string) => (await api.ask('GET', `/v${version}/images/busybox/json`)).text;
+  t.is(await inspect('1.54'), await inspect('1.51'));
 });
 
 test('images API: names that are reserved or look like an id are refused', async (t) => {

@@ -16,9 +16,8 @@ const info = {
 /** Returns the body as a client receives it. */
 const received = (minor: number): unknown => JSON.parse(JSON.stringify(infoOfVersion(info, minor)));
 
-test('info: the newest API version gets all fields unchanged; up to 1.51 there is KernelMemoryTCP', (t) => {
+test('info: the newest API version gets all fields unchanged', (t) => {
   t.deepEqual(received(54), info);
-  t.deepEqual(received(51), { ...info, KernelMemoryTCP: false });
 });
 
 test('info: up to API 1.48 commits name the expected one, and there is no firewall backend', (t) => {

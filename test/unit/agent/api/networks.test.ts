@@ -201,12 +201,11 @@ test('networks: an id wins over a name that is spelled like it, and the list may
   t.is((await ask(noManager, 'GET', '/networks/', undefined, nodeEngine)).body.length, 2);
 });
 
-test('networks: since API 1.52 inspect has the use of addresses, and the list no containers', async (t) => {
+test('networks: since API 1.52 inspect has the use of addresses', async (t) => {
   const Subnets = { '10.0.1.0/24': { IPsInUse: 6, DynamicIPsAvailable: 250 } };
   const cluster = { ...manager, find: () => ({ ...shared, EnableIPv4: true }) };
   t.deepEqual((await ask(cluster, 'GET', '/v1.52/networks/shared')).body.Status, { IPAM: { Subnets } });
   t.false('Status' in (await ask(cluster, 'GET', '/v1.51/networks/shared')).body);
-  t.false('Containers' in (await ask(cluster, 'GET', '/v1.52/networks')).body[0]);
 });
 
 test("networks: disconnecting an overlay network's balancer succeeds, so that clients go on to remove the network", async (t) => {
