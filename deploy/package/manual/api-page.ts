@@ -10,6 +10,7 @@ import { findRoute, type Route } from '#proto/http/router.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
 import { API_MINOR_MAX, API_MINOR_MIN } from '#proto/types/version.ts';
 import { nodeRoutes } from '../../node/api.ts';
+import { type Exception, REFUSED, WITHOUT_EFFECT } from './api-inputs.ts';
 import { code, table } from './configuration.ts';
 
 /**
@@ -25,8 +26,8 @@ export function apiPage(): string {
   return [
     '<!-- Generated from the routes of the daemon by `npm run gen`. Do not edit. -->',
     '# Engine API\n',
-    `Every node answers API versions 1.${API_MINOR_MIN} to 1.${API_MINOR_MAX}. Any manager answers requests for cluster objects. Single settings that Shoal lacks are`,
-    'refused with their name; [README.md](../README.md#not-yet) lists them.\n',
+    `Every node answers API versions 1.${API_MINOR_MIN} to 1.${API_MINOR_MAX}. Any manager answers requests for cluster objects. Every parameter and field is applied,`,
+    'except those that are [refused](#refused-inputs) or [without effect](#inputs-without-effect).\n',
     ...ownSections(routes),
     ...groups.flatMap((group) => {
       const [title = '', ...lines] = group.trim().split('\n');
@@ -38,6 +39,12 @@ export function apiPage(): string {
         ),
       ];
     }),
+    '## Refused inputs\n',
+    'These get an error, like the requests that are not supported. `a.{b,c}` stands for `a.b` and `a.c`, and `*` for any rest.\n',
+    ...exceptionList(REFUSED),
+    '## Inputs without effect\n',
+    'These are accepted and change nothing, as with Docker on Linux in the same situation.\n',
+    ...exceptionList(WITHOUT_EFFECT),
   ]
     .join('\n')
     .trimEnd()
@@ -57,6 +64,19 @@ function ownSections(routes: readonly Route[]): string[] {
     '`Shoal-Stale: true`.\n',
     ...table(['request', 'effect', 'action'], rows),
   ];
+}
+
+/** Leaves out requests that are refused as a whole: the tables of requests show them. */
+function exceptionList(exceptions: readonly Exception[]): string[] {
+  const lines = exceptions.flatMap(({ inputs, reason }) => {
+    const operations = Object.entries(inputs).filter(([, text]) => text !== '*');
+    const items = [...Map.groupBy(operations, ([, text]) => text)].map(([text, group]) => {
+      const requests = group.map(([operation]) => code(operation));
+      return `  - ${requests.join(', ')}: ${text.split(' ').map(code).join(', ')}`;
+    });
+    return items.length === 0 ? [] : [`- ${reason}`, ...items];
+  });
+  return [...lines, ''];
 }
 
 function rowOf(operation: string, routes: readonly Route[]): string[] {

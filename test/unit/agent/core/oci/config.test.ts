@@ -176,12 +176,19 @@ test('block devices: throttles use device numbers; weights are set only if suppo
     t.is(limit.rate, 1000);
     const facts = readFileSync(`/sys/dev/block/${limit.major}:${limit.minor}/uevent`, 'utf8');
     t.true(facts.includes(`DEVNAME=${name}\n`));
+    const weighted = blockIoOf({ BlkioWeightDevice: [{ Path: `/dev/${name}`, Weight: 200 }] }, true);
+    t.deepEqual(weighted, { weightDevice: [{ major: limit.major, minor: limit.minor, weight: 200 }] });
   } else t.is(name, undefined);
   t.deepEqual(blockIoOf({ BlkioWeight: 300 }, true), { weight: 300 });
   t.is(blockIoOf({ BlkioWeight: 300 }, false), undefined);
   t.throws(() => blockIoOf({ BlkioDeviceReadBps: [{ Path: '/dev/null', Rate: 1 }] }, true), {
     message: '/dev/null is not a block device',
   });
+});
+
+test('config: real-time limits are passed to the runtime', (t) => {
+  const { cpu } = ociConfig(plan({}, { CpuRealtimePeriod: 2000, CpuRealtimeRuntime: 1000 })).linux.resources;
+  t.deepEqual(cpu, { realtimePeriod: 2000, realtimeRuntime: 1000 });
 });
 
 test('config: options that only cgroup v1 supports are omitted on v2', (t) => {
