@@ -7,16 +7,19 @@ import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { parseIndex } from '#agent/core/image/oci.ts';
+import { noProgress } from '#agent/core/image/progress.ts';
 import { parseReference } from '#agent/core/image/reference.ts';
 import {
   openSession,
   openSessionByCall,
   type PeerFile,
 } from '#test/support/builds/api-client/session-peer.ts';
+import { removeImage } from '#agent/core/image/remove.ts';
+import { push } from '#agent/core/registry/push.ts';
 import { messages } from '../api/image-api.ts';
 import { fileIn } from '../core/build/support.ts';
-import { tarOf, temporaryFolder } from '../core/image/support.ts';
-import { startRegistry } from '../core/registry/registry-process.ts';
+import { makeImage, tarOf, temporaryFolder } from '../core/image/support.ts';
+import { bcrypt, startRegistry } from '../core/registry/registry-process.ts';
 import { type BuildServer, openBuildServer } from './build-server.ts';
 
 /* `POST /build?version=2`, as SDKs and docker 18.09 to 22 send it. */
@@ -27,9 +30,9 @@ const DOCKERFILE: PeerFile = { path: 'Dockerfile', mode: 0o644, content: 'FROM b
 
 type Messages = Record<string, unknown>[];
 
-async function post({ socket }: BuildServer, query: string, body?: Buffer): Promise<Messages> {
+async function post({ socket }: BuildServer, query: string, body?: Buffer, headers = {}): Promise<Messages> {
   const answer = await new Promise<string>((resolve, reject) => {
-    const sent = request({ socketPath: socket, method: 'POST', path: `/build?version=2&${query}` });
+    const sent = request({ socketPath: socket, method: 'POST', path: `/build?version=2&${query}`, headers });
     sent
       .on('response', (response) => resolve(text(response)))
       .on('error', reject)
@@ -103,6 +106,22 @@ test('context at a URL or in a second request: built', async (t) => {
     post(server, 'buildid=upload-request:1', CONTEXT),
   ]);
   for (const name of ['remote', 'uploaded']) t.is(fileIn(server, server.store.find(name), 'one'), 'one');
+});
+
+test('private base image without a session: pulled with the credentials of X-Registry-Config', async (t) => {
+  const server = await openBuildServer(t);
+  const { store, registries } = server.images;
+  const auth = { username: 'me', password: 'secret' };
+  const { host } = await startRegistry(t, { htpasswd: `${auth.username}:${bcrypt(auth.password)}\n` });
+  const name = `${host}/private:1`;
+  await makeImage(store, { files: [{ name: 'private', content: 'x' }], name });
+  await push(parseReference(name), { auth, progress: noProgress }, { store, registries });
+  await removeImage(store, name, { force: true, prune: true });
+  const context = tarOf({ name: 'Dockerfile', content: `FROM ${name}\n` });
+  t.regex(String((await post(server, 't=app', context)).at(-1)?.['error']), /pull access denied/);
+  const config = Buffer.from(JSON.stringify({ [host]: auth })).toString('base64');
+  await post(server, 't=app', context, { 'x-registry-config': config });
+  t.is(fileIn(server, store.find('app'), 'private'), 'x');
 });
 
 test('outputs: an image is pushed by digest, without being stored, or as an index', async (t) => {
