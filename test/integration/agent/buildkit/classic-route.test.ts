@@ -9,13 +9,13 @@ import test, { type ExecutionContext } from 'ava';
 import { parseIndex } from '#agent/core/image/oci.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
 import { parseReference } from '#agent/core/image/reference.ts';
+import { removeImage } from '#agent/core/image/remove.ts';
+import { push } from '#agent/core/registry/push.ts';
 import {
   openSession,
   openSessionByCall,
   type PeerFile,
 } from '#test/support/builds/api-client/session-peer.ts';
-import { removeImage } from '#agent/core/image/remove.ts';
-import { push } from '#agent/core/registry/push.ts';
 import { messages } from '../api/image-api.ts';
 import { fileIn } from '../core/build/support.ts';
 import { makeImage, tarOf, temporaryFolder } from '../core/image/support.ts';

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { Builds } from '#agent/buildkit/builds/builds.ts';
+import { Sessions } from '#agent/buildkit/session/sessions.ts';
 import { RemoteResults } from '#agent/buildkit/solve/remote-results.ts';
 import type { HttpRequest, HttpResponse } from '#agent/core/registry/http.ts';
 import { buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
@@ -26,7 +27,8 @@ test('build forgotten while its source is fetched: the files are deleted', async
     return response.promise;
   };
   const clock = new VirtualClock();
-  const modules = { clock, trees: { take: () => tree }, images: { web: { send } } };
+  const sessions = new Sessions({ clock });
+  const modules = { clock, sessions, trees: { take: () => tree }, images: { web: { send } } };
   const builds = new Builds({ clock });
   const remotes = new RemoteResults();
   const build = builds.open(REF);
