@@ -57,8 +57,12 @@ export function summaryOf(archive: Buffer, baseDiffIds: ReadonlySet<string>): Im
   const [image] = jsonIn(files, '/manifest.json') as { Config: string; Layers: string[] | null }[];
   if (!image) throw new Error('the archive contains no image');
   const { config = {}, author, os, rootfs, history = [] } = jsonIn(files, `/${image.Config}`) as Config;
-  const layers = (image.Layers ?? []).map((name) => contentOf(dataIn(files, `/${name}`)));
-  const baseLayers = Number(baseDiffIds.has(rootfs.diff_ids?.[0] ?? ''));
+  const bottom = rootfs.diff_ids?.[0] ?? '';
+  const baseLayers = Number(baseDiffIds.has(bottom));
+  const layers = (image.Layers ?? []).map((name, at) => {
+    const read = (): Tree => contentOf(dataIn(files, `/${name}`));
+    return at < baseLayers ? baseTreeOf(bottom, read) : read();
+  });
   return {
     config: { os, ...(author && { author }), ...withoutEmpty(config) },
     layers: layers.length - baseLayers,
@@ -73,6 +77,15 @@ export function summaryOf(archive: Buffer, baseDiffIds: ReadonlySet<string>): Im
 export function summaryOfEmptyImage({ Os: os, Author: author, Config }: ImageDetails): ImageSummary {
   const config = { os, ...(author && { author }), ...withoutEmpty(Config ?? {}) };
   return { config, layers: 0, history: [], files: {} };
+}
+
+/** The layers of base images by their digest. Unpacking one takes longer than the rest of a summary. */
+const baseTrees = new Map<string, Tree>();
+
+function baseTreeOf(diffId: string, read: () => Tree): Tree {
+  const tree = baseTrees.get(diffId) ?? read();
+  baseTrees.set(diffId, tree);
+  return tree;
 }
 
 /** Summarizes a tar archive of exported files. */

@@ -50,11 +50,13 @@ function inContext(name: string, edit: Edit['apply']): Change {
   };
 }
 
-/** Prefers the paths that the Dockerfile seems to name. */
+/** Prefers the paths that a word of the Dockerfile matches, and the files below them. */
 function pathIn(choose: Choices, files: CaseFiles, dockerfile: string): string {
   const paths = [...withParents(files).keys()].filter((path) => !path.endsWith('.dockerignore'));
-  const named = paths.filter((path) => path.split('/').some((name) => dockerfile.includes(name)));
-  if (named.length > 0 && choose.chance(0.7)) return choose.oneOf(named);
+  const words = dockerfile.split(/[\s"=,]+/).map((word) => posix.resolve('/', word).slice(1));
+  const patterns = words.flatMap((word) => (/^[\w./*?[\]^!-]+$/.test(word) ? [word, `${word}/**`] : []));
+  const named = paths.filter((path) => patterns.some((pattern) => posix.matchesGlob(path, pattern)));
+  if (named.length > 0 && choose.chance(0.8)) return choose.oneOf(named);
   return paths.length > 0 ? choose.oneOf(paths) : 'a.txt';
 }
 
@@ -70,7 +72,7 @@ function editOf(choose: Choices, files: CaseFiles, dockerfile: string): Edit {
   const isRegular = typeof file === 'string' || 'content' in file;
   return choose.weighted(
     [8, () => put('change', path, changed(choose, file))],
-    [4, () => ({ name: `rename ${path} to ${beside}`, apply: (all) => moved(all, path, beside) })],
+    [6, () => ({ name: `rename ${path} to ${beside}`, apply: (all) => moved(all, path, beside) })],
     [1, () => ({ name: `remove ${path}`, apply: (all) => moved(all, path, undefined) })],
     [1, () => put('add the empty folder', beside, { folder: 0o755 })],
     [1, () => put('add the empty file', beside, '')],
