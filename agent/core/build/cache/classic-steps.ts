@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { shortId } from '../../image/digest.ts';
 import type { StoredImage } from '../../image/image-table.ts';
+import { configPlatform, samePlatform } from '../../image/platform.ts';
 import { type NewImage, withoutEmptyFields, writeImage } from '../../image/write.ts';
 import { type Build, randomId } from '../build.ts';
 import type { StepReport } from '../report.ts';
@@ -67,9 +68,12 @@ export class ClassicSteps implements StageSteps {
     if (local) return local;
     const step = cacheSources.step(this.image, createdBy);
     if (!step) return undefined;
-    // A history does not show quotes, so an equal history may belong to another configuration.
+    // A history shows neither quotes nor the platform, so an equal history may belong to another image.
     const runs = [step.image.config.config ?? {}, config.run].map(withoutEmptyFields);
-    if (step.isLast && isDeepStrictEqual(runs[0], runs[1])) return await this.#markAsStep(key, step.image);
+    const platform = this.image ? configPlatform(this.image.config) : this.#build.platform;
+    const isSame =
+      isDeepStrictEqual(runs[0], runs[1]) && samePlatform(configPlatform(step.image.config), platform);
+    if (step.isLast && isSame) return await this.#markAsStep(key, step.image);
     const { history, layer } = step;
     return await this.#write(key, config, { layer, history, created: history.created });
   }

@@ -1,9 +1,9 @@
 import { codeOf, invalid } from '#proto/base/errors.ts';
 import { withInvalidArgument } from '../build.ts';
-import { unkeyed } from '../cache/step-key.ts';
+import { keyOf, unkeyed } from '../cache/step-key.ts';
 import type { CopyInput, CopySource } from '../execute/copy.ts';
 import { checkOut } from '../git/checkout.ts';
-import { parseGitUrl, withFlags } from '../git/git-url.ts';
+import { parseGitUrl, withFlags, withoutCredentials } from '../git/git-url.ts';
 import type { CopyInstruction } from '../language/instructions.ts';
 import type { StageBuild } from '../stage-build.ts';
 import { splitAtPivot } from '../tree/source-files.ts';
@@ -73,10 +73,9 @@ async function fetchSource(stage: StageBuild, source: string, flags: CopyInstruc
     web: modules.images.web,
     sources,
   });
-  // Files below `.git` contain times, so their hash differs after each fetch.
-  const key = repository.keepGitDir
-    ? { key: `git:${commit}:${repository.folder}:${repository.submodules ?? true}` }
-    : {};
+  // Files below `.git` contain times, so their hash differs after each fetch. They also contain the address and the branch.
+  const origin = { ...repository, remote: withoutCredentials(repository.remote), commit };
+  const key = repository.keepGitDir ? { key: `dir:${keyOf(origin)}` } : {};
   return { root: path, path: '.', isContext: false, ...key };
 }
 
