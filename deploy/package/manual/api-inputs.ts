@@ -65,10 +65,10 @@ export const REFUSED: readonly Exception[] = [
     reason: 'Features of Windows.',
   },
   {
-    inputs: ofCreate('HostConfig.LogConfig.Type={syslog,journald,gelf,fluentd,awslogs,splunk,etwlogs}'),
+    inputs: ofCreate('HostConfig.LogConfig.Type={gelf,fluentd,awslogs,splunk,etwlogs}'),
     reason: 'Log drivers that Shoal does not have.',
   },
-  { inputs: ofCreate('HostConfig.DeviceRequests.*'), reason: 'No driver provides devices on request.' },
+  { inputs: ofCreate('HostConfig.DeviceRequests.Options'), reason: 'CDI devices have no options.' },
   { inputs: ofCreate('HostConfig.StorageOpt'), reason: 'The files of a container have no quota.' },
   {
     inputs: {

@@ -64,6 +64,19 @@ const CONTAINERS: ByFile = {
     'docker cp reaches the volume of a stopped container; rm -v removes an anonymous one':
       ofCreate('HostConfig.VolumeDriver'),
   },
+  'integration/agent/core/log-drivers': {
+    'journald gets each line with the fields of its container, also of one that is removed at once': ofCreate(
+      'HostConfig.LogConfig.Type=journald',
+    ),
+    'syslog gets the lines by every transport, and `logs` still has them': ofCreate(
+      'HostConfig.LogConfig.Type=syslog',
+    ),
+  },
+  'unit/agent/core/cdi/cdi': {
+    '--gpus chooses devices of the vendor by count, id or all': ofCreate(
+      'HostConfig.DeviceRequests.{Driver,Count,DeviceIDs,Capabilities}',
+    ),
+  },
   'unit/agent/api/events': {
     'events: each filter selects its events': { 'GET /events': '?filters.*' },
     'events: since and until limit the time': { 'GET /events': '?since ?until' },

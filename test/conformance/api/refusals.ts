@@ -42,12 +42,12 @@ export const REFUSALS: readonly Refusal[] = [
   ...['npipe', 'cluster'].map((Type) =>
     host({ Mounts: [{ Type, Source: 'a', Target: '/m' }] }, /mount type unknown/),
   ),
-  ...['syslog', 'journald', 'gelf', 'fluentd', 'awslogs', 'splunk', 'etwlogs'].map((Type) =>
+  ...['gelf', 'fluentd', 'awslogs', 'splunk', 'etwlogs'].map((Type) =>
     host({ LogConfig: { Type } }, new RegExp(Type)),
   ),
   host({ IOMaximumIOps: 1 }, /IO/),
   host({ IOMaximumBandwidth: 1 }, /IO/),
-  host({ DeviceRequests: [{ Driver: 'other' }] }, /could not select device driver/),
+  host({ DeviceRequests: [{ Driver: 'cdi', Options: { a: 'b' } }] }, /unexpected options/),
   host({ StorageOpt: { size: '1G' } }, /--storage-opt/),
   post('/volumes/create', { ClusterVolumeSpec: { Group: 'a' } }, /cluster volumes/),
   { line: 'PUT /volumes/a', message: /cluster volumes/ },

@@ -253,7 +253,6 @@ const buildOptions = effect(
     await build(lab, 'FROM scratch\nCOPY second /', {
       t: 'built',
       platform: `linux/${architecture}`,
-      version: 2,
     });
     t.like(await lab.get('/images/built/json'), { Architecture: architecture });
   },

@@ -50,7 +50,7 @@ const diskUsage = effect(
   async (t, lab) => {
     const usage = (query: Query) => lab.get<Record<string, object>>('/system/df', query);
     for (const [type, field] of Object.entries(SUMMARIES))
-      t.deepEqual(Object.keys(await usage({ type })), [field]);
+      t.deepEqual(Object.keys(await usage({ type, verbose: 1 })), [field]);
     const [Id] = [await lab.start(), await lab.create()];
     const counts = { ActiveCount: 1, TotalCount: 2 };
     t.like(await usage({ type: 'container' }), { ContainerUsage: { ...counts, Items: undefined } });

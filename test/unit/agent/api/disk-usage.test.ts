@@ -35,12 +35,11 @@ test('disk usage: up to API 1.51 has lists, which are null for types that were n
   t.deepEqual(await usage(51), LISTS);
 });
 
-test('disk usage: from API 1.53 has summaries, in which shared data counts once', async (t) => {
-  t.deepEqual(await usage(53), { ImageUsage, BuildCacheUsage });
+test('disk usage: from API 1.52 also has summaries, in which shared data counts once', async (t) => {
+  for (const minor of [52, 54]) t.deepEqual(await usage(minor), { ImageUsage, BuildCacheUsage, ...LISTS });
 });
 
-test('disk usage: API 1.52 has both forms, unless the summaries contain the objects', async (t) => {
-  t.deepEqual(await usage(52), { ImageUsage, BuildCacheUsage, ...LISTS });
+test('disk usage: with verbose, the summaries contain the objects instead of the lists', async (t) => {
   t.deepEqual(await usage(52, '&verbose=1'), {
     ImageUsage: { ...ImageUsage, Items: Images },
     BuildCacheUsage: { ...BuildCacheUsage, Items: BuildCache },

@@ -73,11 +73,8 @@ test('events: from API 1.52 the stream has the format that the client prefers', 
   t.deepEqual(new Set(lines.map((line) => line.slice(0, 2))), new Set(['\x1e{']));
 });
 
-test('events: up to API 1.51 those of containers and images have the fields status and id', async (t) => {
-  const parsed = async (version: string) =>
-    (await ask({}, version)).lines.map((line): unknown => JSON.parse(line));
-  const old = await parsed('1.51');
-  t.like(old, [{ status: 'create', id: 'container-id', from: 'host:5000/box:1' }, { status: undefined }]);
-  t.like(old.at(-1), { status: 'tag', id: 'image-id', from: undefined });
-  t.like(await parsed('1.52'), [{ Action: 'create', status: undefined, id: undefined, from: undefined }]);
+test('events: those of containers and images have the fields status and id', async (t) => {
+  const events = (await ask({})).lines.map((line): unknown => JSON.parse(line));
+  t.like(events, [{ status: 'create', id: 'container-id', from: 'host:5000/box:1' }, { status: undefined }]);
+  t.like(events.at(-1), { status: 'tag', id: 'image-id', from: undefined });
 });
