@@ -99,6 +99,7 @@ RUN --mount=type=secret,id=s,target=a/.npmrc,uid=$N --mount=type=ssh,target=b/ag
   stat -c '%n %u:%g %a' /app/a/.npmrc $SSH_AUTH_SOCK >> /out
 RUN --mount=type=tmpfs,target=t cp /bin/busybox t/echo && t/echo executable >> /out
 RUN --mount=type=tmpfs,target=t,ro touch t/x || echo read-only >> /out
+RUN --mount=type=tmpfs,target=. --mount=type=tmpfs,target=/new stat -c %a /app /new >> /out
 ENV SSH_AUTH_SOCK=own
 RUN --mount=type=ssh --mount=type=secret,id=none,env=NONE echo $SSH_AUTH_SOCK \${NONE+set} $(ls -A) >> /out`;
     t.deepEqual(await linesOf(text, `--secret=id=s,src=${files}/secret`, `--ssh=default=${files}/key`), [
@@ -107,6 +108,8 @@ RUN --mount=type=ssh --mount=type=secret,id=none,env=NONE echo $SSH_AUTH_SOCK \$
       'b/agent 0:1000 660',
       'executable',
       'read-only',
+      '755',
+      '1777',
       'own set',
     ]);
   },

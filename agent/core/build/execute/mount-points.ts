@@ -1,5 +1,6 @@
 import { rmdirSync, unlinkSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
+import type { MountPoint } from '../../containers/record.ts';
 import { nameOf } from '../../image/tar/entry.ts';
 import { lstatIfExists } from '../../image/tree/attributes.ts';
 import { isEmptyFolder } from '../../linux/files/folder.ts';
@@ -27,6 +28,22 @@ export function missingMountPoints(
   } finally {
     folders.unmount(root);
   }
+}
+
+/** Gives each tmpfs the mode of the image's folder that it hides, as Docker's runtime does. */
+export function withTmpfsModes(
+  folders: BuildFolders,
+  { lowers }: Pick<WritableOverlay, 'lowers'>,
+  mounts: readonly MountPoint[],
+): readonly MountPoint[] {
+  if (!mounts.some(({ type }) => type === 'tmpfs')) return mounts;
+  using stack = new DisposableStack();
+  const root = stack.adopt(folders.mount(lowers), (path) => folders.unmount(path));
+  return mounts.map((mount) => {
+    const hidden = mount.type === 'tmpfs' && lstatIfExists(nameOf(pathInRoot(root, mount.destination)));
+    if (!hidden) return mount;
+    return { ...mount, options: [...(mount.options ?? []), `mode=${(hidden.mode & 0o7777).toString(8)}`] };
+  });
 }
 
 function isMissing(path: string): boolean {

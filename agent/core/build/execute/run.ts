@@ -7,7 +7,7 @@ import type { WritableOverlay } from '../folders.ts';
 import { StepFailed } from '../output.ts';
 import type { RunStep, StepResult } from '../steps/step-runner.ts';
 import type { BuildStyle } from '../style.ts';
-import { missingMountPoints, removeMountPoints } from './mount-points.ts';
+import { missingMountPoints, removeMountPoints, withTmpfsModes } from './mount-points.ts';
 import { prepareMounts, type ResolvedMount } from './mounts.ts';
 import type { ChangedFiles, StepTools } from './step-tools.ts';
 
@@ -34,7 +34,8 @@ export async function executeRun(input: RunInput, tools: StepTools): Promise<Cha
   if (input.style === 'buildkit') checkArchitecture(tools);
   const overlay = await folders.writable(base);
   using prepared = await prepareMounts(input.mounts, tools);
-  const { mounts, env, sockets } = prepared;
+  const { env, sockets } = prepared;
+  const mounts = withTmpfsModes(folders, overlay, prepared.mounts);
   const files = [...prepared.files, ...scriptFiles(input)];
   const missing = missingMountPoints(folders, overlay, [...mounts, ...files]);
   const kept = input.machine.value.keepsSuccess && {
