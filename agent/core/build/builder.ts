@@ -36,8 +36,8 @@ export interface BuildRequest {
 }
 
 /**
- * Builds an image as BuildKit does and returns it untagged, as build cache; undefined if it has neither files nor a
- * configuration. Throws ShoalErrors with BuildKit's messages. Errors in the Dockerfile have a DockerfileError as cause.
+ * Builds an image as BuildKit does and returns it untagged, as build cache.
+ * Throws ShoalErrors with BuildKit's messages. Errors in the Dockerfile have a DockerfileError as cause.
  */
 export async function solve(
   request: BuildRequest,

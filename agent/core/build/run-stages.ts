@@ -92,6 +92,9 @@ async function startStage(build: Build, index: number, plan: StepPlan): Promise<
     stage.report = report;
     if (base.args) stage.args.inherit(base.args, environmentOf(stage.run));
     if (base.context !== undefined) await copyBaseFolder(stage, base.context);
+    // BuildKit takes a context in place of a stage as it is: without running its triggers, or setting a folder to work in.
+    if (build.dockerfile.stages[index]?.isContext)
+      stage.change({ OnBuild: null, ...(base.image === undefined && { WorkingDir: '' }) });
     await runTriggers(stage);
     await report.completed(stage.image);
     return stage;

@@ -3,7 +3,7 @@ import type { StageArgs } from './language/build-args.ts';
 import type { Stage } from './language/instructions.ts';
 
 export interface BuiltStage {
-  /** Undefined for a stage that started from scratch and added nothing. */
+  /** Undefined for a classic stage that started from scratch and added nothing. */
   readonly image: StoredImage | undefined;
   readonly args: StageArgs;
 }

@@ -151,7 +151,8 @@ export function processEnv(config: ContainerConfig, hostname: string, home: stri
     ...(config.Tty ? ([['TERM', 'TERM=xterm']] as const) : []),
   ]);
   mergeEnv(env, config.Env ?? []);
-  if (!env.has('HOME')) env.set('HOME', `HOME=${home}`);
+  // As in runc, an empty HOME counts as absent.
+  if ((env.get('HOME') ?? 'HOME=') === 'HOME=') env.set('HOME', `HOME=${home}`);
   return [...env.values()];
 }
 

@@ -43,7 +43,7 @@ function accountOf(user: string, passwd: string): { name: string; uid: number; g
     const [name = '', , uid, gid, , home = '/'] = entry;
     return { name, uid: Number(uid), gid: Number(gid), home: home === '' ? '/' : home };
   }
-  if (number !== undefined) return { name: '', uid: number, gid: 0, home: number === 0 ? '/root' : '/' };
+  if (number !== undefined) return { name: '', uid: number, gid: 0, home: '/' };
   throw new ShoalError(
     'FAILED_PRECONDITION',
     `unable to find user ${user}: no matching entries in passwd file`,

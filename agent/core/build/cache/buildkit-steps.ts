@@ -57,9 +57,7 @@ export class BuildkitSteps implements StageSteps {
   async finish({ run, author }: StageConfig): Promise<StoredImage | undefined> {
     const base = this.#base;
     const runs = [base?.config.config ?? {}, run].map(withoutEmptyFields);
-    // ONBUILD and `--label` change the configuration without a history entry.
-    const isUnchanged = base ? isDeepStrictEqual(runs[0], runs[1]) : !run.OnBuild && !run.Labels;
-    if (!this.#hasSteps && isUnchanged) return base;
+    if (base && !this.#hasSteps && isDeepStrictEqual(runs[0], runs[1])) return base;
     const { history, created } = datedHistory(this.#layers);
     const image = await this.#write(history, { run, author, created });
     this.#build.results.stages.set(image.id, this.#layers);

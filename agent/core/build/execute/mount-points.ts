@@ -1,4 +1,4 @@
-import { rmdirSync, unlinkSync } from 'node:fs';
+import { chmodSync, rmdirSync, unlinkSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import type { MountPoint } from '../../containers/record.ts';
 import { nameOf } from '../../image/tar/entry.ts';
@@ -7,6 +7,9 @@ import { isEmptyFolder } from '../../linux/files/folder.ts';
 import { Handle } from '../../linux/files/handle.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { BuildFolders, WritableOverlay } from '../folders.ts';
+
+/** crun creates the parents of mount points with the sticky bit, which they do not have in Docker's images. */
+const CRUN_FOLDER_MODE = 0o1755;
 
 /**
  * Returns the paths that the container runtime will create as mount points, because the image lacks them. They are
@@ -60,6 +63,7 @@ export function removeMountPoints(upper: string, paths: readonly string[]): void
     const path = join(parent.path, basename(name));
     const stats = lstatIfExists(nameOf(path));
     if (stats?.isDirectory() && isEmptyFolder(path)) rmdirSync(path);
+    else if (stats?.isDirectory() && (stats.mode & 0o7777) === CRUN_FOLDER_MODE) chmodSync(path, 0o755);
     else if (stats?.isFile() && stats.size === 0) unlinkSync(path);
   }
 }

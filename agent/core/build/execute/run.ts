@@ -1,4 +1,4 @@
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { MemoryFile } from '../../engine.ts';
 import { canRunOn, configPlatform, formatPlatform, HOST_PLATFORM } from '../../image/platform.ts';
 import { hasEmulatorFor } from '../../linux/emulators.ts';
@@ -85,6 +85,7 @@ async function run(
 ): Promise<void> {
   signal.throwIfAborted();
   const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
+  const line = command.args.join(' ');
   const running = modules.runner.run({
     style,
     network: 'default',
@@ -100,21 +101,26 @@ async function run(
   });
   const { exitCode } = await (style === 'classic'
     ? running
-    : running.catch((error: unknown) => startFailure(error, report)));
+    : running.catch((error: unknown) => startFailure(error, line, report)));
   signal.throwIfAborted();
   if (exitCode === 0) return;
-  const line = command.args.join(' ');
   const message =
     style === 'classic'
       ? `The command '${line}' returned a non-zero code: ${exitCode}`
-      : `process "${line}" did not complete successfully: exit code: ${exitCode}`;
+      : `${notCompleted(line)}: exit code: ${exitCode}`;
   throw new StepFailed(message, exitCode);
 }
 
 /** In BuildKit, a program that cannot be started ends with exit code 1, and the reason is its output. */
-async function startFailure(error: unknown, report: StepTools['report']): Promise<StepResult> {
+async function startFailure(error: unknown, line: string, report: StepTools['report']): Promise<StepResult> {
+  if (/^unable to find (user|group) /.test(messageOf(error)))
+    throw new ShoalError(codeOf(error), `${notCompleted(line)}: ${messageOf(error)}`, { cause: error });
   const reason = /unable to start container process: .*/s.exec(messageOf(error))?.[0];
   if (reason === undefined) throw error;
   await report.output('stderr', `${reason.replace(/: unknown$/, '')}\n`);
   return { exitCode: 1 };
+}
+
+function notCompleted(line: string): string {
+  return `process "${line}" did not complete successfully`;
 }

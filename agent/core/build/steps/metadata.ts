@@ -74,7 +74,7 @@ export function applyMetadata(instruction: MetadataInstruction, config: StageCon
     case 'cmd': {
       const words = commandArguments(instruction.command, run);
       const { config: next, comment } = changed({ Cmd: words }, `CMD ${quotedList(words)}`);
-      return { config: { ...next, cmdSet: instruction.command.words.length > 0 || config.cmdSet }, comment };
+      return { config: { ...next, cmdSet: words.length > 0 || config.cmdSet }, comment };
     }
     case 'entrypoint': {
       const words = commandArguments(instruction.command, run);

@@ -18,7 +18,15 @@ export async function resolveMounts(
     const target = mount.target === undefined ? {} : { target: targetOf(stage, mount.target) };
     resolved.push(await withFiles(stage, { ...mount, ...target }, stack));
   }
-  return resolved;
+  return resolved.filter((mount, at) => !resolved.slice(at + 1).some((later) => hides(later, mount)));
+}
+
+/** Of two folders at one target, the later one is visible. Secrets and agents may be absent, so they hide nothing here. */
+function hides(later: ResolvedMount, earlier: ResolvedMount): boolean {
+  return (
+    later.target === earlier.target &&
+    [later, earlier].every(({ type }) => type !== 'secret' && type !== 'ssh')
+  );
 }
 
 function targetOf(stage: StageBuild, written: string): string {
@@ -57,7 +65,14 @@ async function filesOf(
   const root =
     from === undefined ? await contextFolder(stage.build, [source]) : await rootOf(stage, from, stack);
   const path = source || '.';
-  const wanted = { root, path, isContext: from === undefined, isLiteral: true, owners: true };
+  const wanted = {
+    root,
+    path,
+    isContext: from === undefined,
+    isLiteral: true,
+    owners: true,
+    ref: from ?? 'context',
+  };
   const { found } = await modules.images.store.pool.run('hash', { sources: [wanted] }, { signal });
   return { hash: found.map(({ hash }) => hash).join(), root: unkeyed(root), path: unkeyed(path) };
 }

@@ -68,11 +68,11 @@ COPY --from=two / /two
   t.deepEqual(leftovers(bench), []);
 });
 
-test('solve: a scratch image with a configuration alone is valid, and one with nothing is undefined', async (t) => {
+test('solve: a scratch image with a configuration alone is valid, and so is one with nothing', async (t) => {
   const bench = await openBench(t);
   const { image } = await solved(bench, 'FROM scratch\nCMD ["/x"]', sourcesOf(t));
   t.deepEqual(image?.config.config?.Cmd, ['/x']);
-  t.is((await solved(bench, 'FROM scratch', sourcesOf(t))).image, undefined);
+  t.deepEqual((await solved(bench, 'FROM scratch', sourcesOf(t))).image?.config.rootfs.diff_ids, []);
 });
 
 test('RUN --mount: cache, bind, tmpfs and secret mounts are there for one step and leave no content', async (t) => {

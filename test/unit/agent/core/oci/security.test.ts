@@ -99,7 +99,7 @@ test('user: unknown names and numbers out of range are refused', (t) => {
   });
   t.throws(() => resolveUser('0:nosuch', [], accounts), { message: /unable to find group nosuch/ });
   t.throws(() => resolveUser('4294967296', [], accounts), { message: /must be in range 0-2147483647/ });
-  t.is(resolveUser('', [], accounts).home, '/root');
+  t.is(resolveUser('', [], accounts).home, '/');
 });
 
 test('seccomp: a privileged container gets the profile that it names', (t) => {
