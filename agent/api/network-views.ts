@@ -102,7 +102,7 @@ function withoutEmpty(config: IpamConfig): IpamConfig {
 }
 
 /** Returns the containers on a network, by id. */
-export function networkContainersView({ membership }: Engine, networkId: string): Record<string, unknown> {
+function networkContainersView({ membership }: Engine, networkId: string): Record<string, unknown> {
   return Object.fromEntries(
     membership.members(networkId).map(({ container, attachment }) => [
       container.id,

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { invalid, messageOf } from '#proto/base/errors.ts';
 import {
   firstFreeSubnet,
   isIpv6,
@@ -140,8 +140,6 @@ function checkBridgeDefaults({
   options = {},
   ...ipv4
 }: NonNullable<EngineDefaults['bridge']>): void {
-  if (name === 'none')
-    throw new ShoalError('NOT_IMPLEMENTED', 'a daemon without the network bridge is not supported');
   if (name !== undefined && !/^[^\s/:]{1,15}$/.test(name))
     throw invalid(`bridge: found "${name}", expected the name of a device, of at most 15 characters`);
   checkBridgeOptions(options);

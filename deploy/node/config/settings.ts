@@ -190,7 +190,12 @@ const DAEMON: readonly Row[] = [
 ];
 
 const NETWORKS: readonly Row[] = [
-  ['bridge', '-b, --bridge <name>', TEXT, 'name of the default bridge'],
+  [
+    'bridge',
+    '-b, --bridge <name>',
+    TEXT,
+    'name of the default bridge; with "none", its containers have no network',
+  ],
   ['bip', '--bip <cidr>', TEXT, 'address of the default bridge'],
   [
     'fixed-cidr',

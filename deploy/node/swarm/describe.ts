@@ -11,7 +11,7 @@ const CPU_NANOS = 1_000_000_000;
 
 /** The engine's drivers, which services may require of a node. */
 const PLUGINS = [
-  ...['bridge', 'host', 'null', 'overlay'].map((name) => ({ type: 'Network', name })),
+  ...['bridge', 'host', 'macvlan', 'null', 'overlay'].map((name) => ({ type: 'Network', name })),
   ...LOG_DRIVERS.map((name) => ({ type: 'Log', name })),
   { type: 'Volume', name: 'local' },
 ];

@@ -184,3 +184,13 @@ test.serial(
     t.is(await waitFor('the instance is gone', () => docker('network rm settings')), 'settings');
   },
 );
+
+test.serial(
+  'daemon options: with the bridge none, only containers on other networks have an interface',
+  async (t) => {
+    await daemon.end('SIGTERM');
+    await daemon.start(timeLimit(), ['--bridge', 'none']);
+    t.is(await docker('run --rm busybox ls /sys/class/net'), 'lo');
+    t.is(await docker('run --rm --network a busybox ls /sys/class/net'), 'eth0\nlo');
+  },
+);

@@ -77,7 +77,7 @@ const refused: readonly [string, EngineDefaults, RegExp][] = [
     { addressPools: [{ base: '10.0.0.0/24', size: 16 }] },
     /invalid default address/,
   ],
-  ['a daemon without the network bridge', { bridge: { name: 'none' } }, /not supported/],
+  ['an IPv4 range for IPv6', { bridge: { ipv6: { range: '10.0.0.0/24' } } }, /expected IPv6/],
 ];
 
 for (const [what, defaults, message] of refused)
