@@ -26,7 +26,7 @@ const recorded = JSON.parse(
 
 /** Fields newer than 27.5.1 (API 1.48 to 1.51), and fields with additional values in Shoal. */
 const NEWER =
-  /GwPriority|EnableIPv4|FirewallBackend|DriverStatus|GraphDriver\.Data\.ID|\.GraphDriver\.Data$|Labels|\.Options\.com\.|ExposedPorts|RegistryConfig|Runtimes|\.Mounts\[\]/;
+  /GwPriority|EnableIPv4|FirewallBackend|CDISpecDirs|DriverStatus|GraphDriver\.Data\.ID|\.GraphDriver\.Data$|Labels|\.Options\.com\.|ExposedPorts|RegistryConfig|Runtimes|\.Mounts\[\]/;
 /** Fields that Shoal does not have: containerd, Docker's own runtimes and log drivers. */
 const WITHOUT =
   /^\.Experimental|Containerd|\.ExpectedX|Commit\.Expected|RegistryConfig|Runtimes|LowerDir-init|BuildCache|Images|GraphDriver/;

@@ -105,7 +105,7 @@ function staleness(found: Run, expected: Run): Finding | undefined {
 }
 
 function factsOf(outcome: BuildOutcome): Map<string, string> {
-  // Of several failing stages, any may fail first.
+  // If several stages fail, any of them may fail first.
   if ('failure' in outcome) return new Map([['result', outcome.failure.code === null ? 'hangs' : 'refused']]);
   const { files, ...rest } = outcome.image;
   const others = Object.entries(rest).map(([name, value]) => [name, JSON.stringify(value)] as const);
