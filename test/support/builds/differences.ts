@@ -1,39 +1,35 @@
 import { DOCKERD, NEWER_DOCKERD } from '../../bench/peers/dockerd.ts';
 import type { BuildCase } from './build-case.ts';
 import type { BuildOutcome } from './client-build.ts';
+import { type Difference, KNOWN_DIFFERENCES } from './known-differences.ts';
 import type { PeerAnswers } from './peer-answers.ts';
-
-/** One fact about a build on which Shoal and the peer disagree. */
-export interface Difference {
-  /** `result`, the path of a file, or a field of the configuration. */
-  readonly subject: string;
-  readonly shoal: string;
-  readonly peer: string;
-}
 
 /** Features that BuildKit 0.13 lacks. It ignores some of them instead of refusing them. */
 const NEWER_FEATURES =
   /--chmod=(?![0-7]{1,4}\s)|TARGETSTAGE|# check=error|\.git\?|--exclude|--parents|--unpack/;
 
+/** Returns where Shoal's outcome differs from that of dockerd, without the differences that the manual lists. */
+export async function differencesOf(given: BuildCase, found: BuildOutcome, answers: PeerAnswers): Promise<Difference[]> {
+  const isKnown = (difference: Difference): boolean =>
+    Object.values(KNOWN_DIFFERENCES).some((matches) => matches(difference, given));
+  return (await allDifferences(given, found, answers)).filter((difference) => !isKnown(difference));
+}
+
 /**
- * Returns where Shoal's outcome differs from that of dockerd 26. Where BuildKit has changed since, the newer dockerd's
- * answer is right, too; and it alone counts for builds that the older one refuses or misreads.
+ * Compares with dockerd 26. Where BuildKit has changed since, the newer dockerd's answer is right, too; and it alone
+ * counts for builds that the older one refuses or misreads.
  */
-export async function differencesOf(
-  given: BuildCase,
-  found: BuildOutcome,
-  answers: PeerAnswers,
-): Promise<Difference[]> {
-  const toNewer = async (): Promise<Difference[]> =>
-    between(found, await answers.outcomeOf(NEWER_DOCKERD, given));
-  if (NEWER_FEATURES.test(given.dockerfile)) return await toNewer();
-  const older = await answers.outcomeOf(DOCKERD, given);
-  if ('failure' in older) return await toNewer();
-  const subjects = new Set(between(found, older).map(({ subject }) => subject));
-  if (subjects.size === 0) return [];
-  const newer = await toNewer();
-  if (newer.some(({ subject }) => subject === 'result')) return between(found, older);
-  return newer.filter(({ subject }) => subjects.has(subject));
+async function allDifferences(given: BuildCase, found: BuildOutcome, answers: PeerAnswers): Promise<Difference[]> {
+  const older = NEWER_FEATURES.test(given.dockerfile) ? undefined : await answers.outcomeOf(DOCKERD, given);
+  const toOlder = older && 'image' in older ? between(found, older) : undefined;
+  if (toOlder?.length === 0) return [];
+  const newer = await answers.outcomeOf(NEWER_DOCKERD, given);
+  // The newer BuildKit cannot receive names that are not UTF-8.
+  if ('failure' in newer && newer.failure.message.includes('invalid UTF-8')) return toOlder ?? [];
+  const toNewer = between(found, newer);
+  if (toOlder === undefined) return toNewer;
+  if (toNewer[0]?.subject === 'result') return toOlder;
+  return toNewer.filter(({ subject }) => toOlder.some((difference) => difference.subject === subject));
 }
 
 function between(shoal: BuildOutcome, peer: BuildOutcome): Difference[] {

@@ -65,6 +65,8 @@ function source(draft: Draft, { files, folders }: Paths): string {
     [folders.length > 0 ? 5 : 0, () => choose.oneOf(folders) + choose.oneOf(['', '', '/', '/.'])],
     [4, () => wildcardFor(choose, choose.oneOf(all))],
     [linked.length > 0 ? 2 : 0, () => wildcardFor(choose, choose.oneOf(linked))],
+    // A name that is not UTF-8 can only be copied with its folder.
+    [isContext && !Object.keys(draft.files).join().isWellFormed() ? 15 : 0, () => '.'],
     [isContext ? 1 + 6 / all.length : 0, () => choose.word('. . ./ / * */')],
     [0.3, () => choose.word('none* none/* **/*.txt')],
   );

@@ -84,8 +84,8 @@ function bind(draft: Draft): Mount {
     0.65,
     () => choose.oneOf(['', '', '/', './', '../']) + choose.oneOf([...sources, '.']),
   );
-  const path = choose.chance(0.1) ? choose.word('. /srv/data /srv/shared') : mountPoint(draft);
-  const hasTarget = path !== '.' || choose.chance(0.4);
+  const path = choose.chance(0.1) ? choose.word('. /srv/data .') : mountPoint(draft);
+  const hasTarget = path !== '.' || choose.chance(0.25);
   const options = [
     ...(from ? [`from=${from.name}`] : []),
     ...source.map((value) => `${choose.word('source source src')}=${value}`),

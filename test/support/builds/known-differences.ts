@@ -1,0 +1,17 @@
+import type { BuildCase } from './build-case.ts';
+
+/** One fact about a build on which Shoal and the peer disagree. */
+export interface Difference {
+  /** `result`, the path of a file, or a field of the configuration. */
+  readonly subject: string;
+  readonly shoal: string;
+  readonly peer: string;
+}
+
+/** Differences that are meant, by the words with which docs/builds.md lists them. */
+export const KNOWN_DIFFERENCES: Readonly<Record<string, (difference: Difference, given: BuildCase) => boolean>> = {
+  'Folders that `--chmod` creates': ({ shoal, peer }, { dockerfile }) =>
+    dockerfile.includes('--chmod') &&
+    /^directory 2?755 /.test(shoal) &&
+    shoal.replace(/ \d+/, '') === peer.replace(/ \d+/, ''),
+};
