@@ -158,7 +158,9 @@ export class SessionSources implements BuildSources, Disposable {
     const { session, build } = this.#client;
     if (!session.offers(GET_SECRET)) return undefined;
     try {
-      return (await session.call(GET_SECRET, { id }, { signal: build.signal })).data;
+      const { data } = await session.call(GET_SECRET, { id }, { signal: build.signal });
+      // protobufjs decodes an empty secret as an array.
+      return Buffer.from(data);
     } catch (error) {
       if (error instanceof GrpcError && error.code === 'NOT_FOUND') return undefined;
       throw error;

@@ -1,8 +1,8 @@
 import { type BuildCase, printCase } from './build-case.ts';
 import type { ClientBuilder } from './client-build.ts';
 import { differencesOf } from './differences.ts';
-import type { Difference } from './known-differences.ts';
 import { type GeneratorOpts, generateBuild } from './generator/generate.ts';
+import type { Difference } from './known-differences.ts';
 import type { PeerAnswers } from './peer-answers.ts';
 import { shrink } from './shrink.ts';
 

@@ -9,7 +9,11 @@ const NEWER_FEATURES =
   /--chmod=(?![0-7]{1,4}\s)|TARGETSTAGE|# check=error|\.git\?|--exclude|--parents|--unpack/;
 
 /** Returns where Shoal's outcome differs from that of dockerd, without the differences that the manual lists. */
-export async function differencesOf(given: BuildCase, found: BuildOutcome, answers: PeerAnswers): Promise<Difference[]> {
+export async function differencesOf(
+  given: BuildCase,
+  found: BuildOutcome,
+  answers: PeerAnswers,
+): Promise<Difference[]> {
   const isKnown = (difference: Difference): boolean =>
     Object.values(KNOWN_DIFFERENCES).some((matches) => matches(difference, given));
   return (await allDifferences(given, found, answers)).filter((difference) => !isKnown(difference));
@@ -19,7 +23,11 @@ export async function differencesOf(given: BuildCase, found: BuildOutcome, answe
  * Compares with dockerd 26. Where BuildKit has changed since, the newer dockerd's answer is right, too; and it alone
  * counts for builds that the older one refuses or misreads.
  */
-async function allDifferences(given: BuildCase, found: BuildOutcome, answers: PeerAnswers): Promise<Difference[]> {
+async function allDifferences(
+  given: BuildCase,
+  found: BuildOutcome,
+  answers: PeerAnswers,
+): Promise<Difference[]> {
   const older = NEWER_FEATURES.test(given.dockerfile) ? undefined : await answers.outcomeOf(DOCKERD, given);
   const toOlder = older && 'image' in older ? between(found, older) : undefined;
   if (toOlder?.length === 0) return [];

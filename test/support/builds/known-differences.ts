@@ -9,9 +9,19 @@ export interface Difference {
 }
 
 /** Differences that are meant, by the words with which docs/builds.md lists them. */
-export const KNOWN_DIFFERENCES: Readonly<Record<string, (difference: Difference, given: BuildCase) => boolean>> = {
+export const KNOWN_DIFFERENCES: Readonly<
+  Record<string, (difference: Difference, given: BuildCase) => boolean>
+> = {
   'Folders that `--chmod` creates': ({ shoal, peer }, { dockerfile }) =>
     dockerfile.includes('--chmod') &&
     /^directory 2?755 /.test(shoal) &&
     shoal.replace(/ \d+/, '') === peer.replace(/ \d+/, ''),
+  'Empty mount points': ({ shoal, peer }) =>
+    /\/(dev|proc|sys) drwx/.test(peer) &&
+    shoal === peer.replace(/(?<=\\n)[^\\ ]*\/(dev|proc|sys) drwxr-xr-x 0:0\\n/g, ''),
+  '`mode` of a cache mount': ({ shoal, peer }, { dockerfile }) => {
+    const masked = (text: string): string =>
+      text.replaceAll('drwxrwxrwx', 'drwxr-xr-x').replaceAll('writable\\n', '');
+    return /=cache\b/.test(dockerfile) && shoal.includes('drwxrwxrwx') && masked(shoal) === masked(peer);
+  },
 };

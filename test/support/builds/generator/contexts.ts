@@ -30,7 +30,17 @@ const GROUPS: readonly CaseFiles[] = [
 
 const ODD_NAMES = [
   ...['with blank', 'ü日本.txt', 'a[1].txt', 'st*r', 'q?', '$A', '-dash', "it's", 'quo"te', 'back\\slash'],
-  ...['#hash', '!bang', 'a:b', 'a,b', '..dots', '\udcff\udcfe.txt', 'new\nline', 'caf\udce9', 'n'.repeat(120)],
+  ...[
+    '#hash',
+    '!bang',
+    'a:b',
+    'a,b',
+    '..dots',
+    '\udcff\udcfe.txt',
+    'new\nline',
+    'caf\udce9',
+    'n'.repeat(120),
+  ],
 ];
 
 const ARCHIVE_NAMES: readonly (readonly [string, Compression?])[] = [

@@ -88,6 +88,12 @@ RUN --mount=type=ssh echo "agent: $SSH_AUTH_SOCK" > /four
 `,
     secrets: { key: 'open sesame\n' },
   },
+  'mount an empty secret': {
+    dockerfile: `FROM busybox
+RUN --mount=type=secret,id=key,required stat -c %s /run/secrets/key > /size
+`,
+    secrets: { key: '' },
+  },
   'run network': {
     dockerfile: `FROM busybox
 RUN --network=none echo none > /network
