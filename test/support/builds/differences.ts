@@ -1,8 +1,12 @@
 import { DOCKERD, NEWER_DOCKERD } from '../../bench/peers/dockerd.ts';
 import type { BuildCase } from './build-case.ts';
+import { archiveOf } from './case-files.ts';
 import type { BuildOutcome } from './client-build.ts';
+import { BASE_IMAGES } from './fixtures.ts';
+import { summaryOfFiles } from './image-summary.ts';
 import { type Difference, KNOWN_DIFFERENCES } from './known-differences.ts';
 import type { PeerAnswers } from './peer-answers.ts';
+import { inPeerDialect } from './peer-dialect.ts';
 
 /** Features that BuildKit 0.13 lacks. It ignores some of them instead of refusing them. */
 const NEWER_FEATURES =
@@ -61,18 +65,32 @@ function factsOf({ image }: Extract<BuildOutcome, { image: unknown }>): Map<stri
     typeof value === 'object' && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
       : value;
-  const config = Object.entries(image.config)
+  const triggers = (image.config['OnBuild'] ?? []) as readonly string[];
+  const OnBuild = triggers.map((dockerfile) => inPeerDialect({ dockerfile }).dockerfile);
+  const config = Object.entries({ ...image.config, OnBuild })
     // The classic builder records ids of its own containers and images.
     .filter(([name]) => name !== 'Image' && name !== 'Hostname')
     .map(([name, value]) => [name, JSON.stringify(value, sortedKeys)] as const);
   const files = Object.entries(image.files)
     // Git's own files depend on its version and on the time.
     .filter(([path]) => !path.includes('/.git/'))
-    .map(([path, text]) => [path, comparable(path, text)] as const);
+    .map(([path, text]) => [path, comparable(path, text)] as const)
+    .filter(([path, text]) => !BASE_FOLDERS.has(`${path} ${text}`));
   return new Map([...config, ...files]);
 }
 
+/** Leaves out the modification time: those of folders and downloads depend on the order of writes and on caches. */
 function comparable(path: string, description: string): string {
   // The peer's Dockerfile may be written in its dialect.
-  return path.endsWith('/Dockerfile') ? description.split(' ', 3).join(' ') : description;
+  if (path.endsWith('/Dockerfile')) return description.split(' ', 3).join(' ');
+  return description.replace(/^(\S+ \S+ \S+) \d{4}-\d\d-\d\d/, '$1');
 }
+
+/** A summary lists a folder of a base image also if only its time has changed. */
+const BASE_FOLDERS = new Set(
+  Object.values(BASE_IMAGES).flatMap(({ files }) =>
+    Object.entries(summaryOfFiles(archiveOf(files)).files)
+      .filter(([, description]) => description.startsWith('directory'))
+      .map(([path, description]) => `${path} ${comparable(path, description)}`),
+  ),
+);

@@ -16,6 +16,12 @@ export const KNOWN_DIFFERENCES: Readonly<
     dockerfile.includes('--chmod') &&
     /^directory 2?755 /.test(shoal) &&
     shoal.replace(/ \d+/, '') === peer.replace(/ \d+/, ''),
+  'Files that `--exclude` leaves out': ({ shoal, peer }, { dockerfile }) =>
+    shoal === 'built' &&
+    /--exclude|--parents/.test(dockerfile) &&
+    /failed to stat .*not a directory/.test(peer),
+  'A variable with a default': ({ shoal, peer }, { dockerfile }) =>
+    shoal === 'built' && peer.endsWith('rules: UndefinedVar') && /\$\{\w+:?[-+]/.test(dockerfile),
   'Empty mount points': ({ shoal, peer }) =>
     /\/(dev|proc|sys) drwx/.test(peer) &&
     shoal === peer.replace(/(?<=\\n)[^\\ ]*\/(dev|proc|sys) drwxr-xr-x 0:0\\n/g, ''),
