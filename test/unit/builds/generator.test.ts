@@ -1,8 +1,11 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import test from 'ava';
 import { type BuildCase, printCase } from '#test/support/builds/build-case.ts';
 import { RELEASE_BUILDS, seedsFrom } from '#test/support/builds/comparison.ts';
 import { FEATURES } from '#test/support/builds/features.ts';
 import { generateBuild } from '#test/support/builds/generator/generate.ts';
+import { KNOWN_DIFFERENCES } from '#test/support/builds/known-differences.ts';
 import { inPeerDialect } from '#test/support/builds/peer-dialect.ts';
 import { shrink } from '#test/support/builds/shrink.ts';
 
@@ -36,4 +39,9 @@ test('shrink: removes the instructions, flags, options and files that the failur
     dockerfile: 'FROM busybox\nCOPY --chown=7 dir /\n',
     files: { dir: { folder: 0o755 }, 'dir/needed': '2' },
   });
+});
+
+test('known differences: the manual lists each one that the comparison excuses', (t) => {
+  const page = readFileSync(join(import.meta.dirname, '../../../docs/builds.md'), 'utf8');
+  for (const name of Object.keys(KNOWN_DIFFERENCES)) t.true(page.includes(`\n| ${name}`), name);
 });
