@@ -21,7 +21,7 @@ export async function resolveMounts(
   return resolved.filter((mount, at) => !resolved.slice(at + 1).some((later) => hides(later, mount)));
 }
 
-/** Of two folders at one target, the later one is visible. Secrets and agents may be absent, so they hide nothing here. */
+/** A later folder hides an earlier one at its target. Secrets and agents may be absent, so they hide nothing here. */
 function hides(later: ResolvedMount, earlier: ResolvedMount): boolean {
   return (
     later.target === earlier.target &&
