@@ -18,6 +18,18 @@ export const changeContext: ChangeMaker = (choose, { files = {}, dockerfile }) =
   return inContext(name, apply);
 };
 
+/** Renames a file so that a wildcard still matches it. The instruction and the content are then the same as before. */
+export const renameMatchedFile: ChangeMaker = (choose, { files = {} }, parts) => {
+  const copies = parts.filter(({ kind, text }) => ['copy', 'add'].includes(kind) && !text.includes('--from'));
+  const patterns = copies.flatMap(({ text }) => pathsIn(text)).filter((path) => path.includes('*'));
+  const isMatched = (path: string): boolean =>
+    patterns.some((pattern) => [path, besideOf(path)].every((name) => posix.matchesGlob(name, pattern)));
+  const paths = Object.keys(files).filter(isMatched);
+  if (paths.length === 0) return undefined;
+  const { name, apply } = renaming(choose.oneOf(paths));
+  return inContext(name, apply);
+};
+
 export const changeNamedContext: ChangeMaker = (choose, { contexts = {}, dockerfile }) => {
   const entries = Object.entries(contexts);
   if (entries.length === 0) return undefined;
@@ -53,17 +65,31 @@ function inContext(name: string, edit: Edit['apply']): Change {
 /** Prefers the paths that a word of the Dockerfile matches, and the files below them. */
 function pathIn(choose: Choices, files: CaseFiles, dockerfile: string): string {
   const paths = [...withParents(files).keys()].filter((path) => !path.endsWith('.dockerignore'));
-  const words = dockerfile.split(/[\s"=,]+/).map((word) => posix.resolve('/', word).slice(1));
-  const patterns = words.flatMap((word) => (/^[\w./*?[\]^!-]+$/.test(word) ? [word, `${word}/**`] : []));
+  const patterns = pathsIn(dockerfile).flatMap((word) => [word, `${word}/**`]);
   const named = paths.filter((path) => patterns.some((pattern) => posix.matchesGlob(path, pattern)));
   if (named.length > 0 && choose.chance(0.8)) return choose.oneOf(named);
   return paths.length > 0 ? choose.oneOf(paths) : 'a.txt';
 }
 
+/** Returns the words of a text that may be paths or patterns, relative to the context. */
+function pathsIn(text: string): string[] {
+  const words = text.split(/[\s"=,]+/).map((word) => posix.resolve('/', word).slice(1));
+  return words.filter((word) => /^[\w./*?[\]^!-]+$/.test(word));
+}
+
+/** Returns a similar name in the same folder. */
+function besideOf(path: string): string {
+  const { dir, name, ext } = posix.parse(path);
+  return posix.join(dir, `${name}2${ext}`);
+}
+
+function renaming(path: string): Edit {
+  return { name: `rename ${path} to ${besideOf(path)}`, apply: (all) => moved(all, path, besideOf(path)) };
+}
+
 function editOf(choose: Choices, files: CaseFiles, dockerfile: string): Edit {
   const path = pathIn(choose, files, dockerfile);
-  const { dir, name, ext } = posix.parse(path);
-  const beside = posix.join(dir, `${name}2${ext}`);
+  const beside = besideOf(path);
   const file = withParents(files).get(path) ?? '';
   const put = (title: string, at: string, value: CaseFile): Edit => ({
     name: `${title} ${at}`,
@@ -72,7 +98,7 @@ function editOf(choose: Choices, files: CaseFiles, dockerfile: string): Edit {
   const isRegular = typeof file === 'string' || 'content' in file;
   return choose.weighted(
     [8, () => put('change', path, changed(choose, file))],
-    [6, () => ({ name: `rename ${path} to ${beside}`, apply: (all) => moved(all, path, beside) })],
+    [4, () => renaming(path)],
     [1, () => ({ name: `remove ${path}`, apply: (all) => moved(all, path, undefined) })],
     [1, () => put('add the empty folder', beside, { folder: 0o755 })],
     [1, () => put('add the empty file', beside, '')],

@@ -8,7 +8,7 @@ import {
   removeInstruction,
   swapInstructions,
 } from './dockerfile-changes.ts';
-import { changeContext, changeIgnoreRule, changeNamedContext } from './file-changes.ts';
+import { changeContext, changeIgnoreRule, changeNamedContext, renameMatchedFile } from './file-changes.ts';
 import {
   changeMetadata,
   changeNothing,
@@ -36,6 +36,7 @@ const MAKERS: readonly (readonly [weight: number, make: ChangeMaker])[] = [
 ];
 const CONTEXT_MAKERS: typeof MAKERS = [
   [10, changeContext],
+  [8, renameMatchedFile],
   [1.5, changeIgnoreRule],
 ];
 const ATTEMPTS_PER_CHANGE = 10;
