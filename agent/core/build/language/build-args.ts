@@ -11,7 +11,7 @@ const FOR_BUILDER = /^(BUILDKIT_|SOURCE_DATE_EPOCH$)/;
 /** Arguments that never become variables in BuildKit. */
 const WITHOUT_VARIABLE = /^BUILDKIT_SBOM_SCAN_(CONTEXT|STAGE)$/;
 
-export interface BuildArgsOpts {
+interface BuildArgsOpts {
   readonly style: BuildStyle;
   /** The values of `--build-arg`. */
   readonly given: Environment;

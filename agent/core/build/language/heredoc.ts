@@ -10,7 +10,7 @@ export interface Heredoc {
   readonly content: string;
 }
 
-export interface HeredocStart extends Omit<Heredoc, 'content'> {
+interface HeredocStart extends Omit<Heredoc, 'content'> {
   /** True for `<< NAME`, which may also be a shift in an arithmetic expression of the shell. */
   readonly isSpaced: boolean;
 }

@@ -10,7 +10,7 @@ import type { BuiltStage } from '../stages.ts';
 import { copyStep } from './copy-step.ts';
 
 /** What a stage starts from: an earlier stage, an image, the files of a named context, or nothing. */
-export interface Base extends Partial<BuiltStage> {
+interface Base extends Partial<BuiltStage> {
   /** Name of a context that is a folder. */
   readonly context?: string;
 }

@@ -1,9 +1,14 @@
-import { closeSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { closeSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import type { CoreModules } from '../../core-modules.ts';
+import { accountsIn } from '../../files/accounts.ts';
+import { pathInRoot } from '../../linux/files/root-path.ts';
 import { hostsFile } from '../../networks/etc-files.ts';
 import { bindMount } from '../../oci/mounts.ts';
+import { resolveUser } from '../../oci/user.ts';
 import { BundleWriter } from '../bundle.ts';
+import type { ContainerConfig } from '../container-types.ts';
+import { setAttributes } from '../memory-files.ts';
 
 /*
  * BuildKit runs steps in a sandbox that differs from a container: /etc/hosts and /etc/resolv.conf are read-only,
@@ -23,6 +28,20 @@ export function sandboxMountPoints(dataRoot: string): string {
   return root;
 }
 
+/** Creates the missing folders of the working directory for the step's user. No process runs in `root` yet. */
+function makeWorkdir(root: string, { WorkingDir = '/', User = '' }: ContainerConfig): void {
+  if (User === '') return;
+  const missing: string[] = [];
+  for (let path = pathInRoot(root, WorkingDir); !existsSync(path); path = dirname(path))
+    missing.unshift(path);
+  if (missing.length === 0) return;
+  const { uid, gid } = resolveUser(User, [], accountsIn(root));
+  for (const path of missing) {
+    mkdirSync(path);
+    setAttributes(path, { uid, gid, mode: 0o755 }, undefined);
+  }
+}
+
 export class SandboxBundleWriter extends BundleWriter {
   readonly #core: CoreModules;
 
@@ -33,6 +52,8 @@ export class SandboxBundleWriter extends BundleWriter {
 
   override write(...[spec, prepared]: Parameters<BundleWriter['write']>): Promise<void> {
     const folder = this.#core.runtime.bundle(spec.id);
+    // The daemon's user cannot create files through the mapped mount of a user namespace; crun then makes the folder.
+    if (!this.#core.userNamespace) makeWorkdir(join(folder, 'rootfs'), spec.config);
     const readOnly = MOUNTED_FILES.map((file) =>
       bindMount(join(folder, file), `/etc/${file}`, ['rbind', 'rprivate', 'ro']),
     ).filter(({ destination }) => !spec.mounts.some((own) => own.destination === destination));

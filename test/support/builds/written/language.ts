@@ -19,6 +19,13 @@ export const LANGUAGE: BuildCases = {
   'HOME that is empty': onBusybox('ENV HOME=', 'RUN echo $HOME > /out'),
   'HOME without an account': onBusybox('RUN rm /etc/passwd', 'RUN echo $HOME > /out'),
   'RUN as an unknown user': onBusybox('USER unknown', 'RUN true'),
+  'working directory that is missing': onBusybox(
+    'USER web',
+    'WORKDIR /tmp/a/b',
+    'RUN rm -r /tmp/a',
+    'RUN touch out',
+  ),
+  'mount of a path above the context': onBusybox('RUN --mount=source=../file,target=/m cat /m > /out'),
   'WORKDIR as written': onBusybox('WORKDIR /app/', 'WORKDIR $NONE', 'RUN pwd > out', 'WORKDIR /a/../b/'),
   'instructions without arguments': onBusybox('RUN', 'CMD', 'ENTRYPOINT'),
   'two heredocs of one name': onBusybox('COPY <<a <<a /d/', '1', 'a', '2', 'a'),
