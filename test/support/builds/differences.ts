@@ -19,7 +19,9 @@ export async function differencesOf(
   answers: PeerAnswers,
 ): Promise<Difference[]> {
   const isKnown = (difference: Difference): boolean =>
-    Object.values(KNOWN_DIFFERENCES).some((matches) => matches(difference, given));
+    Object.values(KNOWN_DIFFERENCES[given.isClassic ? 'classic' : 'buildkit']).some((matches) =>
+      matches(difference, given),
+    );
   return (await allDifferences(given, found, answers)).filter((difference) => !isKnown(difference));
 }
 

@@ -8,10 +8,9 @@ export interface Difference {
   readonly peer: string;
 }
 
-/** Differences that are meant, by the words with which docs/builds.md lists them. */
-export const KNOWN_DIFFERENCES: Readonly<
-  Record<string, (difference: Difference, given: BuildCase) => boolean>
-> = {
+type Rules = Readonly<Record<string, (difference: Difference, given: BuildCase) => boolean>>;
+
+const WITH_BUILDKIT: Rules = {
   'Folders that `--chmod` creates': ({ shoal, peer }, { dockerfile }) =>
     dockerfile.includes('--chmod') &&
     /^directory 2?755 /.test(shoal) &&
@@ -20,6 +19,15 @@ export const KNOWN_DIFFERENCES: Readonly<
     shoal === 'built' &&
     /--exclude|--parents/.test(dockerfile) &&
     /failed to stat .*not a directory/.test(peer),
+  '`COPY --parents` of `.`, or of a missing file': ({ shoal, peer }, { dockerfile }) => {
+    const missing = /"\/(.*)": not found$/.exec(shoal)?.[1];
+    return (
+      peer === 'built' &&
+      missing !== undefined &&
+      dockerfile.includes('--parents') &&
+      dockerfile.replaceAll('/./', '/').includes(missing)
+    );
+  },
   'A variable with a default': ({ shoal, peer }, { dockerfile }) =>
     shoal === 'built' && peer.endsWith('rules: UndefinedVar') && /\$\{\w+:?[-+]/.test(dockerfile),
   'Empty mount points': ({ shoal, peer }) =>
@@ -31,3 +39,32 @@ export const KNOWN_DIFFERENCES: Readonly<
     return /=cache\b/.test(dockerfile) && shoal.includes('drwxrwxrwx') && masked(shoal) === masked(peer);
   },
 };
+
+/** The working folder and the volumes of the base image `linked`, and the volumes that generated builds declare. */
+const CONTAINER_FOLDER = /^\/(usr\/src|data|rel|v|srv|srv\/data)(\/|$)/;
+
+const WITH_CLASSIC_BUILDER: Rules = {
+  'Set-uid bits and capabilities': ({ shoal, peer }) =>
+    shoal.replace(/^file [246](?=\d{3} )/, 'file ').replace(/ security\.capability=\w+/, '') === peer,
+  'Missing working folders and volumes': ({ subject, shoal, peer }, { dockerfile }) =>
+    (shoal === 'none' && peer === 'directory 755 0:0' && CONTAINER_FOLDER.test(subject)) ||
+    // Docker takes the missing working folder for the name of the downloaded file.
+    (subject.startsWith('/usr/src') && /^ADD .*http:\S+ \.$/im.test(dockerfile)),
+  'Changes of `RUN` below a `VOLUME`': ({ subject, shoal, peer }, { dockerfile }) =>
+    (shoal === 'built' && /'.*(mv \/srv|rm -rf \/srv).*' returned a non-zero code/.test(peer)) ||
+    (/^\/srv\/(shared|data)/.test(subject) && /chown -R 7 \/srv/.test(dockerfile)),
+  'Options that a later `HEALTHCHECK` omits': ({ subject, shoal, peer }) =>
+    subject === 'Healthcheck' &&
+    shoal !== 'none' &&
+    shoal
+      .slice(1, -1)
+      .split(',')
+      .every((field) => peer.includes(field)),
+  'Wildcards below a link': ({ shoal, peer }, { dockerfile }) =>
+    shoal === 'built' && peer.includes('no source files were specified') && /[*?[]/.test(dockerfile),
+  '`CMD` or `ENTRYPOINT` without arguments': ({ shoal, peer }) =>
+    shoal === peer.replace(/"-e?c"\]$/, (end) => `${end.slice(0, -1)},""]`),
+};
+
+/** Differences that are meant, by the words with which docs/builds.md lists them. */
+export const KNOWN_DIFFERENCES = { buildkit: WITH_BUILDKIT, classic: WITH_CLASSIC_BUILDER } as const;

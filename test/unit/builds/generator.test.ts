@@ -43,5 +43,6 @@ test('shrink: removes the instructions, flags, options and files that the failur
 
 test('known differences: the manual lists each one that the comparison excuses', (t) => {
   const page = readFileSync(join(import.meta.dirname, '../../../docs/builds.md'), 'utf8');
-  for (const name of Object.keys(KNOWN_DIFFERENCES)) t.true(page.includes(`\n| ${name}`), name);
+  for (const name of Object.values(KNOWN_DIFFERENCES).flatMap(Object.keys))
+    t.true(page.includes(`\n| ${name}`), name);
 });
