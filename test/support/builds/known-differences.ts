@@ -28,6 +28,16 @@ const WITH_BUILDKIT: Rules = {
       dockerfile.replaceAll('/./', '/').includes(missing)
     );
   },
+  '`FROM` a folder': ({ shoal, peer }, { dockerfile, contexts = {} }) =>
+    peer === 'built' &&
+    shoal.includes('cannot copy to non-directory: /a.txt') &&
+    Object.entries(contexts).some(
+      ([name, source]) => typeof source !== 'string' && dockerfile.includes(name),
+    ),
+  '`source` of a cache mount without `from`': ({ shoal, peer }, { dockerfile }) =>
+    shoal === 'built' &&
+    peer.includes('open /missing') &&
+    dockerfile.includes('type=cache,target=/m,source='),
   'A variable with a default': ({ shoal, peer }, { dockerfile }) =>
     shoal === 'built' && peer.endsWith('rules: UndefinedVar') && /\$\{\w+:?[-+]/.test(dockerfile),
   'Empty mount points': ({ shoal, peer }) =>
