@@ -71,7 +71,15 @@ const WITH_CLASSIC_BUILDER: Rules = {
       .split(',')
       .every((field) => peer.includes(field)),
   'Wildcards below a link': ({ shoal, peer }, { dockerfile }) =>
-    shoal === 'built' && peer.includes('no source files were specified') && /[*?[]/.test(dockerfile),
+    (peer === 'none' || peer.includes('no source files were specified')) &&
+    !shoal.startsWith('refused') &&
+    /(\b(soft|sub|lib|link)\/[^\s"]*[*?[]|[*?\]]\/[\s"])/.test(dockerfile),
+  'The group of new folders below a set-gid folder': ({ shoal, peer }) =>
+    shoal === 'directory 2755 0:200' && peer === 'directory 2755 0:0',
+  'A destination that ends in `/.`': ({ subject }, { dockerfile }) =>
+    /^\/app(\/|$)/.test(subject) && /\/app\/\.(?!\w)/.test(dockerfile),
+  '`ENV` with an empty name': ({ shoal, peer }) =>
+    shoal === 'built' && peer.includes('invalid environment variable: ='),
   '`CMD` or `ENTRYPOINT` without arguments': ({ shoal, peer }) =>
     shoal === peer.replace(/"-e?c"\]$/, (end) => `${end.slice(0, -1)},""]`),
 };
