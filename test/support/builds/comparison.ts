@@ -6,13 +6,13 @@ import type { Difference } from './known-differences.ts';
 import type { PeerAnswers } from './peer-answers.ts';
 import { shrink } from './shrink.ts';
 
-export interface ComparisonOpts extends GeneratorOpts {
+interface ComparisonOpts extends GeneratorOpts {
   readonly seeds: readonly number[];
   /** How many of the differing builds are shrunk. Shrinking needs the peers themselves. */
   readonly shrunkMax: number;
 }
 
-export interface ComparisonModules {
+interface ComparisonModules {
   readonly builder: ClientBuilder;
   readonly answers: PeerAnswers;
   /** Gets the description of each build that differs. */

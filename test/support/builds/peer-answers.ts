@@ -8,7 +8,7 @@ import type { BuildOutcome } from './client-build.ts';
 import * as fixtures from './fixtures.ts';
 import { inPeerDialect } from './peer-dialect.ts';
 
-export interface PeerAnswersOpts {
+interface PeerAnswersOpts {
   /** Has one line of JSON for each answer: its key, and the outcome. */
   readonly file: string;
   /** Whether a dockerd is started for answers that the file lacks. They are added to it. */

@@ -1,7 +1,7 @@
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 
 /** An alternative and its share of the choices. */
-export type Weighted<T> = readonly [weight: number, make: () => T];
+type Weighted<T> = readonly [weight: number, make: () => T];
 
 /** Random choices that follow from a seed. */
 export class Choices {
