@@ -2,8 +2,8 @@ import { messageOf } from '#proto/base/errors.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type { Network, Revision, Task } from '#proto/types/objects.ts';
-import { networkIdsOf } from '#proto/types/specs.ts';
-import type { Need } from '#proto/types/version.ts';
+import { isPerNode, networkIdsOf, PER_NODE_NETWORKS } from '#proto/types/specs.ts';
+import { type Need, newestNeed } from '#proto/types/version.ts';
 import { type Demand, demandOf } from './demand.ts';
 
 export interface DemandFacts {
@@ -44,12 +44,13 @@ export class Demands {
 export function demandInCluster(facts: DemandFacts, revision: Revision): Demand {
   const networks = networkIdsOf(revision.task).flatMap((id) => facts.networks.get(id) ?? []);
   const hasIngress = revision.ports?.some(({ publishMode }) => publishMode === 'ingress') === true;
+  const hasPerNode = networks.some(({ spec }) => isPerNode(spec));
   return {
     ...demandOf(revision),
     encrypted: networks.flatMap(({ encryption, spec }) =>
       encryption ? { name: spec.name, mode: encryption.mode } : [],
     ),
     usesMesh: hasIngress || networks.some(({ spec }) => (spec.driver ?? 'overlay') === 'overlay'),
-    need: facts.needOf(revision),
+    need: newestNeed([facts.needOf(revision), hasPerNode ? PER_NODE_NETWORKS : undefined]),
   };
 }

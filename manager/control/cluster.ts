@@ -15,6 +15,7 @@ import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
+import { numberWarnings } from './cluster-numbers.ts';
 import { retryOutOfSequence } from './retry.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
 import { withoutStoredFields } from './unstored.ts';
@@ -85,11 +86,7 @@ export class ClusterSettings {
     const { forceRotate } = cluster.spec;
     const defaults = { ...CLUSTER_DEFAULTS, ...(forceRotate !== undefined && { forceRotate }) };
     const spec = mergedSpec(defaults, requested, cluster.spec);
-    if (
-      swarmSettingsOf(spec).workerImages === 'refuse' &&
-      swarmSettingsOf(cluster.spec).workerImages !== 'refuse'
-    )
-      requireEnforcingManagers(store.view());
+    for (const setting of newerSettings(spec, cluster.spec)) requireUpgradedManagers(store.view(), setting);
     const joinSecrets = rotatedSecrets(cluster, rotate.tokens, random);
     const { unlockKey: _key, settingsVersion: _version, ...rest } = withoutStoredFields(cluster);
     const unlockKey = unlockKeyFor({ ...cluster, spec }, rotate.unlockKey, random);
@@ -111,15 +108,28 @@ function requireCluster({ cluster }: StoreView): Cluster {
   return cluster;
 }
 
-/** Throws if a manager is older than 0.4.0: it would store the `workerImages` setting but still use workers' image tags. */
-function requireEnforcingManagers({ nodes }: StoreView): void {
+/**
+ * Names the changed settings that a manager before 0.4.0 would store, but misapply: it would still use workers' image tags,
+ * apply counts without their limits, and expect a heartbeat every 100 ms from agents that send one every 5 s.
+ */
+function newerSettings(spec: ClusterSpec, stored: ClusterSpec): string[] {
+  const refusesImages = (one: ClusterSpec): boolean => swarmSettingsOf(one).workerImages === 'refuse';
+  const known = numberWarnings(stored);
+  const added = numberWarnings(spec).filter((warning) => !known.includes(warning));
+  return [
+    ...(refusesImages(spec) && !refusesImages(stored) ? [`${SWARM_SETTINGS.workerImages.label}=refuse`] : []),
+    ...added.map((warning) => `a number beyond its limit (${warning})`),
+  ];
+}
+
+function requireUpgradedManagers({ nodes }: StoreView, setting: string): void {
   const older = [...nodes.managers.all()]
     .filter(({ description }) => isOlderEngine(description?.engine.version ?? '', '0.4.0'))
     .map(({ id, description }) => description?.hostname ?? id);
   if (older.length === 0) return;
   throw new ShoalError(
     'FAILED_PRECONDITION',
-    `${SWARM_SETTINGS.workerImages.label}=refuse needs Shoal 0.4.0 on all managers: upgrade ${older.join(', ')} first`,
+    `${setting} needs Shoal 0.4.0 on all managers: upgrade ${older.join(', ')} first`,
   );
 }
 

@@ -23,7 +23,7 @@ import type {
 import { settingsOf } from '#proto/types/settings/read.ts';
 import {
   type ClusterSpec,
-  isPredefined,
+  isPerNode,
   networkIdsOf,
   secretsAndConfigsOf,
   withPinnedImage,
@@ -155,7 +155,7 @@ export function networkInfo(network: Network): NetworkInfo {
     ...(labels === undefined ? {} : { labels }),
     ...(encryption === undefined ? {} : { encryption }),
     ...(subnet6 === undefined ? {} : { subnet6 }),
-    ...(driver !== 'overlay' && !isPredefined(network.spec) && { perNode: network.spec }),
+    ...(isPerNode(network.spec) && { perNode: network.spec }),
   };
 }
 

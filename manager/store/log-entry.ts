@@ -17,7 +17,6 @@ import {
   int64,
   list,
   messageConverter,
-  newestNeed,
   optional,
   since,
   text,
@@ -29,7 +28,7 @@ import { desiredState, networkAttachments, taskStatus } from '#proto/convert/tas
 import type * as wire from '#proto/gen/shoal.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
 import type { AttachmentId, NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
-import { isOlder, type Need, SHOAL_VERSION } from '#proto/types/version.ts';
+import { isOlder, type Need, newestNeed, SHOAL_VERSION } from '#proto/types/version.ts';
 import {
   type Change,
   type ChangeOf,

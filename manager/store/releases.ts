@@ -1,8 +1,14 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { newestNeed } from '#proto/convert/shape.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { isOlder, isOlderEngine, type Need, releaseOf, SHOAL_VERSION } from '#proto/types/version.ts';
+import {
+  isOlder,
+  isOlderEngine,
+  type Need,
+  newestNeed,
+  releaseOf,
+  SHOAL_VERSION,
+} from '#proto/types/version.ts';
 import { type Change, replacedRow, type Transaction } from './changes.ts';
 import { releaseNeededByChanges } from './log-entry.ts';
 import { ROW_CONVERTERS, SCHEMA, TABLES, type TableName } from './schema.ts';

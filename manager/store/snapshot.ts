@@ -1,10 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import { newestNeed } from '#proto/convert/shape.ts';
 import type { SnapshotRecord, SnapshotRecordKeptPart } from '#proto/gen/shoal.ts';
 import { decode, type EncodableMessage, encode } from '#proto/rpc/codec.ts';
-import { type Need, SHOAL_VERSION } from '#proto/types/version.ts';
+import { type Need, newestNeed, SHOAL_VERSION } from '#proto/types/version.ts';
 import { copyPart, refuseNewer } from './log-entry.ts';
 import { NO_PARTS, type PendingParts } from './parts.ts';
 import { needsOfRows } from './releases.ts';

@@ -2,7 +2,13 @@ import type * as wire from '../gen/shoal.ts';
 import type { EncryptionMode, NetworkEncryption, NetworkKey } from '../types/encryption.ts';
 import type { NetworkId } from '../types/ids.ts';
 import type { Network } from '../types/objects.ts';
-import type { IpamConfig, IpamOptions, NetworkSpec } from '../types/specs.ts';
+import {
+  type IpamConfig,
+  type IpamOptions,
+  isPerNode,
+  type NetworkSpec,
+  PER_NODE_NETWORKS,
+} from '../types/specs.ts';
 import { rowConverter } from './common.ts';
 import {
   type Converter,
@@ -35,7 +41,7 @@ const ipam = messageConverter<IpamOptions, wire.IpamOptions>('IPAM options', {
   configs: optional(ipamConfigs),
 });
 
-export const networkSpec = messageConverter<NetworkSpec, wire.NetworkSpec>('network spec', {
+const specFields = messageConverter<NetworkSpec, wire.NetworkSpec>('network spec', {
   name: text,
   labels: optional(textMap),
   driver: optional(text),
@@ -47,6 +53,8 @@ export const networkSpec = messageConverter<NetworkSpec, wire.NetworkSpec>('netw
   ipam: optional(ipam),
   configFrom: optional(since({ release: '0.4.0', what: 'networks made from a configuration' }, text)),
 });
+
+export const networkSpec = since(PER_NODE_NETWORKS, specFields, isPerNode);
 
 export const networkEncryption = messageConverter<NetworkEncryption, wire.NetworkEncryption>(
   'encryption of a network',

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts';
 import { invalid, type ShoalError } from '../base/errors.ts';
 import type { StringList, StringMap } from '../gen/shoal.ts';
 import type { LabelMap } from '../types/specs.ts';
-import { isOlder, type Need, SHOAL_VERSION } from '../types/version.ts';
+import { isOlder, type Need, newestNeed, SHOAL_VERSION } from '../types/version.ts';
 
 /*
  * Building blocks for converters between domain values and wire messages. One definition serves both directions, and
@@ -21,14 +21,6 @@ export interface Converter<Domain, Wire> {
    * read all values.
    */
   needOf?(value: Domain): Need | undefined;
-}
-
-/** Returns the `Need` that requires the newest release. */
-export function newestNeed(needs: Iterable<Need | undefined>): Need | undefined {
-  let newest: Need | undefined;
-  for (const need of needs)
-    if (need !== undefined && (newest === undefined || isOlder(newest.release, need.release))) newest = need;
-  return newest;
 }
 
 /**

@@ -337,6 +337,14 @@ export function isPredefined({ labels = {} }: Pick<NetworkSpec, 'labels'>): bool
   return PREDEFINED_LABEL in labels;
 }
 
+/** Whether each node creates a bridge or macvlan network of its own for its tasks on this network. */
+export function isPerNode(spec: NetworkSpec): boolean {
+  return (spec.driver ?? 'overlay') !== 'overlay' && !isPredefined(spec);
+}
+
+/** Older releases would put the tasks of such a network on any local network of the same name. */
+export const PER_NODE_NETWORKS = { release: '0.4.0', what: 'bridge and macvlan networks of the swarm' };
+
 export interface IpamOptions {
   readonly driver?: string;
   readonly options?: LabelMap;

@@ -42,6 +42,14 @@ export function isOlderEngine(engineVersion: string, release: string): boolean {
   return own !== undefined && isOlder(own, release);
 }
 
+/** Returns the `Need` that requires the newest release. */
+export function newestNeed(needs: Iterable<Need | undefined>): Need | undefined {
+  let newest: Need | undefined;
+  for (const need of needs)
+    if (need !== undefined && (newest === undefined || isOlder(newest.release, need.release))) newest = need;
+  return newest;
+}
+
 /** Newest and oldest supported versions of the Engine API, as minor numbers of 1.x. */
 export const API_MINOR_MAX = 54;
 export const API_MINOR_MIN = 24;

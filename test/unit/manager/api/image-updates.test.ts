@@ -117,7 +117,7 @@ test('a digest that the client got from the tag of a worker gives the warning ab
   t.is(await update(lab, '', { Image: `nginx:1@${SECOND}` }), `nginx:1 ${SECOND} of w1`);
 });
 
-test('worker images: the label is checked, needs upgraded managers, and is told to nodes', async (t) => {
+test('worker images: the label is checked and told to nodes; like numbers beyond their limits, it needs upgraded managers', async (t) => {
   await using lab = await ApiLab.open();
   const set = async (value: string): Promise<unknown> => {
     const body = { Labels: { 'shoal.worker-images': value } };
@@ -136,4 +136,10 @@ test('worker images: the label is checked, needs upgraded managers, and is told 
   await lab.write({ kind: 'putNode', node: { ...withoutStoredFields(self), description, manager } as Node });
   t.regex(JSON.stringify(await set('refuse')), /upgrade old first/);
   t.false(isRefused());
+  const setPeriod = (HeartbeatPeriod: number) =>
+    lab.call('POST', `/swarm/update?version=${lab.view.cluster?.version}`, {
+      Dispatcher: { HeartbeatPeriod },
+    });
+  t.regex(JSON.stringify((await setPeriod(10)).body), /HeartbeatPeriod.*upgrade old first/);
+  t.is((await setPeriod(1e9)).status, 200);
 });

@@ -7,6 +7,7 @@ import { flag, since } from '#proto/convert/shape.ts';
 import { decode } from '#proto/rpc/codec.ts';
 import type { NetworkId, NodeId, SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { type NetworkSpec, PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { engineVersionOf, isOlder, releaseOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { openTestStore } from '../../../support/local-log.ts';
 import { nodeRow } from '../leader/rows.ts';
@@ -147,6 +148,22 @@ test('promotion: refused for a node whose release cannot read a network', async 
     code: 'FAILED_PRECONDITION',
     message: /cannot read IPv6 on overlay networks/,
   });
+});
+
+test('promotion: a bridge network of the swarm needs 0.4.0, but the predefined one does not', async (t) => {
+  const promoteBeside = async (spec: NetworkSpec): Promise<unknown> => {
+    const { store } = openTestStore();
+    const network = { id: 'n1' as NetworkId, spec };
+    await store.update({ changes: [putNode('w1', { release: '0.3.0' }), { kind: 'putNetwork', network }] });
+    const promoted = { role: 'manager', availability: 'active' } as const;
+    return await store.update({ changes: [{ kind: 'setNodeSpec', nodeId: 'w1' as NodeId, spec: promoted }] });
+  };
+  await t.throwsAsync(promoteBeside({ name: 'lan', driver: 'bridge' }), {
+    message: /cannot read bridge and macvlan/,
+  });
+  await t.notThrowsAsync(
+    promoteBeside({ name: 'bridge', driver: 'bridge', labels: { [PREDEFINED_LABEL]: 'true' } }),
+  );
 });
 
 test('release: a field cannot need a later release than this one', (t) => {
