@@ -4,9 +4,9 @@ import {
   flagFilter,
   matchesFilter,
   matchesLabels,
-  matchesRegExp,
   parseFilters,
   pruneFilter,
+  selectByRegExp,
 } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
@@ -59,8 +59,9 @@ async function list({ engine, cluster }: NetworkModules, { query, version }: Api
     .filter(({ ofCluster }) => !ofCluster)
     .map((record) => localNetworkView(engine, record, members));
   const shared = (await askCluster(() => cluster?.()?.list(), [], NO_MANAGER_CODES)) ?? [];
-  const all = [...local, ...shared];
-  return json(all.filter((network) => isChosen(engine, network, filters)));
+  const byId = selectByRegExp([...local, ...shared], filters, 'id', ({ Id }) => [Id]);
+  const byName = selectByRegExp(byId, filters, 'name', ({ Name }) => [Name]);
+  return json(byName.filter((network) => isChosen(engine, network, filters)));
 }
 
 function isChosen(engine: Engine, network: NetworkView, filters: Filters): boolean {
@@ -69,8 +70,6 @@ function isChosen(engine: Engine, network: NetworkView, filters: Filters): boole
   const used = (): boolean => engine.membership.members(network.Id).length > 0;
   return (
     matchesFilter(filters, 'driver', (value) => network.Driver === value) &&
-    matchesRegExp(filters, 'id', network.Id) &&
-    matchesRegExp(filters, 'name', network.Name) &&
     matchesFilter(filters, 'scope', (value) => network.Scope === value) &&
     matchesFilter(filters, 'type', (value) => isOfType(value, builtIn)) &&
     (dangling === undefined || dangling === (!builtIn && !used())) &&

@@ -6,8 +6,8 @@ import {
   lacksLabels,
   matchesFilter,
   matchesLabels,
-  matchesRegExp,
   parseFilters,
+  selectByRegExp,
 } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
@@ -49,14 +49,14 @@ export function volumeView(volume: VolumeInfo): Record<string, unknown> {
 async function list(engine: Engine, query: URLSearchParams): Promise<Reply> {
   const filters = parseFilters(query, ['dangling', 'driver', 'label', 'name']);
   const { volumes, warnings } = await engine.modules.volumeDrivers.list();
-  const chosen = volumes.filter((volume) => isChosen(engine, volume, filters));
+  const named = selectByRegExp(volumes, filters, 'name', ({ name }) => [name]);
+  const chosen = named.filter((volume) => isChosen(engine, volume, filters));
   return json({ Volumes: chosen.map(volumeView), Warnings: warnings.length > 0 ? warnings : null });
 }
 
 function isChosen({ modules: { volumes } }: Engine, record: VolumeInfo, filters: Filters): boolean {
   const dangling = flagFilter(filters, 'dangling');
   return (
-    matchesRegExp(filters, 'name', record.name) &&
     matchesFilter(filters, 'driver', (value) => value === record.driver) &&
     (dangling === undefined || dangling === (volumes.users(record.name).length === 0)) &&
     matchesLabels(filters, record.labels)

@@ -41,7 +41,7 @@ export function percentDecoded(text: string): string {
 }
 
 /** Parses `true`, `t`, `1`, `false`, `f` or `0` in any case, as options of Go programs are written; else undefined. */
-export function parseBoolean(text: string): boolean | undefined {
+export function parseBoolean(text = ''): boolean | undefined {
   if (/^(1|t|true)$/i.test(text)) return true;
   return /^(0|f|false)$/i.test(text) ? false : undefined;
 }

@@ -1,6 +1,8 @@
 import { parseDuration } from '../base/duration.ts';
 import { invalid } from '../base/errors.ts';
 import { isJsonObject, maybeParseJson } from '../base/json.ts';
+import { parseBoolean } from '../base/text.ts';
+import { matchingTexts, parseUserPattern } from '../base/user-pattern.ts';
 
 /** The `filters` parameter of a list or prune request: values by key. */
 export type Filters = ReadonlyMap<string, readonly string[]>;
@@ -40,16 +42,29 @@ export function matchesFilter(filters: Filters, key: string, test: (value: strin
   return values === undefined || values.length === 0 || values.some(test);
 }
 
-/** Like `matchesFilter`, for values that are regular expressions. An invalid expression matches only an equal text. */
-export function matchesRegExp(filters: Filters, key: string, ...texts: readonly string[]): boolean {
-  return matchesFilter(filters, key, (pattern) => texts.some((text) => hasMatch(pattern, text)));
+/**
+ * Returns the items of which any text matches any of a filter's regular expressions; all items without that filter. An invalid
+ * expression matches only an equal text.
+ */
+export function selectByRegExp<T>(
+  items: readonly T[],
+  filters: Filters,
+  key: string,
+  textsOf: (item: T) => readonly string[],
+): readonly T[] {
+  const patterns = filters.get(key) ?? [];
+  if (patterns.length === 0) return items;
+  const texts = items.flatMap(textsOf);
+  const found = new Set([...patterns, ...patterns.flatMap((pattern) => matchesOf(pattern, texts))]);
+  return items.filter((item) => textsOf(item).some((text) => found.has(text)));
 }
 
-function hasMatch(pattern: string, text: string): boolean {
+function matchesOf(pattern: string, texts: readonly string[]): string[] {
   try {
-    return pattern === text || new RegExp(pattern).test(text);
-  } catch {
-    return false;
+    return matchingTexts(parseUserPattern(pattern), texts);
+  } catch (error) {
+    if (error instanceof SyntaxError) return [];
+    throw error;
   }
 }
 
@@ -86,8 +101,8 @@ function hasLabel(labels: Readonly<Record<string, string>>, wanted: string): boo
 export function flagFilter(filters: Filters, key: string): boolean | undefined {
   const [value] = filters.get(key) ?? [];
   if (value === undefined) return undefined;
-  if (/^(1|t|true)$/i.test(value)) return true;
-  if (/^(0|f|false)$/i.test(value)) return false;
+  const flag = parseBoolean(value);
+  if (flag !== undefined) return flag;
   throw invalid(`invalid filter '${key}=[${value}]'`);
 }
 

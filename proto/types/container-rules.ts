@@ -1,4 +1,5 @@
 import { invalid, type ShoalError } from '../base/errors.ts';
+import { parseBoolean } from '../base/text.ts';
 
 /*
  * Rules for settings that containers and services share, so that managers refuse a service before its tasks fail.
@@ -34,9 +35,6 @@ export function splitDeviceRule(rule: string): readonly string[] {
 
 const SECURITY_SWITCHES = ['no-new-privileges', 'writable-cgroups'] as const;
 const SECURITY_OPTIONS = ['seccomp', 'apparmor', 'label', 'disable', 'systempaths'];
-/** The words of Go's strconv.ParseBool. A switch without a value is on. */
-const SWITCH_ON = ['', '1', 't', 'T', 'true', 'True', 'TRUE'];
-const SWITCH_OFF = ['0', 'f', 'F', 'false', 'False', 'FALSE'];
 
 /** Returns name and value of a `--security-opt`, which `=` or `:` separates. */
 export function splitSecurityOption(option: string): readonly [name: string, value: string] {
@@ -50,14 +48,19 @@ export function securitySwitch(
   name: (typeof SECURITY_SWITCHES)[number],
 ): boolean | undefined {
   const found = options?.map(splitSecurityOption).findLast(([other]) => other === name);
-  return found && SWITCH_ON.includes(found[1]);
+  return found && switchOf(found[1]) === true;
+}
+
+/** A switch without a value is on. */
+function switchOf(value: string): boolean | undefined {
+  return value === '' || parseBoolean(value);
 }
 
 /** Throws INVALID_ARGUMENT for an unknown option, a switch that is neither on nor off, or a profile that is not JSON. */
 export function checkSecurityOption(option: string): void {
   const [name, value] = splitSecurityOption(option);
   const isKnown = SECURITY_SWITCHES.some((other) => other === name)
-    ? [...SWITCH_ON, ...SWITCH_OFF].includes(value)
+    ? switchOf(value) !== undefined
     : SECURITY_OPTIONS.includes(name);
   if (!isKnown) throw invalid(`invalid --security-opt 2: "${option}"`);
   if (name === 'seccomp') seccompProfile(value);

@@ -4,8 +4,8 @@ import {
   flagFilter,
   matchesFilter,
   matchesLabels,
-  matchesRegExp,
   parseFilters,
+  selectByRegExp,
 } from '#proto/http/filters.ts';
 import { type ApiRequest, boolQuery } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
@@ -51,8 +51,7 @@ export async function listContainers(
   checkWords(filters, 'status', STATUSES);
   checkWords(filters, 'health', HEALTHS);
   const ancestors = filters.has('ancestor') ? await ancestorIds(engine, filters) : undefined;
-  const chosen = engine.containers
-    .all()
+  const chosen = selectByRegExp(engine.containers.all(), filters, 'name', ({ name }) => [name, `/${name}`])
     .filter((container) => (all || container.isRunning) && isChosen(container, filters, engine))
     .filter((container) => ancestors === undefined || descendsFrom(engine, container, ancestors))
     .sort(compareAges)
@@ -163,7 +162,6 @@ function isChosen(container: Container, filters: Filters, engine: Engine): boole
   const isTask = flagFilter(filters, 'is-task');
   return (
     matchesFilter(filters, 'id', (value) => spec.id.startsWith(value)) &&
-    matchesRegExp(filters, 'name', spec.name, `/${spec.name}`) &&
     matchesFilter(filters, 'status', (value) => run.status === value) &&
     matchesFilter(
       filters,

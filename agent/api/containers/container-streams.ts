@@ -79,9 +79,18 @@ function prefixOf({ at }: LogRecord, { timestamps, details }: LogShape): string 
 /** Returns what the log options add to each line. The client splits it at `,` and `=`, so names and values are escaped. */
 function detailsOf({ spec }: Container, hostname: string): string {
   const details = logAttributes(spec);
-  if (spec.hostConfig.LogConfig?.Config?.tag) details.set('tag', logTag(spec, hostname));
+  if (spec.hostConfig.LogConfig?.Config?.tag) details.set('tag', shownTag(spec, hostname));
   const pairs = [...details].toSorted(([a], [b]) => (a < b ? -1 : 1));
   return pairs.map((pair) => new URLSearchParams([pair]).toString()).join(',');
+}
+
+/** A tag that cannot be expanded, such as one with a function that only Docker has, must not keep the lines from the user. */
+function shownTag(spec: Container['spec'], hostname: string): string {
+  try {
+    return logTag(spec, hostname);
+  } catch {
+    return spec.hostConfig.LogConfig?.Config?.tag ?? '';
+  }
 }
 
 /** Handles POST /containers/{id}/attach: the connection then carries the container's streams. */

@@ -1,4 +1,5 @@
 import { invalid, messageOf } from '#proto/base/errors.ts';
+import { matchingTexts, parseUserPattern } from '#proto/base/user-pattern.ts';
 import { executeTemplate, type TemplateFunctions } from '#proto/go-template/execute.ts';
 import { parseTemplate } from '#proto/go-template/parse.ts';
 import type { ContainerSpec } from '../containers/record.ts';
@@ -46,24 +47,25 @@ export function logAttributes({ config, hostConfig }: LoggedContainer): Map<stri
     .filter((entry) => entry.includes('='))
     .map((entry) => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)] as const);
   return new Map([
-    ...Object.entries(config.Labels ?? {}).filter(chosenBy(options, 'labels')),
-    ...variables.filter(chosenBy(options, 'env')),
+    ...chosenBy(options, 'labels', Object.entries(config.Labels ?? {})),
+    ...chosenBy(options, 'env', variables),
   ]);
 }
 
-function chosenBy(options: Options, option: string): (entry: readonly [string, string]) => boolean {
-  const names = options[option]?.split(',') ?? [];
+type Attribute = readonly [name: string, value: string];
+
+function chosenBy(options: Options, option: string, all: readonly Attribute[]): Attribute[] {
   const pattern = patternOf(options, `${option}-regex`);
-  return ([name]) => names.includes(name) || pattern?.test(name) === true;
+  const names = all.map(([name]) => name);
+  const chosen = [...(options[option]?.split(',') ?? []), ...(pattern ? matchingTexts(pattern, names) : [])];
+  return all.filter(([name]) => chosen.includes(name));
 }
 
 function patternOf(options: Options, option: string): RegExp | undefined {
   const text = options[option];
   if (!text) return undefined;
-  // Go writes the flag for any case into the pattern.
-  const [, anyCase, source = ''] = /^(\(\?i\))?(.*)$/s.exec(text) ?? [];
   try {
-    return new RegExp(source, anyCase === undefined ? '' : 'i');
+    return parseUserPattern(text);
   } catch (error) {
     throw invalid(`invalid value for ${option}: ${messageOf(error)}`);
   }

@@ -1,4 +1,5 @@
 import { invalid } from '#proto/base/errors.ts';
+import { parseBoolean } from '#proto/base/text.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import { ATTRIBUTE_OPTIONS, checkAttributeOptions } from './attributes.ts';
 import { SYSLOG_OPTIONS, syslogSettings } from './forward/syslog-options.ts';
@@ -57,7 +58,7 @@ export function checkLogOptions(config: WithLogConfig): void {
   const options = config.LogConfig?.Config ?? {};
   const unknown = Object.keys(options).find((name) => !known.includes(name));
   if (unknown !== undefined) throw invalid(`unknown log opt '${unknown}' for ${driver} log driver`);
-  if (/^(1|t|true)$/i.test(options['cache-disabled'] ?? ''))
+  if (parseBoolean(options['cache-disabled'] ?? ''))
     throw invalid(
       `cache-disabled: the ${driver} log driver sends its lines from that file. Limit it with cache-max-size and cache-max-file`,
     );

@@ -1,5 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
 import { parseAddress, parseAddress6 } from '#proto/base/ip.ts';
+import { parseBoolean } from '#proto/base/text.ts';
 import type { GatewayMode, LocalNetwork } from '../../net/node-network.ts';
 import { MACVLAN_MODES } from '../../net/plan/local.ts';
 import { isDeviceName } from '../../net/plan/names.ts';
@@ -26,13 +27,7 @@ const TRUSTED_DEVICES = 'com.docker.network.bridge.trusted_host_interfaces';
 
 const GATEWAY_MODES: readonly GatewayMode[] = ['nat-unprotected', 'routed', 'isolated'];
 
-/** Parses the spellings of Go's strconv.ParseBool; undefined for any other text. */
-export function parseSwitch(value: string | undefined = ''): boolean | undefined {
-  if (/^(1|t|T|true|True|TRUE)$/.test(value)) return true;
-  return /^(0|f|F|false|False|FALSE)$/.test(value) ? false : undefined;
-}
-
-const isSwitch = (value: string): boolean => parseSwitch(value) !== undefined;
+const isSwitch = (value: string): boolean => parseBoolean(value) !== undefined;
 const isAddress = (value: string): boolean => parseAddress(value) !== undefined;
 const isAddress6 = (value: string): boolean => parseAddress6(value) !== undefined;
 const isMode = (value: string): boolean => value === 'nat' || gatewayModeOf(value) !== undefined;
@@ -81,14 +76,14 @@ export function bridgeSettings(options: DriverOptions): Partial<LocalNetwork> {
   const gatewayMode = gatewayModeOf(options[BRIDGE_OPTIONS.gatewayMode]);
   const gatewayMode6 = gatewayModeOf(options[BRIDGE_OPTIONS.gatewayMode6]);
   const isUnaddressed =
-    gatewayMode === 'isolated' || parseSwitch(options[BRIDGE_OPTIONS.inhibitIpv4]) === true;
+    gatewayMode === 'isolated' || parseBoolean(options[BRIDGE_OPTIONS.inhibitIpv4]) === true;
   const devicePrefix = options[BRIDGE_OPTIONS.devicePrefix];
   // Release 0.3.0 stored these two options without a check.
   const { [BRIDGE_OPTIONS.source]: source = '', [BRIDGE_OPTIONS.source6]: source6 = '' } = options;
   const sourceAddresses = [...[source].filter(isAddress), ...[source6].filter(isAddress6)];
   return {
-    ...(parseSwitch(options[BRIDGE_OPTIONS.icc]) === false && { apart: true }),
-    ...(parseSwitch(options[BRIDGE_OPTIONS.masquerade]) === false && { routed: true }),
+    ...(parseBoolean(options[BRIDGE_OPTIONS.icc]) === false && { apart: true }),
+    ...(parseBoolean(options[BRIDGE_OPTIONS.masquerade]) === false && { routed: true }),
     ...(gatewayMode && { gatewayMode }),
     ...(gatewayMode6 && { gatewayMode6 }),
     ...(isUnaddressed && { unaddressed: true }),

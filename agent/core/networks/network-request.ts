@@ -1,6 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { isIpv6 } from '#proto/base/ip.ts';
-import { type DriverOptions, parseSwitch } from './network-options.ts';
+import { parseBoolean } from '#proto/base/text.ts';
+import type { DriverOptions } from './network-options.ts';
 import type { IpamConfig, NetworkRecord, NetworkRequest, PoolRecord } from './network-record.ts';
 
 /** The body of POST /networks/create. */
@@ -122,7 +123,7 @@ function familiesOf({
 }
 
 function optionalSwitch(options: DriverOptions, name: string): boolean | undefined {
-  const value = parseSwitch(options[name]);
+  const value = parseBoolean(options[name]);
   if (value === undefined && name in options) throw invalid(`driver-opt "${name}" is not a valid bool`);
   return value;
 }

@@ -1,4 +1,5 @@
 import { invalid } from '#proto/base/errors.ts';
+import { parseBoolean, percentDecoded } from '#proto/base/text.ts';
 
 export const SYSLOG_OPTIONS = [
   ...['syslog-address', 'syslog-facility', 'syslog-format'],
@@ -59,7 +60,7 @@ function addressOf(options: Readonly<Record<string, string>>): LogAddress {
   const url = URL.parse(text);
   const scheme = url?.protocol.slice(0, -1);
   if ((scheme === 'unix' || scheme === 'unixgram') && url?.pathname.startsWith('/'))
-    return { scheme, path: decodeURIComponent(url.pathname) };
+    return { scheme, path: percentDecoded(url.pathname) };
   if (url?.hostname) {
     const server = { host: url.hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(url.port || DEFAULT_PORT) };
     if (scheme === 'udp' || scheme === 'tcp') return { scheme, ...server };
@@ -73,7 +74,7 @@ function addressOf(options: Readonly<Record<string, string>>): LogAddress {
 function tlsFilesOf(options: Readonly<Record<string, string>>): TlsFiles {
   const { 'syslog-tls-ca-cert': ca, 'syslog-tls-cert': cert, 'syslog-tls-key': key } = options;
   if (!cert !== !key) throw invalid('syslog-tls-cert and syslog-tls-key must be given together');
-  // Docker skips the check for any value, even "false".
-  const verify = /^(0|f|false)$/i.test(options['syslog-tls-skip-verify'] ?? 'false');
+  // Any value but "false" skips the check; in Docker even that does.
+  const verify = parseBoolean(options['syslog-tls-skip-verify'] ?? 'false') === false;
   return { ca, cert, key, verify };
 }

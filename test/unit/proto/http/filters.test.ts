@@ -4,10 +4,10 @@ import {
   lacksLabels,
   matchesFilter,
   matchesLabels,
-  matchesRegExp,
   parseFilters,
   parseMoment,
   pruneFilter,
+  selectByRegExp,
 } from '#proto/http/filters.ts';
 
 const parse = (filters: unknown, keys = ['label', 'name', 'dangling']) =>
@@ -38,9 +38,18 @@ test('filters: one value of a key must match, but all labels must match', (t) =>
   t.false(lacksLabels(without, { x: '1' }));
 });
 
+function matches(pattern: string, text = 'web-1'): boolean {
+  return selectByRegExp([text], parse({ name: [pattern] }), 'name', (name) => [name]).length > 0;
+}
+
 test('filters: a regular expression matches any part of a text; an invalid one matches nothing', (t) => {
-  const matches = (pattern: string): boolean => matchesRegExp(parse({ name: [pattern] }), 'name', 'web-1');
-  t.deepEqual(['eb', '^web-\\d$', '^eb', '('].map(matches), [true, true, false, false]);
+  for (const pattern of ['eb', '^web-\\d$', '(?i)^WEB', '(?P<kind>web|db)-[0-9]{1,64}'])
+    t.true(matches(pattern), pattern);
+  for (const pattern of ['^eb', '(']) t.false(matches(pattern), pattern);
+});
+
+test('filters: a regular expression that backtracks without end is refused', (t) => {
+  t.throws(() => matches('(.*)*x', 'a'.repeat(64)), { code: 'INVALID_ARGUMENT', message: /takes more than/ });
 });
 
 test('prune filters: a second time limit is refused', (t) => {
