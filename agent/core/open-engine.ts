@@ -193,6 +193,7 @@ function makeModules(
       events,
       clock,
       random,
+      log,
       machineSubnets,
       defaults: opts.defaults ?? {},
     }),

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '#proto/base/clock.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { formatSubnet, parseSubnets } from '#proto/base/ip.ts';
+import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
 import { timestamp } from '../containers/record.ts';
@@ -28,6 +29,7 @@ interface Modules {
   readonly events: EventBus;
   readonly clock: Clock;
   readonly random: Random;
+  readonly log: Pick<Log, 'warn'>;
   /** Returns the subnets of the host's own interfaces and routes. */
   readonly machineSubnets: () => readonly string[];
   readonly defaults?: Pick<EngineDefaults, 'addressPools' | 'bridge' | 'mtu'>;
@@ -179,16 +181,26 @@ export class LocalNetworks {
       ...(mtu === undefined ? {} : { [BRIDGE_OPTIONS.mtu]: String(mtu) }),
     };
     const { ipRange: _range, ipv6, ...kept } = before;
-    const record = {
-      ...kept,
-      options,
-      ...this.#bridgePool(bridge, before),
-      ...(bridge.ipv6 && { ipv6: this.#bridgePool(bridge.ipv6, ipv6 ?? { subnet: this.#freeSubnet6() }) }),
-    };
+    const pool6 = bridge.ipv6 && this.#maybeBridgePool6(bridge.ipv6, ipv6);
+    const record = { ...kept, options, ...this.#bridgePool(bridge, before), ...(pool6 && { ipv6: pool6 }) };
     checkBridgeOptions(options);
     if (isDeepStrictEqual(record, before)) return;
     this.#byId.set(record.id, record);
     this.#modules.table.put(record.id, record);
+  }
+
+  /**
+   * Returns undefined if another network has the configured IPv6 subnet. Releases before 0.4.0 ignore these options and advise
+   * creating a network instead, and a daemon that does not start could not remove that network.
+   */
+  #maybeBridgePool6(addresses: BridgeAddresses, before: PoolRecord | undefined): PoolRecord | undefined {
+    try {
+      return this.#bridgePool(addresses, before ?? { subnet: this.#freeSubnet6() });
+    } catch (error) {
+      if (codeOf(error) !== 'CONFLICT') throw error;
+      this.#modules.log.warn('the default bridge gets no IPv6', { reason: messageOf(error) });
+      return undefined;
+    }
   }
 
   /** Returns a subnet of the network `bridge`: that of the daemon's options, or else the one it had. */

@@ -136,6 +136,7 @@ function networksOf(state: EngineState, log: string[] = [], defaults: EngineDefa
     clock: new VirtualClock(),
     // A different seed for each instance; equal ones would produce equal ids.
     random: seededRandom(state.networks.all().length),
+    log: { warn: (message) => void log.push(message) },
     machineSubnets: () => ['172.17.0.1/16'],
     defaults,
   });
@@ -269,6 +270,7 @@ test.serial(
       events: new EventBus({ clock: new VirtualClock() }),
       clock: new VirtualClock(),
       random: seededRandom(1),
+      log: { warn: () => undefined },
       machineSubnets: () => [],
     });
     await t.throwsAsync(networks.create(request), { message: 'no' });
@@ -357,5 +359,16 @@ test.serial(
     seen.close();
     t.is((JSON.parse(String(row?.['run'])) as ContainerRun).exitCode, 7);
     await t.notThrowsAsync(Promise.all(waiting));
+  },
+);
+
+test.serial(
+  'networks: the default bridge stays without IPv6 if a network has its configured subnet',
+  async (t) => {
+    using state = new EngineState({ folder });
+    const [subnet, log] = ['fd00:1::/64', [] as string[]];
+    await networksOf(state).create({ ...request, ipv6: { subnet } });
+    t.is(networksOf(state, log, { bridge: { ipv6: { range: subnet } } }).find('bridge').ipv6, undefined);
+    t.deepEqual(log, ['the default bridge gets no IPv6']);
   },
 );
