@@ -64,6 +64,7 @@ export async function recover(core: CoreModules, modules: Modules): Promise<void
   await each(containers, (container) => cleanUp(container, core, modules));
   await removeLeftovers(core);
   core.volumeDrivers.resume();
+  for (const { spec, hasProcess } of containers) if (!hasProcess) core.logForwarder.resume(spec);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { watch } from 'node:fs';
+import { type Stats, watch } from 'node:fs';
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { LogOpts, LogRecord } from '../engine.ts';
@@ -33,7 +33,7 @@ export async function* readLog(
     const offset = index === newest ? start.offset : 0;
     const records =
       opts.follow && index === newest
-        ? followed(file, offset, ended, signal)
+        ? followed(file, () => openIfThere(file, offset), ended, signal)
         : fileRecords(file, offset, signal);
     for await (const record of records) {
       if (isAfterUntil(record, opts)) return;
@@ -46,17 +46,15 @@ export async function* readLog(
  * Yields the records of all files that were written since `sinceMs`, which may begin earlier, and then new output, like
  * `readLog`.
  */
-export async function* followLog(
+export function followLog(
   path: string,
   sinceMs: number,
   ended: AbortSignal,
   signal: AbortSignal,
 ): AsyncGenerator<ParsedRecord> {
-  for (const file of (await logFiles(path)).slice(0, -1)) {
-    const writtenMs = (await stat(file).catch(() => undefined))?.mtimeMs ?? 0;
-    if (writtenMs + FILE_TIME_SLACK_MS >= sinceMs) yield* fileRecords(file, 0, signal);
-  }
-  yield* followed(path, 0, ended, signal);
+  const isRecent = async (file: LogFile): Promise<boolean> =>
+    (await file.stat()).mtimeMs + FILE_TIME_SLACK_MS >= sinceMs;
+  return followed(path, () => openOldest(path, isRecent), ended, signal);
 }
 
 /** Returns the existing files of a log, oldest first: `log.2`, `log.1`, `log`. */
@@ -154,6 +152,8 @@ class LogFile {
   readonly #handle: FileHandle;
   readonly #cutter = new LineCutter();
   #position: number;
+  /** Time of the last record that was read. */
+  #lastAt: string | undefined;
 
   constructor(handle: FileHandle, position: number) {
     this.#handle = handle;
@@ -169,15 +169,32 @@ class LogFile {
       this.#position += bytesRead;
       for (const line of this.#cutter.push(piece.subarray(0, bytesRead))) {
         const record = parseRecord(line);
-        if (record) yield record;
+        if (record === undefined) continue;
+        this.#lastAt = record.at;
+        yield record;
       }
     }
   }
 
-  /** Returns true if rotation has put another file at this path. */
-  async wasReplaced(path: string): Promise<boolean> {
-    const [now, own] = await Promise.all([stat(path).catch(() => undefined), this.#handle.stat()]);
-    return now !== undefined && now.ino !== own.ino;
+  stat(): Promise<Stats> {
+    return this.#handle.stat();
+  }
+
+  /** Opens the file that was written after this one; undefined while this one is the newest. */
+  async openNext(path: string): Promise<LogFile | undefined> {
+    const [now, { ino }] = await Promise.all([stat(path).catch(() => undefined), this.stat()]);
+    if (now?.ino === ino) return undefined;
+    // The inode alone is not enough: rotation may have deleted this file, or replaced it by a copy of its end.
+    const isLater = async (file: LogFile): Promise<boolean> =>
+      (await file.stat()).ino !== ino &&
+      this.#lastAt !== undefined &&
+      (await file.#firstTime()) > this.#lastAt;
+    return await openOldest(path, isLater);
+  }
+
+  async #firstTime(): Promise<string> {
+    for await (const { at } of new LogFile(this.#handle, 0).records(undefined)) return at;
+    return '';
   }
 
   close(): Promise<void> {
@@ -194,32 +211,49 @@ async function openIfThere(path: string, offset: number): Promise<LogFile | unde
   }
 }
 
-/** Yields the records of a growing log and continues in the new file after each rotation. */
+/** Goes back from the current file of a log while `isWanted` accepts the rotated files, and opens the last one reached. */
+async function openOldest(
+  path: string,
+  isWanted: (rotated: LogFile) => Promise<boolean>,
+): Promise<LogFile | undefined> {
+  let oldest = await openIfThere(path, 0);
+  // Rotation raises the numbers of files, so in this order it cannot make the search miss one.
+  for (let number = 1; ; number += 1) {
+    const file = await openIfThere(`${path}.${number}`, 0).catch(() => undefined);
+    const isOlder = file !== undefined && (await isWanted(file).catch(() => false));
+    await (isOlder ? oldest : file)?.close();
+    if (!isOlder) return oldest;
+    oldest = file;
+  }
+}
+
+/** Yields the records of a growing log, file after file. A slow reader misses only the files that rotation has deleted. */
 async function* followed(
   path: string,
-  offset: number,
+  openFirst: () => Promise<LogFile | undefined>,
   ended: AbortSignal,
   signal: AbortSignal,
 ): AsyncGenerator<ParsedRecord> {
   using changes = new Changes(dirname(path), AbortSignal.any([ended, signal]));
-  let file = await openIfThere(path, offset);
+  let file = await openFirst();
+  let next: LogFile | undefined;
   try {
     while (!signal.aborted) {
       const last = ended.aborted;
       if (file) yield* file.records(signal);
-      if (file === undefined || (await file.wasReplaced(path))) {
-        // conmon writes to the new file by the time that file appears at `path`, so the old file is complete. Read its
-        // remaining records.
+      next = await (file ? file.openNext(path) : openIfThere(path, 0));
+      if (next) {
+        // conmon writes to a new file by the time that file appears, so the old file is complete. Read its remaining records.
         if (file) yield* file.records(signal);
         await file?.close();
-        file = await openIfThere(path, 0);
-        if (file) continue;
+        [file, next] = [next, undefined];
+        continue;
       }
       if (last) return;
       await changes.next();
     }
   } finally {
-    await file?.close();
+    await Promise.all([file?.close(), next?.close()]);
   }
 }
 

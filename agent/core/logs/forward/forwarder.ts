@@ -1,7 +1,7 @@
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { LoggedContainer } from '../attributes.ts';
 import { addressText } from './connection.ts';
-import { connectInTime, Forwarding, type ForwardingModules } from './forwarding.ts';
+import { connectInTime, Forwarding, type ForwardingModules, isUnfinished } from './forwarding.ts';
 import { type LogTarget, logTargetOf, type Sender } from './messages.ts';
 
 /** How long the end of a container waits for its last lines, because its removal deletes them. */
@@ -16,6 +16,7 @@ export class LogForwarder implements AsyncDisposable {
   readonly #sender: Sender;
   readonly #modules: Modules;
   readonly #running = new Map<string, Forwarding>();
+  #isStopped = false;
 
   constructor(sender: Sender, modules: Modules) {
     this.#sender = sender;
@@ -39,8 +40,18 @@ export class LogForwarder implements AsyncDisposable {
 
   /** Begins to send the lines of a container that was started or adopted. */
   watch(container: LoggedContainer): void {
-    const target = logTargetOf(container, this.#sender);
-    if (target !== undefined) this.#begin(container.id, target);
+    try {
+      const target = logTargetOf(container, this.#sender);
+      if (target !== undefined && !this.#isStopped) this.#begin(container.id, target);
+    } catch (err) {
+      this.#reportFailure(container.id, err);
+    }
+  }
+
+  /** Sends the lines of an ended container that an earlier daemon could not send. */
+  resume(container: LoggedContainer): void {
+    if (!this.#running.has(container.id) && isUnfinished(this.#modules.pathOf(container.id)))
+      void this.finish(container);
   }
 
   /** Sends the last lines of a container that has ended. If that takes long, it continues in the background. */
@@ -56,6 +67,7 @@ export class LogForwarder implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isStopped = true;
     await Promise.all(this.#running.values().map((forwarding) => forwarding.stop()));
   }
 
@@ -63,7 +75,11 @@ export class LogForwarder implements AsyncDisposable {
     const forwarding = new Forwarding(this.#modules.pathOf(id), target, this.#modules, this.#running.get(id));
     this.#running.set(id, forwarding);
     void forwarding.done
-      .catch((err: unknown) => this.#modules.log.error('cannot send the log of a container', { id, err }))
+      .catch((err: unknown) => this.#reportFailure(id, err))
       .finally(() => this.#running.get(id) === forwarding && this.#running.delete(id));
+  }
+
+  #reportFailure(id: string, err: unknown): void {
+    this.#modules.log.error('cannot send the log of a container', { id, err });
   }
 }

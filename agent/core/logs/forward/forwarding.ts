@@ -1,4 +1,4 @@
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -14,6 +14,8 @@ const CONNECT_MS_MAX = 10_000;
 const RETRY = { firstMs: 200, maxMs: 15_000 };
 /** After a crash of the daemon, the lines of this time are sent twice. */
 const STORE_AFTER_MS = 1_000;
+/** How long a receiver that does not read can keep the deleted log of a container open. */
+const REMOVAL_CHECK_MS = 60_000;
 
 export interface ForwardingModules {
   readonly clock: Clock;
@@ -53,13 +55,15 @@ export class Forwarding {
   #mark = LOG_START;
   #failures = 0;
   #cancelStore: (() => void) | undefined;
+  #cancelRemovalCheck: (() => void) | undefined;
 
   /** Begins when `previous`, the forwarding of the container's last run, has stopped. */
   constructor(path: string, target: LogTarget, modules: ForwardingModules, previous?: Forwarding) {
     this.#path = path;
     this.#target = target;
     this.#modules = modules;
-    this.done = this.#run(previous);
+    this.#scheduleRemovalCheck();
+    this.done = this.#run(previous).finally(() => this.#cancelRemovalCheck?.());
   }
 
   get isFailing(): boolean {
@@ -76,15 +80,24 @@ export class Forwarding {
     return this.done;
   }
 
+  #scheduleRemovalCheck(): void {
+    this.#cancelRemovalCheck = this.#modules.clock.timer(REMOVAL_CHECK_MS, () => {
+      if (existsSync(dirname(this.#path))) this.#scheduleRemovalCheck();
+      else this.#stopping.abort();
+    });
+  }
+
   async #run(previous: Forwarding | undefined): Promise<void> {
     const { clock, random, log } = this.#modules;
     const { signal } = this.#stopping;
     await previous?.stop();
     this.#mark = readMark(this.#markPath);
+    this.#record(() => writeFileSync(unfinishedPath(this.#path), ''));
     const isWanted = (): boolean => !signal.aborted && existsSync(dirname(this.#path));
     while (isWanted()) {
       try {
         await this.#sendAll(signal);
+        if (!signal.aborted) this.#record(() => rmSync(unfinishedPath(this.#path)));
         break;
       } catch (err) {
         const where = { log: this.#path, to: addressText(this.#target.address), err };
@@ -122,8 +135,13 @@ export class Forwarding {
   #storeMark(): void {
     this.#cancelStore?.();
     this.#cancelStore = undefined;
+    this.#record(() => writeFileSync(this.#markPath, `${this.#mark.at} ${this.#mark.count}\n`));
+  }
+
+  /** Changes a file beside the log. Sending continues if that fails, as on a full disk. */
+  #record(change: () => void): void {
     try {
-      writeFileSync(this.#markPath, `${this.#mark.at} ${this.#mark.count}\n`);
+      change();
     } catch (err) {
       if ((err as NodeJS.ErrnoException).code === 'ENOENT') return;
       this.#modules.log.warn('cannot record how far a log was sent', { log: this.#path, err });
@@ -133,6 +151,15 @@ export class Forwarding {
   get #markPath(): string {
     return `${this.#path}.sent`;
   }
+}
+
+/** Whether the last forwarding of a log was stopped before it had sent all lines. */
+export function isUnfinished(path: string): boolean {
+  return existsSync(unfinishedPath(path));
+}
+
+function unfinishedPath(path: string): string {
+  return `${path}.sending`;
 }
 
 /** A missing or damaged file gives the start of the log: lines are rather repeated than lost. */

@@ -153,3 +153,23 @@ test('lines wait while the server or the daemon is down, and none is sent twice'
   await lab.engine.containers.start(id);
   t.deepEqual((await receiver.lines(8)).slice(4), ['1', '2', '3', 'last']);
 });
+
+test('the lines of a container that ended while the server was down are sent by the next daemon', async (t) => {
+  await using lab = await EngineLab.open('logs');
+  const [receiver, path] = [new Receiver(), join(lab.folder, 'syslog')];
+  const first = createServer(receiver.accept);
+  await receiver.listen(t, first, { path });
+  const id = await lab.create(
+    { Cmd: ['sh', '-c', 'echo first; until [ -e /signs/end ]; do sleep 0.02; done; echo last'] },
+    { ...syslog(`unix://${path}`), Binds: [`${lab.folder}:/signs`] },
+  );
+  await lab.engine.containers.start(id);
+  await receiver.lines(1);
+  receiver.close(first);
+  writeFileSync(join(lab.folder, 'end'), '');
+  await lab.engine.containers.wait(id, 'not-running');
+  await lab.engine[Symbol.asyncDispose]();
+  await receiver.listen(t, createServer(receiver.accept), { path });
+  await lab.openEngine();
+  t.deepEqual(await receiver.lines(2), ['first', 'last']);
+});

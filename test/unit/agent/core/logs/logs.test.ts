@@ -6,7 +6,7 @@ import test from 'ava';
 import type { LogOpts } from '#agent/core/engine.ts';
 import { LineCutter, nanosecondsOf, parseRecord } from '#agent/core/logs/format.ts';
 import { logOptions } from '#agent/core/logs/options.ts';
-import { readLog } from '#agent/core/logs/reader.ts';
+import { followLog, readLog } from '#agent/core/logs/reader.ts';
 import { rotateIfLarge } from '#agent/core/logs/rotation.ts';
 
 let folder: string;
@@ -183,4 +183,26 @@ test.serial('log options: sizes and counts are parsed; each driver has its own d
   t.is(of('none').driver, 'none');
   t.throws(() => of('json-file', { 'max-size': 'much' }), { message: /invalid size/ });
   t.throws(() => of('json-file', { 'max-file': '0' }), { message: /max-file/ });
+});
+
+test.serial('follow: a slow reader gets every file that is rotated meanwhile, once', async (t) => {
+  const path = join(folder, 'log');
+  const writeAndRotate = (...seconds: number[]): void => {
+    writeFileSync(path, seconds.map((second) => line(second, String(second))).join(''));
+    rotateIfLarge(path, { driver: 'local', bytesMax: 60, filesMax: 9 }, () => undefined);
+  };
+  writeAndRotate(1, 2);
+  writeAndRotate(3, 4);
+  const seen: number[] = [];
+  for await (const { data } of followLog(path, 0, ENDED, new AbortController().signal)) {
+    seen.push(Number(data.toString()));
+    if (seen.length === 1) writeAndRotate(5, 6);
+    if (seen.length === 3) writeFileSync(path, line(7, '7'));
+    // Rotation replaces the open file by a copy of its last line.
+    if (seen.length === 7) {
+      writeAndRotate(7, 8, 9);
+      writeAndRotate(10, 11);
+    }
+  }
+  t.deepEqual(seen, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
 });
