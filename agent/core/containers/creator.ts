@@ -181,6 +181,7 @@ export class Creator {
         name === 'default' ? 'bridge' : name,
         config,
         this.#modules.networks,
+        extras !== undefined,
       );
       byName.set(key, endpoint);
     };

@@ -12,22 +12,23 @@ type Networks = Pick<LocalNetworks, 'find'>;
 
 /**
  * Returns the endpoint of a new container, keyed by the network's name. As with Docker, the network may be missing
- * until the container starts; the endpoint has no network id until then.
+ * until the container starts; the endpoint has no network id until then. Only a task finds this node's instance of a
+ * cluster network: for other containers, the managers decide.
  */
 export function endpointOn(
   network: string,
   config: EndpointConfig | null,
   networks: Networks,
+  isTask = false,
 ): [name: string, endpoint: EndpointRecord] {
   try {
     const found = networks.find(network);
     refuseConfiguration(found);
-    const { name, id } = found;
-    return [name, { networkId: id, config }];
+    if (isTask || !found.ofCluster) return [found.name, { networkId: found.id, config }];
   } catch (error) {
     if (codeOf(error) !== 'NOT_FOUND') throw error;
-    return [network, { networkId: '', config }];
   }
+  return [network, { networkId: '', config }];
 }
 
 /** Throws FORBIDDEN for a network that only holds settings for other networks. */
@@ -58,14 +59,14 @@ export interface ResolvedEndpoints {
  * `attach` is called for each network that is not local.
  */
 export async function resolveEndpoints(
-  spec: Pick<ContainerSpec, 'id' | 'name' | 'config' | 'endpoints'>,
+  spec: Pick<ContainerSpec, 'id' | 'name' | 'config' | 'endpoints' | 'extras'>,
   networks: Networks,
   attach: AttachableNetworks['attach'],
 ): Promise<ResolvedEndpoints> {
   const endpoints: [string, EndpointRecord][] = [];
   const attachments: ClusterAttachment[] = [];
   for (const [network, { config }] of Object.entries(spec.endpoints)) {
-    const [name, endpoint] = endpointOn(network, config, networks);
+    const [name, endpoint] = endpointOn(network, config, networks, spec.extras !== undefined);
     if (endpoint.networkId !== '') {
       endpoints.push([name, endpoint]);
       continue;

@@ -5,7 +5,7 @@ import { endpointOn, requestedAddresses, resolveEndpoints } from '#agent/core/ne
 import type { NetworkRecord } from '#agent/core/networks/network-record.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 
-function networks(...known: { id: string; name: string }[]) {
+function networks(...known: { id: string; name: string; ofCluster?: true }[]) {
   return {
     find(idOrName: string): NetworkRecord {
       const found = known.find(({ id, name }) => id === idOrName || name === idOrName);
@@ -18,6 +18,12 @@ function networks(...known: { id: string; name: string }[]) {
 test("endpoints: keyed by the network's name, even if requested by id", (t) => {
   const there = networks({ id: 'id1', name: 'net' });
   t.deepEqual(endpointOn('id1', null, there), ['net', { networkId: 'id1', config: null }]);
+});
+
+test("endpoints: only tasks join the node's instance of a cluster network", (t) => {
+  const there = networks({ id: 'id1', name: 'lan', ofCluster: true });
+  t.deepEqual(endpointOn('lan', null, there, true), ['lan', { networkId: 'id1', config: null }]);
+  t.deepEqual(endpointOn('lan', null, there), ['lan', { networkId: '', config: null }]);
 });
 
 /** Resolves the endpoints of a starting container; `requests` gets the requests to the cluster. */
