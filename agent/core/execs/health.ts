@@ -18,6 +18,8 @@ import {
 
 const OUTPUT_BYTES_MAX = 4096;
 const TIMED_OUT = -1;
+/** How much longer than its timeout the start of a command may take. Docker allows this time, too. */
+const START_SLACK_MS = 30_000;
 
 interface Modules {
   readonly clock: Clock;
@@ -97,10 +99,14 @@ class HealthMonitor {
     const Start = timestamp(clock.wallMs());
     const timeout = new AbortController();
     const exceeded = `Health check exceeded timeout (${goDuration(timeoutMs)})`;
-    using timers = new DisposableStack();
+    const abortAfter = (ms: number): (() => void) =>
+      clock.timer(ms, () => timeout.abort(new Error(exceeded)));
+    let cancel = abortAfter(timeoutMs + START_SLACK_MS);
     // As in Docker, the timeout begins when the command runs: on a busy machine its start alone can take longer.
-    const onStart = (): void =>
-      timers.defer(clock.timer(timeoutMs, () => timeout.abort(new Error(exceeded))));
+    const onStart = (): void => {
+      cancel();
+      cancel = abortAfter(timeoutMs);
+    };
     try {
       const signal = AbortSignal.any([timeout.signal, this.#signal]);
       const { exitCode, output } = await execs.runToEnd(this.#container, command, OUTPUT_BYTES_MAX, signal, {
@@ -116,6 +122,8 @@ class HealthMonitor {
       };
     } catch (error) {
       return { Start, End: timestamp(clock.wallMs()), ExitCode: TIMED_OUT, Output: messageOf(error) };
+    } finally {
+      cancel();
     }
   }
 

@@ -286,7 +286,7 @@ test.serial('health check: the timeout begins when the command runs', async (t) 
   const container = containers.find(await api.run());
   container.updateSpec({ config: { ...container.spec.config, Healthcheck: { Test: ['CMD', 'true'] } } });
   const runToEnd: typeof execs.runToEnd = async (...[, , , signal, opts]) => {
-    await clock.sleep(60_000);
+    await clock.sleep(45_000);
     const hasTimedOutEarly = signal.aborted;
     opts?.onStart?.();
     await clock.sleep(60_000);
@@ -296,6 +296,21 @@ test.serial('health check: the timeout begins when the command runs', async (t) 
   t.teardown(watchHealth(container, { ...api.lab.engine.modules, clock, execs: { runToEnd } }) ?? t.fail);
   await clock.advance(200_000);
   t.true(await probed.promise);
+});
+
+test.serial('health check: a command that never starts times out', async (t) => {
+  const { execs, containers } = api.lab.engine;
+  const clock = new VirtualClock();
+  const container = containers.find(await api.run());
+  container.updateSpec({ config: { ...container.spec.config, Healthcheck: { Test: ['CMD', 'true'] } } });
+  const runToEnd: typeof execs.runToEnd = async (...[, , , signal]) => {
+    await once(signal, 'abort');
+    throw signal.reason;
+  };
+  t.teardown(watchHealth(container, { ...api.lab.engine.modules, clock, execs: { runToEnd } }) ?? t.fail);
+  await clock.advance(100_000);
+  await waitFor('a failed check', () => container.run.health?.FailingStreak === 1);
+  t.regex(container.run.health?.Log[0]?.Output ?? '', /exceeded timeout/);
 });
 
 test.serial('attach: a client that disconnects from a silent container is released', async (t) => {
