@@ -1,5 +1,6 @@
 import { connectionsOf } from '#agent/api/connections.ts';
 import { lazyBuildkit } from '#agent/buildkit/upgrade.ts';
+import { hostGatewaysOf } from '#agent/core/containers/bundle.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
@@ -15,7 +16,7 @@ import { explainedStartFailure, withRoomForRemovals } from './data-root/full-dis
 import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { type DaemonLog, openLog } from './log.ts';
-import { type Machine, openContainerCore } from './machine.ts';
+import { openContainerCore } from './machine.ts';
 import { keepMemorySmall } from './memory.ts';
 import type { MetricsRegistry } from './metrics.ts';
 import { writePidFile } from './pid-file.ts';
@@ -109,7 +110,7 @@ async function startNode(
     log,
     nodeId: machine.engine.id,
     entitlements: grantedEntitlements(opts.builder),
-    hostGateway: () => hostGatewayOf(machine),
+    hostGateway: () => hostGatewaysOf(machine.engine.modules)[0],
   });
   const api = {
     routes: withRoomForRemovals(nodeRoutes({ machine, swarm, builder, buildkit, log }), machine.reserve),
@@ -131,11 +132,6 @@ async function startNode(
       machine.engine.containers.all().filter(({ run }) => ['running', 'paused'].includes(run.status)).length,
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
-}
-
-/** Returns the address that `host-gateway` stands for; undefined without a default bridge. */
-function hostGatewayOf({ engine: { modules } }: Machine): string | undefined {
-  return modules.opts.defaults?.hostGateway ?? modules.networks.find('bridge').gateway;
 }
 
 /** Returns a function that loads the metrics on its first call, to save memory. Nothing is counted before that. */

@@ -180,13 +180,10 @@ export class BundleWriter {
   writeEtcFiles(spec: ContainerSpec, sandbox: Sandbox | undefined): void {
     const folder = this.#modules.runtime.bundle(spec.id);
     const { defaults } = this.#modules.opts;
-    const { gateway, ipv6 } = this.#modules.networks.find('bridge');
     const network: NetworkFacts = {
       host: spec.hostConfig.NetworkMode === 'host',
       addresses: (sandbox?.attachments ?? []).flatMap(addressesOf),
-      hostGateways: defaults?.hostGateway
-        ? [defaults.hostGateway]
-        : [gateway ?? [], ipv6?.gateway ?? []].flat(),
+      hostGateways: hostGatewaysOf(this.#modules),
       links: linkedHosts(runningLinks(spec, this.#modules.containers)),
       ...(sandbox?.nameserver === undefined ? {} : { nameserver: sandbox.nameserver }),
       ...(sandbox?.forwarder === undefined ? {} : { forwarder: sandbox.forwarder }),
@@ -213,6 +210,13 @@ export class BundleWriter {
     write('hostname', `${this.hostnameOf(spec)}\n`);
     write('resolv.conf', resolv);
   }
+}
+
+/** Returns the addresses that `host-gateway` stands for in extra hosts, IPv4 first. */
+export function hostGatewaysOf({ opts, networks }: Pick<Modules, 'opts' | 'networks'>): string[] {
+  if (opts.defaults?.hostGateway) return [opts.defaults.hostGateway];
+  const { gateway, ipv6 } = networks.find('bridge');
+  return [gateway ?? [], ipv6?.gateway ?? []].flat();
 }
 
 /** Returns IPv4 and IPv6 address without their prefix lengths. */

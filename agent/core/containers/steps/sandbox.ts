@@ -6,7 +6,7 @@ import { pathInRoot } from '../../linux/files/root-path.ts';
 import { hostsFile } from '../../networks/etc-files.ts';
 import { bindMount } from '../../oci/mounts.ts';
 import { resolveUser } from '../../oci/user.ts';
-import { BundleWriter } from '../bundle.ts';
+import { BundleWriter, hostGatewaysOf } from '../bundle.ts';
 import type { ContainerConfig } from '../container-types.ts';
 import { setAttributes } from '../memory-files.ts';
 
@@ -62,11 +62,9 @@ export class SandboxBundleWriter extends BundleWriter {
 
   override writeEtcFiles(...[spec, network]: Parameters<BundleWriter['writeEtcFiles']>): void {
     super.writeEtcFiles(spec, network);
-    const { runtime, opts, networks } = this.#core;
-    const folder = runtime.bundle(spec.id);
-    const hostGateway = opts.defaults?.hostGateway ?? networks.find('bridge').gateway;
+    const folder = this.#core.runtime.bundle(spec.id);
     const own = `127.0.0.1\tlocalhost ${this.hostnameOf(spec)}\n::1\tlocalhost ip6-localhost ip6-loopback`;
-    const facts = { host: true, addresses: [], ...(hostGateway !== undefined && { hostGateway }) };
+    const facts = { host: true, addresses: [], hostGateways: hostGatewaysOf(this.#core) };
     writeFileSync(join(folder, 'hosts'), hostsFile(spec, facts, own));
     rmSync(join(folder, 'hostname'), { force: true });
   }

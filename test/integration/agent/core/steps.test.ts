@@ -57,6 +57,20 @@ test('build step: returns output and exit code, and only its own changes are in 
   rmSync(join(lab.folder, 'steps', step.id), { recursive: true });
 });
 
+test('build step: host-gateway is the address of the default bridge with both builders', async (t) => {
+  for (const style of ['classic', 'buildkit'] as const) {
+    const { step, said } = stepOf('grep gate /etc/hosts', {
+      style,
+      host: { ExtraHosts: ['gate:host-gateway'] },
+    });
+    await lab.engine.steps.run(step);
+    t.is(
+      said.join('').replaceAll('stdout: ', ''),
+      `${lab.engine.modules.networks.find('bridge').gateway}\tgate\n`,
+    );
+  }
+});
+
 test('build step: an aborted step is killed and rejects at once', async (t) => {
   const given = new AbortController();
   const { step } = stepOf('echo up; sleep 1000', {
