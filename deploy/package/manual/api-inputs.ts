@@ -93,7 +93,7 @@ export const REFUSED: readonly Exception[] = [
   { inputs: { 'POST /build': '?squash' }, reason: 'Docker squashes layers only in experimental mode.' },
   {
     inputs: { 'POST /networks/create': 'IPAM.Driver' },
-    reason: 'Address drivers other than `default`, are not implemented.',
+    reason: 'Address drivers other than `default` are not implemented.',
   },
   { inputs: { 'POST /secrets/create': 'Driver.*' }, reason: 'Secret drivers are not implemented.' },
   {

@@ -28,6 +28,8 @@ export function apiPage(): string {
     '# Engine API\n',
     `Every node answers API versions 1.${API_MINOR_MIN} to 1.${API_MINOR_MAX}. Any manager answers requests for cluster objects. Every parameter and field is applied,`,
     'except those that are [refused](#refused-inputs) or [without effect](#inputs-without-effect).\n',
+    'Fields that newer API versions removed from responses, such as `NetworkSettings.IPAddress` in 1.52, stay in them. Clients choose the',
+    'newest version by themselves, so scripts that read these fields would otherwise break when Shoal is upgraded.\n',
     ...ownSections(routes),
     ...groups.flatMap((group) => {
       const [title = '', ...lines] = group.trim().split('\n');
