@@ -190,7 +190,9 @@ test.serial('list: filters by annotation, and has the fields of its API version'
 test.serial('create: NetworkDisabled gives no endpoint and publishes no port', async (t) => {
   const HostConfig = { NetworkMode: 'bridge', PortBindings: { '80/tcp': [{}] } };
   const { NetworkSettings } = await api.inspect(await api.run({ NetworkDisabled: true, HostConfig }));
-  t.deepEqual(NetworkSettings, { SandboxID: '', SandboxKey: '', Ports: {}, Networks: {} });
+  t.like(NetworkSettings, { SandboxID: '', SandboxKey: '', IPAddress: '' });
+  const { Ports, Networks } = NetworkSettings as Record<string, unknown>;
+  t.deepEqual([Ports, Networks], [{}, {}]);
 });
 
 test.serial('stats: name the operating system since API 1.52', async (t) => {
