@@ -29,6 +29,21 @@ export function withCdiEdits(config: OciConfig, edits: CdiEdits): OciConfig {
   };
 }
 
+/**
+ * The hooks of a GPU write links and the linker's cache into the root, but crun 1.8 makes it read-only before it runs
+ * them. So a last hook does that instead. Hooks run in the folder of the bundle.
+ */
+export function withReadOnlyAfterHooks(config: OciConfig): OciConfig {
+  const { root, hooks } = config;
+  if (!root.readonly || hooks?.createContainer === undefined) return config;
+  const remount = { path: '/bin/mount', args: ['mount', '-n', '-o', 'remount,bind,ro', root.path] };
+  return {
+    ...config,
+    root: { ...root, readonly: false },
+    hooks: { ...hooks, createContainer: [...hooks.createContainer, remount] },
+  };
+}
+
 function refuseUnsupported({ hooks = [], intelRdt, netDevices, deviceNodes = [] }: CdiEdits): void {
   const [missing] = [
     ...hooks

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
-import { withCdiEdits } from '../cdi/edits.ts';
+import { withCdiEdits, withReadOnlyAfterHooks } from '../cdi/edits.ts';
 import { requestedEdits } from '../cdi/requests.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { type EngineOpts, engineGroup, resolverOf } from '../defaults.ts';
@@ -123,7 +123,8 @@ export class BundleWriter {
       ...(propagation === undefined ? {} : { rootfsPropagation: propagation }),
       ...(users === undefined ? {} : { idMaps: users.maps }),
     };
-    return requestedEdits(hostConfig, () => cdi.read()).reduce(withCdiEdits, ociConfig(plan));
+    const edits = requestedEdits(hostConfig, () => cdi.read());
+    return withReadOnlyAfterHooks(edits.reduce(withCdiEdits, ociConfig(plan)));
   }
 
   /** Returns the hostname. A container that joins another container's network namespace inherits its hostname. */

@@ -20,7 +20,7 @@ export class RuntimeFailure extends Error {
 
 /** Converts an error message of crun to Docker's. `verb` is the failed operation. */
 export function runtimeFailure(verb: 'create' | 'exec', message: string, command: string): RuntimeFailure {
-  const { exitCode, reason } = reasonOf(message, command);
+  const { exitCode, reason } = reasonOf(messageIn(message) ?? message, command);
   const prefix =
     verb === 'exec'
       ? 'OCI runtime exec failed: exec failed: unable to start container process'
@@ -52,6 +52,10 @@ function notFound(command: string): string {
 
 /** Returns the last message of crun's JSON log; undefined without one. */
 export function lastMessage(logFile: string): string | undefined {
-  const line = maybeReadText(logFile)?.trim().split('\n').at(-1) ?? '';
+  return messageIn(maybeReadText(logFile) ?? '');
+}
+
+function messageIn(log: string): string | undefined {
+  const line = log.trim().split('\n').at(-1) ?? '';
   return (maybeParseJson(line) as { msg?: string } | null | undefined)?.msg;
 }

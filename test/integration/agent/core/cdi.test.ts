@@ -50,3 +50,20 @@ test('a container does not start without its device, and does once the device is
   describeGpu(lab, { env: ['A=1'] });
   await t.notThrowsAsync(start);
 });
+
+test('hooks can write to a root that is read-only for the container, and a failed hook is named', async (t) => {
+  await using lab = await EngineLab.open('cdi');
+  const hostConfig = { ReadonlyRootfs: true, DeviceRequests: [{ Driver: 'cdi', DeviceIDs: [NAME] }] };
+  const describeHook = (script: string) =>
+    describeGpu(lab, {
+      hooks: [{ hookName: 'createContainer', path: '/bin/sh', args: ['sh', '-c', script] }],
+    });
+  describeHook('echo linked > rootfs/cache');
+  const { out, err } = await lab.shell('cat /cache; touch /other', {}, hostConfig);
+  t.is(out, 'linked\n');
+  t.regex(err, /Read-only file system/);
+  describeHook('exit 3');
+  await t.throwsAsync(lab.shell('true', {}, hostConfig), {
+    message: /process: error executing hook `.bin.sh`/,
+  });
+});
