@@ -170,6 +170,28 @@ test.serial('rotation: a file far above its limit is reduced to its last lines',
   t.true(kept.startsWith('line ') && kept.endsWith('line 999\n'));
 });
 
+test.serial('rotation: a file far above its limit takes the room of older files', async (t) => {
+  const path = join(folder, 'log');
+  const texts = Array.from({ length: 200 }, (_all, index) => String(index).padStart(3, '0'));
+  const settings = { driver: 'local', bytesMax: line(1, '000').length * 10, filesMax: 5 } as const;
+  const keptAfter = async (from: number, to: number): Promise<string[]> => {
+    writeFileSync(
+      path,
+      texts
+        .slice(from, to)
+        .map((text) => line(1, text))
+        .join(''),
+    );
+    rotateIfLarge(path, settings, () => undefined);
+    return (await read()).trimEnd().split('\n');
+  };
+  t.deepEqual(await keptAfter(0, 11), texts.slice(0, 11));
+  t.deepEqual(await keptAfter(11, 75), texts.slice(0, 75));
+  // The first line after a cut is dropped, because it is usually incomplete.
+  t.deepEqual(await keptAfter(75, 90), texts.slice(51, 90));
+  t.deepEqual(await keptAfter(90, 200), texts.slice(161));
+});
+
 test.serial('log options: sizes and counts are parsed; each driver has its own defaults', (t) => {
   const of = (Type: string, Config: Record<string, string> = {}) =>
     logOptions({ LogConfig: { Type, Config } });
