@@ -23,7 +23,7 @@ const TAG_FUNCTIONS: TemplateFunctions = {
 
 /** Throws INVALID_ARGUMENT for a tag that is no template, or a pattern that is no regular expression. */
 export function checkAttributeOptions(options: Options): void {
-  parseTemplate(options.tag ?? '');
+  withTag(options.tag ?? '', parseTemplate);
   for (const option of ['labels-regex', 'env-regex']) patternOf(options, option);
 }
 
@@ -37,7 +37,18 @@ export function logTag(container: LoggedContainer, hostname: string): string {
     ...{ Command: [path, ...args].join(' '), Hostname: hostname, DaemonName: 'docker' },
     ContainerLabels: new Map(Object.entries(config.Labels ?? {})),
   };
-  return executeTemplate(hostConfig.LogConfig?.Config?.tag || '{{.ID}}', fields, TAG_FUNCTIONS);
+  return withTag(hostConfig.LogConfig?.Config?.tag || '{{.ID}}', (tag) =>
+    executeTemplate(tag, fields, TAG_FUNCTIONS),
+  );
+}
+
+/** Names the option in the errors of its template. */
+function withTag<T>(tag: string, use: (tag: string) => T): T {
+  try {
+    return use(tag);
+  } catch (error) {
+    throw invalid(`invalid log option tag "${tag}": ${messageOf(error)}`);
+  }
 }
 
 /** Returns the labels and variables that the log options choose. A variable replaces a label of the same name. */

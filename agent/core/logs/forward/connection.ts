@@ -2,7 +2,10 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect, isIPv6, type Socket } from 'node:net';
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
+import { messageOf } from '#proto/base/errors.ts';
 import { PacketSocket } from '../../linux/processes/seqpacket.ts';
+import { caLocations, TrustStore } from '../../registry/trust-store.ts';
 import type { LogAddress, TlsFiles } from './syslog-options.ts';
 
 /** A connection to a journal or a syslog server. */
@@ -12,6 +15,10 @@ export interface LogConnection extends Disposable {
 }
 
 const KEEP_ALIVE_MS = 30_000;
+/** How long a server may take to close its side of a connection. */
+const CLOSE_MS_MAX = 5_000;
+
+let machineTrust: TrustStore | undefined;
 
 /** Connects, unless `signal` aborts first. */
 export async function connectToLog(address: LogAddress, signal: AbortSignal): Promise<LogConnection> {
@@ -34,6 +41,22 @@ export async function connectToLog(address: LogAddress, signal: AbortSignal): Pr
   }
 }
 
+/** Says why `connectToLog` has failed, and what to do. `receiver` is the kind of server, such as journald. */
+export function connectFailureText(address: LogAddress, receiver: string, error: unknown): string {
+  const { code = '' } = error as NodeJS.ErrnoException;
+  const failure = `cannot connect to ${addressText(address)}`;
+  const remedy = `Start ${receiver} there, or choose another log driver`;
+  // With Node's words, "no such file or directory", docker's client would exit as for a missing command.
+  if (code === 'ENOENT' && 'path' in address) return `${failure}: the socket does not exist. ${remedy}`;
+  if (code === 'ECONNREFUSED') return `${failure}: the connection was refused. ${remedy}`;
+  if (code === 'EPROTOTYPE')
+    return `${failure}: the socket has the other type. Use unixgram:// for datagrams, and unix:// for a stream`;
+  // After the semicolon, Node recommends an option of its own.
+  if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code))
+    return `${failure}: ${messageOf(error).split(';', 1)[0]}. Name the server's authority with syslog-tls-ca-cert`;
+  return `${failure}: ${messageOf(error)}`;
+}
+
 export function addressText(address: LogAddress): string {
   if ('path' in address) return address.path;
   return `${address.scheme}://${isIPv6(address.host) ? `[${address.host}]` : address.host}:${address.port}`;
@@ -49,7 +72,17 @@ async function opened(socket: Socket, event: string, signal: AbortSignal): Promi
   }
   // Reading shows that the server has closed the connection, before a message is lost in it.
   socket.resume();
-  return connection;
+  return { ...connection, [Symbol.dispose]: () => closeInOrder(socket) };
+}
+
+/** rsyslog logs errors for a TLS connection that ends without notice, and a reset can discard lines that it has not read. */
+function closeInOrder(socket: Socket): void {
+  if (socket.writableLength > 0) socket.destroy();
+  else
+    socket
+      .end()
+      .unref()
+      .setTimeout(CLOSE_MS_MAX, () => socket.destroy());
 }
 
 function connectionOf(socket: Socket): LogConnection {
@@ -73,13 +106,20 @@ async function tlsSocket({
   port: number;
   tls: TlsFiles;
 }): Promise<Socket> {
-  const [ca, cert, key] = await Promise.all(
-    [tls.ca, tls.cert, tls.key].map(async (path) => (path ? await readFile(path) : undefined)),
-  );
-  // Loaded on demand: TLS takes memory that most daemons do not need.
-  const { connect: connectTls } = process.getBuiltinModule('node:tls');
   const name = /^[\d.]+$|:/.test(host) ? {} : { servername: host };
-  return connectTls({ host, port, ...name, ca, cert, key, rejectUnauthorized: tls.verify });
+  const secureContext = await secureContextOf(tls);
+  return connectTls({ host, port, ...name, secureContext, rejectUnauthorized: tls.verify });
+}
+
+/** Without a file of authorities, those of the machine are trusted. */
+async function secureContextOf(tls: TlsFiles): Promise<SecureContext> {
+  const [ca, cert, key] = await Promise.all(
+    [tls.ca, tls.cert, tls.key].map(async (path) => (path ? await readFile(path, 'utf8') : undefined)),
+  );
+  if (ca !== undefined) return createSecureContext({ ca, cert, key });
+  const clients = cert === undefined || key === undefined ? [] : [{ cert, key }];
+  machineTrust ??= new TrustStore(caLocations(process.env));
+  return machineTrust.contextWith({ authorities: [], clients });
 }
 
 async function udpConnection(

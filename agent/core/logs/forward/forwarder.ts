@@ -1,6 +1,6 @@
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { LoggedContainer } from '../attributes.ts';
-import { addressText } from './connection.ts';
+import { connectFailureText } from './connection.ts';
 import { connectInTime, Forwarding, type ForwardingModules, isUnfinished } from './forwarding.ts';
 import { type LogTarget, logTargetOf, type Sender } from './messages.ts';
 
@@ -30,11 +30,8 @@ export class LogForwarder implements AsyncDisposable {
     try {
       (await connectInTime(target, this.#modules.clock))[Symbol.dispose]();
     } catch (cause) {
-      const reason = `cannot connect to ${addressText(target.address)}: ${messageOf(cause)}`;
-      const remedy = `Start ${container.hostConfig.LogConfig?.Type} there, or choose another log driver`;
-      throw new ShoalError('UNAVAILABLE', `failed to initialize logging driver: ${reason}. ${remedy}`, {
-        cause,
-      });
+      const reason = connectFailureText(target.address, container.hostConfig.LogConfig?.Type ?? '', cause);
+      throw new ShoalError('UNAVAILABLE', `failed to initialize logging driver: ${reason}`, { cause });
     }
   }
 

@@ -81,8 +81,9 @@ export class Forwarding {
   }
 
   #scheduleRemovalCheck(): void {
+    const mark = this.#mark;
     this.#cancelRemovalCheck = this.#modules.clock.timer(REMOVAL_CHECK_MS, () => {
-      if (existsSync(dirname(this.#path))) this.#scheduleRemovalCheck();
+      if (this.#mark !== mark || existsSync(dirname(this.#path))) this.#scheduleRemovalCheck();
       else this.#stopping.abort();
     });
   }

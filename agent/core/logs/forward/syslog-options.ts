@@ -61,7 +61,7 @@ function addressOf(options: Readonly<Record<string, string>>): LogAddress {
   const scheme = url?.protocol.slice(0, -1);
   if ((scheme === 'unix' || scheme === 'unixgram') && url?.pathname.startsWith('/'))
     return { scheme, path: percentDecoded(url.pathname) };
-  if (url?.hostname) {
+  if (url?.hostname && url.port !== '0') {
     const server = { host: url.hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(url.port || DEFAULT_PORT) };
     if (scheme === 'udp' || scheme === 'tcp') return { scheme, ...server };
     if (scheme === 'tcp+tls') return { scheme, ...server, tls: tlsFilesOf(options) };

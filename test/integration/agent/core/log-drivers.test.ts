@@ -129,7 +129,7 @@ test('lines wait while the server or the daemon is down, and none is sent twice'
   );
   const print = (number: number) => writeFileSync(join(lab.folder, String(number)), '');
   await t.throwsAsync(lab.engine.containers.start(id), {
-    message: /^failed to initialize logging driver: cannot connect to .*syslog: .*ENOENT/,
+    message: /^failed to initialize logging driver: cannot connect to .*syslog: the socket does not exist/,
   });
   const first = createServer(receiver.accept);
   await receiver.listen(t, first, { path });

@@ -46,6 +46,7 @@ test('syslog addresses get the default port', (t) => {
   t.deepEqual(addressOf('udp://logs'), { scheme: 'udp', host: 'logs', port: 514 });
   t.deepEqual(addressOf('tcp://[::1]:80'), { scheme: 'tcp', host: '::1', port: 80 });
   t.deepEqual(addressOf('unixgram:///run/my log'), { scheme: 'unixgram', path: '/run/my log' });
+  t.throws(() => addressOf('udp://logs:0'), { message: /invalid syslog-address/ });
   t.like(addressOf('tcp+tls://logs'), { tls: { verify: true } });
 });
 
@@ -62,7 +63,9 @@ test('a journal entry has the chosen labels, and a line cannot add a field', (t)
 test('tags and attributes describe the container', (t) => {
   const tag = '{{.ImageName}}/{{.Name}}/{{.ImageID}}/{{lower (index .ContainerLabels "com.example.team")}}';
   t.is(logTag(container('syslog', { tag }), 'n1'), 'app:1/web/cccccccccccc/shop');
-  t.throws(() => logTag(container('syslog', { tag: '{{.Nothing}}' }), 'n1'), { message: /Nothing/ });
+  t.throws(() => logTag(container('syslog', { tag: '{{.Nothing}}' }), 'n1'), {
+    message: /log option tag.*field Nothing/,
+  });
   const attributes = logAttributes(container('json-file', { labels: 'other,none', 'env-regex': '^A' }));
   t.deepEqual(Object.fromEntries(attributes), { other: 'x', A: '1=2' });
 });
