@@ -1,12 +1,15 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { busyboxContext } from '#test/support/busybox-image.ts';
+import { DockerCli } from '#test/support/docker-cli.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningContainers, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { fastWeb } from '#test/support/e2e/fast-web.ts';
 import { Traffic } from '#test/support/e2e/traffic.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { waitFor } from '#test/support/wait-for.ts';
+import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /** `SHOAL_OLD_RELEASE` is the folder of an installed checkout of the previous release. Without it, a stand-in is used. */
 const FOLDER = process.env['SHOAL_OLD_RELEASE'];
@@ -60,6 +63,45 @@ test.serial(
       t.log(`${traffic.answered} requests answered`);
       t.deepEqual(traffic.failures, []);
     });
+  },
+);
+
+test.serial(
+  'upgrade: containers outside a swarm keep their addresses, routes, names and ports',
+  async (t) => {
+    const name = uniqueDaemonName('up');
+    const daemon = new LoneDaemon(name);
+    const { program } = daemon;
+    using cli = new DockerCli(name);
+    const docker = (line: string, ...more: string[]) =>
+      cli.output(daemon.socket, [...line.split(' '), ...more]);
+    const flags = ['--ipv6', '--fixed-cidr-v6', 'fd00:9:1::/64'];
+    t.teardown(() => daemon.down());
+    daemon.program = OLD;
+    await daemon.up(timeLimit());
+    await docker(`build -q -t busybox ${busyboxContext(join(daemon.folder, 'context'))}`);
+    await docker('network create --ipv6 --subnet fd00:9:1::/64 a');
+    await docker('network create b');
+    await docker('network create --internal c');
+    await docker('run -d --name peer --network c busybox sleep 600');
+    // A new container would have its default route on the network a.
+    await docker('run -d --name web --network b -p 8080:80 busybox httpd -f -p 80 -h /etc');
+    for (const network of ['a', 'c']) await docker(`network connect ${network} web`);
+    const script =
+      'ip -o addr show scope global; ip route; ip -6 route | grep default; nslookup -type=a peer.';
+    const facts = async (): Promise<string[]> => [
+      await docker('exec web sh -c', script),
+      await docker('port web'),
+      await (await waitFor('an answer', () => fetch(`http://${daemon.address}:8080/hostname`))).text(),
+    ];
+    const before = await facts();
+    await daemon.end('SIGTERM');
+    daemon.program = program;
+    await daemon.start(timeLimit(), flags);
+    t.deepEqual(await facts(), before);
+    await docker('restart -t 0 peer web');
+    t.deepEqual((await facts()).slice(2), before.slice(2));
+    t.regex(await docker('run --rm busybox ip route'), /^default via/);
   },
 );
 
