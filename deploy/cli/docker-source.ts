@@ -47,6 +47,7 @@ export interface ApiNetwork {
   readonly Name: string;
   readonly Driver: string;
   readonly Scope: string;
+  readonly EnableIPv4?: boolean;
   readonly EnableIPv6?: boolean;
   readonly Internal?: boolean;
   readonly Attachable?: boolean;

@@ -76,11 +76,15 @@ function missingBinds({
 }
 
 /** Returns the endpoint settings that the user gave, without the addresses that Docker assigned. */
-function endpointOf({ IPAMConfig, Aliases, DriverOpts }: EndpointConfig, shortId: string): EndpointConfig {
+function endpointOf(
+  { IPAMConfig, Aliases, DriverOpts, GwPriority }: EndpointConfig,
+  shortId: string,
+): EndpointConfig {
   return {
     IPAMConfig: IPAMConfig ?? null,
     Aliases: Aliases?.filter((alias) => alias !== shortId) ?? null,
     DriverOpts: DriverOpts ?? null,
+    ...(GwPriority ? { GwPriority } : {}),
   };
 }
 

@@ -110,7 +110,7 @@ function networksOf(docker: DockerObjects, shoal: DockerObjects, lost: string[])
  * address in it, because Docker's bridge still occupies the old subnet on this machine.
  */
 function networkRequest(network: ApiNetwork, containers: readonly ApiContainer[]): object {
-  const { Name, Driver, EnableIPv6, Internal, Attachable, Options, Labels, IPAM } = network;
+  const { Name, Driver, EnableIPv4, EnableIPv6, Internal, Attachable, Options, Labels, IPAM } = network;
   const hasFixed = containers.some(
     ({ NetworkSettings }) => NetworkSettings.Networks?.[Name]?.IPAMConfig?.IPv4Address,
   );
@@ -118,6 +118,7 @@ function networkRequest(network: ApiNetwork, containers: readonly ApiContainer[]
   const keepsSubnet = hasFixed || Driver !== 'bridge' || EnableIPv6;
   return {
     ...{ Name, Driver, EnableIPv6, Internal, Attachable, Options: options, Labels },
+    ...(EnableIPv4 === false && { EnableIPv4 }),
     ...(keepsSubnet && { IPAM }),
   };
 }

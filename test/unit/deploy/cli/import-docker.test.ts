@@ -98,3 +98,12 @@ test('what Shoal lacks is reported with the reason; what it has already is left 
   t.is(plan.lost.length, expected.length, plan.lost.join('\n'));
   for (const [at, pattern] of expected.entries()) t.regex(plan.lost[at] ?? '', pattern);
 });
+
+test('import: a network stays without IPv4, and an endpoint keeps its gateway priority', (t) => {
+  const six = { Name: 'six', Scope: 'local', Driver: 'bridge', EnableIPv4: false, EnableIPv6: true };
+  const containers = [container('web', { NetworkSettings: { Networks: { six: { GwPriority: 5 } } } })];
+  t.like(planImport({ ...NONE, networks: [six as DockerObjects['networks'][number]], containers }, NONE), {
+    networks: [{ request: { EnableIPv4: false } }],
+    containers: [{ request: { NetworkingConfig: { EndpointsConfig: { six: { GwPriority: 5 } } } } }],
+  });
+});
