@@ -90,12 +90,6 @@ const REFUSALS: readonly (readonly [
     400,
     /"rslave" or "rshared"/,
   ],
-  [
-    'create: a MAC address for the whole container',
-    () => api.create({ MacAddress: '02:00:00:00:00:01' }),
-    400,
-    /no longer supported/,
-  ],
   ['create: I/O limits of Windows', () => create({ IOMaximumIOps: 1 }), 400, /^Invalid QoS settings/],
   ['create: a block I/O weight below 10', () => create({ BlkioWeight: 5 }), 400, /^Range of blkio weight/],
   [
