@@ -69,7 +69,8 @@ export function checkLogOptions(config: WithLogConfig): void {
 function driverOf(name: string | undefined): LogDriver {
   if (!name) return 'json-file';
   if (LOG_DRIVERS.includes(name)) return name as LogDriver;
-  throw invalid(`logger: no log driver named '${name}' is registered: expected ${LOG_DRIVERS.join(', ')}`);
+  // Clients compare the whole message with Docker's.
+  throw invalid(`logger: no log driver named '${name}' is registered`);
 }
 
 function parseSize(text: string, option: string): number {

@@ -78,7 +78,7 @@ test('the file of a forwarding driver is limited', (t) => {
 
 test('invalid log options are refused by name', (t) => {
   const cases = [
-    ['fluentd', {}, /no log driver named 'fluentd'.*journald/],
+    ['fluentd', {}, /^logger: no log driver named 'fluentd' is registered$/],
     ['journald', { 'syslog-address': 'udp://a' }, /unknown log opt 'syslog-address' for journald/],
     ['journald', { 'cache-disabled': 'true' }, /cache-disabled.*cache-max-size/],
     ['journald', { 'cache-max-size': 'big' }, /cache-max-size takes a number/],
