@@ -162,6 +162,8 @@ export function checkConfig(config: ContainerConfig, hostConfig: HostConfig, mac
     if (!/^[^:=]+[:=].+$/.test(host)) throw invalid(`bad format for add-host: "${host}"`);
   if (score < -1000 || score > 1000)
     throw invalid(`Invalid value ${score}, range for oom score adj is [-1000, 1000]`);
+  if (hostConfig.Runtime === 'nvidia')
+    throw invalid('unknown or invalid runtime name: nvidia. Omit the runtime, and request GPUs with --gpus');
   if (!RUNTIMES.includes(hostConfig.Runtime ?? ''))
     throw invalid(`unknown or invalid runtime name: ${hostConfig.Runtime}`);
 }

@@ -128,6 +128,7 @@ const refused: readonly [string, Partial<ContainerConfig>, HostConfig, RegExp][]
     /can't create 'AutoRemove'/,
   ],
   ['an unknown log driver', {}, { LogConfig: { Type: 'x' } }, /no log driver named 'x' is registered/],
+  ['the runtime nvidia', {}, { Runtime: 'nvidia' }, /runtime name: nvidia.*--gpus/],
   ['an unknown runtime', {}, { Runtime: 'x' }, /unknown or invalid runtime name: x/],
 ];
 
