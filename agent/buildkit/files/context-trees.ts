@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { mkdirSync, statSync, utimesSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -32,7 +32,9 @@ export class ContextTrees implements KeptFolders {
 
   /** Returns a tree for the exclusive use of one build. Without a key it is empty and deleted afterwards. */
   take(key = ''): ContextTree {
-    const id = key === '' ? TEMPORARY : createHash('sha256').update(key).digest('hex').slice(0, ID_LENGTH);
+    // A temporary tree never reuses a name: a daemon that was killed leaves its files, until the cache is pruned.
+    const text = key === '' ? `${TEMPORARY}-${randomUUID()}` : createHash('sha256').update(key).digest('hex');
+    const id = text.slice(0, ID_LENGTH);
     let number = 0;
     while (this.#inUse.has(`${id}.${number}`)) number += 1;
     const name = `${id}.${number}`;
@@ -46,8 +48,7 @@ export class ContextTrees implements KeptFolders {
     const path = join(this.#root, name);
     const release = (): unknown => this.#inUse.delete(name);
     if (name.startsWith(TEMPORARY)) {
-      // If the removal fails, the folder stays marked as in use, so that no later build gets its leftover files.
-      rm(path, { recursive: true, force: true }).then(release, () => undefined);
+      rm(path, { recursive: true, force: true }).then(release, release);
       return;
     }
     const seconds = this.#clock.wallMs() / 1000;
@@ -56,10 +57,12 @@ export class ContextTrees implements KeptFolders {
   }
 
   list(): KeptFolder[] {
-    return entryNames(this.#root).map((name) => {
+    return entryNames(this.#root).flatMap((name) => {
       const path = join(this.#root, name);
-      const { birthtimeMs, mtimeMs } = statSync(path);
-      const times = { createdAtMs: Math.round(birthtimeMs), usedAtMs: Math.round(mtimeMs) };
+      // Another thread removes temporary trees.
+      const stats = statSync(path, { throwIfNoEntry: false });
+      if (stats === undefined) return [];
+      const times = { createdAtMs: Math.round(stats.birthtimeMs), usedAtMs: Math.round(stats.mtimeMs) };
       const inUse = this.#inUse.has(name);
       return { id: name, path, content: path, description: 'local source', ...times, useCount: 0, inUse };
     });
