@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { unkeyed } from '../cache/step-key.ts';
+import { keyOf, unkeyed } from '../cache/step-key.ts';
 import { environmentOf } from '../changes.ts';
 import { executeRun, type RunInput } from '../execute/run.ts';
 import { contentOf, heredocOf, withHeredocs } from '../language/heredoc.ts';
@@ -29,7 +29,7 @@ export async function runStep(stage: StageBuild, instruction: RunInstruction): P
     mounts: await resolveMounts(stage, instruction.mounts, sources),
     ...settingsOf(stage, instruction),
   };
-  const command = withArgs(stage, args);
+  const command = [...withArgs(stage, args), ...hashForHistory(input)];
   const text = `RUN ${recordedCommand(stage, args)} # buildkit`;
   await stage.commitFiles({ input, command, text, hasContainer: true }, executeRun);
 }
@@ -47,7 +47,7 @@ function checkPrivileges({ network, insecure }: RunInstruction, { build }: Stage
 /**
  * Divides the settings of the container into those that its cache key covers and the others. No key covers proxy arguments
  * that no ARG declares, limits of processor and memory, or the addresses of `--add-host`. The classic builder also leaves
- * out the network and the other options of the build.
+ * out `--network` and the other options of the build.
  */
 function settingsOf(
   stage: StageBuild,
@@ -63,7 +63,7 @@ function settingsOf(
       keepsSuccess: !options.remove,
     };
   const machine = unkeyed({ env: proxies, network, host, ...kept });
-  if (style === 'classic') return { settings: { env }, machine };
+  if (style === 'classic') return { settings: { env, ...(written !== 'default' && { network }) }, machine };
   const counting = Object.fromEntries(Object.entries(host).filter(([name]) => !/^(Cpu|Memory)/.test(name)));
   const hostNames = host.ExtraHosts && {
     ExtraHosts: host.ExtraHosts.map((item) => item.replace(/[:=].*/, '')),
@@ -105,6 +105,16 @@ function withArgs(stage: StageBuild, args: readonly string[]): string[] {
   if (stage.environment().size === own.size) return [...args];
   const declared = [...stage.args.visible(own)].map(assignment).sort();
   return [`|${declared.length}`, ...declared, ...args];
+}
+
+/**
+ * The classic `--cache-from` recognizes a step by its history. If the command does not show the whole input, as with mounted
+ * files, its hash follows.
+ */
+function hashForHistory(input: RunInput): string[] {
+  const { style, mounts, script, settings } = input;
+  const isShown = mounts.length === 0 && script === undefined && settings.network === undefined;
+  return style === 'classic' && !isShown ? [`# input:${keyOf(input)}`] : [];
 }
 
 interface Command {

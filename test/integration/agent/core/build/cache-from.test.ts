@@ -65,3 +65,28 @@ test('cache-from: an image with another base is ignored', async (t) => {
   const built = await buildOf(two, context('x'), { cacheFrom: ['app:1'] });
   t.is(cachedSteps(built.out.said), 0);
 });
+
+test('cache-from: a RUN is reused only with equal mounted files and an equal script', async (t) => {
+  const bench = await openBench(t);
+  const mounting = ['FROM busybox', 'RUN --mount=source=f,target=/f cat /f > /g'];
+  const script = (content: string): string[] => [
+    'FROM busybox',
+    'RUN <<E',
+    '#!/bin/sh',
+    `echo ${content}`,
+    'E',
+  ];
+  for (const contextWith of [(x: string) => context(x, mounting), (x: string) => context('', script(x))]) {
+    await buildOf(bench, contextWith('1'), { tags: ['app:1'] });
+    t.is(cachedSteps((await buildOf(bench, contextWith('1'), { cacheFrom: ['app:1'] })).out.said), 1);
+    t.is(cachedSteps((await buildOf(bench, contextWith('2'), { cacheFrom: ['app:1'] })).out.said), 0);
+  }
+});
+
+test('cache-from: an image of another platform with the same history is not the result', async (t) => {
+  const bench = await openBench(t);
+  const files = context('x', ['FROM scratch', 'COPY f /f']);
+  await buildOf(bench, files, { tags: ['app:1'], platform: 'linux/s390x' });
+  const { image } = await buildOf(bench, files, { cacheFrom: ['app:1'], platform: 'linux/riscv64' });
+  t.is(image.config.architecture, 'riscv64');
+});
