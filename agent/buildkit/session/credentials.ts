@@ -1,13 +1,17 @@
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
 import { readDockerfile } from '../../core/build/language/instruction-parser.ts';
+import type { Dockerfile } from '../../core/build/language/instructions.ts';
 import { expandWord } from '../../core/build/language/shell-words.ts';
 import { localImage } from '../../core/build/platform-images.ts';
 import { sourcesOf } from '../../core/build/stage-references.ts';
-import { globalArgs, targetPlatform } from '../../core/build/target.ts';
+import { globalArgs } from '../../core/build/target.ts';
 import type { RegistryAuth } from '../../core/engine.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
+import type { Platform } from '../../core/image/oci.ts';
+import { HOST_PLATFORM, parsePlatform, samePlatform } from '../../core/image/platform.ts';
 import { DEFAULT_DOMAIN, tryParseReference } from '../../core/image/reference.ts';
+import { wantedPlatforms } from '../solve/solve-platforms.ts';
 import { GET_CREDENTIALS } from './session-methods.ts';
 import type { ClientSession } from './sessions.ts';
 
@@ -15,6 +19,8 @@ import type { ClientSession } from './sessions.ts';
 const DEFAULT_HOST = 'registry-1.docker.io';
 
 type Caller = Pick<ClientSession, 'offers' | 'call'>;
+
+type WantedBuild = Pick<BuildOptions, 'buildArgs' | 'pull' | 'platform' | 'target'>;
 
 interface AuthsOpts {
   readonly contexts: readonly string[];
@@ -29,13 +35,15 @@ interface AuthsOpts {
 export async function fetchAuths(
   session: Caller,
   text: string,
-  options: Pick<BuildOptions, 'buildArgs' | 'pull' | 'platform' | 'target'>,
+  options: WantedBuild,
   { contexts, store, signal }: AuthsOpts,
 ): Promise<BuildOptions['auths']> {
-  const inContexts = contexts.flatMap((value) => /^docker-image:(?:\/\/)?(.+)$/.exec(value)?.[1] ?? []);
-  const names = [...imageNames(text, options), ...inContexts];
-  const missing = names.filter((name) => options.pull || !localImage({ store }, name));
-  const domains = new Set(missing.flatMap((name) => tryParseReference(name)?.domain ?? []));
+  // The image of this node may lack the layers of other platforms.
+  const missing = neededImages(text, options, contexts).filter(
+    ({ name, platform }) =>
+      options.pull || !samePlatform(platform, HOST_PLATFORM) || !localImage({ store }, name),
+  );
+  const domains = new Set(missing.flatMap(({ name }) => tryParseReference(name)?.domain ?? []));
   const auths: [string, BuildOptions['auths'][string]][] = [];
   for (const domain of domains) {
     const auth = await credentialsFor(session, domain, signal);
@@ -65,23 +73,37 @@ function noneIfUnimplemented(error: unknown): { username: string; secret: string
   throw error;
 }
 
-/** Returns the images that FROM and `--from` name. Invalid instructions are reported by the build itself. */
-function imageNames(
-  text: string,
-  options: Pick<BuildOptions, 'buildArgs' | 'platform' | 'target'>,
-): string[] {
+/** An image that a build needs for a platform. */
+interface NeededImage {
+  readonly name: string;
+  readonly platform: Platform;
+}
+
+/** Returns the images that FROM, `--from` and the contexts name. Invalid instructions are reported by the build itself. */
+function neededImages(text: string, options: WantedBuild, contexts: readonly string[]): NeededImage[] {
+  const inContexts = contexts.flatMap((value) => /^docker-image:(?:\/\/)?(.+)$/.exec(value)?.[1] ?? []);
   try {
     const dockerfile = readDockerfile(text);
-    const args = globalArgs(dockerfile, { ...options, style: 'buildkit', platform: targetPlatform(options) });
-    const { stages } = dockerfile;
-    const opts = { escape: dockerfile.escape };
-    const sources = stages.flatMap(({ instructions }) => instructions.flatMap(sourcesOf));
-    const known = new Set(['scratch', ...stages.flatMap(({ name }) => name ?? [])]);
-    const names = [...stages.map(({ base }) => base), ...sources];
-    return names
-      .map((name) => expandWord(name, args.meta(), opts))
-      .filter((name) => name !== '' && !known.has(name.toLowerCase()) && !/^\d+$/.test(name));
+    return wantedPlatforms(options.platform).flatMap((platform) => [
+      ...imagesIn(dockerfile, platform, options),
+      ...inContexts.map((name) => ({ name, platform })),
+    ]);
   } catch {
     return [];
   }
+}
+
+function imagesIn(dockerfile: Dockerfile, target: Platform, options: WantedBuild): NeededImage[] {
+  const { stages } = dockerfile;
+  const args = globalArgs(dockerfile, { ...options, style: 'buildkit', platform: target });
+  const expand = (text: string): string => expandWord(text, args.meta(), { escape: dockerfile.escape });
+  const bases = stages.map(({ base, platform }) => ({
+    name: expand(base),
+    platform: platform === undefined ? target : parsePlatform(expand(platform)),
+  }));
+  const sources = stages.flatMap(({ instructions }) => instructions.flatMap(sourcesOf));
+  const known = new Set(['', 'scratch', ...stages.flatMap(({ name }) => name ?? [])]);
+  return [...bases, ...sources.map((name) => ({ name, platform: target }))].filter(
+    ({ name }) => !known.has(name.toLowerCase()) && !/^\d+$/.test(name),
+  );
 }
