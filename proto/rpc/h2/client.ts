@@ -16,6 +16,9 @@ import type { TakenSocket } from './taken-socket.ts';
 /** Receive window of the whole connection: several files arrive at once. */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 
+/** Limit on the headers of a call, as in Go's servers. Each line of a .dockerignore file is sent as a header. */
+const HEADER_BYTES_MAX = 1024 * 1024;
+
 const DISCONNECTED = new GrpcError('CANCELLED', 'context canceled: the client has disconnected');
 
 /** A method of the peer: its path and messages. */
@@ -75,6 +78,7 @@ export class CallbackClient implements Disposable {
     const session = connect('http://localhost', {
       createConnection: () => socket,
       settings: { initialWindowSize: WINDOW_BYTES },
+      maxSendHeaderBlockLength: HEADER_BYTES_MAX,
     });
     session.on('error', () => undefined);
     session.on('connect', () => session.setLocalWindowSize(CONNECTION_WINDOW_BYTES));

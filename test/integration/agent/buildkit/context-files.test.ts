@@ -30,3 +30,18 @@ test('context: pipes and names that are not UTF-8 reach the output, and leave it
   rmSync(at(context, 'caf\xe9'), { recursive: true });
   t.deepEqual(readdirSync(await build()).sort(), ['link', 'pipe']);
 });
+
+test('context: a .dockerignore with thousands of lines applies', async (t) => {
+  const server = await openBuildServer(t);
+  const lines = Array.from({ length: 3_000 }, (_, number) => `file-${number}`);
+  const context = folderWith(t, {
+    Dockerfile: 'FROM scratch\nCOPY file-* /\n',
+    '.dockerignore': lines.join('\n'),
+    'file-2999': '',
+    'file-3000': '',
+  });
+  const output = temporaryFolder(t);
+  const { code, err } = await server.docker(['buildx', 'build', '-o', output, context]);
+  t.is(code, 0, err);
+  t.deepEqual(readdirSync(output), ['file-3000']);
+});
