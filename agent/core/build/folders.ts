@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { moveToTrash } from '../image/disk.ts';
 import type { ImageStore } from '../image/image-store.ts';
@@ -90,7 +90,10 @@ export class BuildFolders implements Disposable {
 
   /** Mounts a folder so that it can be written; the changes are discarded. Returns the mount point. */
   discardedView(path: string): string {
-    return this.mount([path], { upper: this.#make('upper'), work: this.#make('work') });
+    // The user's path may contain colons and commas, which separate the options of a mount.
+    const lower = this.fresh('lower');
+    symlinkSync(path, lower);
+    return this.mount([lower], { upper: this.#make('upper'), work: this.#make('work') });
   }
 
   unmount(target: string): void {

@@ -163,6 +163,12 @@ test('bind mount: its source is no pattern, and a writable file keeps its conten
     t.is((await build(lines, { '[id]': content, i: '' })).read('seen'), `${content}more\n`);
 });
 
+test('bind mount: a writable folder may have a colon in its name', async (t) => {
+  const { build } = await openBuilder(t);
+  const lines = ['FROM busybox', 'RUN --mount=source=a:b,target=/m,rw touch /m/new; ls /m > /seen'];
+  t.is((await build(lines, { 'a:b/old': '' })).read('seen'), 'new\nold\n');
+});
+
 test('cache mount with a seed: has its owners and modes, and begins again when the seed changes', async (t) => {
   const { build } = await openBuilder(t);
   const seen = async (name: string, round: number): Promise<string | undefined> => {
