@@ -7,14 +7,16 @@ export type FrontendOptions = Readonly<Record<string, string>>;
 
 /** Matches the frontend images that the built-in frontend stands in for, with any tag and digest, and behind any mirror. */
 const OWN_SYNTAX = /^(\S+\/)?docker\/dockerfile(-upstream)?(:[\w.-]+)?(@sha256:[0-9a-f]+)?$/;
+const OWN_FRONTEND = 'dockerfile.v0';
+/** Replaces the line `# syntax=` of a Dockerfile. It names an image, or OWN_FRONTEND. */
 const SYNTAX_ARG = 'build-arg:BUILDKIT_SYNTAX';
 
 /** Refuses unsupported subrequests (`docker build --call`), and frontends that a client names by an option. */
 export function checkFrontend(frontend: string, options: FrontendOptions): void {
   if (options['requestid']) checkSubrequest(options['requestid']);
   const named = frontend === 'gateway.v0' ? (options['source'] ?? '') : (options[SYNTAX_ARG] ?? '');
-  if (frontend !== 'dockerfile.v0' && frontend !== 'gateway.v0') throw unsupported(frontend);
-  if (named !== '' && !OWN_SYNTAX.test(syntaxName(named))) throw unsupported(named);
+  if (frontend !== OWN_FRONTEND && frontend !== 'gateway.v0') throw unsupported(frontend);
+  if (named !== '' && named !== OWN_FRONTEND && !OWN_SYNTAX.test(syntaxName(named))) throw unsupported(named);
 }
 
 /** Refuses a Dockerfile whose line `# syntax=IMAGE` names a frontend other than Docker's own. */

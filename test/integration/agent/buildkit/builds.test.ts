@@ -58,6 +58,7 @@ test('frontend: that of Docker is built in, others are refused on their line', a
   const { code, err } = await server.docker([...PLAIN, other]);
   t.is(code, 1);
   t.regex(err, /1 \| >>> # syntax=example\/other:1[\s\S]*frontend example\/other:1 is not supported/);
+  t.is((await server.docker([...PLAIN, '--build-arg=BUILDKIT_SYNTAX=dockerfile.v0', other])).code, 0);
 });
 
 test('secret: a step reads it, and the image has no file with it', async (t) => {
