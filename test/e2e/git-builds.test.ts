@@ -206,6 +206,33 @@ COPY --from=named version /named
   },
 );
 
+test.serial('ADD: a changed address or submodules=false does not give the cached files', async (t) => {
+  const work = write(join(daemon.folder, 'repositories/outer.git'), { file: '' });
+  const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.com'];
+  const git = (...args: string[]): string =>
+    execFileSync('git', [...identity, ...args], { cwd: work }).toString();
+  const inner = git('-C', '../open.git', 'rev-parse', 'v1').trim();
+  write(work, { '.gitmodules': `[submodule "inner"]\npath = inner\nurl = ${HOST}/open.git\n` });
+  git('init', '--quiet');
+  git('add', '.');
+  git('update-index', '--add', '--cacheinfo', `160000,${inner},inner`);
+  git('commit', '--quiet', '-m', 'one');
+  git('clone', '--quiet', '--bare', '.', '../mirror.git');
+  const added = async (title: string, address: string): Promise<string> => {
+    const Dockerfile = `FROM scratch\nADD --keep-git-dir=true ${HOST}/${address} /repo/\n`;
+    const { code, err, folder } = await build(
+      title,
+      write(join(daemon.folder, 'contexts', title), { Dockerfile }),
+    );
+    t.is(code, 0, err);
+    return folder;
+  };
+  const file = './repo/inner/app/ignored';
+  t.false(filesIn(await added('without', 'outer.git?submodules=false')).includes(file));
+  t.regex(contentOf(await added('mirror', 'mirror.git?submodules=false'), 'repo/.git/config'), /mirror\.git/);
+  t.true(filesIn(await added('with', 'outer.git')).includes(file));
+});
+
 test.serial('unknown version or folder: the build fails with the reason', async (t) => {
   t.regex((await build('ref', `${HOST}/open.git#none`)).err, /couldn't find remote ref none/);
   t.regex((await build('folder', `${HOST}/open.git#v1:none`)).err, /open\.git has no folder none/);
