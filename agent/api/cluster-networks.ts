@@ -3,7 +3,7 @@ import type { Caller } from '#proto/http/access.ts';
 import type { NetworkView } from './network-views.ts';
 
 /** What the managers know about the users of a network. */
-export interface NetworkUsers {
+interface NetworkUsers {
   /** Number of addresses that tasks, other containers and virtual IPs have. */
   readonly addressCount: number;
   readonly Peers: readonly { readonly Name: string; readonly IP: string }[];

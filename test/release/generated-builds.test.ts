@@ -23,7 +23,7 @@ for (const [builder, count] of Object.entries(RELEASE_BUILDS)) {
       async (t) => {
         t.timeout(3_600_000);
         await using answers = new PeerAnswers(COLLECTED);
-      await using shoal = await startShoal();
+        await using shoal = await startShoal();
         const differing: string[] = [];
         const built = await compareBuilds(
           { seeds, isClassic: builder === 'classic', shrunkMax: SHRUNK_PER_TEST_MAX },

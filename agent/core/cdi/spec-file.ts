@@ -23,7 +23,7 @@ export interface CdiMount {
   readonly options?: readonly string[];
 }
 
-export interface CdiHook {
+interface CdiHook {
   readonly hookName: string;
   readonly path: string;
   readonly args?: readonly string[];

@@ -15,7 +15,7 @@ import type { Execs } from '../execs/execs.ts';
 import type { Attachment } from '../execs/io.ts';
 import { countersOf } from '../execs/usage.ts';
 import { isAlive, signalProcess } from '../linux/processes/process.ts';
-import { signalNumber } from '../linux/processes/signals.ts';
+import { requestedSignal, signalNumber } from '../linux/processes/signals.ts';
 import { firstOutput } from '../logs/first-output.ts';
 import { logOptions } from '../logs/options.ts';
 import { readLog } from '../logs/reader.ts';
@@ -199,7 +199,7 @@ export class ContainerEngine implements Containers {
 
   async kill(idOrName: string, signal: string): Promise<void> {
     const container = this.find(idOrName);
-    const number = signalNumber(signal || 'SIGKILL');
+    const number = requestedSignal(signal || 'SIGKILL');
     if (await this.#cancelRestart(container)) return;
     if (!container.hasProcess)
       throw new ShoalError(

@@ -228,7 +228,7 @@ export function withoutEmptyFields(run: RunConfig): RunConfig {
 }
 
 /** True for the values that Go's JSON encoder leaves out of optional fields, except the number 0. */
-export function isEmpty(value: unknown): boolean {
+function isEmpty(value: unknown): boolean {
   if (value === undefined || value === null || value === '' || value === false) return true;
   if (Array.isArray(value)) return value.length === 0;
   return typeof value === 'object' && Object.keys(value).length === 0;

@@ -15,7 +15,16 @@ export type LoggedContainer = Pick<
   'id' | 'name' | 'imageId' | 'path' | 'args' | 'config' | 'hostConfig'
 >;
 
+/** Templates have no lists, so `split` returns a map by position. */
 const TAG_FUNCTIONS: TemplateFunctions = {
+  split: (text = '', separator = '') =>
+    new Map(
+      String(text)
+        .split(String(separator))
+        .map((part, index) => [String(index), part]),
+    ),
+  join: (parts = '', separator = '') =>
+    parts instanceof Map ? [...parts.values()].join(String(separator)) : parts,
   lower: (text = '') => String(text).toLowerCase(),
   upper: (text = '') => String(text).toUpperCase(),
   truncate: (text = '', length = 0) => String(text).slice(0, Number(length)),

@@ -7,8 +7,8 @@ const SIGRTMAX = 64;
 /** Parses a signal such as `SIGTERM`, `term`, `15` or `RTMIN+3`. Throws INVALID_ARGUMENT for any other text. */
 export function signalNumber(signal: string): number {
   const name = signal.toUpperCase().replace(/^SIG/, '');
-  if (/^\d+$/.test(signal)) {
-    const number = Number(signal);
+  if (/^\d+$/.test(name)) {
+    const number = Number(name);
     if (number >= 1 && number <= SIGRTMAX) return number;
     throw invalidSignal(signal);
   }
@@ -23,6 +23,12 @@ function realTimeSignal(signal: string, [, end, sign, offset]: RegExpExecArray):
   const number = (end === 'MIN' ? SIGRTMIN : SIGRTMAX) + Number(`${sign ?? ''}${offset ?? 0}`);
   if (number < SIGRTMIN || number > SIGRTMAX) throw invalidSignal(signal);
   return number;
+}
+
+/** Like `signalNumber`, but refuses a number after `SIG`, as Docker does. Stored stop signals may have that form. */
+export function requestedSignal(signal: string): number {
+  if (/^SIG\d/i.test(signal)) throw invalidSignal(signal);
+  return signalNumber(signal);
 }
 
 function invalidSignal(signal: string): ShoalError {

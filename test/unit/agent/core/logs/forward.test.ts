@@ -63,6 +63,8 @@ test('a journal entry has the chosen labels, and a line cannot add a field', (t)
 test('tags and attributes describe the container', (t) => {
   const tag = '{{.ImageName}}/{{.Name}}/{{.ImageID}}/{{lower (index .ContainerLabels "com.example.team")}}';
   t.is(logTag(container('syslog', { tag }), 'n1'), 'app:1/web/cccccccccccc/shop');
+  const parts = '{{with split .ImageName ":"}}{{join . "_"}}-{{index . 1}}{{end}}';
+  t.is(logTag(container('syslog', { tag: parts }), 'n1'), 'app_1-1');
   t.throws(() => logTag(container('syslog', { tag: '{{.Nothing}}' }), 'n1'), {
     message: /log option tag.*field Nothing/,
   });
