@@ -293,13 +293,13 @@ export class Creator {
   }
 }
 
-/** Throws NOT_FOUND with Docker's message; the client then pulls the image for the requested platform. */
+/** Throws NOT_FOUND; the client then pulls the image for the requested platform. docker-py does so only for these words of Docker 26. */
 function checkPlatform(image: string, found: Platform | undefined, wanted: string | undefined): void {
   if (!wanted || !found) return;
   const platform = parsePlatform(wanted);
   if (canRunOn(found, platform)) return;
   throw new ShoalError(
     'NOT_FOUND',
-    `image with reference ${image} was found but its platform (${formatPlatform(found)}) does not match the specified platform (${formatPlatform(platform)})`,
+    `image with reference ${image} was found but does not match the specified platform: wanted ${formatPlatform(platform)}, actual: ${formatPlatform(found)}`,
   );
 }

@@ -179,8 +179,7 @@ test('create: an image for another platform than requested is reported as not fo
   const request = { config: { Image: 'busybox' }, hostConfig: {}, endpoints: {} };
   await t.throwsAsync(containers.create('foreign', { ...request, platform: 'linux/s390x' }), {
     code: 'NOT_FOUND',
-    message:
-      /was found but its platform \(linux\/\w+\) does not match the specified platform \(linux\/s390x\)/,
+    message: /was found but does not match the specified platform: wanted linux\/s390x, actual: linux\/\w+/,
   });
   const own = formatPlatform(HOST_PLATFORM);
   const { id } = await containers.create('own', { ...request, platform: own });
