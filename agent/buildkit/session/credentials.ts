@@ -3,13 +3,13 @@ import type { BuildOptions } from '../../core/build/build.ts';
 import { readDockerfile } from '../../core/build/language/instruction-parser.ts';
 import type { Dockerfile } from '../../core/build/language/instructions.ts';
 import { expandWord } from '../../core/build/language/shell-words.ts';
-import { localImage } from '../../core/build/platform-images.ts';
+import { localImage, suitsPlatform } from '../../core/build/platform-images.ts';
 import { sourcesOf } from '../../core/build/stage-references.ts';
 import { globalArgs } from '../../core/build/target.ts';
 import type { RegistryAuth } from '../../core/engine.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { Platform } from '../../core/image/oci.ts';
-import { HOST_PLATFORM, parsePlatform, samePlatform } from '../../core/image/platform.ts';
+import { parsePlatform } from '../../core/image/platform.ts';
 import { DEFAULT_DOMAIN, tryParseReference } from '../../core/image/reference.ts';
 import { wantedPlatforms } from '../solve/solve-platforms.ts';
 import { GET_CREDENTIALS } from './session-methods.ts';
@@ -38,11 +38,10 @@ export async function fetchAuths(
   options: WantedBuild,
   { contexts, store, signal }: AuthsOpts,
 ): Promise<BuildOptions['auths']> {
-  // The image of this node may lack the layers of other platforms.
-  const missing = neededImages(text, options, contexts).filter(
-    ({ name, platform }) =>
-      options.pull || !samePlatform(platform, HOST_PLATFORM) || !localImage({ store }, name),
-  );
+  const missing = neededImages(text, options, contexts).filter(({ name, platform }) => {
+    const local = options.pull ? undefined : localImage({ store }, name);
+    return !local || !suitsPlatform(local, platform);
+  });
   const domains = new Set(missing.flatMap(({ name }) => tryParseReference(name)?.domain ?? []));
   const auths: [string, BuildOptions['auths'][string]][] = [];
   for (const domain of domains) {

@@ -12,7 +12,7 @@ import { BuildFolders } from './folders.ts';
 import { readDockerfile } from './language/instruction-parser.ts';
 import type { Dockerfile } from './language/instructions.ts';
 import type { BuildOutput } from './output.ts';
-import { localImage } from './platform-images.ts';
+import { localImage, withPlatform } from './platform-images.ts';
 import type { BuildReport } from './report.ts';
 import { runStages } from './run-stages.ts';
 import { StepResults } from './step-results.ts';
@@ -46,7 +46,11 @@ export async function solve(
   const { store } = modules.images;
   using folders = new BuildFolders(store, randomId(modules.random).slice(0, 12));
   const dockerfile = readDockerfile(request.text);
-  return (await run('buildkit', { ...request, dockerfile, folders }, modules)).image;
+  const { image } = await run('buildkit', { ...request, dockerfile, folders }, modules);
+  const { options, results } = request;
+  if (!image || !options.platform) return image;
+  // The last stage may be `FROM --platform=$BUILDPLATFORM`. As in BuildKit, the result is still for the wanted platform.
+  return await withPlatform(store, image, targetPlatform(options), results.lease);
 }
 
 /**

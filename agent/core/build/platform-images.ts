@@ -1,14 +1,16 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { RegistryAuth } from '../engine.ts';
+import type { ContentLease } from '../image/content-leases.ts';
 import type { ImageStore } from '../image/image-store.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { Images } from '../image/images.ts';
 import { cameFromRegistry, findName } from '../image/lookup.ts';
 import { isIndexType, type Platform } from '../image/oci.ts';
-import { canRunOn, configPlatform, formatPlatform } from '../image/platform.ts';
+import { canRunOn, configPlatform, formatPlatform, samePlatform } from '../image/platform.ts';
 import type { ProgressSink } from '../image/progress.ts';
 import { parseReference, withDefaultTag } from '../image/reference.ts';
 import { sourceOfBlobs } from '../image/transfer/source.ts';
+import { writeImage } from '../image/write.ts';
 
 interface Opts {
   readonly platform: Platform;
@@ -27,8 +29,7 @@ export async function imageForPlatform(images: Images, name: string, opts: Opts)
   const { platform, pull, auth, signal } = opts;
   const { store, registries } = images;
   const known = localImage(images, name);
-  const isWanted = (image: StoredImage): boolean => canRunOn(configPlatform(image.config), platform);
-  if (known && !pull && isWanted(known)) return known;
+  if (known && !pull && suitsPlatform(known, platform)) return known;
   const named = known && findName(store.table, name);
   const isLocal = known !== undefined && !(named && cameFromRegistry(store.table, named));
   if (isLocal) {
@@ -40,8 +41,27 @@ export async function imageForPlatform(images: Images, name: string, opts: Opts)
   const version = named && !pull ? { ...reference, digest: named.target.digest } : reference;
   const { root, source } = await registries.resolve(version, auth, signal, { stored: store.blobs });
   const image = await images.fetchForBuild(root.descriptor, { ...opts, source });
-  if (isWanted(image)) return image;
+  if (suitsPlatform(image, platform)) return image;
   throw noImage(name, platform, image);
+}
+
+/** True if a machine of this platform can run the image. */
+export function suitsPlatform({ config }: StoredImage, platform: Platform): boolean {
+  return canRunOn(configPlatform(config), platform);
+}
+
+/** Returns the image, or a hidden copy whose configuration names the platform. A platform without a variant keeps the image's. */
+export async function withPlatform(
+  store: ImageStore,
+  image: StoredImage,
+  platform: Platform,
+  lease: ContentLease,
+): Promise<StoredImage> {
+  const { variant: _, ...config } = image.config;
+  if (samePlatform(configPlatform(platform.variant ? image.config : config), platform)) return image;
+  const { config: run = {}, created, author = '' } = config;
+  const base = { ...image, config: { ...config, ...platform } };
+  return await writeImage(store, { base, run, created, author, hidden: true, lease });
 }
 
 function noImage(name: string, platform: Platform, { config }: StoredImage): ShoalError {

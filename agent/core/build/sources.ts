@@ -7,7 +7,7 @@ import type { ProgressSink } from '../image/progress.ts';
 import { DEFAULT_DOMAIN, parseReference, type Reference } from '../image/reference.ts';
 import { type Build, withInvalidArgument } from './build.ts';
 import type { NamedImage } from './build-sources.ts';
-import { imageForPlatform, localImage } from './platform-images.ts';
+import { imageForPlatform, localImage, suitsPlatform } from './platform-images.ts';
 import type { StageBuild } from './stage-build.ts';
 import { checkOrder, stageNamed } from './stage-references.ts';
 import { plainPath } from './tree/source-files.ts';
@@ -82,6 +82,8 @@ export async function contextOrImage(
   const context = await build.sources.namedContext(name, platform);
   if (context && 'folder' in context) return context;
   const image = imageIn(build, context, platform) ?? name;
+  // The client has chosen these images, so one for another platform is no mistake: a target may copy from any other.
+  if (context?.variants) return { image: leased(build, build.modules.images.store.find(image)) };
   return { image: image === SCRATCH ? undefined : await findOrPullImage(build, image, progress, platform) };
 }
 
@@ -98,13 +100,15 @@ async function findOrPullImage(
   const { images } = build.modules;
   // Never pull an image id: it names the result of another build, which no registry has.
   const pull = build.options.pull && !isDigest(name);
-  if (!samePlatform(platform, HOST_PLATFORM)) {
+  const localBase = pull ? undefined : localImage(images, name);
+  // Without `--platform`, a build takes the local image whatever platform it is for.
+  const isUnsuitable = localBase && build.options.platform && !suitsPlatform(localBase, platform);
+  if (isUnsuitable || !samePlatform(platform, HOST_PLATFORM)) {
     const { signal } = build;
     const auth = authFor(build, parseReference(name));
     const opts = { platform, pull, auth, progress, signal };
     return leased(build, await imageForPlatform(images, name, opts));
   }
-  const localBase = pull ? undefined : localImage(images, name);
   if (localBase) return leased(build, localBase);
   const reference = parseReference(name);
   const auth = authFor(build, reference);

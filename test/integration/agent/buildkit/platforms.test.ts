@@ -98,3 +98,34 @@ test('base image without the wanted platform: refused', async (t) => {
   const { err } = await server.docker([...BUILD, '--platform', FOREIGN, folder]);
   t.regex(err, new RegExp(`image busybox is for linux/\\w+, and there is none for ${FOREIGN}`));
 });
+
+test('last stage for the platform of the node: each result is still for its wanted platform', async (t) => {
+  const server = await openBuildServer(t);
+  const out = temporaryFolder(t);
+  const Dockerfile = 'FROM --platform=$BUILDPLATFORM busybox\nARG TARGETARCH\nRUN echo $TARGETARCH > /for\n';
+  await build(t, server, ...BOTH, '-o', out, folderWith(t, { Dockerfile }));
+  for (const architecture of ['amd64', 'arm64'])
+    t.is(readFileSync(join(out, `linux_${architecture}/for`), 'utf8'), `${architecture}\n`);
+});
+
+test('local base image of another platform: not taken for that of the node', async (t) => {
+  const server = await openBuildServer(t);
+  await build(t, server, '--platform', FOREIGN, '-t', 'example/base', folderWith(t, { Dockerfile: CROSS }));
+  const folder = folderWith(t, { Dockerfile: 'FROM example/base\n' });
+  const { err } = await server.docker([...BUILD, '--platform=linux', folder]);
+  t.regex(err, new RegExp(`image example/base is for ${FOREIGN}, and there is none for linux/`));
+});
+
+test('bake: a target copies from one for another platform', async (t) => {
+  const server = await openBuildServer(t);
+  const out = temporaryFolder(t);
+  const app = folderWith(t, { Dockerfile: 'FROM scratch\nCOPY --from=base /program /\n' });
+  const target = {
+    base: { context: folderWith(t, { Dockerfile: CROSS }), platforms: ['linux/s390x'] },
+    app: { context: app, contexts: { base: 'target:base' }, platforms: [FOREIGN], output: [out] },
+  };
+  const file = join(folderWith(t, { 'bake.json': JSON.stringify({ target }) }), 'bake.json');
+  const { code, err } = await server.docker(['buildx', 'bake', '--progress=plain', '-f', file, 'app']);
+  t.is(code, 0, err);
+  t.is(readFileSync(join(out, 'program'), 'utf8'), 'for s390x\n');
+});

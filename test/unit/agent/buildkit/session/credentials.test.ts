@@ -1,6 +1,7 @@
 import test from 'ava';
 import { fetchAuths } from '#agent/buildkit/session/credentials.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
+import { HOST_PLATFORM } from '#agent/core/image/platform.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 
 const session = {
@@ -11,7 +12,7 @@ const session = {
 /** A store that has only the images of `local.example`. */
 const store = {
   find: (name: string): StoredImage => {
-    if (name.startsWith('local.example/')) return {} as StoredImage;
+    if (name.startsWith('local.example/')) return { config: HOST_PLATFORM } as StoredImage;
     throw new ShoalError('NOT_FOUND', name);
   },
 };
