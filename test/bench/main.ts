@@ -8,10 +8,12 @@
  *     --install                   fetches the peer where it is missing
  *     --profile DIR               Shoal's daemon leaves a CPU profile there when it ends
  */
+
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { interruption } from '../support/interruption.ts';
 import { findPeer, howToGet, installPeer, type Peer, type Programs } from './peers/peer.ts';
 import { loadNote, untilQuiet } from './quiet.ts';
 import { linesOf, tableOf } from './report.ts';
@@ -53,18 +55,6 @@ async function main(): Promise<void> {
       signal: interruption(),
     },
   );
-}
-
-/** Aborted by Ctrl-C: work in progress stops, and everything started is removed. */
-function interruption(): AbortSignal {
-  const interrupted = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    process.on(signal, () => {
-      console.error('stopping what was started …');
-      interrupted.abort(new Error(`interrupted by ${signal}`));
-    });
-  }
-  return interrupted.signal;
 }
 
 async function list(): Promise<void> {

@@ -1,6 +1,7 @@
 /* Compares generated builds with dockerd, or records its answers for `npm test`: `npm run builds -- --help`. */
 import { Command } from 'commander';
 import { DOCKERD, NEWER_DOCKERD } from '../../bench/peers/dockerd.ts';
+import { interruption } from '../interruption.ts';
 import { printCase } from './build-case.ts';
 import { startShoal } from './build-engines.ts';
 import { compareBuilds, forEachBuild, RECORDED_SEEDS, seedsFrom } from './comparison.ts';
@@ -24,7 +25,7 @@ const seeds = opts.seeds.split(',').flatMap((range) => {
 });
 
 async function compare(): Promise<void> {
-  await using answers = new PeerAnswers(COLLECTED);
+  await using answers = new PeerAnswers({ ...COLLECTED, signal: interruption() });
   await using shoal = await startShoal();
   let differing = 0;
   const report = (text: string): void => {
@@ -41,7 +42,7 @@ async function compare(): Promise<void> {
 }
 
 async function record(): Promise<void> {
-  await using answers = new PeerAnswers(COLLECTED);
+  await using answers = new PeerAnswers({ ...COLLECTED, signal: interruption() });
   const written = Object.values(WRITTEN_BUILDS).flatMap((cases) => Object.values(cases));
   const generated = [
     ...RECORDED_SEEDS.buildkit.map((seed) => generateBuild(seed)),

@@ -13,6 +13,8 @@ interface PeerAnswersOpts {
   readonly file: string;
   /** Whether a dockerd is started for answers that the file lacks. They are added to it. */
   readonly asksPeers: boolean;
+  /** Once it is aborted, every question fails. */
+  readonly signal?: AbortSignal;
 }
 
 const REPO = join(import.meta.dirname, '../../..');
@@ -43,6 +45,7 @@ export class PeerAnswers implements AsyncDisposable {
   }
 
   async outcomeOf(peer: Peer, original: BuildCase): Promise<BuildOutcome> {
+    this.#opts.signal?.throwIfAborted();
     const given = inPeerDialect(original);
     const key = createHash('sha256')
       .update(JSON.stringify([peer.name, given, fixtures]))
@@ -59,7 +62,7 @@ export class PeerAnswers implements AsyncDisposable {
   }
 
   async #ask(peer: Peer, given: BuildCase, key: string): Promise<BuildOutcome> {
-    const { file, asksPeers } = this.#opts;
+    const { file, asksPeers, signal } = this.#opts;
     if (!asksPeers)
       throw new Error(
         `${file} has no answer of ${peer.name} for this build: run "npm run builds -- --record"`,
@@ -67,6 +70,8 @@ export class PeerAnswers implements AsyncDisposable {
     const engine = this.#engines.get(peer) ?? startPeer(peer);
     this.#engines.set(peer, engine);
     const { outcome } = await (await engine).builder.build(given);
+    // Ctrl-C also ends the client, whose failure is then no answer.
+    signal?.throwIfAborted();
     // A busy machine can cause a timeout, so the next run asks again.
     if ('failure' in outcome && outcome.failure.code === null) return outcome;
     this.#known.set(key, outcome);
