@@ -18,15 +18,16 @@ import { KeyedMutex } from '#proto/base/mutex.ts';
 import { replaceFile } from '../../linux/files/durable.ts';
 import { entryNames } from '../../linux/files/maybe-read.ts';
 import { syncFileSystem } from '../../linux/sys.ts';
+import { type CacheAttributes, DEFAULT_CACHE_ATTRIBUTES } from '../language/run-mounts.ts';
 import type { KeptFolder, KeptFolders } from './build-cache.ts';
 import { chooseFolder, type FolderUse, type Sharing } from './folder-choice.ts';
 
-/** A `RUN --mount=type=cache`. As in BuildKit, mounts share a cache if id, owner, mode and seed are equal. */
+/** A `RUN --mount=type=cache`. As in BuildKit, mounts share a cache if id, attributes and seed are equal. */
 export interface CacheRequest {
   readonly id: string;
   readonly sharing: Sharing;
-  readonly owner: { readonly uid: number; readonly gid: number };
-  readonly mode: number;
+  /** A cache with attributes is not the one without, even if they have the default values. */
+  readonly attributes?: CacheAttributes | undefined;
   /** The first content of a new folder. */
   readonly seed?: { readonly hash: string; copyTo(folder: string): Promise<void> } | undefined;
   /** With `--no-cache`: the caches that the build has emptied. A cache that is not among them is emptied and added. */
@@ -49,7 +50,6 @@ interface UseRecord {
 
 /** Length of BuildKit's ids. */
 const ID_LENGTH = 25;
-const DEFAULT_MODE = 0o755;
 const CONTENT = 'files';
 const USE_RECORD = 'use.json';
 /** Marker file that exists while the content may not be synced. Compilers would trust files that a power loss emptied. */
@@ -207,22 +207,17 @@ export class CacheFolders implements KeptFolders {
   }
 }
 
-/** True if a cache mount asks for another owner or mode than the default. */
-export function hasOwnAttributes({ owner, mode }: Pick<CacheRequest, 'owner' | 'mode'>): boolean {
-  return owner.uid !== 0 || owner.gid !== 0 || mode !== DEFAULT_MODE;
-}
-
 /** Returns the name of a cache, with which the names of its folders begin. */
-function cacheNameOf(request: CacheRequest): string {
-  const { id, owner, mode, seed } = request;
-  const isPlain = seed === undefined && !hasOwnAttributes(request);
-  const text = isPlain ? id : [id, owner.uid, owner.gid, mode, seed?.hash].join('\0');
+function cacheNameOf({ id, attributes, seed }: CacheRequest): string {
+  const isPlain = seed === undefined && attributes === undefined;
+  const text = isPlain ? id : [id, attributes?.uid, attributes?.gid, attributes?.mode, seed?.hash].join('\0');
   return createHash('sha256').update(text).digest('hex').slice(0, ID_LENGTH);
 }
 
-function makeFolder(path: string, { owner, mode }: CacheRequest): void {
+function makeFolder(path: string, { attributes }: CacheRequest): void {
+  const { uid, gid, mode } = attributes ?? DEFAULT_CACHE_ATTRIBUTES;
   mkdirSync(path, { recursive: true });
-  chownSync(path, owner.uid, owner.gid);
+  chownSync(path, uid, gid);
   // Unlike mkdir, chmod ignores the umask.
   chmodSync(path, mode);
 }

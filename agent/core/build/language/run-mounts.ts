@@ -12,6 +12,15 @@ export interface WrittenMount {
   readonly from?: string;
 }
 
+/** Owner and mode of the folder of a cache mount. */
+export interface CacheAttributes {
+  readonly uid: number;
+  readonly gid: number;
+  readonly mode: number;
+}
+
+export const DEFAULT_CACHE_ATTRIBUTES: CacheAttributes = { uid: 0, gid: 0, mode: 0o755 };
+
 /** A `--mount` of a RUN instruction. A relative or empty `target` starts at the working directory. */
 export type RunMount =
   | {
@@ -31,8 +40,8 @@ export type RunMount =
       readonly source: string;
       readonly writable: boolean;
       readonly sharing: 'shared' | 'private' | 'locked';
-      readonly owner: { readonly uid: number; readonly gid: number };
-      readonly mode: number;
+      /** Absent unless the mount has one of `uid`, `gid` and `mode`. */
+      readonly attributes?: CacheAttributes;
     }
   | {
       readonly type: 'tmpfs';
@@ -71,7 +80,6 @@ const SHARINGS = ['shared', 'private', 'locked'] as const;
 /** Where BuildKit puts secrets and agents without a target. */
 const SECRETS_FOLDER = '/run/secrets/';
 const AGENT = '/run/buildkit/ssh_agent.';
-const CACHE_MODE = 0o755;
 const SECRET_MODE = 0o400;
 const AGENT_MODE = 0o600;
 const NUMBER_MAX = 2 ** 32 - 1;
@@ -191,12 +199,16 @@ function numberOf(value: string, key: string, radix: 8 | 10): number {
 /** Refuses the combinations that BuildKit refuses. It accepts others that mean nothing, such as `ro` for a secret. */
 function checkOptions(options: Options): void {
   const { type, sharing, source } = options;
-  const attribute = (['mode', 'uid', 'gid'] as const).find((key) => options[key] !== undefined);
+  const attribute = firstAttributeIn(options);
   if (attribute && (type === 'bind' || type === 'tmpfs'))
     throw new Error(`${attribute} not allowed for "${type}" type mounts`);
   if (type === 'secret') checkSecret(options);
   if (sharing && type !== 'cache') throw new Error(`invalid cache sharing set for ${type} mount`);
   if (type === 'ssh' && source !== '') throw new Error('ssh does not support source');
+}
+
+function firstAttributeIn(options: Options): string | undefined {
+  return (['mode', 'uid', 'gid'] as const).find((key) => options[key] !== undefined);
 }
 
 function checkSecret({ from, sharing, source, target, id }: Options): void {
@@ -207,14 +219,15 @@ function checkSecret({ from, sharing, source, target, id }: Options): void {
 }
 
 function mountOf(options: Options): RunMount {
-  const { type, target, source, from, sizeBytes, uid = 0, gid = 0, writable = type !== 'bind' } = options;
+  const { type, target, source, from, sizeBytes, writable = type !== 'bind' } = options;
   if (type === 'secret') return secretMount(options);
   if (type === 'tmpfs') return { type, target, writable, ...(sizeBytes && { sizeBytes }) };
   const files = { target, source, writable, ...(from && { from }) };
   if (type === 'bind') return { type, ...files };
-  const { sharing = 'shared', mode = CACHE_MODE } = options;
+  const { sharing = 'shared', uid, gid, mode } = { ...DEFAULT_CACHE_ATTRIBUTES, ...options };
   const id = options.id || posix.normalize(target).replace(/(?<=.)\/$/, '');
-  return { type: 'cache', ...files, id, sharing, owner: { uid, gid }, mode };
+  const cache = { type: 'cache', ...files, id, sharing } as const;
+  return firstAttributeIn(options) === undefined ? cache : { ...cache, attributes: { uid, gid, mode } };
 }
 
 function secretMount(options: Options): SecretMount {

@@ -1,5 +1,4 @@
 import { invalid } from '#proto/base/errors.ts';
-import { hasOwnAttributes } from '../cache/folders.ts';
 import { unkeyed } from '../cache/step-key.ts';
 import type { MountedFiles, ResolvedMount } from '../execute/mounts.ts';
 import type { RunMount } from '../language/run-mounts.ts';
@@ -41,15 +40,16 @@ async function withFiles(stage: StageBuild, mount: RunMount, stack: DisposableSt
     return { ...options, files: await filesOf(stage, from, source, stack) };
   }
   if (mount.type !== 'cache') return mount;
-  const { from, source, ...options } = mount;
+  const { from, source, attributes, ...options } = mount;
   const { cacheNamespace } = stage.build.options;
   const isWhole = workdirIn('/', source) === '/';
   // As in BuildKit, an owner or a mode asks for a new folder, unless `source` names one.
-  const isSeeded = from !== undefined && !(isWhole && hasOwnAttributes(mount));
+  const isSeeded = from !== undefined && !(isWhole && attributes !== undefined);
   const id = isWhole ? mount.id : `${mount.id}:${workdirIn('/', source)}`;
   return {
     ...options,
     id: cacheNamespace === undefined ? id : `${cacheNamespace}/${id}`,
+    ...(!isSeeded && attributes && { attributes }),
     files: isSeeded ? await filesOf(stage, from, source, stack) : undefined,
     emptied: unkeyed(stage.usesCache ? undefined : stage.build.results.emptiedCaches),
   };

@@ -94,6 +94,18 @@ RUN --mount=type=secret,id=key,required stat -c %s /run/secrets/key > /size
 `,
     secrets: { key: '' },
   },
+  'cache mounts with an owner or a mode': {
+    dockerfile: `FROM busybox AS seed
+RUN mkdir /s && touch /s/seeded
+FROM busybox
+RUN --mount=type=cache,from=seed,target=/a,uid=0 --mount=type=cache,from=seed,target=/b,mode=755 ls /a /b > /unseeded
+RUN --mount=type=cache,target=/c touch /c/plain
+RUN --mount=type=cache,target=/c,gid=0 ls /c > /apart && touch /c/owned
+RUN --mount=type=cache,target=/c,uid=0,mode=0755 ls /c > /together
+RUN --mount=type=cache,from=seed,source=/s,target=/d,uid=7 stat -c %u /d > /of-source && touch /d/new
+RUN --mount=type=cache,from=seed,source=/s,target=/d ls /d >> /of-source
+`,
+  },
   'run network': {
     dockerfile: `FROM busybox
 RUN --network=none echo none > /network

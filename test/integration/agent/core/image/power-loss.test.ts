@@ -105,7 +105,7 @@ test('power loss: an image with a short blob counts as missing', async (t) => {
 
 test('power loss: a cache mount that a build was writing is emptied', async (t) => {
   const disk = losingDisk(t);
-  const request = { id: 'go', sharing: 'shared', owner: { uid: 0, gid: 0 }, mode: 0o755 } as const;
+  const request = { id: 'go', sharing: 'shared' } as const;
   const use = async (): Promise<string> => {
     const caches = new CacheFolders(disk.path, { clock: new VirtualClock() });
     return (await caches.use([request], new AbortController().signal)).paths.join();

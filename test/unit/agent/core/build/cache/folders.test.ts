@@ -1,5 +1,5 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { CacheFolders, type CacheRequest, type UsedCaches } from '#agent/core/build/cache/folders.ts';
@@ -14,13 +14,18 @@ interface Caches {
   step(wanted: Wanted, file: string): Promise<string[]>;
 }
 
+/** The tests' user owns the folders, so that they need no privileges. */
+function ownWithMode(mode: number): CacheRequest['attributes'] {
+  const { uid, gid } = userInfo();
+  return { uid, gid, mode };
+}
+
 function openCaches(t: ExecutionContext): Caches {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-test-'));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  const { uid, gid } = statSync(folder);
   const root = join(folder, 'caches');
   const caches = new CacheFolders(root, { clock: new VirtualClock() });
-  const usual = { id: 'id', sharing: 'shared', owner: { uid, gid }, mode: 0o755 } as const;
+  const usual = { id: 'id', sharing: 'shared', attributes: ownWithMode(0o755) } as const;
   const use: Caches['use'] = (wanted, signal = new AbortController().signal) =>
     caches.use(
       wanted.map((one) => ({ ...usual, ...one })),
@@ -39,7 +44,7 @@ const LOCKED = { sharing: 'locked' } as const;
 
 test('cache mount: has exactly the wanted mode, and is not locked after a failure', async (t) => {
   const { root, use } = openCaches(t);
-  const wanted = [{ ...LOCKED, mode: 0o777 }];
+  const wanted = [{ ...LOCKED, attributes: ownWithMode(0o777) }];
   writeFileSync(root, 'a file in place of the folder');
   await t.throwsAsync(use(wanted));
   rmSync(root);
@@ -117,7 +122,7 @@ test('seed: is complete before any step starts, is copied again after a failure,
     ['one', 'one'],
   );
   t.deepEqual(await step(seedOf('two'), 'y'), ['two']);
-  t.deepEqual(await step({ mode: 0o700 }, 'y'), []);
+  t.deepEqual(await step({ attributes: ownWithMode(0o700) }, 'y'), []);
 });
 
 test('no-cache: a build begins with an empty cache, and its later steps and builds keep the new content', async (t) => {

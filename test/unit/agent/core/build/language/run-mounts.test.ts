@@ -12,13 +12,17 @@ function mountsOf(...texts: readonly string[]): RunMount[] {
 
 const ACCEPTED: readonly [text: string, mount: object][] = [
   ['from=a', { type: 'bind', from: 'a', target: '', source: '', writable: false }],
-  ['type=cache,target=/c/./d/', { id: '/c/d', sharing: 'shared', writable: true, mode: 0o755 }],
+  ['type=cache,target=/c/./d/', { id: '/c/d', sharing: 'shared', writable: true, attributes: undefined }],
+  ['type=cache,target=/c,uid=0', { attributes: { uid: 0, gid: 0, mode: 0o755 } }],
   ['type=tmpfs,dst=t,size=64m,ro', { target: 't', sizeBytes: 64 * 1024 * 1024, writable: false }],
   ['type=secret,id=a/key', { id: 'a/key', target: '/run/secrets/key', mode: 0o400, required: false }],
   ['type=secret,target=a/.npmrc,ro', { id: '.npmrc', target: 'a/.npmrc' }],
   ['type=secret,src=key,env=KEY', { id: 'key', env: 'KEY', target: undefined }],
   ['type=ssh,required=$YES,uid=${N}', { id: 'default', required: true, uid: 1000, mode: 0o600 }],
-  ['type=$TYPE,target=/c,gid=$N,mode=$MODE', { type: 'cache', owner: { uid: 0, gid: 1000 }, mode: 0o777 }],
+  [
+    'type=$TYPE,target=/c,gid=$N,mode=$MODE',
+    { type: 'cache', attributes: { uid: 0, gid: 1000, mode: 0o777 } },
+  ],
   ['TYPE=Cache,Sharing=LOCKED,id=$UNSET,target=/c', { sharing: 'locked', id: '/c' }],
   ['target=/a,dst=/b,rw,ro,src=x,source=y', { target: '/b', source: 'y', writable: false }],
   ['target=$LIST', { target: 'a,b=c' }],
