@@ -1,4 +1,4 @@
-import type { BuildCase } from './build-case.ts';
+import type { BuildCase, CaseFiles } from './build-case.ts';
 
 /** One fact about a build on which Shoal and the peer disagree. */
 export interface Difference {
@@ -10,7 +10,18 @@ export interface Difference {
 
 type Rules = Readonly<Record<string, (difference: Difference, given: BuildCase) => boolean>>;
 
+/** True if a build was refused because it lacked the folder of a wildcard, although these files have it. */
+function missesFolderOf(result: string, files: CaseFiles = {}): boolean {
+  const folder = /^refused: .*lstat \/(.+): no such file or directory$/.exec(result)?.[1];
+  return folder !== undefined && Object.keys(files).some((path) => `${path}/`.startsWith(`${folder}/`));
+}
+
 const WITH_BUILDKIT: Rules = {
+  'A wildcard without matches': ({ shoal, peer }, { dockerfile, files, contexts = {} }) =>
+    shoal === 'built'
+      ? Object.values(contexts).some((source) => typeof source !== 'string' && missesFolderOf(peer, source))
+      : // The copy that dockerd gets in place of `--parents` makes the client send all folders.
+        peer === 'built' && dockerfile.includes('--parents') && missesFolderOf(shoal, files),
   'Folders that `--chmod` creates': ({ shoal, peer }, { dockerfile }) =>
     dockerfile.includes('--chmod') &&
     /^directory 2?755 /.test(shoal) &&
