@@ -5,7 +5,7 @@ import type { BuildRecord } from '../builds/build-record.ts';
 import type { Builds } from '../builds/builds.ts';
 import type { BuildHistory } from '../builds/history.ts';
 import { controlSolve } from '../solve/control-solve.ts';
-import { checkSolveRequest } from '../solve/unsupported-requests.ts';
+import { checkBuildPolicies, checkSolveRequest } from '../solve/unsupported-requests.ts';
 import type { GatewayModules } from './gateway.ts';
 import { VERSION, workerOf } from './workers.ts';
 
@@ -49,14 +49,18 @@ export async function runBuild(
   const build = builds.open(request.ref);
   const cancel = (): void => build.cancel();
   signal.addEventListener('abort', cancel, { once: true });
-  build.request.resolve(request);
   try {
     checkSolveRequest(request);
-    await endWithSession(build, request.session, modules);
+    const session = await modules.sessions.find(request.session, build.signal);
+    session.closed.addEventListener('abort', cancel, { once: true });
+    await checkBuildPolicies(request, session, build.signal);
+    // Calls to the gateway wait for the request, so no step of a refused build runs.
+    build.request.resolve(request);
     const response = await controlSolve(build, request, modules);
     remember(build, request, response, undefined, modules);
     return response;
   } catch (error) {
+    build.request.reject(error);
     remember(build, request, {}, error, modules);
     throw error;
   } finally {
@@ -70,11 +74,6 @@ export async function runBuild(
       modules.remotes.forget(build.ref);
     });
   }
-}
-
-async function endWithSession(build: BuildRecord, id: string, { sessions }: ControlModules): Promise<void> {
-  const session = await sessions.find(id, build.signal);
-  session.closed.addEventListener('abort', () => build.cancel(), { once: true });
 }
 
 /** Adds an ended build to the history, except the internal builds by which clients probe the features of the daemon. */

@@ -37,6 +37,11 @@ export const FORWARD_AGENT = remote('/moby.sshforward.v1.SSH/ForwardAgent', 'Byt
 /** Reads what the client got on its standard input. */
 export const PULL_UPLOAD = remote('/moby.upload.v1.Upload/Pull', 'Bytes', 'Bytes');
 
+export const CHECK_POLICY = remote(
+  '/moby.buildkit.v1.sourcepolicy.policysession.PolicyVerifier/CheckPolicy',
+  'PolicyQuestion',
+  'PolicyAnswer',
+);
 export const CHECK_HEALTH = remote('/grpc.health.v1.Health/Check', 'Empty', 'HealthStatus');
 
 /** Reads a blob from a folder of the client in the form of an OCI layout. */
