@@ -14,6 +14,7 @@ import { isRemote } from './remote.ts';
 interface WantedSource extends HashSource {
   /** Identifies the files in the build cache instead of a hash of their content. */
   readonly key?: string;
+  readonly isRepository?: true;
 }
 
 /** Finds or fetches the sources of a COPY or ADD instruction, and hashes them. Their paths refer to `root`. */
@@ -35,11 +36,12 @@ export async function findSources(
     const wanted = isElsewhere
       ? await fetchSource(stage, path, instruction)
       : localSource(root, path, instruction);
-    const { include, key } = wanted;
+    const { include, key, isRepository } = wanted;
     const options = {
       exclude,
       unpack: kind === 'add' && (unpack ?? !isElsewhere),
       ...(include !== undefined && { include }),
+      ...(isRepository && { isRepository }),
     };
     for (const found of await hashSource(stage, { ...wanted, exclude, ...ref }, kind)) {
       sources.push({ root: unkeyed(found.root), hash: key ?? found.hash, path: found.path, ...options });
@@ -76,7 +78,7 @@ async function fetchSource(stage: StageBuild, source: string, flags: CopyInstruc
   // Files below `.git` contain times, so their hash differs after each fetch. They also contain the address and the branch.
   const origin = { ...repository, remote: withoutCredentials(repository.remote), commit };
   const key = repository.keepGitDir ? { key: `dir:${keyOf(origin)}` } : {};
-  return { root: path, path: '.', isContext: false, ...key };
+  return { root: path, path: '.', isContext: false, isRepository: true, ...key };
 }
 
 /**

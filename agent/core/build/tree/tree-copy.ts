@@ -1,4 +1,4 @@
-import { lchownSync, mkdirSync } from 'node:fs';
+import { chmodSync, lchownSync, mkdirSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import type { JobContext, PackedTree } from '../../image/jobs/job-context.ts';
@@ -31,6 +31,8 @@ export type CopySourceFile =
       readonly path: string;
       /** Unpack the source if it is an archive. */
       readonly unpack: boolean;
+      /** Set for a Git checkout, which BuildKit copies as a folder instead of copying its content. */
+      readonly isRepository?: true;
     })
   /** The content of a heredoc. */
   | { readonly name: string; readonly content: string };
@@ -75,6 +77,7 @@ interface CopyContext {
 }
 
 const ROOT: Owner = { uid: 0, gid: 0 };
+const FOLDER_MODE = 0o755;
 
 /** Applies a COPY, ADD or WORKDIR instruction to a file system. */
 export async function copyFiles(args: CopyArgs, context: JobContext): Promise<CopyResult> {
@@ -119,6 +122,7 @@ async function copyOne(source: CopySourceFile, copying: CopyContext): Promise<Co
   const item = sourceItem(source.root, source.path);
   if (item === undefined) throw invalid(`${decodeFileName(source.path)}: no such file or directory`);
   const { entry, path } = item;
+  if (source.isRepository) makeRepositoryFolder(copying);
   if (entry.type === 'directory') return await copyContent(path, source, copying);
   if (source.unpack && entry.type === 'file' && (await isArchive(path))) {
     // The classic builder does not apply `--chown` to archives.
@@ -132,6 +136,15 @@ async function copyOne(source: CopySourceFile, copying: CopyContext): Promise<Co
       copying,
     );
   return undefined;
+}
+
+/** A new destination without a final slash is the copy of the repository's own folder, so `--chmod` applies to it. */
+function makeRepositoryFolder({ args, dest, owner }: CopyContext): void {
+  if (args.dest.endsWith('/') || lstatIfExists(dest)) return;
+  makeFolders(dest, owner, args);
+  const { uid, gid } = owner ?? ROOT;
+  lchownSync(pathOf(dest), uid, gid);
+  chmodSync(pathOf(dest), args.chmod === undefined ? FOLDER_MODE : parseMode(args.chmod)(FOLDER_MODE, true));
 }
 
 function heredocName(written: string): string {
@@ -192,7 +205,7 @@ function makeFolders(path: string, owner: Owner | undefined, args: CopyArgs): vo
   if (existing?.isDirectory()) return;
   if (existing) throw invalid(`cannot copy to non-directory: ${decodeFileName(nameInImage(path, args))}`);
   makeFolders(dirname(path), owner, args);
-  mkdirSync(pathOf(path), { mode: 0o755 });
+  mkdirSync(pathOf(path), { mode: FOLDER_MODE });
   if (owner) lchownSync(pathOf(path), owner.uid, owner.gid);
 }
 

@@ -34,6 +34,16 @@ COPY ["with blank", "/json path/"]
 `,
     files: TREE,
   },
+  'add a repository with a mode': {
+    dockerfile: `FROM busybox
+RUN mkdir /existing && mkdir -m 2775 /shared && chgrp other /shared
+ARG REPO=http://127.0.0.1:8081/repo.git#main:sub
+ADD --chmod=770 --chown=7:8 $REPO /parent/new
+ADD --chmod=770 $REPO /with-slash/
+ADD --chmod=770 $REPO /existing
+ADD $REPO /shared/new
+`,
+  },
   'copy the whole context': {
     dockerfile: `FROM busybox
 COPY . /all/
