@@ -50,7 +50,9 @@ const WITH_BUILDKIT: Rules = {
     peer.includes('open /missing') &&
     dockerfile.includes('type=cache,target=/m,source='),
   'A variable with a default': ({ shoal, peer }, { dockerfile }) =>
-    shoal === 'built' && peer.endsWith('rules: UndefinedVar') && /\$\{\w+:?[-+]/.test(dockerfile),
+    shoal === 'built' &&
+    /rules: (Undefined(Var|ArgInFrom)(, )?)+$/.test(peer) &&
+    /\$\{\w+:?[-+]/.test(dockerfile),
   'Empty mount points': ({ shoal, peer }) =>
     /\/(dev|proc|sys) drwx/.test(peer) &&
     shoal === peer.replace(/(?<=\\n)[^\\ ]*\/(dev|proc|sys) drwxr-xr-x 0:0\\n/g, ''),

@@ -53,12 +53,13 @@ export function* checkBaseNames(file: LintFile): Iterable<LintWarning> {
 function undeclared(text: string, { globalArgs, escape: escapeChar }: LintFile): string[] {
   const used = new UsedVariables(globalArgs);
   resultOrNothing(() => expandWord(text, used, { escape: escapeChar }));
-  return [...used.missing].filter((name) => !hasModifier(text, name));
+  return [...used.missing].filter((name) => !alwaysHasDefault(text, name));
 }
 
-/** True if the text uses the variable with a modifier, such as `${NAME:-default}`. */
-export function hasModifier(text: string, name: string): boolean {
-  return new RegExp(`\\$\\{${name}[^\\w}]`).test(text);
+/** True if each use of the variable in the text provides for its absence, as `${NAME:-a}` and `${NAME:+a}` do. */
+export function alwaysHasDefault(text: string, name: string): boolean {
+  const uses = text.match(new RegExp(`\\$\\{?${name}\\b(:?[-+])?`, 'g'));
+  return uses?.every((use) => /^\$\{.*[-+]$/.test(use)) ?? false;
 }
 
 function platformOf({ from }: LintStage): string {

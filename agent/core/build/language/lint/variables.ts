@@ -1,5 +1,5 @@
 import { expandInstruction } from '../expand.ts';
-import { hasModifier } from './from.ts';
+import { alwaysHasDefault } from './from.ts';
 import { definedNames } from './instructions.ts';
 import { type LintFile, parsedNode, resultOrNothing, similarName, UsedVariables, warn } from './lint-file.ts';
 import type { LintWarning } from './rules.ts';
@@ -35,7 +35,7 @@ function* checkNode(
   const used = new UsedVariables([...known].map((name) => [name, name]));
   resultOrNothing(() => expandInstruction(parsed, used, escapeChar));
   for (const name of used.missing) {
-    if (hasModifier(node.original, name)) continue;
+    if (alwaysHasDefault(node.original, name)) continue;
     const similar = similarName(name, known);
     const hint = similar === undefined ? '' : ` (did you mean $${similar}?)`;
     yield warn('UndefinedVar', `Usage of undefined variable '$${name}'${hint}`, node);

@@ -137,6 +137,14 @@ test('undefined variables: reported where the variables of the base image are kn
   ]);
 });
 
+test('undefined variables: only a use with a default is not reported', (t) => {
+  const labels = `LABEL a=\${A:-1}\${A+1}$ALSO_A b=\${B}\${B-1} c=$C-\${C:-1} d=\${D#1}`;
+  t.deepEqual(
+    found(`FROM scratch\nARG ALSO_A\n${labels}`),
+    ['B', 'C', 'D'].map((name) => `3 UndefinedVar: Usage of undefined variable '$${name}'`),
+  );
+});
+
 test('check line: skips rules, adds experimental ones and makes warnings errors', (t) => {
   const body = ['# no description', 'FROM a AS base', 'MAINTAINER me', 'CMD run'].join('\n');
   const rules = (line: string, check?: string): string[] =>
