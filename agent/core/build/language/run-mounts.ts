@@ -84,8 +84,10 @@ const SECRET_MODE = 0o400;
 const AGENT_MODE = 0o600;
 const NUMBER_MAX = 2 ** 32 - 1;
 
-/** Splits the value of `--mount` into its options. Throws an Error if `from` contains a variable. */
+/** Splits the value of `--mount` into its options. Throws an Error if it is empty, or if `from` contains a variable. */
 export function readMount(text: string): WrittenMount {
+  if (text === '')
+    throw new Error('failed to parse csv mounts: EOF: --mount needs options, such as target=/src');
   const fields = splitCsv(text);
   const froms = fields.flatMap((field) => /^from=(.*)$/is.exec(field)?.[1] ?? []);
   if (froms.some((from) => /\$./.test(from)))

@@ -5,6 +5,7 @@ import type { CopyInstruction } from '../language/instructions.ts';
 import { copiedPaths } from '../needed.ts';
 import { contextFolder, filesFrom } from '../sources.ts';
 import type { StageBuild } from '../stage-build.ts';
+import { checkPatterns } from '../tree/ignore.ts';
 import { parseMode } from '../tree/mode.ts';
 import { findSources, keepsOwners } from './copy-sources.ts';
 import { isRemote } from './remote.ts';
@@ -38,8 +39,9 @@ export async function copyStep(stage: StageBuild, instruction: CopyInstruction):
 }
 
 /** Refuses, with BuildKit's messages, what is wrong whatever files there are. */
-function checkOperands({ kind, sources, chmod, checksum }: CopyInstruction): void {
+function checkOperands({ kind, sources, chmod, checksum, exclude }: CopyInstruction): void {
   if (chmod !== undefined) parseMode(chmod);
+  checkPatterns(exclude);
   const paths = sources.flatMap(({ path, heredoc }) => (heredoc ? [] : [path]));
   if (kind === 'copy' && paths.some((path) => /^https?:\/\//.test(path)))
     throw invalid("source can't be a URL for COPY");

@@ -23,8 +23,7 @@ export class PathPatterns {
 
   /** INVALID_ARGUMENT if a pattern is malformed. */
   constructor(patterns: readonly string[]) {
-    const trimmed = patterns.map((pattern) => pattern.trim());
-    this.#patterns = trimmed.filter((pattern) => pattern !== '').map(compiled);
+    this.#patterns = compiledAll(patterns);
   }
 
   get hasExceptions(): boolean {
@@ -54,6 +53,11 @@ export class PathPatterns {
   }
 }
 
+/** INVALID_ARGUMENT if a pattern is malformed. */
+export function checkPatterns(patterns: readonly string[]): void {
+  compiledAll(patterns);
+}
+
 /** Returns the patterns of a `.dockerignore` file as paths relative to the build context. */
 export function ignorePatternsIn(file: string): string[] {
   const lines = file.replace(/^\ufeff/, '').split('\n');
@@ -70,6 +74,11 @@ function relativePattern(line: string): string {
 /** Resolves `.` and `..`, and removes repeated and trailing slashes. */
 function cleaned(pattern: string): string {
   return posix.normalize(pattern).replace(/(?<=.)\/$/s, '');
+}
+
+function compiledAll(patterns: readonly string[]): Pattern[] {
+  const trimmed = patterns.map((pattern) => pattern.trim());
+  return trimmed.filter((pattern) => pattern !== '').map(compiled);
 }
 
 function compiled(written: string): Pattern {

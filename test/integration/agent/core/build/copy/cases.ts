@@ -124,6 +124,7 @@ export const BUILDKIT: readonly CopyCase[] = [
   ['ADD --unpack=false up.tar /', 'up.tar'],
   ['COPY --chmod=g=u,o= a.txt x.sh /', 'a.txt(660) x.sh(770)'],
   ['COPY --exclude=1 hard /', '2'],
+  ['COPY --exclude=[ a.txt /', /syntax error in pattern/],
   ['COPY --exclude=**.json --exclude=/a pkg /', 'a/ a/i.js b/ b/c/'],
   ['COPY --exclude=* --exclude=!b/c/p.json pkg /', 'b/ b/c/ b/c/p.json'],
   ['COPY --exclude=*.txt *.txt /', 'a.txt b.txt'],

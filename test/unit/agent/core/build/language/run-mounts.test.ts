@@ -56,6 +56,10 @@ test('--mount: unknown options, wrong values and contradictions are refused', (t
   for (const [text, message] of REFUSED) t.throws(() => mountsOf(text), { message }, text);
 });
 
+test('--mount: is refused without options as soon as it is read, so also in a stage that is not built', (t) => {
+  t.throws(() => readMount(''), { message: /^failed to parse csv mounts: EOF/ });
+});
+
 test('ssh mount: its default target counts only the ssh mounts before it', (t) => {
   t.deepEqual(
     mountsOf('type=cache,target=/c', 'type=ssh', 'type=SSH,id=b').map(({ target }) => target),
