@@ -53,6 +53,8 @@ const LLB_CAPS = [
   'source.http',
   'source.git',
   'source.git.keepgitdir',
+  'source.git.checksum',
+  'source.git.skipsubmodules',
   'source.git.fullurl',
   'source.git.httpauth',
   'source.git.knownsshhosts',
