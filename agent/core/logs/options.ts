@@ -15,7 +15,7 @@ const MODE_OPTIONS = ['mode', 'max-buffer-size'];
 const OPTIONS = {
   journald: [...CACHE_OPTIONS, ...MODE_OPTIONS, ...ATTRIBUTE_OPTIONS],
   'json-file': [...FILE_OPTIONS, ...MODE_OPTIONS, ...ATTRIBUTE_OPTIONS],
-  local: [...FILE_OPTIONS, ...MODE_OPTIONS, ...ATTRIBUTE_OPTIONS],
+  local: [...FILE_OPTIONS, ...MODE_OPTIONS],
   none: undefined,
   syslog: [...CACHE_OPTIONS, ...MODE_OPTIONS, ...ATTRIBUTE_OPTIONS, ...SYSLOG_OPTIONS],
 } as const;

@@ -83,6 +83,9 @@ function flatten(value: unknown, path = '', into = new Map<string, Set<string>>(
 /** Returns the recorded types of a path: specs are equal in every answer, and map keys are `.*`. */
 function known(operation: string, path: string): Readonly<Record<string, number>> | undefined {
   const shape = recorded[operation] ?? {};
+  // The swarms in the record of /info were all made by docker's client, which sends an empty list of pools.
+  if (path.startsWith('.Swarm.Cluster.DefaultAddrPool'))
+    return known('GET /swarm', path.replace('.Swarm.Cluster', ''));
   const spec = path.replace('.PreviousSpec', '.Spec');
   const free = spec.replace(/(\.(?:Options|Labels|Sysctls))\..+$/, '$1.*');
   const inService = free.replace(/^(\[\]\.Spec)/, '$1.TaskTemplate');

@@ -119,7 +119,7 @@ test('what Shoal lacks is left out of the file and reported with the reason', (t
     /^service shop_plugin: it is left out, because Shoal refuses it: .*"plugin" is not supported/,
     /^service web: groups \["audio"\]/,
     /^service web: the cluster mount at \/b: it is left out/,
-    /^service web: log driver fluentd: Shoal has json-file/,
+    /^service web: log driver fluentd: Shoal has journald, json-file/,
     /^network shop_safe: it has no IPv6/,
     /^network shop_weave: its driver weave is replaced by overlay/,
     /^volume shop_nfs: its driver rexray is a plugin/,
