@@ -6,8 +6,6 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { type PassedDescriptor, passedDescriptors, STORED_PREFIX } from './passed-descriptors.ts';
 
-const SOCK_DGRAM = 2;
-
 /**
  * Tells systemd the state of this `Type=notify` service, such as `READY=1` (sd_notify(3)). Does nothing without
  * NOTIFY_SOCKET.
@@ -19,7 +17,7 @@ export function notifyServiceManager(
   descriptors: readonly number[] = [],
 ): void {
   if (address === undefined || address === '') return;
-  const fd = rawSocket.open(SOCKET_CONSTANTS.AF_UNIX, SOCK_DGRAM | SOCKET_CONSTANTS.CLOEXEC, 0);
+  const fd = rawSocket.open(SOCKET_CONSTANTS.AF_UNIX, SOCKET_CONSTANTS.DGRAM | SOCKET_CONSTANTS.CLOEXEC, 0);
   try {
     // A leading @ means the abstract namespace, whose names begin with a zero byte (unix(7)).
     const isAbstract = address.startsWith('@');

@@ -5,7 +5,7 @@ type Method = 'GET' | 'POST' | 'PUT' | 'DELETE' | 'HEAD';
 
 /**
  * Method and path without a version prefix: `GET /containers/{id}/json`. `{name*}` also matches slashes. The first
- * placeholder is the request's `ref`.
+ * parameter in braces is the request's `ref`.
  */
 export type RequestLine = `${Method} /${string}`;
 

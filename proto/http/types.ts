@@ -38,7 +38,7 @@ export type UpgradeEvent = readonly [request: IncomingMessage, socket: Duplex, e
 
 /** A request as its handler gets it. */
 export interface ApiRequest extends RawRequest {
-  /** The id or name of the object in the path, decoded; empty if the route has no placeholder. */
+  /** The id or name of the object in the path, decoded; empty if the route names none. */
   readonly ref: string;
   readonly query: URLSearchParams;
   /** The version in the path; without one, the newest supported version. */

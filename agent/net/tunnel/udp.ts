@@ -9,7 +9,6 @@ import { type FixedMemory, fixedMemory, lastError, native } from './native.ts';
  */
 
 const AF_INET = 2;
-const SOCK_DGRAM = 2;
 const SOL_SOCKET = 1;
 const SOL_UDP = 17;
 const IPPROTO_IP = 0;
@@ -67,7 +66,7 @@ export class BatchSocket implements Disposable {
     this.#receiving = new Message(into);
     this.descriptor = rawSocket.open(
       AF_INET,
-      SOCK_DGRAM | SOCKET_CONSTANTS.NONBLOCK | SOCKET_CONSTANTS.CLOEXEC,
+      SOCKET_CONSTANTS.DGRAM | SOCKET_CONSTANTS.NONBLOCK | SOCKET_CONSTANTS.CLOEXEC,
       0,
     );
     try {

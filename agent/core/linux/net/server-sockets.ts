@@ -4,7 +4,6 @@ import { AF_INET } from './netlink.ts';
 import { socketAddress } from './procnet.ts';
 
 const SOCK_STREAM = 1;
-const SOCK_DGRAM = 2;
 const SOL_SOCKET = 1;
 const SO_REUSEADDR = 2;
 const SO_REUSEPORT = 15;
@@ -24,7 +23,7 @@ export function openUdpQueues(address: string, port: number, count: number): num
   const sockets: number[] = [];
   try {
     for (let i = 0; i < count; i++)
-      sockets.push(openSocket(SOCK_DGRAM, SO_REUSEPORT, socketAddress(address, port)));
+      sockets.push(openSocket(SOCKET_CONSTANTS.DGRAM, SO_REUSEPORT, socketAddress(address, port)));
     rawSocket.chooseByFilter(sockets[0] as number, senderFilter(count));
     return sockets;
   } catch (error) {

@@ -7,7 +7,7 @@ import { streamOf } from './raw-stream.ts';
 /** conmon's read buffer for one packet. */
 const PACKET_BYTES_MAX = 32_768;
 
-const TYPES = { seqpacket: SOCKET_CONSTANTS.SEQPACKET, datagram: 2 } as const;
+const TYPES = { seqpacket: SOCKET_CONSTANTS.SEQPACKET, datagram: SOCKET_CONSTANTS.DGRAM } as const;
 
 /** A connection to a Unix socket that preserves packet boundaries. Each 'data' event is one packet. */
 export class PacketSocket {

@@ -12,8 +12,6 @@ import { testCa } from '#test/support/certificates.ts';
 import { EngineLab } from '#test/support/engine/engine-lab.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-const SOCK_DGRAM = 2;
-
 function syslog(address: string, more: Record<string, string> = {}) {
   return { LogConfig: { Type: 'syslog', Config: { 'syslog-address': address, tag: '{{.Name}}', ...more } } };
 }
@@ -49,7 +47,7 @@ class Receiver {
 
 function receiveDatagrams(t: ExecutionContext, path: string, receive: (data: Buffer) => void): void {
   const { AF_UNIX, NONBLOCK, CLOEXEC } = SOCKET_CONSTANTS;
-  const fd = rawSocket.open(AF_UNIX, SOCK_DGRAM | NONBLOCK | CLOEXEC, 0);
+  const fd = rawSocket.open(AF_UNIX, SOCKET_CONSTANTS.DGRAM | NONBLOCK | CLOEXEC, 0);
   rawSocket.bind(fd, unixAddress(path));
   const socket = streamOf(fd).on('data', receive);
   t.teardown(() => void socket.destroy());

@@ -14,14 +14,17 @@ import { nullLog } from '#proto/base/log.ts';
 import { freePort } from '#test/support/free-port.ts';
 
 const ADDRESS = '127.0.0.1';
-const SOCK_DGRAM = 2;
 const QUERIES = 50;
 
 /** Receives what the daemon stores, as systemd does. */
 class ServiceManager implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'shoal-test-notify-'));
   readonly address = join(this.#folder, 'notify');
-  readonly #socket = rawSocket.open(SOCKET_CONSTANTS.AF_UNIX, SOCK_DGRAM | SOCKET_CONSTANTS.CLOEXEC, 0);
+  readonly #socket = rawSocket.open(
+    SOCKET_CONSTANTS.AF_UNIX,
+    SOCKET_CONSTANTS.DGRAM | SOCKET_CONSTANTS.CLOEXEC,
+    0,
+  );
 
   constructor() {
     rawSocket.bind(this.#socket, unixAddress(this.address));
