@@ -1,0 +1,144 @@
+import type { DeploymentResult, DeploymentStage } from '#proto/types/deployment.ts';
+import type { LabelMap, RegistryAuth } from '#proto/types/specs.ts';
+import type { PlanView } from '../plan.ts';
+
+/* The requests and replies of the routes below /shoal/stacks. */
+
+/** A JSON object of the Engine API that has a name, such as a service spec. */
+export interface NamedJson {
+  readonly Name: string;
+  readonly Labels?: LabelMap;
+  readonly [field: string]: unknown;
+}
+
+/**
+ * Everything that a stack is to have, with full names such as `shop_db`. Services refer to networks, secrets and configs by
+ * name; those that are not listed here must exist.
+ */
+export interface StackJson {
+  /** As for POST /services/create. */
+  readonly Services: readonly NamedJson[];
+  /** As for POST /networks/create. */
+  readonly Networks?: readonly NamedJson[];
+  /** As for POST /secrets/create and /configs/create. Other data than the stored one makes a new version. */
+  readonly Secrets?: readonly NamedJson[];
+  readonly Configs?: readonly NamedJson[];
+  /** Names of volumes that the stack uses but does not own. They must exist. */
+  readonly ExternalVolumes?: readonly string[];
+}
+
+/** The body of POST /shoal/stacks/{name}/plan and POST /shoal/stacks/{name}/deployments. */
+export interface DeploymentRequest extends StackJson {
+  /** By the full name of the service. */
+  readonly RegistryAuth?: Readonly<Record<string, RegistryAuth>>;
+  /** Only for plans: services whose images are not built yet, and so are not looked up. */
+  readonly Unbuilt?: readonly string[];
+  /** Chosen by the client. A request that is repeated with the same id stores no second deployment. */
+  readonly RequestID?: string;
+  readonly KeepOthers?: boolean;
+  readonly Replace?: boolean;
+  /** Nanoseconds; 5 seconds if absent. */
+  readonly Observe?: number;
+  readonly Message?: string;
+  readonly GitCommit?: string;
+}
+
+/** A reason to refuse a stack, or a warning. */
+export interface Problem {
+  /** The name in the Compose file, without the stack's. */
+  readonly Service?: string;
+  /** The key in the Compose file, such as `ports` or `deploy.placement.constraints`. */
+  readonly Key?: string;
+  readonly Message: string;
+}
+
+/** The reply of POST /shoal/stacks/{name}/plan. With `Problems`, a deployment would be refused. */
+export interface StackPlanView extends Omit<PlanView, 'Replies'> {
+  readonly Problems: readonly Problem[];
+  /** The fields that change, by the full name of the service. */
+  readonly Fields: Readonly<Record<string, readonly FieldChange[]>>;
+  /** The full names of the jobs that would run. */
+  readonly Jobs: readonly string[];
+  /** Changes that can lose data or requests, such as a volume that is no longer used. */
+  readonly Dangers: readonly Problem[];
+  /** Whether the stack already runs as requested. */
+  readonly Unchanged: boolean;
+}
+
+export interface FieldChange {
+  /** Such as `TaskTemplate.ContainerSpec.Image`. */
+  readonly Field: string;
+  readonly Removed: readonly string[];
+  readonly Added: readonly string[];
+}
+
+/** The reply of POST /shoal/stacks/{name}/deployments. */
+export interface SubmittedView {
+  /** Absent if the stack already runs as requested. */
+  readonly Deployment?: number;
+  readonly Warnings: readonly string[];
+}
+
+/** The reply of GET /shoal/stacks/{name}/deployments/{number}; `last` is the newest. */
+export interface DeploymentStatusView {
+  readonly Stack: string;
+  readonly Deployment: number;
+  readonly Stage: DeploymentStage;
+  /** Absent until the deployment has ended. */
+  readonly Result?: DeploymentResult;
+  /** What the deployment waits for, or how it has ended. */
+  readonly Summary: string;
+  readonly CreatedAt: string;
+  readonly EndedAt?: string;
+  readonly Message?: string;
+  readonly GitCommit?: string;
+  readonly Services: readonly ServiceProgressView[];
+  readonly Failure?: FailureView;
+  /** Full names. */
+  readonly JobsRun: readonly string[];
+  readonly WentBack: readonly string[];
+}
+
+export type ServiceStep =
+  | 'unchanged'
+  | 'waiting'
+  | 'fetching'
+  | 'updating'
+  | 'running-job'
+  | 'done'
+  | 'failed'
+  | 'going-back'
+  | 'went-back'
+  | 'removed';
+
+export interface ServiceProgressView {
+  readonly Name: string;
+  readonly Step: ServiceStep;
+  /** Tasks of the wanted spec that are healthy, or for a job have succeeded. */
+  readonly Ready: number;
+  readonly Desired: number;
+  /** What the service waits for. */
+  readonly Detail?: string;
+}
+
+/** GET /shoal/stacks/{name}/deployments/{number}/log returns the task's last lines as `{ Lines }`. */
+export interface FailureView {
+  readonly Message: string;
+  readonly Service?: string;
+  readonly Task?: string;
+  readonly Node?: string;
+  readonly ExitCode?: number;
+}
+
+/** An item of the reply of GET /shoal/stacks. */
+export interface StackView {
+  readonly Name: string;
+  readonly Services: number;
+  readonly RunningTasks: number;
+  readonly DesiredTasks: number;
+  /** The newest deployment. */
+  readonly Deployment?: number;
+  readonly Stage?: DeploymentStage;
+  readonly Result?: DeploymentResult;
+  readonly UpdatedAt: string;
+}

@@ -1,0 +1,79 @@
+import type { Id, NetworkId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
+import type { Stored } from './objects.ts';
+import type { ServiceSpec } from './specs.ts';
+
+export type DeploymentId = Id<'deployment'>;
+
+/** The stages of a deployment in their order. `going-back` follows the stage that has failed or was aborted. */
+export type DeploymentStage = 'waiting' | 'fetching' | 'updating' | 'observing' | 'removing' | 'going-back';
+
+/**
+ * How a deployment has ended. `rolled-back` and `aborted`: the stack is as it was before. `failed`: it could not go back.
+ * `replaced`: a later deployment has taken over what it had changed.
+ */
+export type DeploymentResult = 'succeeded' | 'rolled-back' | 'aborted' | 'failed' | 'replaced';
+
+/** One change of a whole stack, which the leader carries out. Only `status` changes after it was stored. */
+export interface Deployment extends Stored {
+  readonly id: DeploymentId;
+  readonly stack: string;
+  /** Counts the deployments of the stack from 1, also those of `docker stack deploy`. */
+  readonly number: number;
+  readonly spec: DeploymentSpec;
+  readonly status: DeploymentStatus;
+}
+
+export interface DeploymentSpec {
+  /** All services that the stack is to have, with pinned images and with the ids of networks, secrets and configs. */
+  readonly services: readonly ServiceSpec[];
+  /** The objects that the stack is to have, also those that no service uses. They exist when the deployment is stored. */
+  readonly networks: readonly NetworkId[];
+  readonly secrets: readonly SecretOrConfigId[];
+  readonly configs: readonly SecretOrConfigId[];
+  /** Whether services that `services` lacks stay. */
+  readonly keepsOthers: boolean;
+  /** Whether it takes the place of the stack's unfinished deployments, instead of waiting for them. */
+  readonly replaces: boolean;
+  /** How long all changed services must run without a failure. */
+  readonly observeMs: number;
+  /** The number of the deployment that it restores. All its services then change at once, and no job runs. */
+  readonly restores?: number;
+  readonly message?: string;
+  readonly gitCommit?: string;
+}
+
+export interface DeploymentStatus {
+  /** The last stage, if the deployment has ended. */
+  readonly stage: DeploymentStage;
+  readonly stageSinceMs: number;
+  readonly result?: DeploymentResult;
+  readonly endedAtMs?: number;
+  /** The services that it has changed so far, in that order. */
+  readonly changed: readonly ChangedService[];
+  readonly abortRequested?: boolean;
+  readonly failure?: DeploymentFailure;
+}
+
+export interface ChangedService {
+  readonly name: string;
+  readonly serviceId: ServiceId;
+  /** `run`: a job was started. */
+  readonly action: 'create' | 'update' | 'run' | 'remove';
+  /** The spec to go back to; absent if the service is new. Dropped when the deployment has ended. */
+  readonly before?: ServiceSpec;
+}
+
+export interface DeploymentFailure {
+  readonly stage: DeploymentStage;
+  /** A sentence that names the cause, with a task's exit code or the output of its health check. */
+  readonly message: string;
+  readonly service?: string;
+  readonly task?: {
+    readonly id: TaskId;
+    readonly name: string;
+    readonly node?: string;
+    readonly exitCode?: number;
+  };
+  /** The task's last log lines, without the values of its secrets. Absent until they were read. */
+  readonly logLines?: readonly string[];
+}
