@@ -1,3 +1,4 @@
+import type { DeploymentId } from '#proto/types/deployment.ts';
 import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -22,6 +23,26 @@ export interface Observations {
   readonly silentMachines?: ReadonlySet<NodeId>;
   readonly scaleAdvice?: ReadonlyMap<ServiceId, ScaleAdvice>;
   readonly loads?: TaskLoads;
+  /**
+   * The images of deployments in the stage `fetching`. A deployment without an entry is pending: its fetch is about to start.
+   * If the whole field is absent, no images are fetched ahead, and the stage ends at once.
+   */
+  readonly imageFetches?: Pick<ReadonlyMap<DeploymentId, ImageFetch>, 'get'>;
+}
+
+/** Whether the nodes have the images of a deployment. A fetch has a time limit, so it does not stay pending. */
+export type ImageFetch =
+  | { readonly state: 'pending'; readonly waitingFor: readonly ImageOnNode[] }
+  | { readonly state: 'done' }
+  /** `message` is a sentence that names the image, the node and the cause. */
+  | { readonly state: 'failed'; readonly service: string; readonly message: string };
+
+export interface ImageOnNode {
+  /** Name of the service that needs the image. */
+  readonly service: string;
+  readonly image: string;
+  /** Hostname of the node. */
+  readonly node: string;
 }
 
 export interface ReconcileContext extends Observations {
