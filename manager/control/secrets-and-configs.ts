@@ -2,6 +2,7 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { newId, type SecretOrConfigId, type ServiceId } from '#proto/types/ids.ts';
+import { secretVariableEntry } from '#proto/types/secret-variables.ts';
 import {
   type ContainerSpec,
   type SecretOrConfigReference,
@@ -105,6 +106,8 @@ export class SecretsAndConfigs {
       checkSpec(this.#kind, { ...object.spec, data });
       const id = newId<'secret or config'>(random);
       const { changes, expects, services } = planRotation(view, this.#kind, object, { id, data });
+      for (const reference of services.flatMap(({ spec }) => spec.task.container.secrets ?? []))
+        if (reference.id === object.id) checkVariableValue(reference, { ...object.spec, data });
       await store.update({ expects, changes });
       return { id, services: services.map((service) => service.id) };
     });
@@ -139,16 +142,41 @@ function usersOf({ services }: StoreView, id: SecretOrConfigId): string[] {
 }
 
 /** Checks a spec's secret and config references without consulting the store. Errors have Swarm's messages. */
-export function checkSecretAndConfigReferences({ secrets = [], configs = [] }: ContainerSpec): void {
+export function checkSecretAndConfigReferences({
+  secrets = [],
+  configs = [],
+  env = [],
+}: ContainerSpec): void {
   checkReferences('secret', secrets);
   checkReferences('config', configs);
+  checkVariables(secrets, env);
+}
+
+function checkVariables(secrets: readonly SecretOrConfigReference[], env: readonly string[]): void {
+  const sources = new Map(env.map((entry) => [entry.split('=')[0], "the service's environment"]));
+  for (const { name, target, environment } of secrets) {
+    if (environment === undefined) continue;
+    const variable = environment.name;
+    if (target !== undefined)
+      throw invalid(`secret ${name} has both a file and a variable as its target: list it once for each`);
+    if (!/^[^=\s\p{Cc}]+$/u.test(variable))
+      throw invalid(
+        `secret ${name}: invalid variable ${JSON.stringify(variable)}: expected a name without "=" and spaces`,
+      );
+    const other = sources.get(variable);
+    if (other !== undefined)
+      throw invalid(`the variable ${variable} is set by both ${other} and secret ${name}: remove one`);
+    sources.set(variable, `secret ${name}`);
+  }
 }
 
 function checkReferences(kind: SecretOrConfigKind, references: readonly SecretOrConfigReference[]): void {
   const names = new Map<string, string>();
-  for (const { id, name, target, runtime } of references) {
+  for (const { id, name, target, environment, runtime } of references) {
     if (id === '' || name === '') throw invalid(`malformed ${kind} reference`);
-    if (target === undefined && !runtime) throw invalid(`malformed ${kind} reference, no target provided`);
+    if (kind === 'config' && environment !== undefined)
+      throw invalid(`config ${name} cannot be a variable: use a secret, or the service's environment`);
+    if (!target && !environment && !runtime) throw invalid(`malformed ${kind} reference, no target provided`);
     if (target === undefined) continue;
     if (target.name === '')
       throw invalid(`malformed file ${kind} reference, invalid target file name provided`);
@@ -162,12 +190,21 @@ function checkReferences(kind: SecretOrConfigKind, references: readonly SecretOr
 }
 
 /**
- * Throws INVALID_ARGUMENT if the spec names secrets or configs that do not exist. Returns the expectations for the
- * transaction that writes the service.
+ * Throws INVALID_ARGUMENT if the spec names secrets or configs that do not exist, or secrets that do not fit their
+ * variables. Returns the expectations for the transaction that writes the service.
  */
 export function secretAndConfigExpectations(view: StoreView, { task }: ServiceSpec): Expectation[] {
   const { secrets = [], configs = [] } = task.container;
+  for (const reference of secrets) checkVariableValue(reference, view.secrets.get(reference.id)?.spec);
   return [...expectationsOf(view, 'secret', secrets), ...expectationsOf(view, 'config', configs)];
+}
+
+/** Throws INVALID_ARGUMENT if the reference is to a variable that cannot hold the secret. Nodes check expanded templates. */
+function checkVariableValue(
+  { name, environment }: SecretOrConfigReference,
+  secret?: SecretOrConfigSpec,
+): void {
+  if (environment && secret) secretVariableEntry({ secret: name, variable: environment.name }, secret.data);
 }
 
 function expectationsOf(

@@ -13,6 +13,7 @@ import {
   optional,
   optionalList,
   ownBytes,
+  since,
   text,
   textMap,
   uint32,
@@ -30,12 +31,21 @@ const target = messageConverter<NonNullable<SecretOrConfigReference['target']>, 
   },
 );
 
+const environment = since(
+  { release: '0.4.0', what: 'secrets as environment variables' },
+  messageConverter<NonNullable<SecretOrConfigReference['environment']>, wire.FileReferenceEnvironment>(
+    'variable of a secret',
+    { name: text },
+  ),
+);
+
 export const secretOrConfigReferences: Converter<readonly SecretOrConfigReference[], wire.FileReferenceList> =
   optionalList(
     messageConverter<SecretOrConfigReference, wire.FileReference>('reference to a secret or config', {
       id: id<SecretOrConfigId>(),
       name: text,
       target: optional(target),
+      environment: optional(environment),
       runtime: optional(flag),
     }),
   );

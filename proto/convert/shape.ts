@@ -33,7 +33,10 @@ export function since<Domain, Wire>(
   applies: (value: Domain) => boolean = () => true,
 ): Converter<Domain, Wire> {
   assert(!isOlder(SHOAL_VERSION, need.release), `${need.what}: this release cannot read its own values`);
-  return { ...converter, needOf: (value) => (applies(value) ? need : converter.needOf?.(value)) };
+  return {
+    ...converter,
+    needOf: (value) => newestNeed([applies(value) ? need : undefined, converter.needOf?.(value)]),
+  };
 }
 
 /** An optional field: null or missing on the wire, a missing key in the domain type. */

@@ -191,7 +191,7 @@ export interface DeviceMapping {
 export interface SecretOrConfigReference {
   readonly id: SecretOrConfigId;
   readonly name: string;
-  /** Where the container sees it. Absent for a config that only the runtime reads. */
+  /** The file in the container. Absent with `environment` or `runtime`. */
   readonly target?: {
     /** Absolute, or relative to /run/secrets for secrets and to / for configs. */
     readonly name: string;
@@ -199,6 +199,8 @@ export interface SecretOrConfigReference {
     readonly gid: string;
     readonly mode: number;
   };
+  /** The environment variable that holds the secret. Docker Swarm does not have this. */
+  readonly environment?: { readonly name: string };
   /** The config is an input of the runtime (`Runtime` in the Engine API), such as a credential spec. */
   readonly runtime?: boolean;
 }

@@ -81,6 +81,12 @@ function referenceField(kind: 'Secret' | 'Config'): Field<SecretOrConfigReferenc
         mode: ['Mode', withDefault(countField, 0)],
       }),
     ],
+    environment: [
+      'Environment',
+      objectField<NonNullable<SecretOrConfigReference['environment']>>({
+        name: ['Name', withDefault(textField, '')],
+      }),
+    ],
     runtime: ['Runtime', flagObject],
     id: [`${kind}ID`, withDefault(textField as Field<SecretOrConfigId>, '' as SecretOrConfigId)],
     name: [`${kind}Name`, withDefault(textField, '')],

@@ -130,7 +130,11 @@ export const bytes = fc.uint8Array({ maxLength: 20 });
 const secretOrConfigReferences = shortList(
   object<specs.SecretOrConfigReference>(
     { id: anyId<'secret or config'>(), name: text },
-    { target: object({ name: text, uid: text, gid: text, mode: uint32 }, {}), runtime: flag },
+    {
+      target: object({ name: text, uid: text, gid: text, mode: uint32 }, {}),
+      environment: object({ name: text }, {}),
+      runtime: flag,
+    },
   ),
 );
 
