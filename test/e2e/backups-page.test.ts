@@ -6,6 +6,7 @@ import { busyboxContext } from '#test/support/busybox-image.ts';
 import type { DockerAnswer } from '#test/support/docker-cli.ts';
 import { type NodeView, SwarmLab } from '#test/support/e2e/swarm-lab.ts';
 import { pageSteps } from '#test/support/page-steps.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Runs the commands of docs/backups.md. A cluster with autolock is deleted, and returns from its repository and password. */
@@ -76,7 +77,7 @@ test.serial('a volume is backed up, restored under another name, and restored in
   t.is(await outputOf(lab.docker('m1', ...trial)), '503');
 });
 
-test.serial('new machines restore the whole cluster, and its task never starts empty', async (t) => {
+releaseTest('new machines restore the whole cluster, and its task never starts empty', async (t) => {
   await using lab = await SwarmLab.open('ebq', 1, 1);
   for (const node of ['w1', 'm1']) await outputOf(lab.docker(node, 'swarm', 'leave', '--force'));
 

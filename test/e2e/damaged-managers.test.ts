@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { RaftView } from '#manager/api/convert/raft-view.ts';
 import { SwarmLab } from '#test/support/e2e/swarm-lab.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Managers with damaged or missing files: each reports the cause and the remedy, and loses nothing else. */
@@ -66,23 +67,26 @@ test('manager with deleted or damaged state: reports it, keeps running tasks, an
   await makeAnew(t, lab, 'm3');
 });
 
-test('manager with a missing file: keeps the other files, and continues after the file is restored', async (t) => {
-  await using lab = await SwarmLab.open('elf', 1, 0);
-  t.is((await lab.docker('m1', 'network', 'create', '-d', 'overlay', 'kept')).code, 0);
-  for (const file of ['settings.json', 'identity.json', 'raft/keys.json']) {
-    await lab.stop('m1');
-    const path = join(swarmFolder(lab, 'm1'), file);
-    const content = await readFile(path);
-    await rename(path, `${path}.lost`);
-    await lab.start('m1');
-    await untilSays(lab, 'm1', new RegExp(`${path} is missing`));
-    for (const command of [['init'], ['leave']])
-      t.not((await lab.docker('m1', 'swarm', ...command)).code, 0, `swarm ${command} without ${file}`);
-    await lab.stop('m1');
-    t.deepEqual(await readFile(`${path}.lost`), content, 'the folder is as it was');
-    await rename(`${path}.lost`, path);
-    await lab.start('m1');
-    await waitFor('m1 goes on', async () => (await lab.docker('m1', 'network', 'ls')).code === 0);
-    t.regex((await lab.docker('m1', 'network', 'ls')).out, /kept/);
-  }
-});
+releaseTest(
+  'manager with a missing file: keeps the other files, and continues after the file is restored',
+  async (t) => {
+    await using lab = await SwarmLab.open('elf', 1, 0);
+    t.is((await lab.docker('m1', 'network', 'create', '-d', 'overlay', 'kept')).code, 0);
+    for (const file of ['settings.json', 'identity.json', 'raft/keys.json']) {
+      await lab.stop('m1');
+      const path = join(swarmFolder(lab, 'm1'), file);
+      const content = await readFile(path);
+      await rename(path, `${path}.lost`);
+      await lab.start('m1');
+      await untilSays(lab, 'm1', new RegExp(`${path} is missing`));
+      for (const command of [['init'], ['leave']])
+        t.not((await lab.docker('m1', 'swarm', ...command)).code, 0, `swarm ${command} without ${file}`);
+      await lab.stop('m1');
+      t.deepEqual(await readFile(`${path}.lost`), content, 'the folder is as it was');
+      await rename(`${path}.lost`, path);
+      await lab.start('m1');
+      await waitFor('m1 goes on', async () => (await lab.docker('m1', 'network', 'ls')).code === 0);
+      t.regex((await lab.docker('m1', 'network', 'ls')).out, /kept/);
+    }
+  },
+);

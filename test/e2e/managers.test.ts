@@ -2,48 +2,52 @@ import test, { type ExecutionContext } from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningContainers, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const PORT = 8080;
 const NO_QUORUM = /The swarm does not have a leader/;
 
-test('managers replaced: a rotated join token is refused, and the cluster continues on the new manager', async (t) => {
-  await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
-    const old = await cluster.docker('m1', 'swarm', 'join-token', '-q', 'manager');
-    await leaves(t, cluster, 'm3');
-    const token = await cluster.docker('m2', 'swarm', 'join-token', '--rotate', '-q', 'manager');
-    t.not(token, old);
-    const remote = `${cluster.node('m1').address}:2377`;
+releaseTest(
+  'managers replaced: a rotated join token is refused, and the cluster continues on the new manager',
+  async (t) => {
+    await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
+      const old = await cluster.docker('m1', 'swarm', 'join-token', '-q', 'manager');
+      await leaves(t, cluster, 'm3');
+      const token = await cluster.docker('m2', 'swarm', 'join-token', '--rotate', '-q', 'manager');
+      t.not(token, old);
+      const remote = `${cluster.node('m1').address}:2377`;
 
-    const refused = await cluster.try('m3', 'swarm', 'join', '--token', old, remote);
-    t.is(refused.code, 1);
-    t.regex(refused.err, /A valid join token is necessary to join this cluster/);
-    t.is(await cluster.docker('m3', 'info', '-f', '{{.Swarm.LocalNodeState}}'), 'inactive');
+      const refused = await cluster.try('m3', 'swarm', 'join', '--token', old, remote);
+      t.is(refused.code, 1);
+      t.regex(refused.err, /A valid join token is necessary to join this cluster/);
+      t.is(await cluster.docker('m3', 'info', '-f', '{{.Swarm.LocalNodeState}}'), 'inactive');
 
-    t.regex(
-      await cluster.docker('m3', 'swarm', 'join', '--token', token, remote),
-      /This node joined a swarm as a manager\./,
-    );
-    await waitFor('three managers', async () => (await managers(cluster, 'm1')).length === 3);
-    await cluster.kill('m1');
-    await buildWebImage(cluster, 'm3', '1');
-    await waitFor('the other two take changes', () =>
-      cluster.docker(
-        'm3',
-        'service',
-        'create',
-        '-d',
-        '-q',
-        '--name',
-        'web',
-        '--constraint',
-        'node.hostname==m3',
-        'web:1',
-      ),
-    );
-    await waitFor('the task runs', async () => (await runningTasks(cluster, 'm2', 'web')).length === 1);
-  });
-});
+      t.regex(
+        await cluster.docker('m3', 'swarm', 'join', '--token', token, remote),
+        /This node joined a swarm as a manager\./,
+      );
+      await waitFor('three managers', async () => (await managers(cluster, 'm1')).length === 3);
+      await cluster.kill('m1');
+      await buildWebImage(cluster, 'm3', '1');
+      await waitFor('the other two take changes', () =>
+        cluster.docker(
+          'm3',
+          'service',
+          'create',
+          '-d',
+          '-q',
+          '--name',
+          'web',
+          '--constraint',
+          'node.hostname==m3',
+          'web:1',
+        ),
+      );
+      await waitFor('the task runs', async () => (await runningTasks(cluster, 'm2', 'web')).length === 1);
+    });
+  },
+);
 
 /** An operator's sequence: a manager cannot leave, is demoted, leaves and is removed. */
 async function leaves(t: ExecutionContext, cluster: E2eCluster, name: string): Promise<void> {

@@ -1,6 +1,7 @@
 import test from 'ava';
 import type { RaftView } from '#manager/api/convert/raft-view.ts';
 import { SwarmLab } from '#test/support/e2e/swarm-lab.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Two of three managers are lost for good: the third continues the cluster. */
@@ -50,7 +51,7 @@ test('force-new-cluster: the last manager continues alone, workers follow it, an
   t.false(isManager((await lab.nodes('m3')).get('m1') ?? {}));
 });
 
-test('force-new-cluster: refused while there is a quorum, and on workers', async (t) => {
+releaseTest('force-new-cluster: refused while there is a quorum, and on workers', async (t) => {
   await using lab = await SwarmLab.open('erf', 1, 1);
   const refused = await lab.shoal('m1', 'swarm', 'recover', '--yes');
   t.is(refused.code, 1);

@@ -3,6 +3,7 @@ import { LoadMeter } from '#deploy/demo/load-meter.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Root rotations of a whole cluster, with the real client. */
@@ -10,7 +11,7 @@ import { waitFor } from '#test/support/wait-for.ts';
 const PORT = 8080;
 const LOAD_PER_NODE = 20;
 
-test.serial('root rotation: no request fails, no node is lost, and a stopped node returns', async (t) => {
+releaseTest('root rotation: no request fails, no node is lost, and a stopped node returns', async (t) => {
   await withCluster(t, { managers: 3, workers: 2 }, async (cluster) => {
     await buildWebImage(cluster, 'w1', '1');
     await cluster.kill('w2');

@@ -1,10 +1,9 @@
 import test from 'ava';
 import { runClusterHistories } from '../support/sim/cluster/run-cluster-histories.ts';
 
-// `npm test` has the seeds up to 250.
-for (const from of [251, 501, 751])
-  test.serial(
-    `clusters: they become what their users asked for, from seed ${from}`,
-    runClusterHistories,
+// 250 histories take about three minutes of processor time.
+for (const from of [1, 251, 501, 751])
+  test.serial(`clusters: they become what their users asked for, from seed ${from}`, runClusterHistories, {
     from,
-  );
+    histories: 250,
+  });

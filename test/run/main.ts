@@ -38,8 +38,15 @@ const RANDOM_KILLS = [
 const SUITES: Readonly<Record<string, () => Promise<string[]>>> = {
   units: () => runAva(UNITS),
   machine: () => runFiles([...filesIn('test/e2e'), ...filesIn('test/integration')], MACHINE_FILES_AT_ONCE),
-  release: () => runFiles([...filesIn('test/release'), ...RANDOM_KILLS], 1),
+  release: () => runFiles([...filesIn('test/release'), ...RANDOM_KILLS, ...sizedFiles()], 1),
 };
+
+/** Returns the files that have more tests or larger ones before a release (test/support/suite.ts). */
+function sizedFiles(): string[] {
+  return filesIn('test').filter((file) =>
+    readFileSync(join(REPO, file), 'utf8').includes("/support/suite.ts';"),
+  );
+}
 
 function filesIn(folder: string): string[] {
   return globSync(`${folder}/**/*.test.ts`, { cwd: REPO }).sort();

@@ -1,11 +1,12 @@
 import test from 'ava';
 import { runHistories } from '../support/sim/run-histories.ts';
 import { simulate } from '../support/sim/simulate.ts';
+import { sized } from '../support/suite.ts';
 
 test.serial(
   '3 managers: under all faults, acknowledged writes survive, reads are linearizable, and all states are equal',
   runHistories,
-  { members: 3, histories: 130 },
+  { members: 3, histories: sized({ short: 40, full: 130 }) },
 );
 
 test.serial('replay: the same seed gives the same history', async (t) => {

@@ -5,6 +5,7 @@ import test from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Machines that get another address while they run, as by a new DHCP lease, and copies of machines. */
@@ -35,27 +36,30 @@ test('addresses: a worker and a manager that get new ones are reached at these, 
   });
 });
 
-test('addresses: a clone of a worker names its original, takes nothing from it, and can join as a new node', async (t) => {
-  await withCluster(t, { managers: 1, workers: 2 }, async (cluster) => {
-    const [original, clone] = [cluster.node('w1'), cluster.node('w2')];
-    const id = await cluster.docker('w1', 'info', '-f', '{{.Swarm.NodeID}}');
-    await cluster.stop('w2');
-    rmSync(join(clone.dataRoot, 'swarm'), { recursive: true });
-    cpSync(join(original.dataRoot, 'swarm'), join(clone.dataRoot, 'swarm'), { recursive: true });
-    await cluster.start('w2');
-    const said = await cluster.docker('w2', 'info', '-f', '{{.Swarm.LocalNodeState}}: {{.Swarm.Error}}');
-    t.true(
-      said.startsWith(`error: this machine is a copy of node ${id}, which runs at ${original.address}`),
-      said,
-    );
-    await cluster.docker('w2', 'swarm', 'leave', '--force');
-    const token = await cluster.docker('m1', 'swarm', 'join-token', '-q', 'worker');
-    await cluster.docker('w2', 'swarm', 'join', '--token', token, cluster.node('m1').address);
-    t.not(await cluster.docker('w2', 'info', '-f', '{{.Swarm.NodeID}}'), id);
-    const format = '{{.Description.Hostname}} {{.Status.State}} {{.Status.Addr}}';
-    t.is(await cluster.docker('m1', 'node', 'inspect', id, '-f', format), `w1 ready ${original.address}`);
-  });
-});
+releaseTest(
+  'addresses: a clone of a worker names its original, takes nothing from it, and can join as a new node',
+  async (t) => {
+    await withCluster(t, { managers: 1, workers: 2 }, async (cluster) => {
+      const [original, clone] = [cluster.node('w1'), cluster.node('w2')];
+      const id = await cluster.docker('w1', 'info', '-f', '{{.Swarm.NodeID}}');
+      await cluster.stop('w2');
+      rmSync(join(clone.dataRoot, 'swarm'), { recursive: true });
+      cpSync(join(original.dataRoot, 'swarm'), join(clone.dataRoot, 'swarm'), { recursive: true });
+      await cluster.start('w2');
+      const said = await cluster.docker('w2', 'info', '-f', '{{.Swarm.LocalNodeState}}: {{.Swarm.Error}}');
+      t.true(
+        said.startsWith(`error: this machine is a copy of node ${id}, which runs at ${original.address}`),
+        said,
+      );
+      await cluster.docker('w2', 'swarm', 'leave', '--force');
+      const token = await cluster.docker('m1', 'swarm', 'join-token', '-q', 'worker');
+      await cluster.docker('w2', 'swarm', 'join', '--token', token, cluster.node('m1').address);
+      t.not(await cluster.docker('w2', 'info', '-f', '{{.Swarm.NodeID}}'), id);
+      const format = '{{.Description.Hostname}} {{.Status.State}} {{.Status.Addr}}';
+      t.is(await cluster.docker('m1', 'node', 'inspect', id, '-f', format), `w1 ready ${original.address}`);
+    });
+  },
+);
 
 /** Gives the node an address with another last part, and returns it. */
 function changeAddress(cluster: E2eCluster, name: string, last: number): string {

@@ -5,6 +5,7 @@ import { LoadMeter } from '#deploy/demo/load-meter.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const PORT = 8080;
@@ -90,22 +91,25 @@ async function checkStackRevisions(t: ExecutionContext, cluster: E2eCluster, fil
   );
 }
 
-test('canaries: a new version that listens on the wrong port is rolled back with its share of refused connections', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await createWeb(cluster, 2, [
-      ...['--publish', `${PORT}:80`, '--update-order', 'start-first'],
-      ...['--label', 'shoal.update.canary=1', '--label', 'shoal.update.canary.errors=5%'],
-    ]);
-    const urls = cluster.nodes.map(({ address }) => `http://${address}:${PORT}/`);
-    await using _load = await LoadMeter.start(urls, REQUESTS_PER_SECOND);
-    await cluster.docker('m1', 'service', 'update', '-q', '-d', '--args', 'httpd -f -p 81 -h /www', 'web');
-    const format = '{{.UpdateStatus.State}} {{.UpdateStatus.Message}}';
-    const status = await waitFor('the update is rolled back', async () => {
-      const text = await cluster.docker('m1', 'service', 'inspect', '-f', format, 'web');
-      return text.startsWith('rollback_completed') && text;
+releaseTest(
+  'canaries: a new version that listens on the wrong port is rolled back with its share of refused connections',
+  async (t) => {
+    await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await createWeb(cluster, 2, [
+        ...['--publish', `${PORT}:80`, '--update-order', 'start-first'],
+        ...['--label', 'shoal.update.canary=1', '--label', 'shoal.update.canary.errors=5%'],
+      ]);
+      const urls = cluster.nodes.map(({ address }) => `http://${address}:${PORT}/`);
+      await using _load = await LoadMeter.start(urls, REQUESTS_PER_SECOND);
+      await cluster.docker('m1', 'service', 'update', '-q', '-d', '--args', 'httpd -f -p 81 -h /www', 'web');
+      const format = '{{.UpdateStatus.State}} {{.UpdateStatus.Message}}';
+      const status = await waitFor('the update is rolled back', async () => {
+        const text = await cluster.docker('m1', 'service', 'inspect', '-f', format, 'web');
+        return text.startsWith('rollback_completed') && text;
+      });
+      t.regex(status, /because task web\.\d refused or reset \d+% of \d+ connections: the limit is 5%$/);
+      t.is((await runningTasks(cluster, 'm1', 'web')).length, 2);
     });
-    t.regex(status, /because task web\.\d refused or reset \d+% of \d+ connections: the limit is 5%$/);
-    t.is((await runningTasks(cluster, 'm1', 'web')).length, 2);
-  });
-});
+  },
+);

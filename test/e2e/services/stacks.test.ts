@@ -5,6 +5,7 @@ import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { copyPublishedStacks, type PublishedStack } from '#test/support/e2e/published-stacks.ts';
 import { buildStandIns } from '#test/support/e2e/stand-ins.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /*
@@ -13,6 +14,8 @@ import { waitFor } from '#test/support/wait-for.ts';
 
 /** Stacks that are deployed side by side. */
 const BATCH = 5;
+/** The stacks of `npm test`: with a job, global services, configs, secrets and an external network. */
+const SAMPLE = ['migration', 'monitoring', 'traefik', 'wordpress'];
 
 interface Stack {
   readonly name: string;
@@ -26,10 +29,11 @@ interface StackService {
   readonly ports?: readonly (string | { readonly target: number; readonly protocol?: string })[];
 }
 
-test('stacks: 20 published files deploy, deploy again without a change, update, and leave nothing', async (t) => {
+test('stacks: published files deploy, deploy again without a change, update, and leave nothing', async (t) => {
   await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    const stacks = copyPublishedStacks(cluster.folder).map(withServices);
-    t.is(stacks.length, 20);
+    const all = copyPublishedStacks(cluster.folder).map(withServices);
+    t.is(all.length, 20);
+    const stacks = sized({ short: all.filter(({ name }) => SAMPLE.includes(name)), full: all });
     await buildWebImage(cluster, 'm1', '1');
     await buildStandIns(cluster, 'm1', portsOfImages(stacks));
     await cluster.docker('m1', 'network', 'create', '-d', 'overlay', '--attachable', 'proxy');

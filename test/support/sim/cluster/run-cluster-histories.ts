@@ -4,15 +4,16 @@ import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 
 const MAIN = join(import.meta.dirname, '../../../sim/main.ts');
-/** 250 histories take about a minute on two processors. */
-const HISTORIES = 250;
 
 /** Runs histories of `npm run sim -- --cluster` from this seed on. Fails with the output if one has a violation. */
-export async function runClusterHistories(t: ExecutionContext, from: number): Promise<void> {
-  const args = ['--cluster', '--from', `${from}`, '--seeds', `${HISTORIES}`];
+export async function runClusterHistories(
+  t: ExecutionContext,
+  { from, histories }: { readonly from: number; readonly histories: number },
+): Promise<void> {
+  const args = ['--cluster', '--from', `${from}`, '--seeds', `${histories}`];
   const { stdout } = await promisify(execFile)(process.execPath, [MAIN, ...args]).catch((error) => {
     throw new Error(`${error.stdout}${error.stderr}`, { cause: error });
   });
   t.log(stdout.trim());
-  t.regex(stdout, new RegExp(`^${HISTORIES} of ${HISTORIES} histories, nothing wrong`, 'm'));
+  t.regex(stdout, new RegExp(`^${histories} of ${histories} histories, nothing wrong`, 'm'));
 }

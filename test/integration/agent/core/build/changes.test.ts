@@ -1,9 +1,16 @@
 import test from 'ava';
 import { checkChanges } from '#test/support/builds/changes/cache-oracle.ts';
+import { sized } from '#test/support/suite.ts';
 
 test('generated changes: no result is stale, and unaffected steps are cached', async (t) => {
   const findings: string[] = [];
-  const opts = { firstSeed: 1, changes: 50, changesPerSeed: 2, daemons: 1, shrunkMax: 0 };
+  const opts = {
+    firstSeed: 1,
+    changes: sized({ short: 20, full: 50 }),
+    changesPerSeed: 2,
+    daemons: 1,
+    shrunkMax: 0,
+  };
   const { changes, built, cached } = await checkChanges(opts, (text) => findings.push(text));
   t.is(findings.join('\n'), '');
   t.true(changes >= opts.changes && built > changes / 2 && cached > changes / 4);

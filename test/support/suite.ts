@@ -1,0 +1,13 @@
+import test from 'ava';
+
+/* `npm run test:release` also runs every test file that imports this module, in its full size. */
+
+const IS_RELEASE = process.env['SHOAL_TEST_FULL'] === '1';
+
+/** Returns `short` in `npm test`, and `full` in `npm run test:release`. */
+export function sized<T>({ short, full }: { readonly short: T; readonly full: T }): T {
+  return IS_RELEASE ? full : short;
+}
+
+/** Declares a serial test that only `npm run test:release` runs. A shorter test in `npm test` covers its feature. */
+export const releaseTest = IS_RELEASE ? test.serial : test.serial.skip;
