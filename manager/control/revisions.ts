@@ -130,3 +130,12 @@ export function specsOfDeployment(view: StoreView, stack: string, number?: numbe
     return then === undefined || then === revisions.at(-1) ? [] : [{ service, spec: then.spec }];
   });
 }
+
+/** Returns the number that the next deployment of a stack gets. */
+export function nextDeploymentNumber(view: StoreView, stack: string): number {
+  const numbers = view.services
+    .byPrefix(`${stack}_`)
+    .filter(({ spec }) => spec.labels?.[STACK_LABEL] === stack)
+    .flatMap(({ id }) => view.revisionsOf(id).map(({ deployment = 0 }) => deployment));
+  return Math.max(0, ...numbers) + 1;
+}

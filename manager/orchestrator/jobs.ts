@@ -34,15 +34,16 @@ function planJob(state: ServiceState, nowMs: number): Plan {
   ]);
 }
 
-/** Returns the spec version of the tasks of the run in progress; undefined while a scheduled job has none. */
+/** Returns the spec version of the tasks of the run in progress; undefined if the job has none. */
 function runOf(service: Service): number | undefined {
-  if (!isScheduled(service.spec)) return service.specVersion;
+  if (!isScheduled(service.spec)) return service.withoutRun ? undefined : service.specVersion;
   const last = service.schedule?.runs.at(-1);
   return last?.endedAtMs === undefined ? last?.specVersion : undefined;
 }
 
 /** Returns the result of the current run; undefined while a slot still has an active task or will get another task. */
 export function resultOfRun(state: ServiceState, nowMs: number): 'completed' | 'failed' | undefined {
+  if (state.service.withoutRun && !isScheduled(state.service.spec)) return 'completed';
   const slots = jobSlots(state);
   if (state.isGlobal && slots.length === 0) return undefined;
   const open = slots.map((slot) => tasksOfRun(state, slot)).filter((tasks) => !tasks.some(isComplete));

@@ -117,6 +117,17 @@ export type Change =
       readonly update?: UpdateStatus;
       readonly specVersion?: number;
     }
+  /** Adds to the spec that the same transaction has written before. Skipped if the service has got no new spec. */
+  | {
+      readonly kind: 'annotateSpec';
+      readonly serviceId: ServiceId;
+      /** The stack's deployment that the revision belongs to, instead of the one that the store derives. */
+      readonly deployment?: number;
+      /** The spec of a job starts no run. */
+      readonly withoutRun?: boolean;
+      /** The status of the update to the new spec. The store sets its targetVersion. */
+      readonly update?: UpdateStatus;
+    }
   /**
    * Sets the replica count of an autoscaled service. Unlike a user's update, this keeps the specVersion. It also sets the
    * count in previousSpec, so that a rollback stops no tasks that the load needs.

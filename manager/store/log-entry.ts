@@ -7,6 +7,7 @@ import {
   jobSchedule,
   REBALANCING,
   SCALING,
+  SPEC_ANNOTATIONS,
   serviceSpec,
   updateStatus,
 } from '#proto/convert/service.ts';
@@ -122,6 +123,15 @@ const bodies: Bodies<Kind> = {
     update: optional(updateStatus),
     specVersion: optional(since(REVISIONS, uint64)),
   }),
+  annotateSpec: since(
+    SPEC_ANNOTATIONS,
+    messageConverter('annotate spec', {
+      serviceId,
+      deployment: optional(uint64),
+      withoutRun: optional(flag),
+      update: optional(updateStatus),
+    }),
+  ),
   scaleService: since(
     SCALING,
     messageConverter('scale service', { serviceId, replicas: uint64, reason: text }),

@@ -183,6 +183,8 @@ export interface Service extends Stored {
   readonly scaling?: ServiceScaling;
   /** Present for jobs that run at scheduled times. */
   readonly schedule?: JobSchedule;
+  /** A rollback has restored the spec of this job. It counts as completed, and runs again after its next update. */
+  readonly withoutRun?: boolean;
 }
 
 export interface ServiceScaling {

@@ -53,6 +53,7 @@ function whyUnmet(view: StoreView, dependency: Dependency): string | undefined {
 /** Whether a service meets a condition: all its replicas must. For a job one task is enough, except for `completed`. */
 function isMet(view: StoreView, service: Service, condition: Condition): boolean {
   const { mode } = service.spec;
+  if (service.withoutRun) return true;
   if (isJob(mode) && condition === 'completed') return hasCompleted(view, service);
   const run = isJob(mode) ? taskVersionOf(service) : undefined;
   const met = new Set<number | string>();

@@ -54,8 +54,9 @@ function changeSpec(
   reason?: string,
 ): void {
   refuseSecondSpec(writer, current);
+  const { withoutRun: _, ...kept } = next;
   const changed = {
-    ...next,
+    ...kept,
     spec,
     specVersion: writer.version,
     previousSpec: current.spec,
@@ -90,6 +91,19 @@ export function rollBackService(writer: Writer, change: ChangeOf<'rollBackServic
   const aimed = update && { update: { ...update, targetVersion: writer.version } };
   refuseTakenName(writer, 'service', { ...current, spec });
   changeSpec(writer, current, { ...current, ...aimed }, spec, update?.message);
+}
+
+export function annotateSpec(writer: Writer, change: ChangeOf<'annotateSpec'>): void {
+  const { serviceId, deployment, withoutRun, update } = change;
+  const service = writer.get('service', serviceId);
+  if (service?.specVersion !== writer.version) return;
+  writer.put('service', {
+    ...service,
+    ...(withoutRun && { withoutRun }),
+    ...(update && { update: { ...update, targetVersion: writer.version } }),
+  });
+  if (deployment !== undefined)
+    writer.change('revision', revisionKey(serviceId, writer.version), (row) => ({ ...row, deployment }));
 }
 
 export function allocateService(writer: Writer, { serviceId, endpoint }: ChangeOf<'allocateService'>): void {

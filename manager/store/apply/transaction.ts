@@ -16,6 +16,7 @@ import { keepRevisions } from './revisions.ts';
 import { allocateAttachment, allocateNetwork, putRow } from './rows.ts';
 import {
   allocateService,
+  annotateSpec,
   deleteService,
   putService,
   rollBackService,
@@ -81,6 +82,7 @@ const APPLY: { readonly [Kind in Change['kind']]: (writer: Writer, change: Chang
   allocateService,
   setUpdateStatus,
   rollBackService,
+  annotateSpec,
   scaleService,
   setRebalancing,
   setJobSchedule,

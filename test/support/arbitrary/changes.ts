@@ -162,6 +162,9 @@ const otherChanges: fc.Arbitrary<Change>[] = [
   fc
     .tuple(serviceId, fc.nat({ max: 3 }))
     .map(([id, replicas]) => ({ kind: 'scaleService', serviceId: id, replicas, reason: 'cpu 91%' })),
+  fc
+    .tuple(serviceId, maybe({ deployment: count, withoutRun: flag, update: anyUpdateStatus }))
+    .map(([id, rest]) => ({ kind: 'annotateSpec', serviceId: id, ...rest })),
   fc.tuple(serviceId, flag).map(([id, on]) => ({ kind: 'setRebalancing', serviceId: id, on })),
   fc
     .tuple(networkId, anyIpamConfigs, maybe({ vni: count }))

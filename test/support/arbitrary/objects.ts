@@ -110,6 +110,7 @@ export const anyService = object<Service>(
     update: anyUpdateStatus,
     pendingDelete: flag,
     rebalancing: flag,
+    withoutRun: flag,
     scaling: object({ atMs: count, from: count, to: count, reason: text }, {}),
     schedule: anyJobSchedule,
   },

@@ -1,0 +1,33 @@
+import type { ServiceId } from '#proto/types/ids.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { UpdateStatus } from '#proto/types/objects.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import type { Change } from '../../store/changes.ts';
+
+/** How a deployment writes a spec. */
+export interface SpecWrite {
+  /** The number of the deployment, which the revision gets. */
+  readonly deployment: number;
+  /** A job gets the spec without running, and counts as completed. A run in progress is stopped. */
+  readonly withoutRun?: boolean;
+  /** The status with which the update of a service begins, such as `rollback_started`. Its targetVersion is ignored. */
+  readonly update?: UpdateStatus;
+}
+
+/**
+ * Returns the changes that create a service or set its spec for a deployment. They must share one transaction. If a service
+ * has the spec already, they have no effect; a job then runs again, unless `withoutRun` is set.
+ */
+export function specWriteChanges(id: ServiceId, spec: ServiceSpec, write: SpecWrite): Change[] {
+  const { deployment, withoutRun, update } = write;
+  return [
+    { kind: 'putService', service: { id, spec } },
+    {
+      kind: 'annotateSpec',
+      serviceId: id,
+      deployment,
+      ...(withoutRun && isJob(spec.mode) && !isScheduled(spec) && { withoutRun }),
+      ...(update && !isJob(spec.mode) && { update }),
+    },
+  ];
+}
