@@ -19,6 +19,13 @@ export interface MemoryFile {
   readonly mode: number;
 }
 
+/** What a container has only while it runs, and only in memory. No inspection shows it. */
+export interface MemoryInputs {
+  readonly files?: readonly MemoryFile[];
+  /** Environment variables of all its processes, as `NAME=value`. */
+  readonly variables?: readonly string[];
+}
+
 export type { RegistryAuth };
 
 export interface ContainerSummary {
@@ -136,8 +143,8 @@ export interface Containers {
     request: CreateRequest,
     extras?: TaskExtras,
   ): Promise<{ id: string; warnings: string[] }>;
-  /** Throws NOT_MODIFIED if the container is already running. `files` exist while it runs, and only in memory. */
-  start(idOrName: string, files?: readonly MemoryFile[]): Promise<void>;
+  /** Throws NOT_MODIFIED if the container is already running. */
+  start(idOrName: string, inputs?: MemoryInputs): Promise<void>;
   /**
    * Sends the stop signal, then SIGKILL after the grace period. Throws NOT_MODIFIED if the container is not
    * running.

@@ -2,12 +2,13 @@ import { invalid } from '#proto/base/errors.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
-import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { PinRequest } from '../control/image-pin.ts';
+import { findService } from '../control/lookup.ts';
 import type { AuthSource } from '../control/registry-auth.ts';
 import type { ServiceRequestOpts } from '../control/services.ts';
 import { decodeBody } from './convert/fields.ts';
 import { withoutLaterFields } from './convert/gates.ts';
+import { withDroppedSettings } from './convert/own-settings.ts';
 import { serviceSpec } from './convert/service-spec.ts';
 import { type Handlers, versionQuery } from './handlers.ts';
 import type { ManagerApiModules } from './manager.ts';
@@ -30,11 +31,12 @@ export function serviceRoutes({ reads, writes }: Handlers): Route[] {
 }
 
 async function create({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
-  const { id, warnings } = await control.services.create(await specOf(request), askedBy(request));
+  const spec = decodeBody(serviceSpec, await bodyOf(request));
+  const { id, warnings } = await control.services.create(spec, askedBy(request));
   return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
 }
 
-async function update({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function update({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const id = request.ref;
   const version = versionQuery(request, 'service');
   const authFrom = authFromQuery(request.query.get('registryAuthFrom') ?? '');
@@ -43,7 +45,9 @@ async function update({ control }: ManagerApiModules, request: ApiRequest): Prom
     return json({ Warnings: null });
   }
   const by = { ...askedBy(request), authFrom };
-  const warnings = await control.services.update(id, version, await specOf(request), by);
+  const body = await bodyOf(request);
+  const spec = withDroppedSettings(decodeBody(serviceSpec, body), body, findService(store.view(), id).spec);
+  const warnings = await control.services.update(id, version, spec, by);
   return json({ Warnings: shownWarnings(warnings) });
 }
 
@@ -57,9 +61,8 @@ async function rebalance({ control }: ManagerApiModules, request: ApiRequest): P
   return emptyReply(200);
 }
 
-async function specOf(request: ApiRequest): Promise<ServiceSpec> {
-  const body = withoutLaterFields(await request.json<unknown>(), request.version.minor);
-  return decodeBody(serviceSpec, body);
+async function bodyOf(request: ApiRequest): Promise<unknown> {
+  return withoutLaterFields(await request.json<unknown>(), request.version.minor);
 }
 
 function askedBy(request: ApiRequest): ServiceRequestOpts {

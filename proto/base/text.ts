@@ -45,3 +45,23 @@ export function parseBoolean(text = ''): boolean | undefined {
   if (/^(1|t|true)$/i.test(text)) return true;
   return /^(0|f|false)$/i.test(text) ? false : undefined;
 }
+
+const MASK = '***';
+/** Shorter lines of a secret, such as the braces of JSON, reveal nothing and would hide ordinary text. */
+const LINE_CHARS_MIN = 4;
+
+/** Returns the text with `***` in place of the secrets, and of their single lines. */
+export function maskSecrets(text: string, secrets: readonly string[]): string {
+  const parts = secrets.flatMap((secret) => [
+    secret.trim(),
+    ...secret
+      .split('\n')
+      .map((line) => line.trim())
+      .filter((line) => line.length >= LINE_CHARS_MIN),
+  ]);
+  // The longest go first: a secret that contains another would otherwise stay partly visible.
+  return [...new Set(parts)]
+    .filter((part) => part !== '')
+    .sort((a, b) => b.length - a.length)
+    .reduce((masked, part) => masked.replaceAll(part, MASK), text);
+}

@@ -47,6 +47,8 @@ interface Prepared {
   readonly sources: readonly MountSource[];
   /** Added to the mounts of the spec. */
   readonly mounts: readonly OciMount[];
+  /** Added to the environment of the spec. */
+  readonly variables: readonly string[];
 }
 
 /** Returns the control group path of a container, below the root of each hierarchy. */
@@ -83,7 +85,7 @@ export class BundleWriter {
 
   #config(
     spec: ContainerSpec,
-    { sandbox, sources, mounts }: Prepared,
+    { sandbox, sources, mounts, variables }: Prepared,
     filter: string | undefined,
   ): OciConfig {
     const { opts, machine, containers, cdi } = this.#modules;
@@ -96,7 +98,7 @@ export class BundleWriter {
     const named = hasAppArmor() ? appArmorProfile(hostConfig) : undefined;
     const profile = named === undefined ? undefined : applicableProfile(named);
     const plan: ContainerPlan = {
-      config: { ...config, Env: [...fromLinks, ...(config.Env ?? [])] },
+      config: { ...config, Env: [...fromLinks, ...(config.Env ?? []), ...variables] },
       hostConfig,
       args: withInit ? [INIT_PLACE, '--', ...command] : command,
       hostname: this.hostnameOf(spec),

@@ -7,7 +7,7 @@ import type {
   Containers,
   LogOpts,
   LogRecord,
-  MemoryFile,
+  MemoryInputs,
   TaskExtras,
   WaitCondition,
 } from '../engine.ts';
@@ -69,7 +69,7 @@ export class ContainerEngine implements Containers {
     return this.#modules.creator.create(name, request, extras);
   }
 
-  async start(idOrName: string, files: readonly MemoryFile[] = []): Promise<void> {
+  async start(idOrName: string, inputs: MemoryInputs = {}): Promise<void> {
     const container = this.find(idOrName);
     await container.lock.run(async () => {
       const { status } = container.run;
@@ -84,13 +84,13 @@ export class ContainerEngine implements Containers {
       container.cancelRestart?.();
       container.cancelRestart = undefined;
       container.lastRestartDelayMs = 0;
-      await this.#start(container, files);
+      await this.#start(container, inputs);
     });
   }
 
-  async #start(container: Container, files: readonly MemoryFile[]): Promise<void> {
+  async #start(container: Container, inputs: MemoryInputs): Promise<void> {
     try {
-      await this.#modules.starter.start(container, files);
+      await this.#modules.starter.start(container, inputs);
     } catch (error) {
       container.notifyExit();
       if (container.spec.hostConfig.AutoRemove) await this.#modules.remover.removeLocked(container, true);

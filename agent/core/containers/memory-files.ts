@@ -1,6 +1,7 @@
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MemoryFile } from '../engine.ts';
+import { maybeReadText } from '../linux/files/maybe-read.ts';
 import { toHostId } from '../linux/security/id-map.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
 import { bindMount } from '../oci/mounts.ts';
@@ -8,6 +9,7 @@ import type { OciMount } from '../oci/types.ts';
 
 const OPTIONS = ['bind', 'ro', 'nosuid', 'nodev', 'rprivate'];
 const ANY_EXECUTE = 0o111;
+const VARIABLES_FILE = 'variables';
 
 /**
  * Writes the files into the container's bundle, which is in memory (a tmpfs) and removed when the container has ended.
@@ -27,6 +29,17 @@ export function writeMemoryFiles(
     setAttributes(path, { uid, gid, mode }, users);
     return bindMount(path, destination, mode & ANY_EXECUTE ? OPTIONS : [...OPTIONS, 'noexec']);
   });
+}
+
+/** Keeps a container's secret variables in its bundle, where later commands find them, also after a restart of the daemon. */
+export function writeVariables(bundle: string, variables: readonly string[]): void {
+  if (variables.length > 0)
+    writeFileSync(join(bundle, VARIABLES_FILE), variables.join('\0'), { mode: 0o600 });
+}
+
+/** Returns the secret variables of a running container, as `NAME=value`. */
+export function readVariables(bundle: string): string[] {
+  return maybeReadText(join(bundle, VARIABLES_FILE))?.split('\0') ?? [];
 }
 
 /** Gives a file of this machine the owner and mode that a container is to see. */

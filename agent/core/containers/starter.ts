@@ -5,7 +5,7 @@ import { codeOf, type FailureCode, messageOf, ShoalError } from '#proto/base/err
 import type { Sandbox, SandboxRequest } from '../../net/node-network.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { resolverOf, storedCgroupParent } from '../defaults.ts';
-import type { ClusterAttachment, MemoryFile } from '../engine.ts';
+import type { ClusterAttachment, MemoryInputs } from '../engine.ts';
 import { STARTING } from '../execs/health-state.ts';
 import { prepareSources } from '../files/mount-sources.ts';
 import { Cgroup } from '../linux/cgroups/cgroup.ts';
@@ -34,7 +34,7 @@ import type { BundleWriter } from './bundle.ts';
 import { cgroupPath } from './bundle.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
-import { writeMemoryFiles } from './memory-files.ts';
+import { writeMemoryFiles, writeVariables } from './memory-files.ts';
 import { needsSandbox, userNamespaceOf } from './namespaces.ts';
 import { type ContainerSpec, type MountPoint, timestamp, ZERO_TIME } from './record.ts';
 
@@ -80,12 +80,12 @@ export class Starter implements AsyncDisposable {
   }
 
   /**
-   * Starts a container that has no process, and mounts `files` into it from memory. If the start fails, undoes all steps,
+   * Starts a container that has no process, with its secrets and configs. If the start fails, undoes all steps,
    * stores the error in the container's state and throws it.
    */
-  async start(container: Container, files: readonly MemoryFile[] = []): Promise<void> {
+  async start(container: Container, inputs: MemoryInputs = {}): Promise<void> {
     try {
-      await this.#startOrThrow(container, files);
+      await this.#startOrThrow(container, inputs);
     } catch (error) {
       await this.#undo(container);
       const { code, exitCode: reason } = classifyFailure(error);
@@ -97,7 +97,7 @@ export class Starter implements AsyncDisposable {
     }
   }
 
-  async #startOrThrow(container: Container, files: readonly MemoryFile[]): Promise<void> {
+  async #startOrThrow(container: Container, { files = [], variables = [] }: MemoryInputs): Promise<void> {
     const { runtime, rootfs, cgroupMoves, networks, helpers, volumeDrivers, logForwarder } = this.#core;
     cgroupMoves.prepareMove();
     await logForwarder.requireTarget(container.spec);
@@ -119,7 +119,9 @@ export class Starter implements AsyncDisposable {
       needsSandbox(spec) ? this.#openSandbox(spec, attachments) : Promise.resolve(undefined),
       rootfs.mount(spec.id, spec.imageId, join(bundle, 'rootfs'), users),
     );
-    await this.#bundles.write(spec, { sandbox, sources, mounts: writeMemoryFiles(bundle, files, users) });
+    const mounts = writeMemoryFiles(bundle, files, users);
+    writeVariables(bundle, variables);
+    await this.#bundles.write(spec, { sandbox, sources, mounts, variables });
     const supervised = await runtime.create(this.#supervision(spec));
     const { OomScoreAdj = 0 } = spec.hostConfig;
     if (users && OomScoreAdj < 0) setOomScore(supervised.init.pid, OomScoreAdj);

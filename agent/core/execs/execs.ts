@@ -1,9 +1,11 @@
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { maskSecrets } from '#proto/base/text.ts';
 import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
 import type { HostConfig } from '../containers/container-types.ts';
+import { readVariables } from '../containers/memory-files.ts';
 import { userNamespaceOf } from '../containers/namespaces.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { localAccountsOf } from '../files/accounts.ts';
@@ -162,9 +164,10 @@ export class Execs {
   }
 
   /**
-   * Runs a command to completion and returns at most `outputBytesMax` bytes of its output. If the signal aborts, kills the
-   * command and its children. After a normal exit, kills any children that remain. A command with a `name` first kills
-   * an earlier one of that name, which may have outlived a killed daemon. `onStart` is called once the command runs.
+   * Runs a command to completion and returns at most `outputBytesMax` bytes of its output, with the values of secret
+   * variables masked. If the signal aborts, kills the command and its children. After a normal exit, kills any children that
+   * remain. A command with a `name` first kills an earlier one of that name, which may have outlived a killed daemon.
+   * `onStart` is called once the command runs.
    */
   async runToEnd(
     container: Container,
@@ -176,6 +179,7 @@ export class Execs {
     const { clock, random } = this.#core;
     const family = new ProcessFamily({ group: cgroupOf(this.#core, container), clock, random }, name);
     if (name !== undefined) await family.killPredecessors();
+    const secrets = this.#secretVariables(container).map((entry) => entry.slice(entry.indexOf('=') + 1));
     const exec = this.create(container.id, {
       cmd,
       attachStdout: true,
@@ -189,7 +193,7 @@ export class Execs {
       const exitCode = await exitOrAbort(process, signal);
       if (exitCode === undefined) await this.#kill(process, family, output);
       else if (process.pid !== undefined) await family.killLeftovers(process.pid);
-      return { exitCode: exitCode ?? KILLED, output: await output };
+      return { exitCode: exitCode ?? KILLED, output: maskSecrets(await output, secrets) };
     } finally {
       container.execs.delete(exec.id);
       this.#byId.delete(exec.id);
@@ -250,7 +254,7 @@ export class Execs {
     const fromLinks = linkVariables(container.name, runningLinks(container.spec, this.#core.containers));
     const env = new Map(
       processEnv(
-        { ...config, Env: [...fromLinks, ...(config.Env ?? [])] },
+        { ...config, Env: [...fromLinks, ...(config.Env ?? []), ...this.#secretVariables(container)] },
         this.#hostnameOf(container),
         user.home,
       ).map((entry) => [entry.split('=', 1)[0] ?? '', entry]),
@@ -275,6 +279,10 @@ export class Execs {
       noNewPrivileges: hasNoNewPrivileges(hostConfig),
       ...(rlimits.length > 0 ? { rlimits } : {}),
     };
+  }
+
+  #secretVariables({ id }: Container): string[] {
+    return readVariables(this.#core.runtime.bundle(id));
   }
 
   #emit(exec: Exec, action: string, extra: Readonly<Record<string, string>> = {}): void {

@@ -3,7 +3,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
-import type { ContainerSummary, Containers, Images } from '../../core/engine.ts';
+import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
 import { tryParseReference } from '../../core/image/reference.ts';
 import type { NodeInstances } from '../../core/networks/node-instances.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
@@ -33,7 +33,7 @@ export interface ContainerControllerModules {
   readonly network: Pick<NodeNetwork, 'inboundConnections' | 'forgetFlows'>;
   readonly instances: Pick<NodeInstances, 'createOn' | 'removeUnused'>;
   readonly portWaits: Pick<PortWaits, 'listening'>;
-  readonly files: Pick<TaskFiles, 'of'>;
+  readonly files: Pick<TaskFiles, 'of' | 'variablesOf'>;
   readonly claims: Pick<ResourceClaims, 'claim'>;
 }
 
@@ -52,8 +52,9 @@ export class ContainerController implements TaskController {
 
   async prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void> {
     if (this.#container() !== undefined) return;
-    const { images, containers, files, claims, instances } = this.#modules;
-    files.of(this.#context);
+    const { images, containers, claims, instances } = this.#modules;
+    // Fails before the image is fetched if a secret or config is missing or invalid.
+    this.#memoryInputs();
     const { container } = this.#context.revision.task;
     const { image, registryAuth } = container;
     await imageThere(image, images.ensure(image, registryAuth, signal, undefined, explain));
@@ -86,12 +87,16 @@ export class ContainerController implements TaskController {
   }
 
   async #startContainer(id: string): Promise<void> {
-    const { containers, files } = this.#modules;
     try {
-      await ignoring('NOT_MODIFIED', containers.start(id, files.of(this.#context)));
+      await ignoring('NOT_MODIFIED', this.#modules.containers.start(id, this.#memoryInputs()));
     } catch (error) {
       throw new Error(`starting container failed: ${messageOf(error)}`, { cause: error });
     }
+  }
+
+  #memoryInputs(): MemoryInputs {
+    const { files } = this.#modules;
+    return { files: files.of(this.#context), variables: files.variablesOf(this.#context) };
   }
 
   async wait(signal: AbortSignal): Promise<TaskExit> {

@@ -2,6 +2,7 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { executeTemplate, type TemplateFunctions } from '#proto/go-template/execute.ts';
 import type { AssignedSecretOrConfig } from '#proto/types/assignments.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import { secretVariableEntry } from '#proto/types/secret-variables.ts';
 import type { ContainerSpec, SecretOrConfigReference } from '#proto/types/specs.ts';
 import { templateData } from '#proto/types/task-template.ts';
 import type { MemoryFile } from '../../core/engine.ts';
@@ -11,7 +12,7 @@ import { templateFactsOf } from './spec.ts';
 /** Folder of secrets whose target is a relative path. Configs are relative to the root. */
 const SECRETS_FOLDER = '/run/secrets';
 
-/** Turns the secrets and configs of this node's tasks into the files of their containers. */
+/** Turns the secrets and configs of this node's tasks into the files and variables of their containers. */
 export class TaskFiles {
   #secretsAndConfigs: ReadonlyMap<SecretOrConfigId, AssignedSecretOrConfig> = new Map();
 
@@ -29,6 +30,15 @@ export class TaskFiles {
       ...secrets.flatMap((reference) => this.#fileOf(reference, context, SECRETS_FOLDER)),
       ...configs.flatMap((reference) => this.#fileOf(reference, context, '')),
     ];
+  }
+
+  /** Returns the secrets that are variables, as `NAME=value`. Throws as `of` does, and if a variable cannot hold a value. */
+  variablesOf(context: TaskContext): string[] {
+    return (context.revision.task.container.secrets ?? []).flatMap((reference) => {
+      const { name: secret, environment } = reference;
+      if (environment === undefined) return [];
+      return [secretVariableEntry({ secret, variable: environment.name }, this.#dataOf(reference, context))];
+    });
   }
 
   #fileOf(reference: SecretOrConfigReference, context: TaskContext, folder: string): MemoryFile[] {

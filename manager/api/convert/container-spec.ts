@@ -8,6 +8,7 @@ import type {
   SelinuxContext,
   Ulimit,
 } from '#proto/types/specs.ts';
+import { sameValue } from '../../store/same.ts';
 import {
   absentEncodedAs,
   booleanField,
@@ -18,6 +19,7 @@ import {
   givenIntegerField,
   integerField,
   listField,
+  mappedField,
   objectField,
   textField,
   textListField,
@@ -93,6 +95,17 @@ function referenceField(kind: 'Secret' | 'Config'): Field<SecretOrConfigReferenc
   });
 }
 
+const NO_FILE = { name: '', uid: '', gid: '', mode: 0 };
+
+/** A secret in a variable is returned with an empty `File`: `docker service inspect --pretty` fails without one. */
+const secretReference = mappedField(referenceField('Secret'), {
+  decode: ({ target, ...reference }): SecretOrConfigReference =>
+    target === undefined || (reference.environment && sameValue(target, NO_FILE))
+      ? reference
+      : { ...reference, target },
+  encode: (reference) => (reference.environment ? { target: NO_FILE, ...reference } : reference),
+});
+
 const device = objectField<DeviceMapping>({
   pathOnHost: ['PathOnHost', withDefault(textField, '')],
   pathInContainer: ['PathInContainer', textField],
@@ -108,6 +121,18 @@ const isolation: Field<string> = {
   },
   encode: (value) => value ?? ISOLATION_DEFAULT,
 };
+
+/** The settings that Docker Swarm does not have. They have the names of a container's HostConfig. */
+export const OWN_SETTINGS = {
+  privileged: ['Privileged', booleanField],
+  devices: ['Devices', listField(device)],
+  deviceCgroupRules: ['DeviceCgroupRules', textListField],
+  shmSize: ['ShmSize', integerField],
+  pidMode: ['PidMode', textField],
+  ipcMode: ['IpcMode', textField],
+  securityOpt: ['SecurityOpt', textListField],
+  cgroupnsMode: ['CgroupnsMode', textField],
+} as const;
 
 /**
  * Converts TaskTemplate.ContainerSpec. Its `Command` is the entrypoint. Registry credentials are never returned to
@@ -157,16 +182,8 @@ export const containerSpec = objectField<Omit<ContainerSpec, 'registryAuth'>>(
       ),
     ],
     oomScoreAdj: ['OomScoreAdj', integerField],
-    // The following fields have the names of a container's HostConfig. Docker Swarm does not have them.
-    privileged: ['Privileged', booleanField],
-    devices: ['Devices', listField(device)],
-    deviceCgroupRules: ['DeviceCgroupRules', textListField],
-    shmSize: ['ShmSize', integerField],
-    pidMode: ['PidMode', textField],
-    ipcMode: ['IpcMode', textField],
-    securityOpt: ['SecurityOpt', textListField],
-    cgroupnsMode: ['CgroupnsMode', textField],
-    secrets: ['Secrets', listField(referenceField('Secret'))],
+    ...OWN_SETTINGS,
+    secrets: ['Secrets', listField(secretReference)],
     configs: ['Configs', listField(referenceField('Config'))],
   },
   {

@@ -57,7 +57,7 @@ export class StepRuns implements StepRunner {
       if (container.run.init) signalProcess(container.run.init, SIGKILL);
     };
     for (const socket of step.sockets) setAttributes(socket.path, socket, this.#core.userNamespace);
-    await starter.start(container, step.files);
+    await starter.start(container, { files: step.files });
     step.signal.addEventListener('abort', kill, { once: true });
     try {
       if (step.signal.aborted) kill();

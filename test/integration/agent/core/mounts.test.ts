@@ -202,7 +202,7 @@ test.serial('volume: removal deletes no file of a file system that is mounted in
 test.serial('secrets and configs: can be run if their mode has an execute bit', async (t) => {
   const script = { data: Buffer.from('#!/bin/sh\necho ran\n'), uid: 0, gid: 0 };
   const id = await lab.create({ Cmd: ['/entry.sh'] });
-  await lab.engine.containers.start(id, [{ ...script, destination: '/entry.sh', mode: 0o555 }]);
+  await lab.engine.containers.start(id, { files: [{ ...script, destination: '/entry.sh', mode: 0o555 }] });
   await lab.engine.containers.wait(id, 'not-running');
   t.is((await lab.said(id)).out, 'ran\n');
 });

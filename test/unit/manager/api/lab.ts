@@ -197,12 +197,13 @@ export function node(
   id: string,
   more: Partial<Pick<Node, 'role' | 'status'>> & {
     readonly hostname?: string;
+    readonly engineVersion?: string;
     readonly labels?: Record<string, string>;
   } = {},
 ): Change {
   const { role = 'worker', status = { state: 'ready', addr: '10.0.0.9' }, hostname = id, labels } = more;
   const engine = {
-    version: '28.3.3',
+    version: more.engineVersion ?? '28.3.3',
     labels: { engine: 'yes' },
     plugins: [{ type: 'Network', name: 'overlay' }],
   };
