@@ -25,8 +25,8 @@ const IGNORED_TABLES: ReadonlySet<TableName> = new Set(['revision', 'secret', 'c
  */
 const URGENT_SCOPE_FACTOR = 6;
 
-/** Which services need a pass: the named ones, all, or those whose tasks wait to be released. */
-export type Affected = ReadonlySet<ServiceId> | 'all' | 'stopping';
+/** What needs a pass: the named services, everything, the services whose tasks wait to be released, or unfinished deployments. */
+export type Affected = ReadonlySet<ServiceId> | 'all' | 'stopping' | 'deployments';
 
 /** Collects what needs a pass because of changes, timers or an unfinished pass, and divides it into scopes. */
 export class PendingWork {
@@ -80,7 +80,7 @@ export class PendingWork {
   }
 
   add(affected: Affected): void {
-    if (affected === 'all') this.#isPassDue = this.#isAllChanged = true;
+    if (affected === 'all' || affected === 'deployments') this.#isPassDue = this.#isAllChanged = true;
     else this.#queue.add(affected === 'stopping' ? this.#stopping : affected);
   }
 

@@ -1,3 +1,4 @@
+import type { DeploymentId, DeploymentStatus } from '#proto/types/deployment.ts';
 import type { AttachmentId, NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type {
   Endpoint,
@@ -167,6 +168,11 @@ export type Change =
       readonly role: NodeRole;
       readonly certificateExpiresAtMs: number;
       readonly certificateKey?: string;
+    }
+  | {
+      readonly kind: 'setDeploymentStatus';
+      readonly deploymentId: DeploymentId;
+      readonly status: DeploymentStatus;
     }
   /** Enables the revision history: replaced specs of services are kept, within limits. All managers must support this. */
   | { readonly kind: 'keepRevisions' }

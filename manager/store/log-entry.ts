@@ -1,5 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { REVISIONS } from '#proto/convert/cluster.ts';
+import { DEPLOYMENTS, deploymentStatus } from '#proto/convert/deployment.ts';
 import { ipamConfigs } from '#proto/convert/network.ts';
 import { managerStatus, nodeDescription, nodeRole, nodeSpec, nodeStatus } from '#proto/convert/node.ts';
 import {
@@ -28,6 +29,7 @@ import {
 import { desiredState, networkAttachments, taskStatus } from '#proto/convert/task.ts';
 import type * as wire from '#proto/gen/shoal.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
+import type { DeploymentId } from '#proto/types/deployment.ts';
 import type { AttachmentId, NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import { isOlder, type Need, newestNeed, SHOAL_VERSION } from '#proto/types/version.ts';
 import {
@@ -157,6 +159,10 @@ const bodies: Bodies<Kind> = {
     certificateKey: optional(text),
   }),
   setNodeSpec: messageConverter('set node spec', { nodeId, spec: nodeSpec }),
+  setDeploymentStatus: since(
+    DEPLOYMENTS,
+    messageConverter('set deployment status', { deploymentId: id<DeploymentId>(), status: deploymentStatus }),
+  ),
   keepRevisions: since(REVISIONS, messageConverter('keep revisions', {})),
   shiftTimes: since(
     { release: '0.4.0', what: 'times that were shifted after a step of the clock' },

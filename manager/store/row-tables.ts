@@ -1,3 +1,4 @@
+import type { Deployment, DeploymentId } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Node, Revision, Service } from '#proto/types/objects.ts';
 import { nodesOf } from '#proto/types/volumes/rules.ts';
@@ -210,6 +211,32 @@ export class VolumeRows extends RowTable<Volume> {
 
   protected override indexKeys(): readonly IndexKey<Volume>[] {
     return [volumesByNode, volumesByUser];
+  }
+}
+
+const byStack: IndexKey<Deployment> = ({ stack, id }) => `${stack} ${id}`;
+const unfinished: IndexKey<Deployment> = ({ id, status }) => (status.result === undefined ? id : undefined);
+
+export class DeploymentRows extends RowTable<Deployment> {
+  /** The deployments that have no result yet. Usually there is none. */
+  readonly unfinished: TableView<DeploymentId, Deployment> = this.index(unfinished);
+
+  /** Returns the deployments of a stack, the oldest first. */
+  byStack(stack: string): readonly Deployment[] {
+    return this.index(byStack)
+      .byIdPrefix(`${stack} `)
+      .sort((a, b) => a.number - b.number);
+  }
+
+  /** Returns the deployments of a stack that have no result yet. The first is being carried out; the others wait. */
+  unfinishedOf(stack: string): readonly Deployment[] {
+    return this.unfinished.size === 0
+      ? []
+      : this.byStack(stack).filter(({ status }) => status.result === undefined);
+  }
+
+  protected override indexKeys(): readonly IndexKey<Deployment>[] {
+    return [byStack, unfinished];
   }
 }
 

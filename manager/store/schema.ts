@@ -1,5 +1,6 @@
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { cluster } from '#proto/convert/cluster.ts';
+import { DEPLOYMENTS, deployment } from '#proto/convert/deployment.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
 import { SECRETS_AND_CONFIGS, secretOrConfig } from '#proto/convert/secret-or-config.ts';
@@ -12,6 +13,7 @@ import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
 import {
   AttachmentRows,
+  DeploymentRows,
   NamedRows,
   NodeRows,
   RevisionRows,
@@ -104,6 +106,13 @@ export const SCHEMA = {
     since: { release: '0.4.0', what: 'the records of volumes' },
     waitsFor: 'managers',
     notifies: ['dispatcher'],
+  },
+  deployment: {
+    converter: deployment,
+    rows: DeploymentRows,
+    since: DEPLOYMENTS,
+    waitsFor: 'managers',
+    notifies: [],
   },
 } as const satisfies { readonly [Table in WireTable]: Declaration<NonNullable<SnapshotRecord[Table]>> };
 

@@ -13,6 +13,19 @@ export type DeploymentStage = 'waiting' | 'fetching' | 'updating' | 'observing' 
  */
 export type DeploymentResult = 'succeeded' | 'rolled-back' | 'aborted' | 'failed' | 'replaced';
 
+/** Where a deployment stands with one service. */
+export type ServiceStep =
+  | 'unchanged'
+  | 'waiting'
+  | 'fetching'
+  | 'updating'
+  | 'running-job'
+  | 'done'
+  | 'failed'
+  | 'going-back'
+  | 'went-back'
+  | 'removed';
+
 /** One change of a whole stack, which the leader carries out. Only `status` changes after it was stored. */
 export interface Deployment extends Stored {
   readonly id: DeploymentId;
@@ -52,15 +65,25 @@ export interface DeploymentStatus {
   readonly changed: readonly ChangedService[];
   readonly abortRequested?: boolean;
   readonly failure?: DeploymentFailure;
+  /** The wanted services that existed when the deployment began, so that it does not create one that a user removes. */
+  readonly existing?: readonly string[];
+  /** Why the stack is not as it was before. With it, the result is `failed`. */
+  readonly goingBackError?: string;
 }
 
 export interface ChangedService {
   readonly name: string;
   readonly serviceId: ServiceId;
-  /** `run`: a job was started. */
-  readonly action: 'create' | 'update' | 'run' | 'remove';
+  /** `run`: a job was started. `restart`: the spec stays, but the service was down or its job was still running. */
+  readonly action: 'create' | 'update' | 'run' | 'restart' | 'remove';
+  /** Tasks that fail from this time on count against the deployment. */
+  readonly atMs: number;
   /** The spec to go back to; absent if the service is new. Dropped when the deployment has ended. */
   readonly before?: ServiceSpec;
+  /** The service has yet to get its wanted spec: a replaced deployment has changed it, or it has only given up a port. */
+  readonly isPending?: boolean;
+  /** The service does not go back, because a user has changed or removed it, or its old spec is no longer possible. */
+  readonly isLeft?: boolean;
 }
 
 export interface DeploymentFailure {
@@ -68,12 +91,20 @@ export interface DeploymentFailure {
   /** A sentence that names the cause, with a task's exit code or the output of its health check. */
   readonly message: string;
   readonly service?: string;
-  readonly task?: {
-    readonly id: TaskId;
-    readonly name: string;
-    readonly node?: string;
-    readonly exitCode?: number;
-  };
+  readonly task?: FailedTask;
   /** The task's last log lines, without the values of its secrets. Absent until they were read. */
   readonly logLines?: readonly string[];
+}
+
+export interface FailedTask {
+  readonly id: TaskId;
+  readonly name: string;
+  /** The hostname of its node. */
+  readonly node?: string;
+  readonly exitCode?: number;
+}
+
+/** Returns the status with which a deployment is stored. */
+export function firstStatus(nowMs: number): DeploymentStatus {
+  return { stage: 'waiting', stageSinceMs: Math.floor(nowMs), changed: [] };
 }

@@ -1,4 +1,4 @@
-import type { DeploymentResult, DeploymentStage } from '#proto/types/deployment.ts';
+import type { DeploymentResult, DeploymentStage, ServiceStep } from '#proto/types/deployment.ts';
 import type { LabelMap, RegistryAuth } from '#proto/types/specs.ts';
 import type { PlanView } from '../plan.ts';
 
@@ -98,18 +98,6 @@ export interface DeploymentStatusView {
   readonly JobsRun: readonly string[];
   readonly WentBack: readonly string[];
 }
-
-export type ServiceStep =
-  | 'unchanged'
-  | 'waiting'
-  | 'fetching'
-  | 'updating'
-  | 'running-job'
-  | 'done'
-  | 'failed'
-  | 'going-back'
-  | 'went-back'
-  | 'removed';
 
 export interface ServiceProgressView {
   readonly Name: string;

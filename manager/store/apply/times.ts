@@ -1,3 +1,4 @@
+import type { Deployment } from '#proto/types/deployment.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
@@ -15,6 +16,8 @@ export function shiftTimes(writer: Writer, { byMs, afterMs }: ChangeOf<'shiftTim
     writer.change('node', id, (node) => shiftedNode(node, shift));
   for (const { id } of writer.tables.volumes.all())
     writer.change('volume', id, (volume) => shiftedVolume(volume, shift));
+  for (const { id } of [...writer.tables.deployments.unfinished.all()])
+    writer.change('deployment', id, (deployment) => shiftedDeployment(deployment, shift));
 }
 
 function shiftedTask(task: Task, shift: Shift): Task {
@@ -71,4 +74,10 @@ function shiftedOperation(operation: VolumeOperation, shift: Shift): VolumeOpera
     stepAtMs: shift(stepAtMs),
     ...(progressAtMs !== undefined && { progressAtMs: shift(progressAtMs) }),
   };
+}
+
+function shiftedDeployment(deployment: Deployment, shift: Shift): Deployment {
+  const { status } = deployment;
+  const changed = status.changed.map((entry) => ({ ...entry, atMs: shift(entry.atMs) }));
+  return { ...deployment, status: { ...status, stageSinceMs: shift(status.stageSinceMs), changed } };
 }

@@ -10,6 +10,7 @@ import {
 } from '../changes.ts';
 import type { Tables } from '../tables.ts';
 import type { StoreEvent } from '../view.ts';
+import { putDeployment, setDeploymentStatus } from './deployments.ts';
 import { setJobSchedule } from './job-schedules.ts';
 import { allocateNode, putNode, setManagerStatus, setNodeRole, setNodeSpec, setNodeStatus } from './nodes.ts';
 import { keepRevisions } from './revisions.ts';
@@ -72,6 +73,8 @@ const APPLY: { readonly [Kind in Change['kind']]: (writer: Writer, change: Chang
   ),
   putNode,
   putService,
+  putDeployment,
+  setDeploymentStatus,
   allocateAttachment,
   createTask,
   allocateTask,

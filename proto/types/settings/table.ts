@@ -196,6 +196,14 @@ export const SERVICE_SETTINGS = {
     help: 'The first tasks of the service, and each run of a job, wait for these services.',
     since: '0.3.0',
   },
+  deployRun: {
+    label: 'shoal.deploy.run',
+    type: types.oneOf('changed', 'always'),
+    fallback: 'changed',
+    help: '`shoal deploy` runs the job if it has changed or its last run has failed, or in every deployment.',
+    since: '0.4.0',
+    modes: ['replicated-job', 'global-job'],
+  },
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {

@@ -13,6 +13,7 @@ import type { JobSchedule } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import fc from '#test/support/fast-check.ts';
+import { anyDeployment, anyDeploymentStatus } from './deployments.ts';
 import {
   anyAttachment,
   anyCluster,
@@ -54,6 +55,7 @@ const nodeId = fewIds('node');
 const networkId = fewIds('network');
 const fileId = fewIds('secret or config');
 const attachmentId = fewIds('attachment');
+const deploymentId = fewIds('deployment');
 const taskId = fc
   .tuple(serviceId, fc.constantFrom(...EPOCHS), fc.nat({ max: TASKS_EACH - 1 }))
   .map(([service, epoch, serial]) => deriveTaskId(service, epoch, serial));
@@ -114,6 +116,9 @@ const puts: fc.Arbitrary<Change>[] = [
     attachment: { ...unstored(row), id, nodeId: node },
   })),
   fc.tuple(anyVolume, name).map(([row, id]) => ({ kind: 'putVolume', volume: { ...unstored(row), id } })),
+  fc
+    .tuple(anyDeployment, deploymentId)
+    .map(([row, id]) => ({ kind: 'putDeployment', deployment: { ...unstored(row), id } })),
 ];
 
 const taskChanges: fc.Arbitrary<Change>[] = [
@@ -194,6 +199,9 @@ const otherChanges: fc.Arbitrary<Change>[] = [
     .tuple(attachmentId, name)
     .map(([id, address]) => ({ kind: 'allocateAttachment', attachmentId: id, address })),
   fc.tuple(nodeId, anyNodeSpec).map(([id, spec]) => ({ kind: 'setNodeSpec', nodeId: id, spec })),
+  fc
+    .tuple(deploymentId, anyDeploymentStatus)
+    .map(([id, status]) => ({ kind: 'setDeploymentStatus', deploymentId: id, status })),
   fc.constant({ kind: 'keepRevisions' }),
   fc.record(
     { kind: fc.constant('shiftTimes'), byMs: fc.integer(), afterMs: fc.nat() },
@@ -208,6 +216,7 @@ const otherChanges: fc.Arbitrary<Change>[] = [
       fc.tuple(fc.constantFrom('secret', 'config'), fileId as fc.Arbitrary<SecretOrConfigId>),
       fc.tuple(fc.constant('attachment'), attachmentId as fc.Arbitrary<AttachmentId>),
       fc.tuple(fc.constant('volume'), name),
+      fc.tuple(fc.constant('deployment'), deploymentId),
     )
     .map(([table, id]) => ({ kind: 'delete', table: table as 'task', id })),
 ];
@@ -230,8 +239,9 @@ const anyExpectation: fc.Arbitrary<Expectation> = fc.record(
       'config',
       'attachment',
       'volume',
+      'deployment',
     ),
-    id: fc.oneof(serviceId, nodeId, networkId, taskId, fileId, attachmentId, name),
+    id: fc.oneof(serviceId, nodeId, networkId, taskId, fileId, attachmentId, name, deploymentId),
     version: fc.constantFrom(0, 0, 0, 1, 2, 3),
   },
   { noNullPrototype: true },

@@ -2,12 +2,14 @@ import test from 'ava';
 import { assignments } from '#proto/convert/assignments.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { cluster } from '#proto/convert/cluster.ts';
+import { deployment } from '#proto/convert/deployment.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
 import { secretOrConfig } from '#proto/convert/secret-or-config.ts';
 import { revision, service } from '#proto/convert/service.ts';
 import { task } from '#proto/convert/task.ts';
 import { reportedVolume, volume } from '#proto/convert/volume.ts';
+import { anyDeployment } from '../../../support/arbitrary/deployments.ts';
 import {
   anyAssignmentDiff,
   anyAttachment,
@@ -44,6 +46,10 @@ test('secret and config: unchanged after encoding and decoding', (t) => {
 
 test('attachment: unchanged after encoding and decoding', (t) => {
   t.notThrows(() => assertRoundTrips('ContainerAttachment', containerAttachment, anyAttachment));
+});
+
+test('deployment: unchanged after encoding and decoding', (t) => {
+  t.notThrows(() => assertRoundTrips('Deployment', deployment, anyDeployment));
 });
 
 test('volume: unchanged after encoding and decoding, as stored and as reported', (t) => {

@@ -1,0 +1,92 @@
+import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
+import { isJob, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
+import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { resultOfRun } from '../jobs.ts';
+import { tasksAwaitingRelease } from '../release.ts';
+import type { ServiceState } from '../service-state.ts';
+import { decodeSlot, groupBySlot, isAccepting, isLost, isUnconfirmed, newestOf } from '../slots.ts';
+
+/** How far the tasks of a service have come with its current spec. */
+export interface Readiness {
+  readonly desired: number;
+  /** Slots whose task is healthy or has succeeded, and that have no task of an older spec. */
+  readonly ready: number;
+  /** Like `ready`, plus the slots whose task has started and is not healthy yet. */
+  readonly started: number;
+  /** All slots are ready, and no other task gets requests. For a job: its run has completed. */
+  readonly isUp: boolean;
+}
+
+export function readinessOf(state: ServiceState): Readiness {
+  const { service, view } = state;
+  if (isScheduled(service.spec)) return { desired: 0, ready: 0, started: 0, isUp: true };
+  const desired = desiredOf(service.spec, state);
+  if (service.withoutRun) return { desired, ready: desired, started: desired, isUp: true };
+  const slots = groupBySlot(state.tasks).filter((tasks) => isWantedSlot(state, tasks));
+  const states = slots.map((tasks) => stateOfSlot(state, tasks));
+  const ready = states.filter((each) => each === 'ready').length;
+  const started = states.filter((each) => each !== 'other').length;
+  if (isJob(service.spec.mode))
+    return { desired, ready, started, isUp: resultOfRun(state, 0) === 'completed' };
+  const isLeaving = tasksAwaitingRelease(view, service.id).some((task) => !isLost(task, view.nodes));
+  const isUp = ready === desired && slots.length === desired && !isLeaving && !missingPortOf(service);
+  return { desired, ready, started, isUp };
+}
+
+/** Returns the number of tasks that a spec asks for. Without `state`, a global service counts as one task. */
+export function desiredOf({ mode }: ServiceSpec, state?: ServiceState): number {
+  if (mode.kind === 'replicated') return mode.replicas;
+  if (mode.kind === 'replicated-job') return mode.totalCompletions;
+  if (state === undefined) return 1;
+  return [...state.view.nodes.all()].filter((node) => isAccepting(node) && state.suits(node)).length;
+}
+
+/** A global service needs a task only on the nodes that accept one. */
+function isWantedSlot(state: ServiceState, [first]: readonly LazyTask[]): boolean {
+  if (!state.isGlobal) return true;
+  const node = first?.nodeId && state.view.nodes.get(first.nodeId);
+  return isAccepting(node) && state.suits(node);
+}
+
+function stateOfSlot(state: ServiceState, tasks: readonly LazyTask[]): 'ready' | 'started' | 'other' {
+  const { nodes } = state.view;
+  const active = tasks.filter(
+    (task) => !isAskedToStop(task) && !isTerminal(task.state) && !isLost(task, nodes),
+  );
+  if (active.length === 0) {
+    const last = newestOf(decodeSlot(tasks, nodes));
+    return isCurrent(state, last) && hasSucceeded(state.service, last) ? 'ready' : 'other';
+  }
+  if (!active.every((task) => isCurrent(state, task))) return 'other';
+  const has = (wanted: TaskState): boolean =>
+    active.some((task) => task.state === wanted && !isUnconfirmed(task, nodes));
+  if (has(TaskState.Running)) return isJob(state.service.spec.mode) ? 'started' : 'ready';
+  return has(TaskState.Starting) ? 'started' : 'other';
+}
+
+/** Whether a task runs the current spec of its service; for a job, whether it belongs to the current run. */
+export function isCurrent(state: ServiceState, task: Task | LazyTask): boolean {
+  const { spec, specVersion } = state.service;
+  return isJob(spec.mode) ? task.specVersion === specVersion : !state.isOutdated(task);
+}
+
+/** Whether a task has exited with 0, and its service does not expect it to keep running. */
+export function hasSucceeded({ spec }: Service, { status }: Task): boolean {
+  if (status.state !== TaskState.Complete) return false;
+  return isJob(spec.mode) || (spec.task.restart?.condition ?? RESTART_DEFAULTS.condition) !== 'any';
+}
+
+/** Returns a port of the spec that the allocator has not given to the service yet. */
+export function missingPortOf({ spec, endpoint }: Service): PortConfig | undefined {
+  return spec.endpoint?.ports?.find(
+    (port) => port.publishedPort && !endpoint?.ports.some((given) => isSamePort(port, given)),
+  );
+}
+
+/** Whether two ports are published under the same number. */
+export function isSamePort(a: PortConfig, b: PortConfig): boolean {
+  return Boolean(a.publishedPort) && a.publishedPort === b.publishedPort && a.protocol === b.protocol;
+}

@@ -1,0 +1,66 @@
+import type { Task } from '#proto/types/objects.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
+import { isActive } from '#scheduler/slots.ts';
+import { unconfirmedStateMessage } from '../explain/task-reason.ts';
+import { currentUpdateOf, openCanaryOf, type ServiceState } from '../service-state.ts';
+import { endedByItself, nodeNameOf, type Slot, taskNameOf } from '../slots.ts';
+import { isReplaceable } from '../update-progress.ts';
+import { hasSucceeded, isCurrent, missingPortOf, type Readiness } from './readiness.ts';
+
+/** Returns what a service waits for until it runs its current spec; undefined if it waits for nothing. */
+export function whatIsAwaited(state: ServiceState, { isUp, ready, desired }: Readiness): string | undefined {
+  const { service } = state;
+  const ofTask = isUp ? undefined : firstOpenTask(state);
+  if (ofTask !== undefined) return ofTask;
+  if (openCanaryOf(service))
+    return `its canaries are observed; "shoal service promote ${service.spec.name}" ends that`;
+  if (isUp) return undefined;
+  const port = missingPortOf(service);
+  if (port !== undefined) return `waits for port ${port.publishedPort}`;
+  if (isJob(service.spec.mode) && desired === 0) return 'waits for a node that can run it';
+  if (ready >= desired) return 'waits until its old tasks get no more requests';
+  return currentUpdateOf(service)?.message ?? 'waits for its next task';
+}
+
+function firstOpenTask(state: ServiceState): string | undefined {
+  for (const slot of state.slots) {
+    const described = isReplaceable(state, slot) ? describeOpenTask(state, slot) : undefined;
+    if (described !== undefined) return described;
+  }
+  return undefined;
+}
+
+/** Describes the newest task of the current spec in a slot, unless it is healthy or has succeeded. */
+function describeOpenTask(state: ServiceState, slot: Slot): string | undefined {
+  const { service, view } = state;
+  const tasks = slot.tasks.filter((each) => isCurrent(state, each));
+  const task = tasks.findLast(isActive) ?? tasks.at(-1);
+  if (task === undefined || hasSucceeded(service, task)) return undefined;
+  const name = `task ${taskNameOf(service, task)}`;
+  const unconfirmed = unconfirmedStateMessage(task, view.nodes);
+  if (unconfirmed !== undefined) return `${name}: ${unconfirmed}`;
+  if (task.status.state === TaskState.Running && !isJob(service.spec.mode)) return undefined;
+  const failed = task.attempt ? tasks.findLast(endedByItself) : undefined;
+  const again = failed === undefined ? '' : `; the task before it ended with: ${endOf(failed)}`;
+  return `${name} ${activityOf(state, task)}${again}`;
+}
+
+/** Returns what a task is doing, such as `is preparing on node-1`. */
+export function activityOf({ view }: ServiceState, task: Task): string {
+  const { status, nodeId, desired } = task;
+  if (isTerminal(status.state)) return `has ended: ${endOf(task)}`;
+  if (status.error !== undefined) return `cannot start: ${status.error}`;
+  if (nodeId === undefined) return 'waits for a node';
+  const where = `on ${nodeNameOf(view.nodes, nodeId)}`;
+  if (status.state === TaskState.Ready && desired === TaskState.Ready)
+    return `waits ${where} for ${task.attempt ? 'its restart delay' : 'the task before it to stop'}`;
+  const name = taskStateName(status.state);
+  return status.message === name || status.state === TaskState.Running
+    ? `is ${name} ${where}`
+    : `is ${name} ${where}: ${status.message}`;
+}
+
+export function endOf({ status }: Task): string {
+  return status.state === TaskState.Complete ? 'exit code 0' : (status.error ?? status.message);
+}

@@ -1,0 +1,104 @@
+import type * as wire from '../gen/shoal.ts';
+import type * as types from '../types/deployment.ts';
+import type { NetworkId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
+import type { Need } from '../types/version.ts';
+import { rowConverter } from './common.ts';
+import { serviceSpec } from './service.ts';
+import {
+  flag,
+  id,
+  int64,
+  list,
+  messageConverter,
+  optional,
+  optionalTextList,
+  text,
+  uint64,
+  word,
+} from './shape.ts';
+
+export const DEPLOYMENTS: Need = { release: '0.4.0', what: 'deployments of stacks' };
+
+const stage = word<types.DeploymentStage>('stage of a deployment', {
+  waiting: true,
+  fetching: true,
+  updating: true,
+  observing: true,
+  removing: true,
+  'going-back': true,
+});
+
+const result = word<types.DeploymentResult>('result of a deployment', {
+  succeeded: true,
+  'rolled-back': true,
+  aborted: true,
+  failed: true,
+  replaced: true,
+});
+
+const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deployment spec', {
+  services: list(serviceSpec),
+  networks: list(id<NetworkId>()),
+  secrets: list(id<SecretOrConfigId>()),
+  configs: list(id<SecretOrConfigId>()),
+  keepsOthers: flag,
+  replaces: flag,
+  observeMs: uint64,
+  restores: optional(uint64),
+  message: optional(text),
+  gitCommit: optional(text),
+});
+
+const changedService = messageConverter<types.ChangedService, wire.ChangedService>('changed service', {
+  name: text,
+  serviceId: id<ServiceId>(),
+  action: word<types.ChangedService['action']>('action of a deployment', {
+    create: true,
+    update: true,
+    run: true,
+    restart: true,
+    remove: true,
+  }),
+  before: optional(serviceSpec),
+  atMs: uint64,
+  isPending: optional(flag),
+  isLeft: optional(flag),
+});
+
+const failedTask = messageConverter<types.FailedTask, wire.DeploymentFailureTask>('failed task', {
+  id: id<TaskId>(),
+  name: text,
+  node: optional(text),
+  exitCode: optional(int64),
+});
+
+const failure = messageConverter<types.DeploymentFailure, wire.DeploymentFailure>('failure of a deployment', {
+  stage,
+  message: text,
+  service: optional(text),
+  task: optional(failedTask),
+  logLines: optional(optionalTextList),
+});
+
+export const deploymentStatus = messageConverter<types.DeploymentStatus, wire.DeploymentStatus>(
+  'deployment status',
+  {
+    stage,
+    stageSinceMs: uint64,
+    result: optional(result),
+    endedAtMs: optional(uint64),
+    changed: list(changedService),
+    abortRequested: optional(flag),
+    failure: optional(failure),
+    existing: optional(optionalTextList),
+    goingBackError: optional(text),
+  },
+);
+
+export const deployment = rowConverter<types.Deployment, wire.Deployment>('deployment', {
+  id: id<types.DeploymentId>(),
+  stack: text,
+  number: uint64,
+  spec,
+  status: deploymentStatus,
+});

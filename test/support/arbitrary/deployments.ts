@@ -1,0 +1,63 @@
+import type * as types from '#proto/types/deployment.ts';
+import fc from '#test/support/fast-check.ts';
+import { anyId, anyInteger, anyServiceSpec, count, flag, object, shortList, text, texts } from './specs.ts';
+
+const stage = fc.constantFrom('waiting', 'fetching', 'updating', 'observing', 'removing', 'going-back');
+const fileIds = shortList(anyId<'secret or config'>());
+
+const spec = object<types.DeploymentSpec>(
+  {
+    services: fc.array(anyServiceSpec, { maxLength: 1 }),
+    networks: shortList(anyId<'network'>()),
+    secrets: fileIds,
+    configs: fileIds,
+    keepsOthers: flag,
+    replaces: flag,
+    observeMs: count,
+  },
+  { restores: count, message: text, gitCommit: text },
+);
+
+const changedService = object<types.ChangedService>(
+  {
+    name: text,
+    serviceId: anyId<'service'>(),
+    action: fc.constantFrom('create', 'update', 'run', 'restart', 'remove'),
+    atMs: fc.nat(),
+  },
+  { before: anyServiceSpec, isPending: flag, isLeft: flag },
+);
+
+const failedTask = object<types.FailedTask>(
+  { id: anyId<'task'>(), name: text },
+  { node: text, exitCode: anyInteger },
+);
+
+export const anyDeploymentStatus = object<types.DeploymentStatus>(
+  { stage, stageSinceMs: fc.nat(), changed: fc.array(changedService, { maxLength: 1 }) },
+  {
+    result: fc.constantFrom('succeeded', 'rolled-back', 'aborted', 'failed', 'replaced'),
+    endedAtMs: fc.nat(),
+    abortRequested: flag,
+    failure: object<types.DeploymentFailure>(
+      { stage, message: text },
+      { service: text, task: failedTask, logLines: texts },
+    ),
+    existing: texts,
+    goingBackError: text,
+  },
+);
+
+export const anyDeployment = object<types.Deployment>(
+  {
+    id: anyId<'deployment'>(),
+    version: count,
+    createdAtMs: count,
+    updatedAtMs: count,
+    stack: fc.constantFrom('shop', 'blog'),
+    number: count,
+    spec,
+    status: anyDeploymentStatus,
+  },
+  {},
+);
