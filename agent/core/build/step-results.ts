@@ -1,13 +1,8 @@
 import type { ContentLease } from '../image/content-leases.ts';
 import type { Digest } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import type { BuildCache } from './cache/build-cache.ts';
+import type { BuildCache, StepResult } from './cache/build-cache.ts';
 import type { StageLayers } from './cache/stage-layers.ts';
-
-export interface StepResult {
-  readonly image: StoredImage;
-  readonly isCached: boolean;
-}
 
 /** The results of a build's steps. Until disposal, they and all other images of the build are safe from cache pruning. */
 export class StepResults implements Disposable {

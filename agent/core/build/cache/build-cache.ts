@@ -6,6 +6,8 @@ import type { ContentLease } from '../../image/content-leases.ts';
 import type { Digest } from '../../image/digest.ts';
 import { moveToTrash } from '../../image/disk.ts';
 import type { ImageStore } from '../../image/image-store.ts';
+import type { StoredImage } from '../../image/image-table.ts';
+import { SingleFlight } from '../../image/transfer/single-flight.ts';
 import { KeptDigests } from './kept-digests.ts';
 import { type CacheKind, type CacheRecord, type CacheRule, chooseRemovals } from './records.ts';
 import { isUsed, stepRecords } from './step-records.ts';
@@ -27,6 +29,11 @@ export interface KeptFolder {
 export interface KeptFolders {
   readonly kind: CacheKind;
   list(): readonly KeptFolder[];
+}
+
+export interface StepResult {
+  readonly image: StoredImage;
+  readonly isCached: boolean;
 }
 
 export interface BuildCacheOpts {
@@ -53,6 +60,8 @@ export interface BuildCacheModules {
  */
 export class BuildCache implements AsyncDisposable {
   readonly digests: KeptDigests;
+  /** The steps that builds look up or execute now, by cache key. */
+  readonly runningSteps = new SingleFlight<StepResult>();
   readonly #opts: BuildCacheOpts;
   readonly #modules: BuildCacheModules;
   readonly #folders: KeptFolders[];

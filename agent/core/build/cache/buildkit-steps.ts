@@ -5,8 +5,8 @@ import { configPlatform, formatPlatform } from '../../image/platform.ts';
 import { type NewImage, withoutEmptyFields, writeImage } from '../../image/write.ts';
 import { type Build, randomId } from '../build.ts';
 import type { StepReport } from '../report.ts';
-import type { StepResult } from '../step-results.ts';
 import type { StageConfig } from '../steps/metadata.ts';
+import type { StepResult } from './build-cache.ts';
 import { datedHistory, type StageLayers } from './stage-layers.ts';
 import type { LayerStep, StageState, StageSteps } from './stage-steps.ts';
 import { keyOf } from './step-key.ts';
@@ -69,7 +69,19 @@ export class BuildkitSteps implements StageSteps {
     this.#layers = { ...this.#layers, history: [...this.#layers.history, entry] };
   }
 
-  async #resultOf(key: string, step: LayerStep, report: StepReport): Promise<StepResult> {
+  /**
+   * If another build executes the same step, waits for it and uses its result. Two results of one step would give one of
+   * the images another digest in its next build.
+   */
+  #resultOf(key: string, step: LayerStep, report: StepReport): Promise<StepResult> {
+    const { modules, signal } = this.#build;
+    const work = (): Promise<StepResult> => this.#findOrExecute(key, step, report);
+    return this.#layers.usesCache
+      ? modules.cache.runningSteps.run(key, signal, () => undefined, work)
+      : work();
+  }
+
+  async #findOrExecute(key: string, step: LayerStep, report: StepReport): Promise<StepResult> {
     const found = this.#layers.usesCache ? await this.#find(key, report) : undefined;
     const image = found ?? (await this.#execute(key, step));
     this.#build.results.add(key, image);
