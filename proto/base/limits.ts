@@ -79,6 +79,9 @@ export const LIMITS = {
   taskHistoryPerSlotMax: 1_000,
   /** Published ports of one service. More than the 16,384 dynamic ports that media servers publish as a range. */
   portsPerServiceMax: 20_000,
+  /** Exclusive size limits of the data of secrets and configs, as in Docker Swarm. Such data fits in one log entry. */
+  secretBytesEnd: 500 * 1024,
+  configBytesEnd: 1000 * 1024,
   /** Named volumes that one node reports to the managers. A node runs at most 255 containers. */
   volumesPerNodeMax: 2_000,
   /** Status reports that an agent keeps while no manager is reachable. */

@@ -1,0 +1,160 @@
+import { existsSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { invalid } from '#proto/base/errors.ts';
+import { readMessages } from './compose-messages.ts';
+import { type ComposeOutput, type ComposeProgram, findCompose } from './compose-program.ts';
+import { type ComposeModel, parseModel, parseOutput } from './model.ts';
+import { servicesOf } from './project.ts';
+
+/** The options of `docker compose` that choose the files and their variables. */
+export interface LoadOpts {
+  /** `-` is the standard input. Without files, Compose looks for compose.yaml in `cwd` and the folders above. */
+  readonly files?: readonly string[] | undefined;
+  /** The name of the stack. By default, it is the project's name in Compose. */
+  readonly name?: string | undefined;
+  readonly profiles?: readonly string[] | undefined;
+  readonly envFiles?: readonly string[] | undefined;
+  readonly projectDirectory?: string | undefined;
+  readonly cwd: string;
+  readonly env: NodeJS.ProcessEnv;
+}
+
+const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
+/** A source such as `oci://…`, which Compose fetches. */
+const REMOTE = /^([a-z]+:\/\/|git@)/;
+
+/** Asks Docker Compose about the files of one project. */
+export class ComposeFiles {
+  /** The folder to which relative paths refer. */
+  readonly directory: string;
+  readonly #opts: LoadOpts;
+  readonly #program: ComposeProgram;
+  readonly #input: Uint8Array | undefined;
+
+  static async open(opts: LoadOpts): Promise<ComposeFiles> {
+    const program = await findCompose(opts);
+    return new ComposeFiles(
+      opts,
+      program,
+      opts.files?.includes('-') ? await buffer(process.stdin) : undefined,
+    );
+  }
+
+  private constructor(opts: LoadOpts, program: ComposeProgram, input: Uint8Array | undefined) {
+    this.#opts = withAbsolutePaths(opts);
+    this.#program = program;
+    this.#input = input;
+    this.directory = directoryOf(this.#opts);
+  }
+
+  get version(): string {
+    return this.#program.version;
+  }
+
+  config(): Promise<ComposeOutput> {
+    return this.#config([], this.#opts.cwd);
+  }
+
+  /** Returns the model of all profiles with its variables in place; undefined if Compose cannot print that. */
+  async uninterpolated(): Promise<unknown> {
+    const { succeeded, stdout } = await this.#config(['--no-interpolate'], this.#opts.cwd, ['*']);
+    return succeeded ? parseOutput(stdout) : undefined;
+  }
+
+  /** Returns by service the targets of the binds whose source is a relative path in the files. */
+  async relativeBinds(model: ComposeModel): Promise<Map<string, Set<string>>> {
+    const hasBinds = servicesOf(model).some(([, { volumes }]) =>
+      volumes?.some(({ type }) => type === 'bind'),
+    );
+    if (!hasBinds) return new Map();
+    // With this option, Compose looks for each `env_file` in its working directory.
+    const output = await this.#config(['--no-path-resolution'], this.directory);
+    return new Map(
+      servicesOf(parseModel(printed(output))).map(([name, { volumes = [] }]) => {
+        const binds = volumes.filter(({ type, source = '' }) => type === 'bind' && !/^[/~]/.test(source));
+        return [name, new Set(binds.map(({ target = '' }) => target))];
+      }),
+    );
+  }
+
+  /**
+   * Returns those of the variables that the shell or .env sets. Compose prints no values of secrets, so it is given a file that
+   * only interpolates them.
+   */
+  async variables(names: readonly string[]): Promise<Map<string, string>> {
+    const { env, envFiles = [], cwd } = this.#opts;
+    const values = new Map(
+      names.flatMap((name) => (typeof env[name] === 'string' ? [[name, env[name]]] : [])),
+    );
+    const others = names.filter((name) => !values.has(name) && /^[a-z_]\w*$/i.test(name));
+    if (others.length === 0) return values;
+    const input = JSON.stringify({
+      'x-values': others.map((name) => `\${${name}+=}\${${name}-}`),
+      services: {},
+    });
+    const args = ['--file=-', '--project-name=variables', `--project-directory=${this.directory}`];
+    const output = await this.#program.run([...args, ...options('env-file', envFiles), 'config'], {
+      cwd,
+      env,
+      input,
+    });
+    const { 'x-values': found } = parseModel(printed(output)) as ComposeModel & { 'x-values': unknown[] };
+    for (const [index, name] of others.entries()) {
+      const value = found[index];
+      if (value instanceof Uint8Array)
+        throw invalid(`the variable ${name} is not UTF-8 text: save its file as UTF-8`);
+      if (typeof value === 'string' && value.startsWith('=')) values.set(name, value.slice(1));
+    }
+    return values;
+  }
+
+  #config(flags: readonly string[], cwd: string, profiles = this.#opts.profiles): Promise<ComposeOutput> {
+    const { files, name, envFiles, projectDirectory, env } = this.#opts;
+    const args = [
+      ...options('file', files),
+      // Unlike the name of a stack, that of a project has no capital letters.
+      ...options('project-name', name === undefined ? [] : [name.toLowerCase()]),
+      ...options('profile', profiles),
+      ...options('env-file', envFiles),
+      ...options('project-directory', projectDirectory === undefined ? [] : [projectDirectory]),
+    ];
+    return this.#program.run([...args, 'config', ...flags], { cwd, env, input: this.#input });
+  }
+}
+
+function options(name: string, values: readonly string[] = []): string[] {
+  return values.map((value) => `--${name}=${value}`);
+}
+
+function printed({ succeeded, stdout, stderr }: ComposeOutput): string {
+  if (!succeeded) throw invalid(`Docker Compose cannot read the files: ${readMessages(stderr).error}`);
+  return stdout;
+}
+
+/** Also turns the variables of Compose that name files into options, so that it can run in another folder. */
+function withAbsolutePaths(opts: LoadOpts): LoadOpts {
+  const { cwd, env, files, envFiles, projectDirectory } = opts;
+  const absolute = (path: string): string => (path === '-' || REMOTE.test(path) ? path : resolve(cwd, path));
+  const listed = (text: string | undefined, separator: string): string[] =>
+    text ? text.split(separator) : [];
+  return {
+    ...opts,
+    files: (files?.length ? files : listed(env['COMPOSE_FILE'], env['COMPOSE_PATH_SEPARATOR'] || ':')).map(
+      absolute,
+    ),
+    envFiles: (envFiles?.length ? envFiles : listed(env['COMPOSE_ENV_FILES'], ',')).map(absolute),
+    projectDirectory: projectDirectory === undefined ? undefined : resolve(cwd, projectDirectory),
+  };
+}
+
+/** Compose does not print the project's folder, so this follows its rules. */
+function directoryOf({ cwd, files = [], projectDirectory }: LoadOpts): string {
+  if (projectDirectory !== undefined) return projectDirectory;
+  const first = files.find((file) => file.startsWith('/'));
+  if (files.length > 0) return first === undefined ? cwd : dirname(first);
+  for (let folder = cwd; ; folder = dirname(folder)) {
+    if (DEFAULT_FILES.some((name) => existsSync(join(folder, name)))) return folder;
+    if (folder === dirname(folder)) return cwd;
+  }
+}

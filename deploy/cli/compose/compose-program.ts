@@ -1,0 +1,58 @@
+import { spawn } from 'node:child_process';
+import { text } from 'node:stream/consumers';
+import { ShoalError } from '#proto/base/errors.ts';
+
+export interface RunOpts {
+  readonly cwd: string;
+  readonly env: NodeJS.ProcessEnv;
+  readonly input?: Uint8Array | string | undefined;
+}
+
+export interface ComposeOutput {
+  readonly succeeded: boolean;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** Docker Compose, as a plugin of docker's client or as a program of its own. */
+export interface ComposeProgram {
+  /** Such as `2.26.1`; `dev` in some builds. */
+  readonly version: string;
+  run(args: readonly string[], opts: RunOpts): Promise<ComposeOutput>;
+}
+
+const COMMANDS = [['docker', 'compose'], ['docker-compose']] as const;
+/** Compose may fetch the files of `include` from Git or a registry. */
+const RUN_MAX_MS = 300_000;
+
+/** Finds Compose 2 or later. Throws FAILED_PRECONDITION, with what to install, if there is none. */
+export async function findCompose(opts: RunOpts): Promise<ComposeProgram> {
+  let found = 'neither `docker compose` nor `docker-compose` works here';
+  for (const [program, ...first] of COMMANDS) {
+    const { succeeded, stdout } = await run(program, [...first, 'version', '--short'], opts);
+    const version = stdout.trim().replace(/^v/, '');
+    if (succeeded && !version.startsWith('1.'))
+      return { version, run: (args, runOpts) => run(program, [...first, ...args], runOpts) };
+    if (succeeded) found = `this machine has version ${version}`;
+  }
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    `Docker Compose 2 or later reads the Compose files, but ${found}. Install the package docker-compose (Debian 13), docker-compose-v2 (Ubuntu) or docker-compose-plugin (Docker's repository), or see https://docs.docker.com/compose/install/`,
+  );
+}
+
+async function run(
+  program: string,
+  args: readonly string[],
+  { cwd, env, input }: RunOpts,
+): Promise<ComposeOutput> {
+  const child = spawn(program, args, { cwd, env, timeout: RUN_MAX_MS, killSignal: 'SIGKILL' });
+  const ended = new Promise<string | undefined>((resolve) => {
+    child.on('error', (error) => resolve(error.message));
+    child.on('close', (_code, signal) => resolve(signal ? `${program} was ended by ${signal}` : undefined));
+  });
+  // A program that fails early does not read its input.
+  child.stdin.on('error', () => undefined).end(input);
+  const [stdout, stderr, failure] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
+  return { succeeded: child.exitCode === 0, stdout, stderr: failure ?? stderr };
+}

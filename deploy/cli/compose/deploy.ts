@@ -1,0 +1,123 @@
+import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { isAwaitedToComplete } from './dependencies.ts';
+import type { ServiceContext } from './project.ts';
+import { readFraction, readInteger, readNanoseconds } from './values.ts';
+
+/*
+ * Translates the section `deploy`, and the keys of a service that mean the same.
+ */
+
+const MODES = ['replicated', 'global', 'replicated-job', 'global-job'];
+
+function modeNameOf({ project, name, service }: ServiceContext): string {
+  const mode = service.deploy?.mode ?? 'replicated';
+  return isAwaitedToComplete(project.model, name) && !mode.endsWith('-job') ? `${mode}-job` : mode;
+}
+
+export function modeOf(context: ServiceContext): Json {
+  const { deploy, scale } = context.service;
+  const mode = modeNameOf(context);
+  const replicas =
+    readInteger(context, 'deploy.replicas', deploy?.replicas) ?? readInteger(context, 'scale', scale);
+  if (!MODES.includes(mode))
+    context.refuse('deploy.mode', `expected one of ${MODES.join(', ')}, found ${deploy?.mode}`);
+  if (mode.startsWith('global') && replicas !== undefined)
+    context.refuse(
+      'deploy.replicas',
+      'a global service has one task on each node: remove the number of replicas',
+    );
+  if (mode === 'global') return { Global: {} };
+  if (mode === 'global-job') return { GlobalJob: {} };
+  if (mode === 'replicated-job')
+    return { ReplicatedJob: { MaxConcurrent: replicas, TotalCompletions: replicas } };
+  return { Replicated: { Replicas: replicas } };
+}
+
+/** Returns `UpdateConfig` and `RollbackConfig`. If tasks can overlap, the new one starts first, so that no request fails. */
+export function updateConfigsOf(context: ServiceContext, canOverlap: boolean): Json {
+  const { update_config: update, rollback_config: rollback } = context.service.deploy ?? {};
+  if (modeNameOf(context).endsWith('-job')) {
+    if (update) context.warn('deploy.update_config', 'has no effect: the service is a job');
+    return { RollbackConfig: rollback && updateConfigOf(context, 'rollback_config', undefined) };
+  }
+  const order = canOverlap ? 'start-first' : undefined;
+  const rollsBack = update?.failure_action === 'rollback';
+  return {
+    UpdateConfig: (update ?? order) && updateConfigOf(context, 'update_config', order),
+    RollbackConfig:
+      rollback || (rollsBack && order)
+        ? updateConfigOf(context, 'rollback_config', update?.order ?? order)
+        : undefined,
+  };
+}
+
+function updateConfigOf(
+  context: ServiceContext,
+  section: 'update_config' | 'rollback_config',
+  order: string | undefined,
+): Json {
+  const config = context.service.deploy?.[section] ?? {};
+  const key = `deploy.${section}`;
+  return {
+    Parallelism: readInteger(context, `${key}.parallelism`, config.parallelism) ?? 1,
+    Delay: readNanoseconds(context, `${key}.delay`, config.delay),
+    FailureAction: config.failure_action,
+    Monitor: readNanoseconds(context, `${key}.monitor`, config.monitor),
+    MaxFailureRatio: readFraction(context, `${key}.max_failure_ratio`, config.max_failure_ratio),
+    Order: config.order ?? order,
+  };
+}
+
+/** Compose accepts the words of `restart` as conditions, too. */
+const CONDITIONS = new Map([
+  ['no', 'none'],
+  ['false', 'none'],
+  ['none', 'none'],
+  ['always', 'any'],
+  ['unless-stopped', 'any'],
+  ['any', 'any'],
+  ['on-failure', 'on-failure'],
+]);
+
+export function restartPolicyOf(context: ServiceContext): Json | undefined {
+  const { restart, deploy } = context.service;
+  const policy = deploy?.restart_policy;
+  if (policy === undefined) {
+    if (restart === undefined) return undefined;
+    const attempts = /^on-failure:(\d+)$/.exec(restart)?.[1];
+    if (attempts !== undefined) return { Condition: 'on-failure', MaxAttempts: Number(attempts) };
+    return { Condition: conditionOf(context, 'restart', restart) };
+  }
+  const key = 'deploy.restart_policy';
+  return {
+    Condition: conditionOf(context, `${key}.condition`, policy.condition ?? 'any'),
+    Delay: readNanoseconds(context, `${key}.delay`, policy.delay),
+    MaxAttempts: readInteger(context, `${key}.max_attempts`, policy.max_attempts),
+    Window: readNanoseconds(context, `${key}.window`, policy.window),
+  };
+}
+
+function conditionOf({ refuse }: ServiceContext, key: string, word: string): string | undefined {
+  const expected =
+    key === 'restart' ? 'no, always, unless-stopped, on-failure or on-failure:N' : 'none, on-failure or any';
+  if (!CONDITIONS.has(word)) refuse(key, `expected ${expected}, found ${JSON.stringify(word)}`);
+  return CONDITIONS.get(word);
+}
+
+export function placementOf(context: ServiceContext): Json {
+  const { deploy, platform } = context.service;
+  const { constraints, preferences, max_replicas_per_node } = deploy?.placement ?? {};
+  return {
+    Constraints: constraints,
+    Preferences: preferences?.map(({ spread }) => ({ Spread: { SpreadDescriptor: spread } })),
+    MaxReplicas: readInteger(context, 'deploy.placement.max_replicas_per_node', max_replicas_per_node),
+    Platforms: platform && [platformOf(platform)],
+  };
+}
+
+/** Reads `linux/arm64/v8`, `linux` or `arm64`. */
+function platformOf(platform: string): Json | undefined {
+  const [first, second] = platform.toLowerCase().split('/');
+  const hasOs = second !== undefined || first === 'linux' || first === 'windows';
+  return given(hasOs ? { OS: first, Architecture: second } : { OS: 'linux', Architecture: first });
+}

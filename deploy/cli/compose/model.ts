@@ -1,0 +1,248 @@
+import { parse } from 'yaml';
+
+/*
+ * The output of `docker compose config`, in which Compose has checked all keys and replaced short forms by long ones.
+ * Numbers are text here: see `parseModel`.
+ */
+
+export type Named<T> = Readonly<Record<string, T>>;
+type Texts = readonly string[];
+
+export interface ComposeModel {
+  readonly name: string;
+  readonly services?: Named<ComposeService>;
+  readonly networks?: Named<ComposeNetwork>;
+  readonly volumes?: Named<ComposeVolume>;
+  readonly secrets?: Named<ComposeData>;
+  readonly configs?: Named<ComposeData>;
+}
+
+export interface ComposeService {
+  readonly build?: ComposeBuild;
+  readonly cap_add?: Texts;
+  readonly cap_drop?: Texts;
+  readonly cgroup?: string;
+  readonly command?: Texts | null;
+  readonly configs?: readonly ComposeDataReference[];
+  readonly container_name?: string;
+  readonly cpu_period?: string;
+  readonly cpu_quota?: string;
+  readonly cpus?: string;
+  readonly depends_on?: Named<{ readonly condition?: string; readonly restart?: boolean }>;
+  readonly deploy?: ComposeDeploy;
+  readonly device_cgroup_rules?: Texts;
+  /** Releases before 2.29 print the short form. */
+  readonly devices?: readonly (string | ComposeDevice)[];
+  readonly dns?: Texts;
+  readonly dns_opt?: Texts;
+  readonly dns_search?: Texts;
+  readonly entrypoint?: Texts | null;
+  /** Null for a variable without a value that the shell does not have either. */
+  readonly environment?: Named<string | null>;
+  readonly extra_hosts?: Texts;
+  readonly gpus?: readonly ComposeDeviceRequest[];
+  readonly group_add?: Texts;
+  readonly healthcheck?: ComposeHealthcheck;
+  readonly hostname?: string;
+  readonly image?: string;
+  readonly init?: boolean;
+  readonly ipc?: string;
+  readonly isolation?: string;
+  readonly labels?: Named<string>;
+  readonly links?: Texts;
+  readonly logging?: { readonly driver?: string; readonly options?: Named<string> };
+  readonly mem_limit?: string;
+  readonly mem_reservation?: string;
+  readonly mem_swappiness?: string;
+  readonly memswap_limit?: string;
+  readonly network_mode?: string;
+  readonly networks?: Named<{ readonly aliases?: Texts; readonly driver_opts?: Named<string> } | null>;
+  readonly oom_score_adj?: string;
+  readonly pid?: string;
+  readonly pids_limit?: string;
+  readonly platform?: string;
+  readonly ports?: readonly ComposePort[];
+  readonly privileged?: boolean;
+  readonly pull_policy?: string;
+  readonly read_only?: boolean;
+  readonly restart?: string;
+  readonly runtime?: string;
+  readonly scale?: string;
+  readonly secrets?: readonly ComposeDataReference[];
+  readonly security_opt?: Texts;
+  readonly shm_size?: string;
+  readonly stdin_open?: boolean;
+  readonly stop_grace_period?: string;
+  readonly stop_signal?: string;
+  readonly sysctls?: Named<string>;
+  readonly tmpfs?: Texts;
+  readonly tty?: boolean;
+  readonly ulimits?: Named<string | { readonly soft?: string; readonly hard?: string }>;
+  readonly user?: string;
+  readonly volumes?: readonly ComposeMount[];
+  readonly volumes_from?: Texts;
+  readonly working_dir?: string;
+}
+
+export interface ComposeBuild {
+  readonly secrets?: readonly ComposeDataReference[];
+  readonly [key: string]: unknown;
+}
+
+export interface ComposeDeploy {
+  readonly mode?: string;
+  readonly replicas?: string;
+  readonly endpoint_mode?: string;
+  readonly labels?: Named<string>;
+  readonly update_config?: ComposeUpdate;
+  readonly rollback_config?: ComposeUpdate;
+  readonly resources?: { readonly limits?: ComposeResources; readonly reservations?: ComposeResources };
+  readonly restart_policy?: {
+    readonly condition?: string;
+    readonly delay?: string;
+    readonly max_attempts?: string;
+    readonly window?: string;
+  };
+  readonly placement?: {
+    readonly constraints?: Texts;
+    readonly preferences?: readonly { readonly spread?: string }[];
+    readonly max_replicas_per_node?: string;
+  };
+}
+
+export interface ComposeUpdate {
+  readonly parallelism?: string;
+  readonly delay?: string;
+  readonly failure_action?: string;
+  readonly monitor?: string;
+  readonly max_failure_ratio?: string;
+  readonly order?: string;
+}
+
+interface ComposeResources {
+  readonly cpus?: string;
+  readonly memory?: string;
+  readonly pids?: string;
+  readonly devices?: readonly ComposeDeviceRequest[];
+  readonly generic_resources?: readonly {
+    readonly discrete_resource_spec?: { readonly kind?: string; readonly value?: string };
+  }[];
+}
+
+export interface ComposeDevice {
+  readonly source?: string | undefined;
+  readonly target?: string | undefined;
+  readonly permissions?: string | undefined;
+}
+
+export interface ComposeDeviceRequest {
+  readonly capabilities?: Texts;
+  readonly driver?: string;
+  /** -1 for all. */
+  readonly count?: string;
+  readonly device_ids?: Texts;
+}
+
+export interface ComposeHealthcheck {
+  readonly disable?: boolean;
+  readonly test?: Texts;
+  readonly interval?: string;
+  readonly timeout?: string;
+  readonly retries?: string;
+  readonly start_period?: string;
+  readonly start_interval?: string;
+}
+
+export interface ComposePort {
+  readonly name?: string;
+  readonly mode?: string;
+  readonly host_ip?: string;
+  readonly target?: string;
+  /** A port, or a range such as `9000-9005`. */
+  readonly published?: string;
+  readonly protocol?: string;
+}
+
+export interface ComposeMount {
+  readonly type: string;
+  readonly source?: string;
+  readonly target?: string;
+  readonly read_only?: boolean;
+  readonly consistency?: string;
+  readonly bind?: {
+    readonly propagation?: string;
+    readonly create_host_path?: boolean;
+    readonly recursive?: string;
+  };
+  readonly volume?: { readonly nocopy?: boolean; readonly subpath?: string; readonly labels?: Named<string> };
+  readonly tmpfs?: { readonly size?: string; readonly mode?: string };
+  readonly image?: { readonly subpath?: string };
+}
+
+/** An item of a service's `secrets` or `configs`. */
+export interface ComposeDataReference {
+  readonly source: string;
+  readonly target?: string;
+  readonly uid?: string;
+  readonly gid?: string;
+  readonly mode?: string;
+  readonly 'x-shoal-environment'?: unknown;
+}
+
+/** What top-level networks, volumes, secrets and configs have in common. */
+export interface ComposeObject {
+  readonly name?: string;
+  readonly external?: boolean;
+  readonly labels?: Named<string>;
+}
+
+export interface ComposeNetwork extends ComposeObject {
+  readonly driver?: string;
+  readonly driver_opts?: Named<string>;
+  readonly internal?: boolean;
+  readonly attachable?: boolean;
+  readonly enable_ipv4?: boolean;
+  readonly enable_ipv6?: boolean;
+  readonly ipam?: {
+    readonly driver?: string;
+    readonly options?: Named<string>;
+    readonly config?: readonly {
+      readonly subnet?: string;
+      readonly gateway?: string;
+      readonly ip_range?: string;
+      readonly aux_addresses?: Named<string>;
+    }[];
+  };
+}
+
+export interface ComposeVolume extends ComposeObject {
+  readonly driver?: string;
+  readonly driver_opts?: Named<string>;
+}
+
+/** A top-level secret or config. */
+export interface ComposeData extends ComposeObject {
+  readonly file?: string;
+  readonly environment?: string;
+  readonly content?: string;
+  readonly driver?: string;
+  readonly template_driver?: string;
+}
+
+/**
+ * Parses YAML that Compose has printed. Numbers stay text, because Compose leaves some texts unquoted that look like numbers
+ * to other parsers, such as `0x` with 40 digits. Text that is not UTF-8 becomes a Uint8Array.
+ */
+export function parseOutput(yaml: string): unknown {
+  return parse(yaml, { schema: 'failsafe', customTags: ['null', 'bool', 'binary'], logLevel: 'error' });
+}
+
+/** Parses the output of `docker compose config`, which doubles every `$`. */
+export function parseModel(yaml: string): ComposeModel {
+  return parseOutput(yaml.replaceAll('$$', '$')) as ComposeModel;
+}
+
+/** Returns the entry with this name. Unlike an index, it does not find `constructor` or `toString`. */
+export function entryOf<T>(entries: Named<T> | undefined, name: string): T | undefined {
+  return entries !== undefined && Object.hasOwn(entries, name) ? entries[name] : undefined;
+}

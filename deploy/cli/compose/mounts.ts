@@ -1,0 +1,195 @@
+import { posix } from 'node:path';
+import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { type ComposeMount, entryOf } from './model.ts';
+import { objectNameOf, type Project, type ServiceContext, servicesOf, withStackLabel } from './project.ts';
+import { type BoundFile, boundFilesOf, derivedName } from './relative-binds.ts';
+import { readBytes, readMode, splitOnce } from './values.ts';
+
+export interface MountJson extends Json {
+  readonly Type: string;
+  readonly Source?: string | undefined;
+  readonly ReadOnly?: boolean | undefined;
+}
+
+/** A mount, and the service in whose `volumes` it is written. */
+interface OwnedMount {
+  readonly owner: string;
+  readonly mount: ComposeMount;
+}
+
+/** Returns the mounts of a service, and the configs that replace its relative binds. */
+export function mountsOf(context: ServiceContext): { mounts: MountJson[]; files: BoundFile[] } {
+  const { project, service } = context;
+  checkVolumesFrom(context);
+  const mounts: MountJson[] = [];
+  const files: BoundFile[] = [];
+  const owned = ownedMountsOf(project, context.name, []);
+  const targets = owned.map(({ mount }) => mount.target ?? '');
+  for (const { owner, mount } of owned) {
+    const { source = '', target = '' } = mount;
+    if (!project.relativeBinds.get(owner)?.has(target)) mounts.push(mountOf(context, { owner, mount }));
+    else {
+      const inner = targets.filter((other) => other !== target && isWithin(other, target));
+      files.push(
+        ...boundFilesOf(context, mount).filter(
+          (file) => !inner.some((other) => isWithin(file.target, other)),
+        ),
+      );
+      // As a bind would, an empty folder hides the image's files at the target.
+      if (project.paths.get(source)?.kind === 'folder')
+        mounts.push({ Type: 'tmpfs', Target: target, TmpfsOptions: { Mode: 0o755 } });
+    }
+  }
+  const tmpfs = (service.tmpfs ?? []).map((entry) => tmpfsOf(context, entry));
+  return { mounts: [...mounts, ...tmpfs], files };
+}
+
+function isWithin(path: string, folder: string): boolean {
+  return posix.join(path, '/').startsWith(posix.join(folder, '/'));
+}
+
+/** Returns the mounts of `volumes_from` and `volumes`. Of those with the same target, the last one counts. */
+function ownedMountsOf(project: Project, owner: string, visited: readonly string[]): OwnedMount[] {
+  const service = entryOf(project.model.services, owner);
+  if (service === undefined || visited.includes(owner)) return [];
+  const inherited = (service.volumes_from ?? []).flatMap((entry) => {
+    const [other, access] = splitOnce(entry, ':');
+    const found = ownedMountsOf(project, other, [...visited, owner]).filter(
+      ({ mount }) => mount.type !== 'tmpfs',
+    );
+    return access === 'ro'
+      ? found.map((each) => ({ ...each, mount: { ...each.mount, read_only: true } }))
+      : found;
+  });
+  const all = [...inherited, ...(service.volumes ?? []).map((mount) => ({ owner, mount }))];
+  return [...new Map(all.map((each) => [each.mount.target, each])).values()];
+}
+
+function checkVolumesFrom({ project, service, refuse, warn }: ServiceContext): void {
+  for (const entry of service.volumes_from ?? []) {
+    const [other] = splitOnce(entry, ':');
+    if (entry.startsWith('container:'))
+      refuse(
+        'volumes_from',
+        `expected a service, found ${entry}: mount its volumes by name, with \`external: true\``,
+      );
+    else if (ownedMountsOf(project, other, []).length === 0)
+      warn(
+        'volumes_from',
+        `has no effect: ${other} has no \`volumes\`. List there the folders that it shares`,
+      );
+  }
+}
+
+function mountOf(context: ServiceContext, { owner, mount }: OwnedMount): MountJson {
+  const { type, source, target, read_only, consistency, tmpfs, image } = mount;
+  const common = {
+    Type: type,
+    Source: source,
+    Target: target,
+    ReadOnly: read_only,
+    Consistency: consistency,
+  };
+  switch (type) {
+    case 'volume':
+      return {
+        ...common,
+        ...(source
+          ? namedVolumeOf(context.project, source, mount)
+          : anonymousVolumeOf(context, { owner, mount })),
+      };
+    case 'bind':
+      return { ...common, BindOptions: bindOptionsOf(context.project, mount) };
+    case 'tmpfs': {
+      const SizeBytes = readBytes(context, 'volumes.tmpfs.size', tmpfs?.size);
+      return {
+        ...common,
+        TmpfsOptions: tmpfs && { SizeBytes, Mode: readMode(context, 'volumes.tmpfs.mode', tmpfs.mode) },
+      };
+    }
+    case 'image':
+      return { ...common, ImageOptions: image && { Subpath: image.subpath } };
+    default:
+      context.refuse('volumes.type', `expected volume, bind, tmpfs or image, found ${type}`);
+      return { Type: 'tmpfs', Target: target };
+  }
+}
+
+function volumeOptionsOf({ volume }: ComposeMount): Json {
+  return { NoCopy: volume?.nocopy, Subpath: volume?.subpath, Labels: volume?.labels };
+}
+
+function namedVolumeOf(project: Project, key: string, mount: ComposeMount): Json {
+  const volume = entryOf(project.model.volumes, key) ?? {};
+  const own = {
+    Labels: withStackLabel(project, { ...volume.labels, ...mount.volume?.labels }),
+    DriverConfig: given({ Name: volume.driver, Options: volume.driver_opts }),
+  };
+  return {
+    Source: objectNameOf(project, key, volume),
+    VolumeOptions: { ...volumeOptionsOf(mount), ...(volume.external ? {} : own) },
+  };
+}
+
+/** A volume that another service shares through `volumes_from` needs a name. */
+function anonymousVolumeOf({ project, warn }: ServiceContext, { owner, mount }: OwnedMount): Json {
+  const sharers = servicesOf(project.model).flatMap(([, service]) => service.volumes_from ?? []);
+  if (sharers.some((entry) => splitOnce(entry, ':')[0] === owner)) {
+    const Labels = withStackLabel(project, mount.volume?.labels);
+    const Source = derivedName(project, owner, `${owner}:${mount.target}`);
+    return { Source, VolumeOptions: { ...volumeOptionsOf(mount), Labels } };
+  }
+  warn(
+    'volumes',
+    `each new task gets a new volume at ${mount.target}: to keep its data, give the volume a name`,
+  );
+  return { VolumeOptions: given(volumeOptionsOf(mount)) };
+}
+
+function bindOptionsOf({ createsHostPaths }: Project, { bind }: ComposeMount): Json | undefined {
+  if (bind === undefined) return undefined;
+  return given({
+    Propagation: bind.propagation,
+    CreateMountpoint: (bind.create_host_path ?? createsHostPaths) || undefined,
+    NonRecursive: bind.recursive === 'disabled' || undefined,
+    ReadOnlyNonRecursive: bind.recursive === 'writable' || undefined,
+    ReadOnlyForceRecursive: bind.recursive === 'readonly' || undefined,
+  });
+}
+
+const TMPFS_OPTIONS = ['size', 'mode', 'ro', 'exec', 'noexec', 'rw', 'nosuid', 'nodev'];
+
+/** Converts an item of `tmpfs`, such as `/run:size=64m,exec`. */
+function tmpfsOf(context: ServiceContext, entry: string): MountJson {
+  const [Target, list = ''] = splitOnce(entry, ':');
+  const options = new Map(list.split(',').flatMap((option) => (option ? [splitOnce(option, '=')] : [])));
+  for (const [name, value] of options)
+    if (!TMPFS_OPTIONS.includes(name) || value?.endsWith('%')) {
+      context.warn(
+        'tmpfs',
+        `the option ${name} of ${Target} has no effect: services have size in bytes, mode, ro and exec`,
+      );
+      options.delete(name);
+      // The folder belongs to root, so a mode that was meant for another owner would lock that one out.
+      if ((name === 'uid' || name === 'gid') && value !== '0') options.delete('mode');
+    }
+  const mode = options.get('mode');
+  const TmpfsOptions = given({
+    SizeBytes: readBytes(context, 'tmpfs', options.get('size')),
+    Mode: readMode(context, 'tmpfs', mode && `0${mode}`),
+    Options: options.has('exec') ? [['exec']] : undefined,
+  });
+  return { Type: 'tmpfs', Target, ReadOnly: options.has('ro') || undefined, TmpfsOptions };
+}
+
+/** Returns the names of the external volumes that services mount. One with a template differs for each task. */
+export function externalVolumesOf(project: Project): string[] {
+  const mounts = servicesOf(project.model).flatMap(([, service]) => service.volumes ?? []);
+  return Object.entries(project.model.volumes ?? {})
+    .filter(
+      ([key, { external }]) =>
+        external && mounts.some(({ type, source }) => type === 'volume' && source === key),
+    )
+    .map(([key, volume]) => objectNameOf(project, key, volume))
+    .filter((name) => !name.includes('{{'));
+}

@@ -1,0 +1,113 @@
+import type { NamedJson } from '#manager/api/deployments/json.ts';
+import { filled, given, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { sharesNamespace } from './container.ts';
+import { type ComposeNetwork, type ComposeService, entryOf } from './model.ts';
+import {
+  objectNameOf,
+  type Project,
+  type Report,
+  type ServiceContext,
+  servicesOf,
+  withoutDots,
+  withStackLabel,
+} from './project.ts';
+import { compareText, splitOnce } from './values.ts';
+
+export interface AttachmentJson {
+  readonly Target: string;
+  readonly Aliases?: readonly string[] | undefined;
+  readonly DriverOpts?: Json | undefined;
+}
+
+/** The networks that every node has. They have no DNS names. */
+const PREDEFINED = ['bridge', 'host', 'none'];
+const BRIDGE_OPTION = 'com.docker.network.bridge.';
+
+/** Returns the networks that the stack owns and its services use. */
+export function networksOf(project: Project, report: Report): NamedJson[] {
+  const used = new Set(servicesOf(project.model).flatMap(([, service]) => networkKeysOf(service)));
+  return [...used].sort(compareText).flatMap((key) => {
+    const network = entryOf(project.model.networks, key) ?? {};
+    if (network.external || PREDEFINED.includes(networkNameOf(project, key))) return [];
+    if (network.enable_ipv4 === false)
+      report.refuse(
+        `networks.${key}.enable_ipv4`,
+        'networks of the cluster always have IPv4: remove the key',
+      );
+    return {
+      Name: networkNameOf(project, key),
+      Labels: withStackLabel(project, network.labels),
+      Driver: network.driver === undefined || network.driver === 'bridge' ? 'overlay' : network.driver,
+      Options: optionsOf(key, network, report),
+      Internal: network.internal,
+      Attachable: network.attachable,
+      EnableIPv6: network.enable_ipv6,
+      IPAM: ipamOf(network),
+    };
+  });
+}
+
+function networkKeysOf({ network_mode, networks }: ComposeService): string[] {
+  return network_mode === undefined ? Object.keys(filled(networks) ?? { default: null }) : [];
+}
+
+function networkNameOf(project: Project, key: string): string {
+  const network = entryOf(project.model.networks, key);
+  const name = objectNameOf(project, key, network);
+  return network?.external ? name : withoutDots(name);
+}
+
+function optionsOf(key: string, { driver_opts = {} }: ComposeNetwork, report: Report): Json | undefined {
+  const options = Object.entries(driver_opts);
+  for (const [name] of options.filter(([each]) => each.startsWith(BRIDGE_OPTION)))
+    report.warn(`networks.${key}.driver_opts`, `${name} has no effect: the network is an overlay network`);
+  return given(Object.fromEntries(options.filter(([name]) => !name.startsWith(BRIDGE_OPTION))));
+}
+
+function ipamOf({ ipam = {} }: ComposeNetwork): Json | undefined {
+  return given({
+    Driver: ipam.driver,
+    Options: ipam.options,
+    Config: ipam.config?.map((config) => ({
+      Subnet: config.subnet,
+      Gateway: config.gateway,
+      IPRange: config.ip_range,
+      AuxiliaryAddresses: config.aux_addresses,
+    })),
+  });
+}
+
+/** Returns the networks of a service's tasks, in the order of `docker stack deploy`. */
+export function attachmentsOf(context: ServiceContext): AttachmentJson[] {
+  const { project, service } = context;
+  if (service.network_mode !== undefined) return attachmentsOfMode(context, service.network_mode);
+  return networkKeysOf(service)
+    .map((key) => {
+      const { aliases = [], driver_opts } = entryOf(service.networks, key) ?? {};
+      return { ...attachmentTo(context, networkNameOf(project, key), aliases), DriverOpts: driver_opts };
+    })
+    .sort((a, b) => compareText(a.Target, b.Target));
+}
+
+function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJson[] {
+  if (!sharesNamespace(mode)) return [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [])];
+  context.refuse(
+    'network_mode',
+    `tasks cannot share the network namespace of ${mode}: remove the key and reach it by its name instead of localhost, or run both programs in one service`,
+  );
+  return [];
+}
+
+function attachmentTo(context: ServiceContext, Target: string, aliases: readonly string[]): AttachmentJson {
+  if (PREDEFINED.includes(Target)) return { Target };
+  const names = [...aliases, context.name];
+  const further = new Set(furtherNamesOf(context).filter((name) => !names.includes(name)));
+  return { Target, Aliases: [...names, ...further] };
+}
+
+/** Returns the container's name, and the names that `links` of other services give this one. */
+function furtherNamesOf({ project, name, service }: ServiceContext): string[] {
+  const links = servicesOf(project.model).flatMap(([, other]) => other.links ?? []);
+  const linked = links.map((link) => splitOnce(link, ':')).filter(([target]) => target === name);
+  return [service.container_name, ...linked.map(([, alias]) => alias)].filter((each) => each !== undefined);
+}

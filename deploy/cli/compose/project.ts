@@ -1,0 +1,102 @@
+import type { Problem } from '#manager/api/deployments/json.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { ComposeModel, ComposeObject, ComposeService } from './model.ts';
+
+/** Everything that the translation reads. */
+export interface Project {
+  readonly stack: string;
+  readonly model: ComposeModel;
+  /** The folder to which relative paths refer. */
+  readonly directory: string;
+  /** By service: the targets of the binds whose source the file gives as a relative path. */
+  readonly relativeBinds: ReadonlyMap<string, ReadonlySet<string>>;
+  /** By absolute path. */
+  readonly paths: ReadonlyMap<string, LocalPath>;
+  /** The variables that secrets and configs name, if they are set. */
+  readonly variables: ReadonlyMap<string, string>;
+  /** The value of `create_host_path` where Compose has printed `bind` without it. */
+  readonly createsHostPaths: boolean;
+}
+
+export interface LocalFile {
+  readonly kind: 'file';
+  readonly data: Uint8Array;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** What the client has found at a path. The `reason` continues a sentence that begins with the path. */
+export type LocalPath =
+  | LocalFile
+  | { readonly kind: 'folder'; readonly files: ReadonlyMap<string, LocalFile> }
+  | { readonly kind: 'unusable'; readonly reason: string };
+
+/** Takes the problems and warnings of one service, or of the top level. */
+export interface Report {
+  refuse(key: string, message: string): void;
+  warn(key: string, message: string): void;
+}
+
+/** Collects the problems and warnings of a project, each once. */
+export class Findings {
+  readonly #problems = new Map<string, Problem>();
+  readonly #warnings = new Map<string, Problem>();
+
+  get problems(): Problem[] {
+    return [...this.#problems.values()];
+  }
+
+  get warnings(): Problem[] {
+    return [...this.#warnings.values()];
+  }
+
+  reportFor(service?: string): Report {
+    const addTo = (found: Map<string, Problem>) => (Key: string, Message: string) => {
+      const problem = {
+        ...(service === undefined ? {} : { Service: service }),
+        ...(Key === '' ? {} : { Key }),
+        Message,
+      };
+      found.set(JSON.stringify(problem), problem);
+    };
+    return { refuse: addTo(this.#problems), warn: addTo(this.#warnings) };
+  }
+}
+
+/** One service during its translation. */
+export interface ServiceContext extends Report {
+  readonly project: Project;
+  /** The name in the Compose file. */
+  readonly name: string;
+  readonly service: ComposeService;
+}
+
+export function servicesOf({ services = {} }: ComposeModel): [name: string, service: ComposeService][] {
+  return Object.entries(services);
+}
+
+/** Replaces dots, which Compose allows in the names of services and networks, and the cluster does not. */
+export function withoutDots(name: string): string {
+  return name.replaceAll('.', '-');
+}
+
+export function serviceNameOf({ stack }: Project, name: string): string {
+  return `${stack}_${withoutDots(name)}`;
+}
+
+/**
+ * Returns the name in the cluster of a network, volume, secret or config. A name that Compose has derived from the project's
+ * is derived from the stack's instead, which may have capital letters.
+ */
+export function objectNameOf({ stack, model }: Project, key: string, object: ComposeObject = {}): string {
+  if (object.external) return object.name ?? key;
+  return object.name === undefined || object.name === `${model.name}_${key}`
+    ? `${stack}_${key}`
+    : object.name;
+}
+
+export function withStackLabel({ stack }: Project, labels: LabelMap = {}): LabelMap {
+  return { ...labels, [STACK_LABEL]: stack };
+}

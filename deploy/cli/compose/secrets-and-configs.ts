@@ -1,0 +1,116 @@
+import { relative } from 'node:path';
+import type { NamedJson } from '#manager/api/deployments/json.ts';
+import { LIMITS } from '#proto/base/limits.ts';
+import type { Compose as Json } from '../import-swarm/compose-values.ts';
+import { type ComposeData, type ComposeDataReference, entryOf } from './model.ts';
+import {
+  objectNameOf,
+  type Project,
+  type Report,
+  type ServiceContext,
+  servicesOf,
+  withStackLabel,
+} from './project.ts';
+import { readMode } from './values.ts';
+
+export type DataSection = 'secrets' | 'configs';
+
+/** A reference to a secret or config: the object's name, and the fields that say where the task gets it. */
+export interface DataUse {
+  readonly name: string;
+  readonly target: Json;
+}
+
+const MODE_DEFAULT = 0o444;
+/** Secrets and configs cannot be empty, so an empty file is stored as a template that yields nothing. */
+const EMPTY_DATA = { Data: Buffer.from('{{""}}').toString('base64'), Templating: { Name: 'golang' } };
+
+/** Returns the secrets or configs that the stack owns and its services use. Those of builds stay on the client. */
+export function dataObjectsOf(project: Project, section: DataSection, report: Report): NamedJson[] {
+  const used = servicesOf(project.model).flatMap(([, service]) => service[section] ?? []);
+  return Object.entries(project.model[section] ?? {}).flatMap(([key, object]) => {
+    if (object.external || object.driver || !used.some(({ source }) => source === key)) return [];
+    const data = dataOf(project, `${section}.${key}`, object, report);
+    const bytesEnd = section === 'secrets' ? LIMITS.secretBytesEnd : LIMITS.configBytesEnd;
+    const fits = data.length < bytesEnd;
+    if (!fits)
+      report.refuse(`${section}.${key}`, `expected less than ${bytesEnd} bytes, found ${data.length}`);
+    return {
+      Name: objectNameOf(project, key, object),
+      Labels: withStackLabel(project, object.labels),
+      Templating: object.template_driver && { Name: object.template_driver },
+      ...dataFieldsOf(fits ? data : new Uint8Array()),
+    };
+  });
+}
+
+export function dataFieldsOf(data: Uint8Array): Json {
+  return data.length === 0 ? EMPTY_DATA : { Data: Buffer.from(data).toString('base64') };
+}
+
+/** Data that is refused counts as empty, so that the managers can still check the services that use it. */
+function dataOf(project: Project, key: string, object: ComposeData, report: Report): Uint8Array {
+  const { file, environment, content = '' } = object;
+  if (file !== undefined)
+    return readFile(project, file, (message) => report.refuse(`${key}.file`, message)) ?? new Uint8Array();
+  if (environment === undefined) return Buffer.from(content);
+  return Buffer.from(
+    readVariable(project, environment, (message) => report.refuse(`${key}.environment`, message)),
+  );
+}
+
+export function readVariable(project: Project, name: string, refuse: (message: string) => void): string {
+  const value = project.variables.get(name);
+  if (value === undefined) refuse(`the variable ${name} is not set: set it in the shell or in .env`);
+  return value ?? '';
+}
+
+export function readFile(
+  project: Project,
+  path: string,
+  refuse: (message: string) => void,
+): Uint8Array | undefined {
+  const found = project.paths.get(path);
+  if (found?.kind === 'file') return found.data;
+  refuse(
+    `expected a file, but ${shownPath(project, path)} ${found?.kind === 'unusable' ? found.reason : 'is a folder'}`,
+  );
+  return undefined;
+}
+
+/** Returns a path inside the project's folder as the file would name it, such as `./conf/app.ini`. */
+export function shownPath({ directory }: Project, path: string): string {
+  const inside = relative(directory, path);
+  if (inside === '') return '.';
+  return inside === '..' || inside.startsWith('../') ? path : `./${inside}`;
+}
+
+export function dataUsesOf(context: ServiceContext, section: DataSection): DataUse[] {
+  const { project, service } = context;
+  return (service[section] ?? []).map((reference) => ({
+    name: objectNameOf(project, reference.source, entryOf(project.model[section], reference.source)),
+    target: (section === 'secrets' && variableOf(context, reference)) || fileOf(context, section, reference),
+  }));
+}
+
+function variableOf({ refuse }: ServiceContext, reference: ComposeDataReference): Json | undefined {
+  const Name = reference['x-shoal-environment'];
+  if (typeof Name === 'string' && /^[^=\s]+$/.test(Name)) return { Environment: { Name } };
+  if (Name !== undefined)
+    refuse(
+      'secrets.x-shoal-environment',
+      `expected the name of a variable for ${reference.source}, such as DB_PASSWORD`,
+    );
+  return undefined;
+}
+
+/** The default target is written as `docker stack deploy` writes it, because templates refer to a file by its target. */
+function fileOf(context: ServiceContext, section: DataSection, reference: ComposeDataReference): Json {
+  const { source, target = source, uid = '0', gid = '0' } = reference;
+  const isDefault = section === 'secrets' && target === `/run/secrets/${source}`;
+  const Mode = readMode(context, `${section}.mode`, reference.mode) ?? MODE_DEFAULT;
+  for (const [key, id] of Object.entries({ uid, gid }))
+    if (!/^\d+$/.test(id))
+      context.refuse(`${section}.${key}`, `expected a number, found ${JSON.stringify(id)}`);
+  return { File: { Name: isDefault ? source : target, UID: uid, GID: gid, Mode } };
+}

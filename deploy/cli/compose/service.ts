@@ -1,0 +1,125 @@
+import { checkLogOptions, LOG_DRIVERS } from '#agent/core/logs/options.ts';
+import type { NamedJson } from '#manager/api/deployments/json.ts';
+import { messageOf } from '#proto/base/errors.ts';
+import { filled, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { IMAGE_LABEL } from '../import-swarm/stack-names.ts';
+import { containerOf } from './container.ts';
+import { dependencyLabelOf } from './dependencies.ts';
+import { modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
+import { devicesOf } from './devices.ts';
+import { type MountJson, mountsOf } from './mounts.ts';
+import { type AttachmentJson, attachmentsOf } from './networks.ts';
+import { type PortJson, portsOf } from './ports.ts';
+import { type ServiceContext, serviceNameOf, withStackLabel } from './project.ts';
+import { resourcesOf } from './resources.ts';
+import { type DataUse, dataUsesOf } from './secrets-and-configs.ts';
+import { compareText } from './values.ts';
+
+/** What the tasks of a service hold on their node. */
+interface Claims {
+  readonly mounts: readonly MountJson[];
+  readonly ports: readonly PortJson[];
+  readonly networks: readonly AttachmentJson[];
+  readonly devices: readonly Json[];
+}
+
+/** Returns the spec of a service, and the configs that replace its relative binds. */
+export function serviceOf(context: ServiceContext): { spec: NamedJson; configs: NamedJson[] } {
+  const { project, service } = context;
+  const { mounts, files } = mountsOf(context);
+  const claims = {
+    mounts,
+    ports: portsOf(context),
+    networks: attachmentsOf(context),
+    devices: devicesOf(context),
+  };
+  const Image = imageOf(context);
+  checkPullPolicy(context);
+  const labels = { ...service.deploy?.labels, ...dependencyLabelOf(context), [IMAGE_LABEL]: Image };
+  const spec = {
+    Name: serviceNameOf(project, context.name),
+    Labels: withStackLabel(project, labels),
+    TaskTemplate: {
+      ContainerSpec: {
+        Image,
+        ...containerOf(context),
+        Mounts: filled(mounts),
+        Devices: filled(claims.devices),
+        Secrets: referencesOf('SecretName', dataUsesOf(context, 'secrets')),
+        Configs: referencesOf('ConfigName', [
+          ...dataUsesOf(context, 'configs'),
+          ...files.map(({ use }) => use),
+        ]),
+      },
+      Resources: resourcesOf(context),
+      RestartPolicy: restartPolicyOf(context),
+      Placement: placementOf(context),
+      Networks: claims.networks,
+      LogDriver: logDriverOf(context),
+    },
+    Mode: modeOf(context),
+    ...updateConfigsOf(context, canOverlap(context, claims)),
+    EndpointSpec: { Mode: service.deploy?.endpoint_mode?.toLowerCase(), Ports: filled(claims.ports) },
+  };
+  return { spec, configs: files.map(({ config }) => config) };
+}
+
+/** A service that is only built has the image name that Compose gives it, as far as that is a valid one. */
+export function imageOf({ project, name, service }: ServiceContext): string {
+  return (
+    service.image ?? `${project.model.name}-${name}`.toLowerCase().replace(/[._-]*[._][._-]+|-+[._]/g, '-')
+  );
+}
+
+function checkPullPolicy({ service, warn }: ServiceContext): void {
+  const { pull_policy: policy, build } = service;
+  if (policy === undefined || (build ? ['build', 'never'] : ['always']).includes(policy)) return;
+  warn(
+    'pull_policy',
+    `${policy} has no effect: each deployment ${build ? 'builds the image' : 'looks the tag up'}`,
+  );
+}
+
+function referencesOf(field: 'SecretName' | 'ConfigName', uses: readonly DataUse[]): Json[] | undefined {
+  const sorted = uses.toSorted((a, b) => compareText(a.name, b.name));
+  return filled(sorted.map(({ name, target }) => ({ [field]: name, ...target })));
+}
+
+function logDriverOf({ service, warn, refuse }: ServiceContext): Json | undefined {
+  const { driver, options } = service.logging ?? {};
+  if (driver === undefined && options === undefined) return undefined;
+  const Name = driver ?? 'json-file';
+  if (!LOG_DRIVERS.includes(Name)) {
+    warn(
+      'logging.driver',
+      `${Name} is not implemented, so the node's log driver is used. Shoal has ${LOG_DRIVERS.join(', ')}`,
+    );
+    return undefined;
+  }
+  try {
+    checkLogOptions({ LogConfig: { Type: Name, Config: options ?? {} } });
+  } catch (error) {
+    refuse('logging.options', messageOf(error));
+  }
+  return { Name, Options: options };
+}
+
+/** Whether an old and a new task can run at once, also if the cluster has one node. */
+function canOverlap({ service }: ServiceContext, { mounts, ports, networks, devices }: Claims): boolean {
+  const { placement, resources } = service.deploy ?? {};
+  const obstacles = [
+    mounts.some(
+      ({ Type, Source, ReadOnly }) => (Type === 'volume' || Type === 'bind') && Source && !ReadOnly,
+    ),
+    ports.some(({ PublishMode }) => PublishMode === 'host'),
+    networks.some(({ Target }) => Target === 'host'),
+    devices.length > 0,
+    service.privileged,
+    service.pid === 'host' || service.ipc === 'host',
+    // The new task might wait for ever for the room that the old one takes.
+    placement?.max_replicas_per_node,
+    filled(resources?.reservations),
+    service.mem_reservation,
+  ];
+  return !obstacles.some(Boolean);
+}
