@@ -72,10 +72,12 @@ async function statusOf(client: Client, serviceId: string): Promise<ApiService> 
 function isConverged({ ServiceStatus, UpdateStatus, Spec: { Mode } }: ApiService): boolean {
   if (ServiceStatus === undefined) return false;
   const { RunningTasks, DesiredTasks, CompletedTasks = 0 } = ServiceStatus;
-  if (Mode.ReplicatedJob) return CompletedTasks >= Mode.ReplicatedJob.TotalCompletions;
-  if (Mode.GlobalJob) return DesiredTasks === 0 && CompletedTasks > 0;
   const state = UpdateStatus?.State ?? 'completed';
   if (state.endsWith('paused')) throw new Error(`update ${state}: ${UpdateStatus?.Message}`);
+  // A job with this status has no run to wait for, such as a scheduled one.
+  if ((Mode.ReplicatedJob || Mode.GlobalJob) && UpdateStatus?.State === 'completed') return true;
+  if (Mode.ReplicatedJob) return CompletedTasks >= Mode.ReplicatedJob.TotalCompletions;
+  if (Mode.GlobalJob) return DesiredTasks === 0 && CompletedTasks > 0;
   const idle = state === 'completed' || state === 'rollback_completed';
   return idle && RunningTasks === DesiredTasks;
 }

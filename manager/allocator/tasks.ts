@@ -2,8 +2,8 @@ import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type { NetworkAttachment, Service, Task } from '#proto/types/objects.ts';
 import type { NetworkAttachmentConfig } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import type { Controller, Usage } from '../orchestrator/controller.ts';
-import { whyWaiting } from '../orchestrator/dependencies/waiting.ts';
+import type { Controller, ReconcileContext } from '../orchestrator/controller.ts';
+import { waitOfFirstTasks } from '../orchestrator/dependencies/waiting.ts';
 import { blockedTaskChange, type Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { AddressBook } from './address-book.ts';
@@ -17,8 +17,9 @@ import { whyNoEndpoint } from './services.ts';
  */
 export const taskAllocator: Controller = {
   name: 'tasks',
-  plan(view, { nowMs, scope, usage }) {
-    const attachments = new Attachments(view, usage);
+  plan(view, context) {
+    const { nowMs, scope } = context;
+    const attachments = new Attachments(view, context);
     const changes: Change[] = [];
     const created = [...scope.services].flatMap((id) =>
       view.tasks.lazyByService(id).filter((task) => task.state === TaskState.New && !isAskedToStop(task)),
@@ -28,20 +29,23 @@ export const taskAllocator: Controller = {
       if (typeof networks !== 'string') changes.push({ kind: 'allocateTask', taskId: task.id, networks });
       else if (networks !== task.status.error) changes.push(blockedTaskChange(task, networks, nowMs));
     }
-    return { changes };
+    const { waitsUntilMs } = attachments;
+    return { changes, ...(Number.isFinite(waitsUntilMs) && { requeueAtMs: waitsUntilMs }) };
   },
 };
 
 class Attachments {
+  /** When the first wait for a dependency ends by itself. */
+  waitsUntilMs = Number.POSITIVE_INFINITY;
   readonly #view: StoreView;
-  readonly #usage: Usage;
+  readonly #context: ReconcileContext;
   readonly #addresses: AddressBook;
   readonly #reasons = new Map<ServiceId, string>();
 
-  constructor(view: StoreView, usage: Usage) {
+  constructor(view: StoreView, context: ReconcileContext) {
     this.#view = view;
-    this.#usage = usage;
-    this.#addresses = new AddressBook(view, usage);
+    this.#context = context;
+    this.#addresses = new AddressBook(view, context.usage);
   }
 
   /** The network attachments of a task, or the reason why it cannot have them yet. */
@@ -66,14 +70,20 @@ class Attachments {
   #whyNot(service: Service): string {
     const known = this.#reasons.get(service.id);
     if (known !== undefined) return known;
-    const reason = whyWaiting(this.#view, service) ?? this.#whyNoEndpoint(service);
+    const reason = this.#whyWaiting(service) ?? this.#whyNoEndpoint(service);
     this.#reasons.set(service.id, reason);
     return reason;
   }
 
+  #whyWaiting(service: Service): string | undefined {
+    const wait = waitOfFirstTasks(this.#view, service, this.#context);
+    this.waitsUntilMs = Math.min(this.waitsUntilMs, wait?.untilMs ?? this.waitsUntilMs);
+    return wait?.failure === undefined ? wait?.reason : `${wait.reason}, but ${wait.failure}`;
+  }
+
   #whyNoEndpoint(service: Service): string {
     if (service.endpoint !== undefined) return '';
-    const why = whyNoEndpoint(this.#view, service, this.#usage);
+    const why = whyNoEndpoint(this.#view, service, this.#context.usage);
     return why ?? `service ${service.spec.name} has no endpoint yet`;
   }
 

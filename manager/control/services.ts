@@ -5,6 +5,7 @@ import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import { newId, type ServiceId } from '#proto/types/ids.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import {
@@ -18,6 +19,7 @@ import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
 import { ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
+import { SCHEDULED, shownUpdateOf } from '../orchestrator/updates/shown-status.ts';
 import { stableVersionOf, withStableRevision } from '../orchestrator/updates/stable-revision.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
@@ -180,12 +182,21 @@ const NOT_UPDATED = { state: 'completed', startedAtMs: 0, message: '', targetVer
 export function specUpdateChanges(view: StoreView, service: Service, spec: ServiceSpec): Change[] {
   const { id, update, spec: before } = service;
   const change: Change = { kind: 'putService', service: { id, spec } };
+  if (isScheduled(spec) && sameValue(before, spec)) return [change, ...afterForcedRun(view, service)];
   if (update?.state !== 'paused' && update?.state !== 'rollback_paused') return [change];
   const state = new ServiceState(view, service);
   const isDone = outdatedSlots(state).length === 0 && state.slots.every(isUp);
   if (isScaledOnly(before, spec) && !isDone) return [change];
   const resumed = withStableRevision(state, NOT_UPDATED, stableVersionOf(state, update));
   return [change, { kind: 'setUpdateStatus', serviceId: id, update: resumed }];
+}
+
+/** Returns the change that keeps the client of an update without a change from waiting for a run that a user forced before. */
+function afterForcedRun(view: StoreView, service: Service): Change[] {
+  if (shownUpdateOf(view, service)?.state === 'completed') return [];
+  const { id: serviceId, specVersion: targetVersion, updatedAtMs } = service;
+  const update = { ...NOT_UPDATED, message: SCHEDULED, startedAtMs: updatedAtMs, completedAtMs: updatedAtMs };
+  return [{ kind: 'setUpdateStatus', serviceId, update: { ...update, targetVersion } }];
 }
 
 function isScaledOnly(before: ServiceSpec, after: ServiceSpec): boolean {

@@ -5,6 +5,7 @@ import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Scope } from '../orchestrator/controller.ts';
+import { isUpdateHeld } from '../orchestrator/dependencies/waiting.ts';
 import { volumesInScope } from '../orchestrator/in-scope.ts';
 import { tasksAwaitingRelease } from '../orchestrator/release.ts';
 import { isGone } from '../orchestrator/slots.ts';
@@ -40,8 +41,8 @@ export class PendingWork {
   readonly #nodeTimers = new RequeueTimers<NodeId>();
   readonly #volumeTimers = new RequeueTimers<string>();
   /**
-   * Services with tasks that have no address or node. Any change may free an address or a node, so each change requeues
-   * them.
+   * Services with tasks that have no address or node, or whose update waits for a dependency. Any change may end the wait, so
+   * each change requeues them.
    */
   readonly #unplaced = new Set<ServiceId>();
   /** Volumes that have to leave their node and wait for a target or for their turn, with their users. Also requeued by each change. */
@@ -127,7 +128,7 @@ export class PendingWork {
     for (const id of services) {
       const tasks = view.tasks.lazyByService(id);
       const isUnplaced = tasks.some((task) => task.state < TaskState.Assigned && !isAskedToStop(task));
-      this.#unplaced[isUnplaced ? 'add' : 'delete'](id);
+      this.#unplaced[isUnplaced || isUpdateHeld(view, id) ? 'add' : 'delete'](id);
       this.#stopping[tasksAwaitingRelease(view, id).length > 0 ? 'add' : 'delete'](id);
     }
   }

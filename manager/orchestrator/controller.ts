@@ -49,6 +49,8 @@ export interface ReconcileContext extends Observations {
   readonly nowMs: number;
   readonly scope: Scope;
   readonly usage: Usage;
+  /** The pass is part of a forecast: no client writes further services, and updates do not wait for dependencies. */
+  readonly isForecast?: boolean;
 }
 
 /** The load of tasks, as measured by their nodes. */

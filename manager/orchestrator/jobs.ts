@@ -51,6 +51,26 @@ export function resultOfRun(state: ServiceState, nowMs: number): 'completed' | '
   return open.every((tasks) => hasGivenUp(state, tasks, nowMs)) ? 'failed' : undefined;
 }
 
+/** If the restart policy sets no limit, a slot that has failed this often is not expected to complete. */
+const FAILURES_MAX = 3;
+
+/**
+ * Returns the last failed task of a slot of the current run that the restart policy has given up; undefined if there is none.
+ * With `countsRestarts`, also that of a slot that keeps failing.
+ */
+export function failedTaskOf(state: ServiceState, countsRestarts: boolean): Task | undefined {
+  const isEndless = countsRestarts && !state.service.spec.task.restart?.maxAttempts;
+  const failed = jobSlots(state)
+    .map((slot) => tasksOfRun(state, slot))
+    .filter((tasks) => !tasks.some(isComplete))
+    .find(
+      (tasks) =>
+        hasGivenUp(state, tasks, 0) ||
+        (isEndless && tasks.some(({ attempt = 0 }) => attempt >= FAILURES_MAX)),
+    );
+  return failed?.findLast(endedByItself) ?? failed?.at(-1);
+}
+
 /** Whether the run in progress is stuck: no node suits it, or a task of an unfinished slot has failed or found no node. */
 export function isRunHeldUp(state: ServiceState): boolean {
   const slots = jobSlots(state).map((slot) => tasksOfRun(state, slot));

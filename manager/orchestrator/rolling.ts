@@ -1,6 +1,7 @@
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
+import { waitOfUpdate } from './dependencies/waiting.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { mayRebalanceAtMs, slotsToMove } from './rebalancing.ts';
@@ -31,12 +32,13 @@ export const rollingController: Controller = {
   },
 };
 
-function planService(state: ServiceState, { nowMs, usage }: ReconcileContext): Plan {
+function planService(state: ServiceState, context: ReconcileContext): Plan {
+  const { nowMs, usage } = context;
   const progress: Progress = { state, config: updateConfigOf(state.service), nowMs };
   const moves = planMoves(progress);
   // If a move is planned, the update continues in the next round, which counts the moving slot as busy.
   if (moves.changes.length > 0) return moves;
-  return joinPlans([moves, planUpdate(progress), planRebalancing(progress, usage)]);
+  return joinPlans([moves, planUpdate(progress, context), planRebalancing(progress, usage)]);
 }
 
 function planMoves(progress: Progress): Plan {
@@ -73,14 +75,15 @@ function isMisplaced(state: ServiceState, slot: Slot): boolean {
 }
 
 /**
- * Replaces slots with an old spec unless the update is paused. Also after the update has completed: a node that was
- * down may come back with old tasks.
+ * Replaces slots with an old spec unless the update is paused or waits for its dependencies. Also after the update has
+ * completed: a node that was down may come back with old tasks.
  */
-function planUpdate(progress: Progress): Plan {
+function planUpdate(progress: Progress, context: ReconcileContext): Plan {
   const { state } = progress;
   const status = state.service.update;
   if (status === undefined || status.targetVersion !== state.service.specVersion) return EMPTY_PLAN;
   if (status.state === 'paused' || status.state === 'rollback_paused') return EMPTY_PLAN;
+  if (waitOfUpdate(state, context) !== undefined) return EMPTY_PLAN;
   const ready = outdatedSlots(state).filter(({ key }) => !state.awaitsMove(key));
   const outdated = inOrder(ready).slice(0, replaceableSlots(state));
   return replaceSlots(progress, outdated, true, (slot) => blocksUpdateUntilMs(progress, status, slot));

@@ -20,6 +20,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
+import { isWrittenInOrder } from './dependencies/origin.ts';
 import { type PlacementCheck, placementCheckOf } from './placement.ts';
 import { decodeSlot, endedByItself, groupBySlot, isGone, lastToLeave, newestOf, type Slot } from './slots.ts';
 import { Deadline } from './updates/deadline.ts';
@@ -117,7 +118,7 @@ export class ServiceState {
     if (task.nodeId !== undefined && isGone(node)) return 'lost';
     if (node === undefined && this.#needsCurrentSpec(task)) return 'unsuitable';
     const isWaiting = this.#waitingSlots.has(slotKeyOf(task)) || this.awaitsMove(task.slot);
-    // While a slot waits for the update's canaries or for a move, it keeps the old spec, so that placement applies to it.
+    // While a slot waits for dependencies, canaries or a move, it keeps the old spec, so that placement applies to it.
     const specVersion = isWaiting ? task.specVersion : undefined;
     if (node !== undefined && !this.#hasDataOn(node, task.slot, specVersion)) {
       if (node.spec.availability === 'drain') return 'drained';
@@ -198,10 +199,20 @@ export class ServiceState {
     return (active.length > 0 ? active : tasks.slice(-1)).every((task) => this.isOutdated(task));
   }
 
-  /** The outdated slots while the update waits for its canaries: their tasks keep the spec that they have. */
+  /** Whether the update to the current spec is subject to the service's dependencies, and has created no task yet. */
+  get awaitsDependencies(): boolean {
+    const { view, service } = this;
+    if (settingsOf(service.spec).dependsOn === undefined || isJob(service.spec.mode)) return false;
+    if (currentUpdateOf(service)?.state === 'completed') return false;
+    const newest = this.tasks.reduce((max, { specVersion }) => Math.max(max, specVersion), 0);
+    const isOld = this.tasks.some((task) => task.specVersion === newest && this.isOutdated(task));
+    return isOld && !isWrittenInOrder(view, service);
+  }
+
+  /** The outdated slots while the update waits for its dependencies or canaries: their tasks keep the spec that they have. */
   get #waitingSlots(): ReadonlyMap<SlotKey, Slot> {
     this.#waiting ??= new Map(
-      openCanaryOf(this.service) === undefined
+      openCanaryOf(this.service) === undefined && !this.awaitsDependencies
         ? []
         : this.slots.filter((slot) => this.isOutdatedSlot(slot)).map((slot) => [slot.key, slot]),
     );
@@ -210,8 +221,8 @@ export class ServiceState {
 
   /**
    * Returns the spec version for a task that is created outside the update, such as by a restart or by scaling. Omit `slot`
-   * for a new slot. While the update waits for its canaries, or the slot for a move, this is an old version. An empty result
-   * means the current version.
+   * for a new slot. While the update waits for its dependencies or canaries, or the slot for a move, this is an old version. An
+   * empty result means the current version.
    */
   versionFor(slot?: Slot): { readonly specVersion?: number } {
     const last = slot && this.hasVolumes && !isJob(this.service.spec.mode) ? lastToLeave(slot) : undefined;

@@ -3,6 +3,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
+import { type Wait, waitOfUpdate } from './dependencies/waiting.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { isRollback, openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
@@ -18,6 +19,7 @@ import {
   updatedSlots,
 } from './update-progress.ts';
 import { type CanaryErrors, canaryErrorsOf, MEASURED_EVERY_MS } from './updates/canary-errors.ts';
+import { ROLLED_BACK } from './updates/rollbacks.ts';
 import {
   inheritStableRevision,
   rollbackTarget,
@@ -83,6 +85,8 @@ function begin(state: ServiceState, nowMs: number): Plan {
 function continueUpdate(state: ServiceState, status: UpdateStatus, context: ReconcileContext): Plan {
   if (status.state !== 'updating' && status.state !== 'rollback_started') return EMPTY_PLAN;
   const progress: Progress = { state, config: updateConfigOf(state.service), nowMs: context.nowMs };
+  const wait = waitOfUpdate(state, context);
+  if (wait !== undefined) return awaitDependency(progress, status, wait);
   const failures = failuresOf(progress, status);
   const [first] = failures;
   if (first !== undefined && areTooMany(progress, failures) && progress.config.failureAction !== 'continue')
@@ -98,6 +102,27 @@ function continueUpdate(state: ServiceState, status: UpdateStatus, context: Reco
   return joinPlans([maybeComplete(progress, status, errors, move), waitUntil(failsAtMs)]);
 }
 
+/**
+ * Reports what the update waits for. It fails with the dependency, or if that makes no progress by the deadline. The action
+ * `continue` then pauses, too: new tasks must not run without the dependency.
+ */
+function awaitDependency(progress: Progress, status: UpdateStatus, wait: Wait): Plan {
+  const { state, config, nowMs } = progress;
+  const { reason, failure, isProgressing, untilMs = Number.POSITIVE_INFINITY } = wait;
+  const limitMs = settingsOf(state.service.spec).updateDeadlineMs;
+  const failsAtMs = isProgressing ? Number.POSITIVE_INFINITY : status.startedAtMs + limitMs;
+  const cause = failure ?? (failsAtMs <= nowMs ? `after ${limitMs / 1_000} s it still ${reason}` : undefined);
+  if (cause !== undefined) {
+    const failureAction = config.failureAction === 'rollback' ? 'rollback' : 'pause';
+    return {
+      changes: [stop({ ...progress, config: { ...config, failureAction } }, status, `because ${cause}`)],
+    };
+  }
+  const message = `${IN_PROGRESS}: ${reason}`;
+  const changes = message === status.message ? [] : [setStatus(state, { ...status, message })];
+  return joinPlans([{ changes }, waitUntil(Math.min(untilMs, failsAtMs))]);
+}
+
 function areTooMany({ state, config }: Progress, failures: readonly Task[]): boolean {
   return failures.length > config.maxFailureRatio * state.slots.length;
 }
@@ -111,7 +136,7 @@ function stop({ state, config }: Progress, status: UpdateStatus, reason: string)
   if ('refusal' in target) return pause(`update paused ${reason}; it is not rolled back: ${target.refusal}`);
   const { id: serviceId } = state.service;
   const number = state.view.revision(serviceId, target.specVersion ?? 0)?.number;
-  const message = `update rolled back ${number ? `to revision ${number}, the last that ran well, ` : ''}${reason}`;
+  const message = `${ROLLED_BACK} ${number ? `to revision ${number}, the last that ran well, ` : ''}${reason}`;
   const update: UpdateStatus = { ...withoutStableRevision(status), state: 'rollback_started', message };
   return { kind: 'rollBackService', serviceId, update, ...target };
 }

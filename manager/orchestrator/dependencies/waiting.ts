@@ -1,36 +1,82 @@
-import { taskVersionOf } from '#proto/types/job-schedule.ts';
-import type { LazyTask } from '#proto/types/lazy-task.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import { isScheduled, taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { Dependency } from '#proto/types/settings/value-types.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { findByNames } from '#proto/types/stacks.ts';
-import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
-import { resultOfRun } from '../jobs.ts';
-import { ServiceState } from '../service-state.ts';
-import { isLost, isUnconfirmed } from '../slots.ts';
+import type { ReconcileContext } from '../controller.ts';
+import { currentUpdateOf, ServiceState } from '../service-state.ts';
+import { isUnplaced } from '../slots.ts';
+import { outdatedSlots } from '../update-progress.ts';
+import { isAutomaticRollback } from '../updates/rollbacks.ts';
+import { failureOf, isMet } from './conditions.ts';
+import { isWrittenInOrder } from './origin.ts';
+import { awaitsWriteUntilMs } from './stack-writes.ts';
 
-type Condition = Dependency['condition'];
+/*
+ * The label `shoal.depends-on`. The first tasks of a service, each run of a job and each update wait for the dependencies.
+ * Once a task has passed, no other one waits, and none is stopped if a dependency fails.
+ */
 
-const REASONS: Readonly<Record<Condition, string>> = {
+/** Why tasks or an update wait for a dependency. */
+export interface Wait {
+  /** Such as `waits for service db to be healthy`. */
+  readonly reason: string;
+  /** Why the wait will not end without a user's help. */
+  readonly failure?: string;
+  /** Whether the dependency is a job that runs or a service that is being updated. Such a wait has no deadline. */
+  readonly isProgressing: boolean;
+  /** When the wait must be checked again even if nothing changes. */
+  readonly untilMs?: number;
+}
+
+type Moment = Pick<ReconcileContext, 'nowMs' | 'isForecast'>;
+
+interface Waiter extends Moment {
+  readonly view: StoreView;
+  readonly service: Service;
+  /** When a client asked for the tasks that wait; undefined if no further writes of that client are to be expected. */
+  readonly sinceMs: number | undefined;
+  /** Whether an earlier spec is being replaced. */
+  readonly isUpdate: boolean;
+  /** The services that wait for this one. Older releases may have stored a cycle. */
+  readonly chain: readonly ServiceId[];
+}
+
+const REASONS: Readonly<Record<Dependency['condition'], string>> = {
   started: 'to start',
   healthy: 'to be healthy',
   completed: 'to complete',
 };
 
-/**
- * Returns why new tasks of a service must wait for its dependencies; undefined if they need not. Only the first tasks of a
- * service, or of each run of a job, wait. If a dependency fails later, no task is stopped, and replacements do not wait.
- */
-export function whyWaiting(view: StoreView, service: Service): string | undefined {
-  const dependencies = settingsOf(service.spec).dependsOn;
-  if (dependencies === undefined || hasBegun(view, service)) return undefined;
-  for (const dependency of dependencies) {
-    const reason = whyUnmet(view, dependency);
-    if (reason !== undefined) return reason;
-  }
-  return undefined;
+/** Returns why the first tasks of a service, or of a job's run, must wait; undefined if they need not. */
+export function waitOfFirstTasks(
+  view: StoreView,
+  service: Service,
+  { nowMs, isForecast = false }: Moment,
+  chain: readonly ServiceId[] = [],
+): Wait | undefined {
+  if (settingsOf(service.spec).dependsOn === undefined || hasBegun(view, service)) return undefined;
+  const sinceMs = isForecast ? undefined : requestedAtMs(view, service);
+  const isUpdate = sinceMs !== undefined && isJob(service.spec.mode) && service.previousSpec !== undefined;
+  return waitOf({ view, service, nowMs, sinceMs, isUpdate, chain });
+}
+
+/** Returns why the update of a service must not replace its first task yet; undefined if it may. */
+export function waitOfUpdate(state: ServiceState, { nowMs, isForecast }: Moment): Wait | undefined {
+  if (isForecast || !state.awaitsDependencies || outdatedSlots(state).length === 0) return undefined;
+  const { view, service } = state;
+  return waitOf({ view, service, nowMs, sinceMs: service.update?.startedAtMs, isUpdate: true, chain: [] });
+}
+
+/** Whether the update of a service may be waiting for its dependencies, so that their changes concern it. */
+export function isUpdateHeld(view: StoreView, id: ServiceId): boolean {
+  const service = view.services.get(id);
+  return service?.update?.state === 'updating' && new ServiceState(view, service).awaitsDependencies;
 }
 
 /** Whether a task of the service (for a job: of the current run) has already passed the dependency check. */
@@ -43,41 +89,69 @@ function hasBegun({ tasks }: StoreView, service: Service): boolean {
   });
 }
 
-function whyUnmet(view: StoreView, dependency: Dependency): string | undefined {
-  const { service: name, condition } = dependency;
-  const service = findByNames(view.services, dependency.fullNames);
-  if (service === undefined) return `waits for service ${name}, which does not exist`;
-  return isMet(view, service, condition) ? undefined : `waits for service ${name} ${REASONS[condition]}`;
+/** Returns when the current spec was written; undefined for scheduled runs, scaling, rollbacks and deployments. */
+function requestedAtMs(view: StoreView, service: Service): number | undefined {
+  const { id, spec, specVersion, previousSpecVersion } = service;
+  if (isScheduled(spec) || isWrittenInOrder(view, service)) return undefined;
+  const keepsTasks =
+    !isJob(spec.mode) &&
+    previousSpecVersion !== undefined &&
+    new ServiceState(view, service).isSameTask(previousSpecVersion);
+  return keepsTasks ? undefined : view.revision(id, specVersion)?.createdAtMs;
 }
 
-/** Whether a service meets a condition: all its replicas must. For a job one task is enough, except for `completed`. */
-function isMet(view: StoreView, service: Service, condition: Condition): boolean {
-  const { mode } = service.spec;
-  if (service.withoutRun) return true;
-  if (isJob(mode) && condition === 'completed') return hasCompleted(view, service);
-  const run = isJob(mode) ? taskVersionOf(service) : undefined;
-  const met = new Set<number | string>();
-  const unmet = new Set<number | string>();
-  for (const task of view.tasks.lazyByService(service.id)) {
-    if (run !== undefined && task.specVersion !== run) continue;
-    const slot = task.slot || (task.nodeId ?? '');
-    const isKnown = task.state === TaskState.Complete || !isUnconfirmed(task, view.nodes);
-    if (isKnown && meets(task, condition)) met.add(slot);
-    else if (!isAskedToStop(task) && !isLost(task, view.nodes)) unmet.add(slot);
+/** Returns the wait for a dependency that has failed, else for the first one that is not ready. */
+function waitOf(waiter: Waiter): Wait | undefined {
+  const dependencies = settingsOf(waiter.service.spec).dependsOn ?? [];
+  const waits = dependencies.flatMap((dependency) => waitFor(waiter, dependency) ?? []);
+  const shown = waits.find(({ failure }) => failure !== undefined) ?? waits[0];
+  if (shown === undefined) return undefined;
+  const untilMs = Math.min(...waits.map((wait) => wait.untilMs ?? Number.POSITIVE_INFINITY));
+  return { ...shown, untilMs, isProgressing: waits.some(({ isProgressing }) => isProgressing) };
+}
+
+function waitFor(waiter: Waiter, { service: name, fullNames, condition }: Dependency): Wait | undefined {
+  const { view, service, sinceMs, nowMs } = waiter;
+  const other = findByNames(view.services, fullNames);
+  if (other === undefined)
+    return { reason: `waits for service ${name}, which does not exist`, isProgressing: false };
+  const state = new ServiceState(view, other);
+  // A backup must not be left out because the update of its database is paused.
+  const isReady = isMet(state, condition, isScheduled(service.spec));
+  const reason = `waits for service ${name} ${REASONS[condition]}`;
+  const untilMs =
+    sinceMs === undefined || sinceMs > nowMs ? 0 : awaitsWriteUntilMs(view, service, other, sinceMs);
+  if (untilMs > nowMs) {
+    const shown = isReady ? `waits briefly in case service ${name} is updated, too` : reason;
+    return { reason: shown, isProgressing: true, untilMs };
   }
-  if (mode.kind === 'global') return met.size > 0 && unmet.isSubsetOf(met);
-  return met.size >= (mode.kind === 'replicated' ? Math.max(1, mode.replicas) : 1);
+  const undone = rollbackDuring(waiter, other);
+  if (undone !== undefined) return { reason, failure: undone, isProgressing: false };
+  return isReady ? undefined : { reason, ...outlookOf(waiter, state) };
 }
 
-function meets(task: LazyTask, condition: Condition): boolean {
-  if (task.state === TaskState.Complete) return condition !== 'healthy';
-  if (isAskedToStop(task)) return false;
-  if (task.state === TaskState.Running) return condition !== 'completed';
-  return task.state === TaskState.Starting && condition === 'started';
+/** Returns a failure if the dependency's update was rolled back meanwhile: its old spec is not the one that was awaited. */
+function rollbackDuring({ view, sinceMs, isUpdate }: Waiter, other: Service): string | undefined {
+  if (!isUpdate || sinceMs === undefined || !isAutomaticRollback(view, other)) return undefined;
+  const atMs = view.revision(other.id, other.specVersion)?.createdAtMs ?? 0;
+  return atMs >= sinceMs ? `the update of service ${other.spec.name} was rolled back` : undefined;
 }
 
-/** Whether the last run of a job has completed. */
-function hasCompleted(view: StoreView, service: Service): boolean {
-  if (service.schedule !== undefined) return service.schedule.runs.at(-1)?.result === 'completed';
-  return resultOfRun(new ServiceState(view, service), 0) === 'completed';
+/** Tells whether a dependency that does not meet its condition has failed or makes progress, also through its own ones. */
+function outlookOf(waiter: Waiter, state: ServiceState): Pick<Wait, 'failure' | 'isProgressing' | 'untilMs'> {
+  const failure = failureOf(state, waiter.isUpdate);
+  if (failure !== undefined) return { failure, isProgressing: false };
+  const chain = [...waiter.chain, waiter.service.id];
+  const { view, service } = state;
+  const own = chain.includes(service.id) ? undefined : waitOfFirstTasks(view, service, waiter, chain);
+  if (own === undefined) return { isProgressing: isProgressing(state) };
+  const { reason: _, ...outlook } = own;
+  return outlook;
+}
+
+function isProgressing({ service, tasks }: ServiceState): boolean {
+  if (isJob(service.spec.mode))
+    return tasks.some(({ state, task }) => isActive(task) && (state === TaskState.New || !isUnplaced(task)));
+  const state = currentUpdateOf(service)?.state;
+  return state === 'updating' || state === 'rollback_started';
 }

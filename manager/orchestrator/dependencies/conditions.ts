@@ -1,0 +1,68 @@
+import { isScheduled, taskVersionOf } from '#proto/types/job-schedule.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
+import type { Dependency } from '#proto/types/settings/value-types.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { failedTaskOf, resultOfRun } from '../jobs.ts';
+import { currentUpdateOf, isPaused, type ServiceState } from '../service-state.ts';
+import { isLost, isUnconfirmed, taskNameOf } from '../slots.ts';
+
+type Condition = Dependency['condition'];
+
+/**
+ * Whether a service meets a condition: all its replicas must. For a job one task is enough, except for `completed`. With
+ * `anySpec`, tasks that an update has yet to replace count, too.
+ */
+export function isMet(state: ServiceState, condition: Condition, anySpec: boolean): boolean {
+  const { view, service } = state;
+  const { mode } = service.spec;
+  if (service.withoutRun) return true;
+  if (isJob(mode) && condition === 'completed') return hasCompleted(state);
+  const run = isJob(mode) ? taskVersionOf(service) : undefined;
+  const met = new Set<number | string>();
+  const unmet = new Set<number | string>();
+  for (const task of state.tasks) {
+    if (run !== undefined && task.specVersion !== run) continue;
+    const slot = task.slot || (task.nodeId ?? '');
+    const isKnown = task.state === TaskState.Complete || !isUnconfirmed(task, view.nodes);
+    const isCurrent = anySpec || run !== undefined || !state.isOutdated(task);
+    if (isKnown && isCurrent && meets(task, condition)) met.add(slot);
+    else if (!isAskedToStop(task) && !isLost(task, view.nodes)) unmet.add(slot);
+  }
+  if (mode.kind === 'global') return met.size > 0 && unmet.isSubsetOf(met);
+  return met.size >= (mode.kind === 'replicated' ? Math.max(1, mode.replicas) : 1);
+}
+
+function meets(task: LazyTask, condition: Condition): boolean {
+  if (task.state === TaskState.Complete) return condition !== 'healthy';
+  if (isAskedToStop(task)) return false;
+  if (task.state === TaskState.Running) return condition !== 'completed';
+  return task.state === TaskState.Starting && condition === 'started';
+}
+
+/** Whether the last run of a job has completed. */
+function hasCompleted(state: ServiceState): boolean {
+  const { schedule } = state.service;
+  if (schedule !== undefined) return schedule.runs.at(-1)?.result === 'completed';
+  return resultOfRun(state, 0) === 'completed';
+}
+
+/**
+ * Returns why a service cannot be expected to meet a condition without a user's help; undefined if it may. With
+ * `countsRestarts`, a job that keeps failing has failed, although its restart policy never gives up.
+ */
+export function failureOf(state: ServiceState, countsRestarts: boolean): string | undefined {
+  const { service } = state;
+  const { name, mode } = service.spec;
+  if (!isJob(mode))
+    return isPaused(service) ? `service ${name} reports: ${currentUpdateOf(service)?.message}` : undefined;
+  if (isScheduled(service.spec)) {
+    const run = service.schedule?.runs.at(-1);
+    return run?.result === 'failed'
+      ? `job ${name} has failed: ${run.error ?? 'no task completed'}`
+      : undefined;
+  }
+  const task = failedTaskOf(state, countsRestarts);
+  const cause = task && (task.status.error ?? task.status.message);
+  return task && `job ${name} has failed in task ${taskNameOf(service, task)}: ${cause}`;
+}
