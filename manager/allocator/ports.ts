@@ -36,14 +36,14 @@ export function readPorts(view: StoreView): PortBook {
 }
 
 interface Holder {
-  readonly service: Service;
+  readonly service: Pick<Service, 'id' | 'spec'>;
   readonly mode: PortConfig['publishMode'];
 }
 
 export class PortBook {
   readonly #holders = new Map<string, Holder[]>();
 
-  record(service: Service, ports: readonly PortConfig[]): void {
+  record(service: Holder['service'], ports: readonly PortConfig[]): void {
     for (const port of ports) {
       if (!port.publishedPort) continue;
       const key = keyOf(port, port.publishedPort);
@@ -55,7 +55,7 @@ export class PortBook {
   /** The error, in Swarm's words, if a service cannot publish these ports; undefined if it can. */
   conflict(ports: readonly PortConfig[], serviceId?: ServiceId): string | undefined {
     for (const port of ports) {
-      const holder = port.publishedPort && this.#holderAgainst(port, port.publishedPort, serviceId);
+      const holder = port.publishedPort && this.holderAgainst(port, port.publishedPort, serviceId);
       if (!holder) continue;
       const { id, spec } = holder.service;
       const kind = holder.mode === 'ingress' ? 'an ingress port' : 'a host-published port';
@@ -65,11 +65,11 @@ export class PortBook {
   }
 
   isFree(port: PortConfig, publishedPort: number, serviceId: ServiceId): boolean {
-    return this.#holderAgainst(port, publishedPort, serviceId) === undefined;
+    return this.holderAgainst(port, publishedPort, serviceId) === undefined;
   }
 
   /** Returns another service's conflicting use of the port. Host ports may be shared: their tasks get different nodes. */
-  #holderAgainst(port: PortConfig, publishedPort: number, serviceId?: ServiceId): Holder | undefined {
+  holderAgainst(port: PortConfig, publishedPort: number, serviceId?: ServiceId): Holder | undefined {
     return this.#holders
       .get(keyOf(port, publishedPort))
       ?.find(

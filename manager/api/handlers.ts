@@ -103,3 +103,11 @@ export function versionQuery({ query }: ApiRequest, kind: string): number {
   const reason = `strconv.ParseUint: parsing "${text}": invalid syntax`;
   throw invalid(`invalid ${kind} version '${text}': ${reason}`);
 }
+
+/** Returns a number from 1 in the query; undefined if the query does not have the parameter. */
+export function numberQuery({ query }: ApiRequest, name: string): number | undefined {
+  const text = query.get(name);
+  if (text === null) return undefined;
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw invalid(`invalid ${name} ${JSON.stringify(text)}: expected a number from 1`);
+}

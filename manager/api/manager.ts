@@ -16,7 +16,7 @@ import type { SwarmLifecycle } from './lifecycle.ts';
 /** The modules of a running manager that the API uses. */
 export interface ManagerApiModules {
   readonly nodeId: NodeId;
-  readonly store: Pick<Store, 'view' | 'readBarrier' | 'copy'>;
+  readonly store: Pick<Store, 'view' | 'readBarrier' | 'copy' | 'subscribe'>;
   readonly consensus: Pick<Consensus, 'leadership' | 'onLeadership' | 'members' | 'status'>;
   readonly dialer: Pick<RpcDialer, 'client'>;
   readonly control: Control;

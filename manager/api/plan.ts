@@ -79,7 +79,7 @@ export interface PlanView {
 }
 
 /** Maximum number of queued plans. Plans are computed one at a time, because each can take seconds of CPU time. */
-const PLANS_WAITING_MAX = 20;
+export const PLANS_WAITING_MAX = 20;
 
 /** The requests that a plan may contain. They use only the store; other requests could affect nodes or the Raft group. */
 const PLANNED = [
@@ -152,7 +152,11 @@ async function plan(
   } satisfies PlanView);
 }
 
-function serviceDifferences(before: StoreView, after: StoreView, ids: Iterable<ServiceId>): ServicePlan[] {
+export function serviceDifferences(
+  before: StoreView,
+  after: StoreView,
+  ids: Iterable<ServiceId>,
+): ServicePlan[] {
   const services = [...ids].flatMap((id) => serviceDifference(before, after, id) ?? []);
   return services.sort((a, b) => (a.Name < b.Name ? -1 : 1));
 }

@@ -1,5 +1,6 @@
 import type { Route } from '#proto/http/router.ts';
 import { attachmentCallRoutes } from './attachments.ts';
+import { deploymentRoutes } from './deployments/routes.ts';
 import { explainRoutes } from './explain.ts';
 import { type Handlers, handlersOf } from './handlers.ts';
 import { loadRoutes } from './load.ts';
@@ -62,6 +63,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),
     ...revisionRoutes(handlers),
+    ...deploymentRoutes(handlers, modules),
     ...volumeRoutes(handlers, modules),
     ...managersBackupRoutes(handlers),
     ...planRoutes(handlers, modules, plannedRoutes),

@@ -68,7 +68,7 @@ function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): Retur
  * Counts the running, desired and completed tasks of a service. A task counts as running only if its node is ready, and as
  * desired only if its node is not down. For a job, only the tasks of its current run count.
  */
-function taskCounts(view: StoreView, nodes: ReadonlyMap<NodeId, Node>, service: Service): TaskCounts {
+export function taskCounts(view: StoreView, nodes: ReadonlyMap<NodeId, Node>, service: Service): TaskCounts {
   const isOfJob = isJob(service.spec.mode);
   const run = jobIterationOf(service);
   let running = 0;

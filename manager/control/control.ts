@@ -6,6 +6,7 @@ import type { IdentitySource } from '#proto/rpc/types.ts';
 import type { Store } from '../store/view.ts';
 import { Attachments } from './attachments.ts';
 import { ClusterSettings } from './cluster.ts';
+import { Deployments } from './deployments/deployments.ts';
 import type { ImageResolver } from './image-pin.ts';
 import { Networks } from './networks.ts';
 import { Nodes, type NodesModules } from './nodes.ts';
@@ -33,6 +34,7 @@ const CHANGES_WAITING_MAX = 1_000;
 export interface Control {
   readonly services: Services;
   readonly rollouts: Rollouts;
+  readonly deployments: Deployments;
   readonly networks: Networks;
   readonly attachments: Attachments;
   readonly volumes: Volumes;
@@ -50,6 +52,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
   return {
     services: new Services(opts, shared),
     rollouts: new Rollouts(shared),
+    deployments: new Deployments(opts, shared),
     networks: new Networks(shared),
     attachments: new Attachments(shared),
     volumes: new Volumes(shared),

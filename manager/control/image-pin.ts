@@ -114,6 +114,34 @@ export async function repinImage(
   return showsDigest ? { ...result, task: withVisibleDigest(result.task) } : result;
 }
 
+/**
+ * Pins the image for a deployment of a stack, which resolves every tag again. If the lookup fails, a service that has this
+ * image already keeps it, with a warning; otherwise the lookup's error is thrown.
+ */
+export async function pinExistingImage(
+  before: Pick<Service, 'spec' | 'updatedAtMs'> | undefined,
+  task: TaskSpec,
+  modules: PinModules,
+  signal: AbortSignal,
+  request: PinRequest,
+): Promise<PinnedTask> {
+  const context = { ...modules, ...request, signal };
+  const { image } = task.container;
+  const name = parseImageName(image);
+  if (name === undefined) return { task, warnings: [] };
+  const was = before?.spec.task;
+  const current = was && currentPin(was, name);
+  if (current && name.digest !== undefined && current.image.endsWith(name.digest))
+    return { task: { ...task, pinned: current }, warnings: [] };
+  const isRefresh = before !== undefined && current !== undefined && name.digest === undefined;
+  const outcome = await resolve(task, name, isRefresh ? CHECK_MS_MAX : RESOLVE_MS_MAX, context);
+  if (isRefresh && isOlderThan(before.updatedAtMs, outcome))
+    return { task: { ...task, pinned: current }, warnings: [keptWarning(current, outcome)] };
+  if ('error' in outcome && was?.container.image !== image) throw outcome.error;
+  if ('error' in outcome || name.digest === undefined) return withOutcome(task, outcome, context);
+  return { task: { ...task, pinned: { ...outcome.pinned, image } }, warnings: [] };
+}
+
 function isResolvedAgain(before: ServiceSpec, after: ServiceSpec, { image }: PinRequest): boolean {
   if (image === 'named' || !sameValue(runPart(before.task), runPart(after.task))) return true;
   // If an update changes nothing, the user must have passed `--image` with the same tag.

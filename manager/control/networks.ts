@@ -4,10 +4,10 @@ import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { type NetworkId, newId } from '#proto/types/ids.ts';
-import type { ContainerAttachment, Network } from '#proto/types/objects.ts';
+import type { ContainerAttachment, Network, Stored } from '#proto/types/objects.ts';
 import { isPredefined, type NetworkSpec, networkIdsOf, PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { checkAddressing, isOverlay } from '../allocator/networks.ts';
-import { hasTasksOn } from '../orchestrator/network-tasks.ts';
+import { hasTasksOn, networkRemoval } from '../orchestrator/network-tasks.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findNetwork } from './lookup.ts';
 import { checkName } from './names.ts';
@@ -43,16 +43,7 @@ export class Networks {
   create(spec: NetworkSpec): Promise<NetworkId> {
     const { store, mutex, random, clock } = this.#modules;
     return mutex.run(async () => {
-      checkNetworkSpec(spec);
-      checkAgainstOthers(store.view(), spec);
-      const encryption = isOverlay({ spec })
-        ? encryptionFor(store.view(), spec, clock.wallMs(), random)
-        : undefined;
-      const network = {
-        id: newId<'network'>(random),
-        spec: { driver: 'overlay', ...spec },
-        ...(encryption === undefined ? {} : { encryption }),
-      };
+      const network = newNetwork(store.view(), spec, { random, nowMs: clock.wallMs() });
       await store.update({ changes: [{ kind: 'putNetwork', network }] });
       return network.id;
     });
@@ -114,13 +105,30 @@ export class Networks {
     const { id, version } = network;
     await store.update({
       expects: [{ table: 'network', id, version }],
-      changes: [
-        hasTasksOn(view, id)
-          ? { kind: 'putNetwork', network: { ...withoutStoredFields(network), pendingDelete: true } }
-          : { kind: 'delete', table: 'network', id },
-      ],
+      changes: [networkRemoval(view, network)],
     });
   }
+}
+
+export interface CreationContext {
+  readonly random: Random;
+  readonly nowMs: number;
+}
+
+/** Returns the row of a new network. Throws like `Networks.create`. */
+export function newNetwork(
+  view: StoreView,
+  spec: NetworkSpec,
+  { random, nowMs }: CreationContext,
+): Omit<Network, keyof Stored> {
+  checkNetworkSpec(spec);
+  checkAgainstOthers(view, spec);
+  const encryption = isOverlay({ spec }) ? encryptionFor(view, spec, nowMs, random) : undefined;
+  return {
+    id: newId<'network'>(random),
+    spec: { driver: 'overlay', ...spec },
+    ...(encryption === undefined ? {} : { encryption }),
+  };
 }
 
 function checkNetworkSpec(spec: NetworkSpec): void {

@@ -137,5 +137,5 @@ export function nextDeploymentNumber(view: StoreView, stack: string): number {
     .byPrefix(`${stack}_`)
     .filter(({ spec }) => spec.labels?.[STACK_LABEL] === stack)
     .flatMap(({ id }) => view.revisionsOf(id).map(({ deployment = 0 }) => deployment));
-  return Math.max(0, ...numbers) + 1;
+  return Math.max(view.deployments.byStack(stack).at(-1)?.number ?? 0, ...numbers) + 1;
 }

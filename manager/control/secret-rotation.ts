@@ -1,36 +1,28 @@
-import { invalid } from '#proto/base/errors.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { SecretOrConfig, Service } from '#proto/types/objects.ts';
+import { isJob, type ServiceSpec, secretsAndConfigsOf } from '#proto/types/specs.ts';
+import { keptDeployments } from '../orchestrator/deployments/stack.ts';
 import {
-  type ContainerSpec,
-  isJob,
-  type SecretOrConfigSpec,
-  type ServiceSpec,
-  secretsAndConfigsOf,
-} from '#proto/types/specs.ts';
+  asOtherVersion,
+  idsForRollbacks,
+  idsInUse,
+  putSecretOrConfig,
+  type SecretOrConfigKind,
+  versionOf,
+} from '../orchestrator/deployments/versions.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*
  * Replaces the data of a secret or config: the new version takes over the name, the previous one is kept as `NAME.1`,
- * `NAME.2`, … while specs or tasks use it, so that services can go back to it. Pure.
+ * `NAME.2`, … while specs, tasks or deployments use it, so that services can go back to it. Pure.
  */
-
-export type SecretOrConfigKind = 'secret' | 'config';
-
-/** The label of an earlier version; its value is the name that the version had. */
-const VERSION_OF = 'shoal.version-of';
 
 export interface Rotation {
   readonly changes: readonly Change[];
   readonly expects: readonly Expectation[];
   /** The services that are updated to the new version. */
   readonly services: readonly Service[];
-}
-
-/** Whether a reference to `name` means this secret or config, also after a rotation has renamed it. */
-export function answersToName(object: SecretOrConfig | undefined, name: string): boolean {
-  return object?.spec.name === name || object?.spec.labels?.[VERSION_OF] === name;
 }
 
 /** Plans a new version of a secret or config. Jobs keep the old version, because an update would run them again. */
@@ -43,6 +35,7 @@ export function planRotation(
   const services = [...view.services.all()].filter(
     ({ spec, pendingDelete }) => !pendingDelete && !isJob(spec.mode) && uses(spec, object.id),
   );
+  const isTaken = (name: string): boolean => view[`${kind}s`].byName(name) !== undefined;
   return {
     services,
     expects: [
@@ -51,7 +44,7 @@ export function planRotation(
     ],
     changes: [
       ...unusedVersions(view, kind, object).map(({ id }): Change => ({ kind: 'delete', table: kind, id })),
-      putSecretOrConfig(kind, object.id, archived(view, kind, object)),
+      putSecretOrConfig(kind, object.id, asOtherVersion(object.spec, isTaken)),
       putSecretOrConfig(kind, next.id, { ...object.spec, data: next.data }),
       ...services.map(({ id, spec }): Change => {
         return { kind: 'putService', service: { id, spec: withReferenceReplaced(spec, object.id, next.id) } };
@@ -60,62 +53,22 @@ export function planRotation(
   };
 }
 
-export function putSecretOrConfig(
-  kind: SecretOrConfigKind,
-  id: SecretOrConfigId,
-  spec: SecretOrConfigSpec,
-): Change {
-  return kind === 'secret'
-    ? { kind: 'putSecret', secret: { id, spec } }
-    : { kind: 'putConfig', config: { id, spec } };
-}
-
 function uses({ task }: ServiceSpec, id: SecretOrConfigId): boolean {
   return secretsAndConfigsOf(task.container).some((reference) => reference.id === id);
 }
 
-/** Returns the spec of a replaced version, renamed to `NAME.N`. Throws if that name would be too long. */
-function archived(view: StoreView, kind: SecretOrConfigKind, { spec }: SecretOrConfig): SecretOrConfigSpec {
-  let number = 1;
-  while (view[`${kind}s`].byName(`${spec.name}.${number}`) !== undefined) number++;
-  const name = `${spec.name}.${number}`;
-  if (name.length > NAME_CHARS_MAX)
-    throw invalid(
-      `${kind} ${spec.name}: the previous version would be kept as ${name}, which is longer than ${NAME_CHARS_MAX} characters: create a ${kind} with a shorter name`,
-    );
-  return { ...spec, name, labels: { ...spec.labels, [VERSION_OF]: spec.name } };
-}
-
-const NAME_CHARS_MAX = 64;
-
-/** Earlier versions that neither a service's current, previous or stable spec nor a stored task uses. */
+/** Returns the earlier versions that no service, task or kept deployment needs. */
 function unusedVersions(
   view: StoreView,
   kind: SecretOrConfigKind,
   { spec: { name } }: SecretOrConfig,
 ): SecretOrConfig[] {
-  const versions = [...view[`${kind}s`].all()].filter(({ spec }) => spec.labels?.[VERSION_OF] === name);
+  const versions = [...view[`${kind}s`].all()].filter(({ spec }) => versionOf(spec) === name);
   if (versions.length === 0) return [];
-  const used = usedIds(view);
-  return versions.filter(({ id }) => !used.has(id));
-}
-
-function usedIds(view: StoreView): ReadonlySet<SecretOrConfigId> {
-  const containers: ContainerSpec[] = [];
-  for (const { spec, previousSpec } of view.services.all())
-    containers.push(
-      spec.task.container,
-      ...(previousSpec === undefined ? [] : [previousSpec.task.container]),
-    );
-  const stable = [...view.services.all()].map(({ id, update }) => ({
-    serviceId: id,
-    specVersion: update?.stableVersion ?? 0,
-  }));
-  for (const { serviceId, specVersion } of [...view.tasks.revisions(), ...stable]) {
-    const revision = view.revision(serviceId, specVersion);
-    if (revision !== undefined) containers.push(revision.task.container);
-  }
-  return new Set(containers.flatMap(secretsAndConfigsOf).map(({ id }) => id));
+  const stacks = new Set([...view.deployments.all()].map(({ stack }) => stack));
+  const kept = [...stacks].flatMap((stack) => keptDeployments(view, stack));
+  const needed = idsInUse(view, kept).union(idsForRollbacks(view));
+  return versions.filter(({ id }) => !needed.has(id));
 }
 
 function withReferenceReplaced(

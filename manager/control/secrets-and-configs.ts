@@ -10,17 +10,17 @@ import {
   type ServiceSpec,
   secretsAndConfigsOf,
 } from '#proto/types/specs.ts';
+import {
+  answersToName,
+  putSecretOrConfig,
+  type SecretOrConfigKind,
+} from '../orchestrator/deployments/versions.ts';
+import { whyBackupsNeed } from '../orchestrator/volumes/backup-secrets.ts';
 import type { Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findSecretOrConfig } from './lookup.ts';
-import {
-  answersToName,
-  planRotation,
-  putSecretOrConfig,
-  type SecretOrConfigKind,
-} from './secret-rotation.ts';
-import { whyBackupsNeed } from './volumes/backup-secrets.ts';
+import { planRotation } from './secret-rotation.ts';
 
 /** Exclusive size limits of the data, as in Docker Swarm. Data below them fits in one log entry. */
 const BYTES_END: Readonly<Record<SecretOrConfigKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 };
@@ -47,7 +47,7 @@ export class SecretsAndConfigs {
   /** Throws INVALID_ARGUMENT for an invalid spec, CONFLICT if the name is taken. */
   async create(spec: SecretOrConfigSpec): Promise<SecretOrConfigId> {
     const { store, random } = this.#modules;
-    checkSpec(this.#kind, spec);
+    checkSecretOrConfigSpec(this.#kind, spec);
     if (store.view()[`${this.#kind}s`].byName(spec.name) !== undefined)
       throw new ShoalError(
         'CONFLICT',
@@ -103,7 +103,7 @@ export class SecretsAndConfigs {
     return mutex.run(async () => {
       const view = store.view();
       const object = findSecretOrConfig(view, this.#kind, ref);
-      checkSpec(this.#kind, { ...object.spec, data });
+      checkSecretOrConfigSpec(this.#kind, { ...object.spec, data });
       const id = newId<'secret or config'>(random);
       const { changes, expects, services } = planRotation(view, this.#kind, object, { id, data });
       for (const reference of services.flatMap(({ spec }) => spec.task.container.secrets ?? []))
@@ -114,7 +114,11 @@ export class SecretsAndConfigs {
   }
 }
 
-function checkSpec(kind: SecretOrConfigKind, { name, data, templating }: SecretOrConfigSpec): void {
+/** Throws INVALID_ARGUMENT for an invalid name, size or template driver. */
+export function checkSecretOrConfigSpec(
+  kind: SecretOrConfigKind,
+  { name, data, templating }: SecretOrConfigSpec,
+): void {
   if (!NAME.test(name))
     throw invalid(
       name === ''

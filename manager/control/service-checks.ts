@@ -32,20 +32,42 @@ const MEMORY_BYTES_MIN = 4 * MIB;
 /** Range of oom_score_adj, see proc(5). */
 const OOM_SCORE_MAX = 1_000;
 
-/**
- * Throws INVALID_ARGUMENT or NOT_IMPLEMENTED for an invalid or unsupported spec. Messages and order of the checks are
- * Swarm's.
- */
+interface SpecCheck {
+  /** The key in a Compose file that the checked fields come from; absent if there are several. */
+  readonly key?: string;
+  readonly check: (spec: ServiceSpec) => unknown;
+}
+
+/** The checks of a spec that need no other object. Each throws for a fault. Messages and order are Swarm's. */
+export const SPEC_CHECKS: readonly SpecCheck[] = [
+  { check: ({ name }) => checkName(name) },
+  { key: 'deploy.resources', check: ({ task }) => checkResources(task) },
+  { key: 'deploy.restart_policy', check: ({ task }) => checkRestart(task.restart) },
+  {
+    key: 'deploy.placement.constraints',
+    check: ({ task }) => parseConstraints(task.placement?.constraints ?? []),
+  },
+  { key: 'oom_score_adj', check: ({ task }) => checkOomScore(task.container) },
+  { key: 'stop_grace_period', check: ({ task }) => checkStopGracePeriod(task.container) },
+  { key: 'image', check: ({ task }) => checkImageName(task.container) },
+  { key: 'volumes', check: ({ task }) => checkMounts(task.container) },
+  { check: ({ task }) => checkHostSettings(task.container) },
+  { key: 'healthcheck', check: ({ task }) => checkHealth(task.container.healthcheck) },
+  { key: 'secrets', check: ({ task }) => checkSecretAndConfigReferences({ ...task.container, configs: [] }) },
+  { key: 'configs', check: ({ task }) => checkSecretAndConfigReferences({ ...task.container, secrets: [] }) },
+  { key: 'logging', check: ({ task }) => checkLogDriver(task) },
+  { key: 'deploy.update_config', check: checkJob },
+  { key: 'deploy.update_config', check: ({ update }) => checkUpdate(update) },
+  { key: 'deploy.rollback_config', check: ({ rollback }) => checkUpdate(rollback) },
+  { key: 'ports', check: ({ endpoint }) => checkEndpoint(endpoint) },
+  { key: 'deploy.labels', check: checkServiceLabels },
+  { key: 'volumes', check: ({ task }) => task.container.mounts?.forEach(checkVolumeLabels) },
+  { check: checkTemplates },
+];
+
+/** Throws INVALID_ARGUMENT or NOT_IMPLEMENTED for an invalid or unsupported spec. */
 export function checkServiceSpec(spec: ServiceSpec): void {
-  checkName(spec.name);
-  checkTask(spec.task);
-  checkJob(spec);
-  checkUpdate(spec.update);
-  checkUpdate(spec.rollback);
-  checkEndpoint(spec.endpoint);
-  checkServiceLabels(spec);
-  for (const mount of spec.task.container.mounts ?? []) checkVolumeLabels(mount);
-  checkTemplates(spec);
+  for (const { check } of SPEC_CHECKS) check(spec);
 }
 
 /** Returns warnings for the parts of a valid spec that have no effect, or keep its tasks from running. */
@@ -70,17 +92,16 @@ function checkTemplates({ name, labels = {}, task }: ServiceSpec): void {
   });
 }
 
-function checkTask({ resources, restart, placement, container, logDriver }: TaskSpec): void {
+function checkResources({ resources }: TaskSpec): void {
   checkAmounts(resources?.limits);
   checkAmounts(resources?.reservations);
   checkSwap(resources);
   for (const generic of resources?.reservations?.generic ?? [])
     if ('count' in generic && generic.count < 0)
       throw invalid(`invalid generic resource ${generic.kind}=${generic.count}: it cannot be negative`);
-  checkRestart(restart);
-  parseConstraints(placement?.constraints ?? []);
-  checkContainer(container);
-  checkSecretAndConfigReferences(container);
+}
+
+function checkLogDriver({ logDriver }: TaskSpec): void {
   if (logDriver?.name === '') throw invalid('driver name: if driver is specified name is required');
 }
 
@@ -101,24 +122,30 @@ function checkRestart({ delayNs = 0, windowNs = 0 }: RestartPolicy = {}): void {
   if (windowNs < 0) throw invalid('TaskSpec: restart-window cannot be negative');
 }
 
-function checkContainer(spec: ContainerSpec): void {
-  const { image, mounts = [], healthcheck, stopGracePeriodNs = 0, oomScoreAdj = 0 } = spec;
+function checkOomScore({ oomScoreAdj = 0 }: ContainerSpec): void {
   if (Math.abs(oomScoreAdj) > OOM_SCORE_MAX)
     throw invalid(
       `ContainerSpec: invalid OomScoreAdj ${oomScoreAdj}: the range is -${OOM_SCORE_MAX} to ${OOM_SCORE_MAX}`,
     );
+}
+
+function checkStopGracePeriod({ stopGracePeriodNs = 0 }: ContainerSpec): void {
   if (stopGracePeriodNs < 0) throw invalid('ContainerSpec: stop-grace-period cannot be negative');
+}
+
+function checkImageName({ image }: ContainerSpec): void {
   if (image === '') throw invalid('ContainerSpec: image reference must be provided');
   if (parseImageName(image) === undefined)
     throw invalid(`ContainerSpec: ${JSON.stringify(image)} is not a valid repository/tag`);
+}
+
+function checkMounts({ mounts = [] }: ContainerSpec): void {
   const targets = new Set<string>();
   for (const mount of mounts) {
     if (targets.has(mount.target)) throw invalid(`ContainerSpec: duplicate mount point: ${mount.target}`);
     targets.add(mount.target);
     checkMountOptions(mount);
   }
-  checkHostSettings(spec);
-  if (healthcheck !== undefined) checkHealth(healthcheck);
 }
 
 function checkHealth({
@@ -127,7 +154,7 @@ function checkHealth({
   startPeriodNs,
   startIntervalNs,
   retries = 0,
-}: Healthcheck): void {
+}: Healthcheck = {}): void {
   const times = {
     Interval: intervalNs,
     Timeout: timeoutNs,
@@ -158,7 +185,7 @@ function checkUpdate({ delayNs = 0, monitorNs = 0, maxFailureRatio = 0 }: Update
  * were at that limit.
  */
 export function checkReplicas(
-  services: Iterable<Service>,
+  services: Iterable<Pick<Service, 'id' | 'spec' | 'pendingDelete'>>,
   { name, mode }: ServiceSpec,
   before?: ServiceId,
 ): void {

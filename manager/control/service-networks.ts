@@ -1,6 +1,6 @@
-import { invalid } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Network } from '#proto/types/objects.ts';
-import type { NetworkAttachmentConfig, ServiceSpec } from '#proto/types/specs.ts';
+import type { NetworkAttachmentConfig, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
 import { findNetwork } from './lookup.ts';
 
@@ -8,6 +8,15 @@ import { findNetwork } from './lookup.ts';
 export function findIngress({ networks }: StoreView): Network | undefined {
   for (const network of networks.all()) if (network.spec.ingress && !network.pendingDelete) return network;
   return undefined;
+}
+
+/** Throws FAILED_PRECONDITION if a port needs the ingress network, and that was removed. */
+export function checkIngress(view: StoreView, ports: readonly PortConfig[]): void {
+  if (ports.some(({ publishMode }) => publishMode === 'ingress') && findIngress(view) === undefined)
+    throw new ShoalError(
+      'FAILED_PRECONDITION',
+      'service needs ingress network, but no ingress network is present: docker network create -d overlay --ingress ingress',
+    );
 }
 
 /**
@@ -21,7 +30,7 @@ export function withNetworkIds(view: StoreView, spec: ServiceSpec): ServiceSpec 
   return { ...spec, task: { ...spec.task, networks: resolved } };
 }
 
-function withNetworkId(view: StoreView, attachment: NetworkAttachmentConfig): NetworkAttachmentConfig {
+export function withNetworkId(view: StoreView, attachment: NetworkAttachmentConfig): NetworkAttachmentConfig {
   const { id, spec } = findNetwork(view, attachment.target);
   if (spec.ingress)
     throw invalid(

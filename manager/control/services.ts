@@ -30,7 +30,7 @@ import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
 import { retryOutOfSequence } from './retry.ts';
 import { secretAndConfigExpectations } from './secrets-and-configs.ts';
 import { checkReplicas, checkServiceSpec, serviceSpecWarnings } from './service-checks.ts';
-import { findIngress, withNetworkIds } from './service-networks.ts';
+import { checkIngress, withNetworkIds } from './service-networks.ts';
 import { volumeWarnings } from './volumes/spec-checks.ts';
 
 export interface ServicesOpts {
@@ -227,11 +227,7 @@ export function checkClusterState(view: StoreView, spec: ServiceSpec, id?: Servi
   checkReplicas(view.services.all(), spec, id);
   const ports = spec.endpoint?.ports ?? [];
   checkPublishedPorts(view, ports, id);
-  if (ports.some(({ publishMode }) => publishMode === 'ingress') && findIngress(view) === undefined)
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
-      'service needs ingress network, but no ingress network is present: docker network create -d overlay --ingress ingress',
-    );
+  checkIngress(view, ports);
   const networks = networkIdsOf(spec.task).flatMap((each) => view.networks.get(each) ?? []);
   return [...networks.map(({ id, version }): Expectation => ({ table: 'network', id, version })), ...expects];
 }

@@ -20,6 +20,11 @@ const PASSES_MAX = 10_000;
 /** An update has at most this many batches in a forecast: 1,000 tasks one by one would take most of a minute. */
 const BATCHES_MAX = 10;
 
+export interface ForecastOpts {
+  /** Tasks of jobs complete as soon as they run, so that they free their resources. */
+  readonly completesJobs?: boolean;
+}
+
 /**
  * Applies changes to a copy of the store and runs the controllers on it until every service has converged, as if each task
  * started and stopped at once and time passed in between. Returns false if that takes too many passes.
@@ -28,8 +33,9 @@ export async function forecast(
   copy: StoreCopy,
   apply: () => Promise<void>,
   signal: AbortSignal,
+  opts: ForecastOpts = {},
 ): Promise<boolean> {
-  const cluster = new ForecastCluster(copy);
+  const cluster = new ForecastCluster(opts, copy);
   await cluster.start();
   const before = copy.view();
   await apply();
@@ -70,13 +76,15 @@ const OPTS: ReconcileOpts = {
 };
 
 class ForecastCluster {
+  readonly #opts: ForecastOpts;
   readonly #copy: StoreCopy;
   readonly #work = new PendingWork(OPTS.tasksMax);
   readonly #usage: UsageCounters;
   /** Services whose nodes may have something to report. */
   readonly #unreported = new Set<ServiceId>();
 
-  constructor(copy: StoreCopy) {
+  constructor(opts: ForecastOpts, copy: StoreCopy) {
+    this.#opts = opts;
     this.#copy = copy;
     this.#usage = new UsageCounters((id, version) => copy.view().revision(id, version));
   }
@@ -113,7 +121,7 @@ class ForecastCluster {
       view.tasks.lazyByService(id).filter(isChangingOnNode),
     );
     const reported = [
-      ...changing.flatMap(({ task }) => reportOf(view, task, this.#copy.nowMs)),
+      ...changing.flatMap(({ task }) => reportOf(view, task, this.#copy.nowMs, this.#opts)),
       ...volumeReports(view),
     ];
     this.#unreported.clear();
@@ -153,7 +161,7 @@ function stopsUpdate(change: Change): boolean {
 }
 
 /** Returns the report that a task has reached its desired state, as its node would send it. Nodes that are not ready report nothing. */
-function reportOf(view: StoreView, task: Task, nowMs: number): Change[] {
+function reportOf(view: StoreView, task: Task, nowMs: number, { completesJobs }: ForecastOpts): Change[] {
   const { status, desired, released } = task;
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
   if (node?.status.state !== 'ready') return [];
@@ -167,6 +175,7 @@ function reportOf(view: StoreView, task: Task, nowMs: number): Change[] {
             status: { ...status, state, atMs: nowMs, message: 'forecast' },
           },
         ];
+  if (completesJobs && desired === TaskState.Complete) return report(TaskState.Complete);
   if (!isAskedToStop(task)) return report(desired === TaskState.Ready ? TaskState.Ready : TaskState.Running);
   return status.state === TaskState.Running && !released ? [] : report(TaskState.Shutdown);
 }

@@ -1,9 +1,10 @@
 import type { NetworkId, NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
-import type { Revision } from '#proto/types/objects.ts';
+import type { Network, Revision } from '#proto/types/objects.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isOver } from '#scheduler/slots.ts';
+import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*
@@ -41,6 +42,14 @@ export function taskCountOn(view: StoreView, network: NetworkId): number {
 
 export function hasTasksOn(view: StoreView, network: NetworkId): boolean {
   return taskCountOn(view, network) > 0;
+}
+
+/** Returns the change that removes a network. While tasks have addresses in it, it only becomes pendingDelete. */
+export function networkRemoval(view: StoreView, network: Network): Change {
+  const { version: _, createdAtMs: _created, updatedAtMs: _updated, ...row } = network;
+  return hasTasksOn(view, row.id)
+    ? { kind: 'putNetwork', network: { ...row, pendingDelete: true } }
+    : { kind: 'delete', table: 'network', id: row.id };
 }
 
 /** Returns the nodes with containers that have addresses on an overlay network. They balance requests to its virtual IPs. */

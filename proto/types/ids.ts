@@ -44,8 +44,12 @@ export function parseAttachmentId(id: AttachmentId): { containerId: string; netw
  * tasks of lost log entries never share an id with new ones.
  */
 export function deriveTaskId(serviceId: ServiceId, epoch: number, serial: number): TaskId {
-  const words = hash128(`${serviceId}/${epoch}/${serial}`);
-  return toId(words.reduce((sum, word) => (sum << 32n) | BigInt(word), 0n));
+  return deriveId(`${serviceId}/${epoch}/${serial}`);
+}
+
+/** Returns an id that is the same for the same text. */
+export function deriveId<Kind extends string>(text: string): Id<Kind> {
+  return toId(hash128(text).reduce((sum, word) => (sum << 32n) | BigInt(word), 0n));
 }
 
 function toId<Kind extends string>(value: bigint): Id<Kind> {

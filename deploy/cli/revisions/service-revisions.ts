@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
 import type { RestoredView, RevisionView } from '#manager/api/revisions/revisions.ts';
+import { specDifference } from '#manager/api/revisions/spec-difference.ts';
 import { clientFor, pathOf } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { parseWhole } from '../option-values.ts';
 import { humanAge, printJson, printTable } from '../output.ts';
 import { followProgress } from '../progress.ts';
-import { differenceLines, differenceSummary, specDifference } from './spec-difference.ts';
+import { differenceLines, differenceSummary } from './spec-difference.ts';
 
 /** `shoal service history`, `diff` and `promote`. */
 export function addRevisions(service: Command): void {

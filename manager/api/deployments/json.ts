@@ -1,5 +1,6 @@
 import type { DeploymentResult, DeploymentStage, ServiceStep } from '#proto/types/deployment.ts';
 import type { LabelMap, RegistryAuth } from '#proto/types/specs.ts';
+import type { Problem } from '../../control/deployments/problems.ts';
 import type { PlanView } from '../plan.ts';
 
 /* The requests and replies of the routes below /shoal/stacks. */
@@ -43,14 +44,7 @@ export interface DeploymentRequest extends StackJson {
   readonly GitCommit?: string;
 }
 
-/** A reason to refuse a stack, or a warning. */
-export interface Problem {
-  /** The name in the Compose file, without the stack's. */
-  readonly Service?: string;
-  /** The key in the Compose file, such as `ports` or `deploy.placement.constraints`. */
-  readonly Key?: string;
-  readonly Message: string;
-}
+export type { Problem };
 
 /** The reply of POST /shoal/stacks/{name}/plan. With `Problems`, a deployment would be refused. */
 export interface StackPlanView extends Omit<PlanView, 'Replies'> {
@@ -79,8 +73,16 @@ export interface SubmittedView {
   readonly Warnings: readonly string[];
 }
 
+/** The reply of POST /shoal/stacks/{name}/abort. */
+export interface AbortedView {
+  /** The unfinished deployments that go back now, the oldest first. */
+  readonly Deployments: readonly number[];
+}
+
 /** The reply of GET /shoal/stacks/{name}/deployments/{number}; `last` is the newest. */
 export interface DeploymentStatusView {
+  /** Changes with the rest of the reply. With `?after=TAG`, the request waits up to 10 seconds for another one. */
+  readonly Tag: string;
   readonly Stack: string;
   readonly Deployment: number;
   readonly Stage: DeploymentStage;

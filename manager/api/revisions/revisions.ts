@@ -13,7 +13,7 @@ import {
 } from '../../control/revisions.ts';
 import { serviceSpec } from '../convert/service-spec.ts';
 import { timestamp } from '../convert/time.ts';
-import type { Handlers } from '../handlers.ts';
+import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ManagerApiModules } from '../manager.ts';
 
 /** One spec that a service had or has; part of the reply of GET /shoal/services/{id}/revisions. */
@@ -112,12 +112,4 @@ async function rollBackStack(manager: ManagerApiModules, request: ApiRequest): P
 async function restore({ control }: ManagerApiModules, specs: readonly RestoredSpec[]): Promise<Reply> {
   await control.rollouts.restore(specs);
   return json({ Services: specs.map(({ service }) => service.id) } satisfies RestoredView);
-}
-
-/** Returns undefined if the query does not have the parameter. */
-function numberQuery({ query }: ApiRequest, name: string): number | undefined {
-  const text = query.get(name);
-  if (text === null) return undefined;
-  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-  throw invalid(`invalid ${name} ${JSON.stringify(text)}: expected a number from 1`);
 }

@@ -1,0 +1,104 @@
+import type { NetworkId } from '#proto/types/ids.ts';
+import type { SecretOrConfigReference, ServiceSpec } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { normalSpecOf } from '../../orchestrator/deployments/normal-spec.ts';
+import type { SecretOrConfigKind } from '../../orchestrator/deployments/versions.ts';
+import type { StoreView } from '../../store/view.ts';
+import { serviceSpec } from '../convert/service-spec.ts';
+import { specDifference } from '../revisions/spec-difference.ts';
+import type { FieldChange } from './json.ts';
+
+const HIDDEN = '(hidden)';
+/** Plans end up in the logs of CI systems, and `.env` files hold passwords. */
+const CREDENTIAL_NAME = /pass|secret|token|credential|private|salt|key($|_)|pwd|dsn/i;
+const PASSWORD_IN_URL = /(:\/\/[^\s:/@]*:)[^\s/]+@/g;
+/** Hiding a shorter value wherever it occurs would garble the plan, and show by the gaps what the value is. */
+const SECRET_CHARS_MIN = 4;
+
+/** Returns a function that hides the values of a stack's secrets in a text, also those of other versions and external secrets. */
+export function secretHider(
+  view: StoreView,
+  stack: string,
+  specs: readonly ServiceSpec[],
+): (text: string) => string {
+  const used = new Set(specs.flatMap(({ task }) => task.container.secrets ?? []).map(({ id }) => id));
+  const values = [...view.secrets.all()]
+    .filter(({ id, spec }) => used.has(id) || spec.labels?.[STACK_LABEL] === stack)
+    .map(({ spec }) => Buffer.from(spec.data).toString().trim())
+    .filter(({ length }) => length >= SECRET_CHARS_MIN)
+    .flatMap((value) => [value, JSON.stringify(value).slice(1, -1)])
+    .sort((a, b) => b.length - a.length);
+  return (text) =>
+    values
+      .reduce((shown, value) => shown.replaceAll(value, HIDDEN), text)
+      .replace(PASSWORD_IN_URL, `$1${HIDDEN}@`);
+}
+
+/** Returns the fields in which two specs differ in effect, in order of name. `view` has the objects that they refer to. */
+export function fieldChanges(
+  view: StoreView,
+  before: ServiceSpec,
+  after: ServiceSpec,
+  hide: (text: string) => string,
+): FieldChange[] {
+  const { removed, added } = specDifference(shownSpec(view, before), shownSpec(view, after));
+  const valuesOf = (values: typeof removed, field: string): string[] =>
+    values
+      .filter(({ path }) => path.join('.') === field)
+      .map(({ value }) => hide(field.endsWith('.Env') ? shownVariable(value) : value));
+  const fields = new Set([...removed, ...added].map(({ path }) => path.join('.')));
+  return [...fields]
+    .sort()
+    .map((Field) => ({ Field, Removed: valuesOf(removed, Field), Added: valuesOf(added, Field) }));
+}
+
+function shownVariable(entry: string): string {
+  const [name = ''] = entry.split('=', 1);
+  return entry !== name && CREDENTIAL_NAME.test(name) && !name.endsWith('_FILE')
+    ? `${name}=${HIDDEN}`
+    : entry;
+}
+
+/** Returns the normal form as JSON, with names in place of ids. */
+function shownSpec(view: StoreView, spec: ServiceSpec): unknown {
+  const normal = normalSpecOf(spec);
+  const { container, networks = [] } = normal.task;
+  const { command, args, healthcheck, secrets = [], configs = [] } = container;
+  const task = {
+    ...normal.task,
+    networks: networks.map((each) => ({
+      ...each,
+      target: view.networks.get(each.target as NetworkId)?.spec.name ?? each.target,
+    })),
+    container: {
+      ...container,
+      command: asOneValue(command),
+      args: asOneValue(args),
+      healthcheck: { ...healthcheck, test: asOneValue(healthcheck?.test) },
+    },
+  };
+  const json = serviceSpec.encode({ ...normal, task }) as { TaskTemplate: { ContainerSpec: object } };
+  Object.assign(json.TaskTemplate.ContainerSpec, {
+    Secrets: secrets.map((each) => shownReference(view, 'secret', each)),
+    Configs: configs.map((each) => shownReference(view, 'config', each)),
+  });
+  return json;
+}
+
+/** The order of a command's words matters, unlike that of other lists. */
+function asOneValue(words: readonly string[] | undefined): string[] {
+  return words === undefined ? [] : [JSON.stringify(words)];
+}
+
+/** Names the version, such as `shop_key.2`, and where the container gets it. */
+function shownReference(
+  view: StoreView,
+  kind: SecretOrConfigKind,
+  { id, target, environment }: SecretOrConfigReference,
+): string {
+  const name = view[`${kind}s`].get(id)?.spec.name ?? id;
+  if (environment !== undefined) return `${name} as variable ${environment.name}`;
+  return target === undefined
+    ? name
+    : `${name} at ${target.name} (${target.uid}:${target.gid}, mode ${target.mode.toString(8)})`;
+}

@@ -1,0 +1,136 @@
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { isActive } from '#scheduler/slots.ts';
+import type { PreparedStack } from '../../control/deployments/prepare.ts';
+import { type Problem, problemAt } from '../../control/deployments/problems.ts';
+import { forecast } from '../../leader/forecast.ts';
+import { countedUsage } from '../../leader/usage-counters.ts';
+import { explainService } from '../../orchestrator/explain/service.ts';
+import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
+import type { Slot } from '../../orchestrator/slots.ts';
+import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
+import type { Change } from '../../store/changes.ts';
+import type { StoreCopy, StoreView } from '../../store/view.ts';
+import { type Outline, removalOf, type ServiceWrite } from './outline.ts';
+
+/** These labels only make tasks wait, for other services or for a user. */
+const WAITING_LABELS: readonly string[] = [
+  SERVICE_SETTINGS.dependsOn.label,
+  SERVICE_SETTINGS.canaryTasks.label,
+];
+
+/** Carries a deployment out in `copy`, all services at once. Returns false if the forecast ended before they had converged. */
+export function forecastStack(
+  copy: StoreCopy,
+  prepared: PreparedStack,
+  outline: Outline,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const unfinished = copy.view().deployments.unfinishedOf(prepared.stack);
+  const write = ({ id, spec, runsJob }: ServiceWrite): Change[] =>
+    specWriteChanges(id, withoutWaiting(spec), {
+      deployment: outline.deployment.number,
+      withoutRun: !runsJob,
+    });
+  const changes = [
+    ...unfinished.map(({ id }): Change => ({ kind: 'delete', table: 'deployment', id })),
+    ...prepared.changes,
+    ...outline.removed.map(removalOf),
+    ...outline.writes.flatMap(write),
+  ];
+  return forecast(copy, async () => copy.write(changes), signal, { completesJobs: true });
+}
+
+/** Also limits a job to the tasks that run at the same time: later ones find the same nodes. */
+function withoutWaiting(spec: ServiceSpec): ServiceSpec {
+  const labels = Object.entries(spec.labels ?? {}).filter(([name]) => !WAITING_LABELS.includes(name));
+  const { mode } = spec;
+  const isLong =
+    mode.kind === 'replicated-job' && mode.maxConcurrent > 0 && mode.totalCompletions > mode.maxConcurrent;
+  return {
+    ...spec,
+    labels: Object.fromEntries(labels),
+    mode: isLong ? { ...mode, totalCompletions: mode.maxConcurrent } : mode,
+  };
+}
+
+/** Returns a problem for each written service that has a task without a node at the end of a forecast. */
+export async function placementProblems(
+  after: StoreView,
+  stack: string,
+  writes: readonly ServiceWrite[],
+  nowMs: number,
+): Promise<Problem[]> {
+  const services = writes.flatMap(({ id }) => after.services.get(id) ?? []);
+  const problems = services.flatMap(
+    (service) => unplacedProblem(new ServiceState(after, service), stack) ?? [],
+  );
+  const taskless = services.filter((service) => lacksTasksToJudge(after, service));
+  if (taskless.length === 0) return problems;
+  const usage = await countedUsage(after);
+  for (const service of taskless) {
+    const { FittingNodes, Refusals } = explainService(after, usage, service, nowMs);
+    const reasons = Refusals.map(({ Reason, Remedy }) => `${Reason} (${Remedy})`).join('; ');
+    if (FittingNodes.length === 0)
+      problems.push(
+        problemAt(
+          stack,
+          { service: service.spec.name, key: keyOf(reasons) },
+          `no node can run it: ${reasons}`,
+        ),
+      );
+  }
+  return problems;
+}
+
+/** A scheduled job gets its tasks later, and a global service gets none for nodes that its placement excludes. */
+function lacksTasksToJudge(view: StoreView, service: Service): boolean {
+  const state = new ServiceState(view, service);
+  if (isScheduled(service.spec)) return !state.slots.some(({ tasks }) => tasks.some(isActive));
+  return state.isGlobal && !service.withoutRun && ![...view.nodes.all()].some((node) => state.suits(node));
+}
+
+function unplacedProblem(state: ServiceState, stack: string): Problem | undefined {
+  const service = state.service.spec.name;
+  for (const slot of state.slotsWhere((tasks) => tasks.some((task) => task.state === TaskState.Pending))) {
+    const waiting = slot.tasks.find(
+      (task) => isActive(task) && task.status.state === TaskState.Pending && !state.isOutdated(task),
+    );
+    const reason = waiting?.status.error;
+    if (reason === undefined) continue;
+    if (!lacksRoomBeside(state, slot, reason))
+      return problemAt(stack, { service, key: keyOf(reason) }, reason);
+    return problemAt(
+      stack,
+      { service, key: 'deploy.update_config.order' },
+      `a new task has no room beside the old one, which keeps running until then: set the order to stop-first, or make room. The scheduler says: ${reason}`,
+    );
+  }
+  return undefined;
+}
+
+function lacksRoomBeside({ service }: ServiceState, { tasks }: Slot, reason: string): boolean {
+  const hasOldTask = tasks.some((task) => isActive(task) && task.status.state === TaskState.Running);
+  return (
+    hasOldTask &&
+    updateOrderOf(service) === 'start-first' &&
+    /insufficient resources|max replicas/.test(reason)
+  );
+}
+
+/** The scheduler's reasons, whose texts are Swarm's, with the Compose keys that cause them. */
+const KEYS: readonly (readonly [RegExp, string])[] = [
+  [/scheduling constraints/, 'deploy.placement.constraints'],
+  [/insufficient resources/, 'deploy.resources.reservations'],
+  [/max replicas/, 'deploy.placement.max_replicas_per_node'],
+  [/unsupported platform/, 'image'],
+  [/host-mode port/, 'ports'],
+  [/volume|missing plugin/, 'volumes'],
+];
+
+function keyOf(reason: string): string {
+  return KEYS.find(([pattern]) => pattern.test(reason))?.[1] ?? 'deploy.placement';
+}

@@ -1,0 +1,118 @@
+import type { PreparedStack } from '../../control/deployments/prepare.ts';
+import { Findings, type Problem } from '../../control/deployments/problems.ts';
+import { serviceSpecWarnings } from '../../control/service-checks.ts';
+import { volumeWarnings } from '../../control/volumes/spec-checks.ts';
+import { newObstacles } from '../../leader/volume-forecast.ts';
+import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
+import { refuseUnreadable } from '../../store/releases.ts';
+import type { StoreCopy, StoreView } from '../../store/view.ts';
+import { serviceDifferences } from '../plan.ts';
+import { dangersOf } from './dangers.ts';
+import { fieldChanges, secretHider } from './fields.ts';
+import { forecastStack, placementProblems } from './forecast.ts';
+import type { StackPlanView } from './json.ts';
+import { type Outline, outlineOf, putOf } from './outline.ts';
+
+type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems'>;
+
+/** Returns what a deployment would change, and why it would be refused. Changes only `copy`. */
+export async function planStack(
+  copy: StoreCopy,
+  prepared: PreparedStack,
+  signal: AbortSignal,
+): Promise<StackPlanView> {
+  const { stack, problems = [], warnings = [] } = prepared;
+  const { nowMs } = copy;
+  const before = copy.view();
+  const outline = outlineOf(copy, prepared);
+  const { writes, removed, down, objects } = outline;
+  const unfinished = before.deployments.unfinishedOf(stack);
+  const isIdle = [writes, removed, down, objects, unfinished, problems].every(({ length }) => length === 0);
+  const Fields = fieldsOf(copy, prepared, outline);
+  const effects = await taskEffects(copy, prepared, outline, signal);
+  return {
+    ...effects,
+    Objects: objects,
+    Problems: [...problems, ...(isIdle ? [] : releaseProblems(before, outline, nowMs)), ...effects.Problems],
+    Fields,
+    Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
+    Dangers: dangersOf(before, stack, outline),
+    Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
+    Unchanged: isIdle,
+  };
+}
+
+function fieldsOf(
+  copy: StoreCopy,
+  { stack, spec, changes }: PreparedStack,
+  { writes }: Outline,
+): StackPlanView['Fields'] {
+  if (writes.length === 0) return {};
+  const view = copy.draft();
+  view.apply(...changes);
+  const hide = secretHider(view, stack, [
+    ...spec.services,
+    ...writes.flatMap(({ before }) => before?.spec ?? []),
+  ]);
+  const entries = writes.flatMap(({ before, spec: after }) => {
+    const fields = before === undefined ? [] : fieldChanges(view, before.spec, after, hide);
+    return fields.length === 0 ? [] : [[after.name, fields] as const];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Runs the forecast, which reads all tasks of the cluster, only if a service changes. */
+async function taskEffects(
+  copy: StoreCopy,
+  prepared: PreparedStack,
+  outline: Outline,
+  signal: AbortSignal,
+): Promise<TaskEffects> {
+  const ids = [...outline.writes, ...outline.removed].map(({ id }) => id);
+  if (ids.length === 0) return { Services: [], Complete: true, Problems: [] };
+  const before = copy.view();
+  const Complete = await forecastStack(copy, prepared, outline, signal);
+  const after = copy.view();
+  const used = new Set(
+    [before, after].flatMap(({ volumes }) => ids.flatMap((id) => volumes.byService(id))).map(({ id }) => id),
+  );
+  const obstacles = await newObstacles(before, after, copy.nowMs);
+  const volumes = volumeDifferences(before, after, obstacles).filter(({ Name }) => used.has(Name));
+  return {
+    Services: serviceDifferences(before, after, ids),
+    ...(volumes.length > 0 && { Volumes: volumes }),
+    Complete,
+    Problems: await placementProblems(after, prepared.stack, outline.writes, copy.nowMs),
+  };
+}
+
+/** During an upgrade, nodes of an older release may be unable to read the deployment or one of its services. */
+function releaseProblems(view: StoreView, { deployment, writes }: Outline, atMs: number): Problem[] {
+  const findings = new Findings(deployment.stack);
+  findings.attempt({}, () =>
+    refuseUnreadable({ changes: [{ kind: 'putDeployment', deployment }], atMs }, view),
+  );
+  if (findings.problems.length > 0) return findings.problems;
+  for (const write of writes)
+    findings.attempt({ service: write.spec.name }, () =>
+      refuseUnreadable({ changes: [putOf(write)], atMs }, view),
+    );
+  return findings.problems;
+}
+
+function warningsOf(view: StoreView, { deployment, writes, down }: Outline, nowMs: number): string[] {
+  const ofServices = writes.flatMap(({ id, spec }) => [
+    ...serviceSpecWarnings(spec).map((warning) => `service ${spec.name}: ${warning}`),
+    ...volumeWarnings(view, id, spec, nowMs),
+  ]);
+  const ofDown = down.map(
+    (name) => `service ${name} is unchanged, but not all of its tasks run: the deployment waits for them`,
+  );
+  const last = view.deployments.unfinishedOf(deployment.stack).at(-1);
+  if (last === undefined) return [...ofServices, ...ofDown];
+  const effect = deployment.spec.replaces ? 'replaces it' : 'waits for it';
+  return [
+    ...ofServices,
+    `deployment ${last.number} has not ended: this one ${effect}, and the plan starts from the present state`,
+  ];
+}

@@ -1,0 +1,122 @@
+import { invalid } from '#proto/base/errors.ts';
+import { Mutex } from '#proto/base/mutex.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
+import { refuseProblems } from '../../control/deployments/deployments.ts';
+import type { StackRequest } from '../../control/deployments/request.ts';
+import type { StoreView } from '../../store/view.ts';
+import { type Handlers, numberQuery } from '../handlers.ts';
+import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
+import { PLANS_WAITING_MAX } from '../plan.ts';
+import type { AbortedView, StackPlanView, SubmittedView } from './json.ts';
+import { planStack } from './plan.ts';
+import { decodeStackRequest } from './request.ts';
+import { listStacks } from './stacks.ts';
+import { findDeployment, nextStatus } from './status.ts';
+
+/** Returns the routes that plan, submit, watch and abort deployments of stacks. */
+export function deploymentRoutes(
+  { reads, writes }: Handlers,
+  { clock }: Pick<ClusterApiModules, 'clock'>,
+): Route[] {
+  const plans = new Mutex({ callsMax: PLANS_WAITING_MAX });
+  return [
+    route(
+      'GET /shoal/stacks',
+      'view',
+      reads(async (view) => json(await listStacks(view))),
+      'Lists the stacks with their newest deployments.',
+    ),
+    route(
+      'POST /shoal/stacks/{name}/plan',
+      'deploy',
+      reads(async (_view, request, manager) => {
+        const { plan } = await planned(manager, await stackRequestOf(request), request, plans);
+        return json(plan);
+      }),
+      'Returns what a deployment would change, and why it would be refused; changes nothing.',
+    ),
+    route(
+      'POST /shoal/stacks/{name}/deployments',
+      'deploy',
+      writes((manager, request) => submit(manager, request, plans)),
+      'Stores a deployment of `Services`, `Networks`, `Secrets` and `Configs`, which the leader carries out.',
+    ),
+    route(
+      'GET /shoal/stacks/{name}/deployments/{number}',
+      'view',
+      reads(async (view, request, { store }) =>
+        json(
+          await nextStatus(
+            { store, clock },
+            deploymentOf(view, request),
+            request.query.get('after'),
+            request.signal,
+          ),
+        ),
+      ),
+      'Returns the progress of a deployment, or of the `last` one. With `?after=TAG`, waits for a change.',
+    ),
+    route(
+      'GET /shoal/stacks/{name}/deployments/{number}/log',
+      'logs',
+      reads((view, request) => json({ Lines: deploymentOf(view, request).status.failure?.logLines ?? [] })),
+      'Returns the last log lines of the task that has failed a deployment.',
+    ),
+    route(
+      'POST /shoal/stacks/{name}/abort',
+      'deploy',
+      writes(abort),
+      'Makes the unfinished deployments of a stack go back, or only `?deployment=N`.',
+    ),
+  ];
+}
+
+async function stackRequestOf(request: ApiRequest): Promise<StackRequest> {
+  return decodeStackRequest(request.ref, await request.json<unknown>());
+}
+
+/** Pins the images and computes the plan. `plans` makes plans wait for each other, but not for registries. */
+async function planned(
+  { control: { deployments }, store }: ManagerApiModules,
+  wanted: StackRequest,
+  { signal, forwardedBy: via }: ApiRequest,
+  plans: Mutex,
+): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
+  const pinned = await deployments.pinImages(wanted, { signal, ...(via !== undefined && { via }) });
+  return {
+    pinned,
+    plan: await plans.run(() => planStack(store.copy(), deployments.prepare(pinned), signal)),
+  };
+}
+
+async function submit(manager: ManagerApiModules, request: ApiRequest, plans: Mutex): Promise<Reply> {
+  const { deployments } = manager.control;
+  const wanted = await stackRequestOf(request);
+  if (wanted.unbuilt.length > 0)
+    throw invalid(
+      `the images of ${wanted.unbuilt.join(', ')} are not built: only a plan can do without them`,
+    );
+  const earlier = deployments.repeated(wanted);
+  if (earlier !== undefined)
+    return json({ Deployment: earlier.number, Warnings: [] } satisfies SubmittedView);
+  const { pinned, plan } = await planned(manager, wanted, request, plans);
+  const Warnings = plan.Warnings ?? [];
+  // The first request with this id may have been stored meanwhile.
+  if (deployments.repeated(wanted) === undefined) {
+    refuseProblems(wanted.stack, plan.Problems);
+    if (plan.Unchanged) return json({ Warnings } satisfies SubmittedView);
+  }
+  return json({ Deployment: await deployments.submit(pinned), Warnings } satisfies SubmittedView, 201);
+}
+
+async function abort({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+  const numbers = await control.deployments.abort(request.ref, numberQuery(request, 'deployment'));
+  return json({ Deployments: numbers } satisfies AbortedView);
+}
+
+function deploymentOf(view: StoreView, { ref, target }: ApiRequest): Deployment {
+  const [, number = ''] = /\/stacks\/[^/]+\/deployments\/([^/?]+)/.exec(target) ?? [];
+  return findDeployment(view, ref, number);
+}

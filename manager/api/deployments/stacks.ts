@@ -1,0 +1,54 @@
+import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Node, Service } from '#proto/types/objects.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { nextDeploymentNumber } from '../../control/revisions.ts';
+import { stackOf } from '../../orchestrator/deployments/stack.ts';
+import type { StoreView } from '../../store/view.ts';
+import { timestamp } from '../convert/time.ts';
+import { taskCounts } from '../service-reads.ts';
+import type { StackView } from './json.ts';
+
+/** Returns the stacks that have a service or an unfinished deployment, in order of name. */
+export async function listStacks(view: StoreView): Promise<StackView[]> {
+  const present = [...view.services.all()].filter(({ pendingDelete }) => !pendingDelete);
+  const services = Map.groupBy(present, stackOf);
+  const names = new Set([
+    ...services.keys(),
+    ...[...view.deployments.unfinished.all()].map(({ stack }) => stack),
+  ]);
+  const nodes = new Map([...view.nodes.all()].map((node) => [node.id, node]));
+  const stacks: StackView[] = [];
+  for (const name of [...names].filter((each) => each !== undefined).sort()) {
+    stacks.push(stackView(view, nodes, name, services.get(name) ?? []));
+    await yieldToEventLoop();
+  }
+  return stacks;
+}
+
+function stackView(
+  view: StoreView,
+  nodes: ReadonlyMap<NodeId, Node>,
+  name: string,
+  services: readonly Service[],
+): StackView {
+  const counts = services
+    .filter(({ spec }) => !isJob(spec.mode))
+    .map((service) => taskCounts(view, nodes, service));
+  const number = nextDeploymentNumber(view, name) - 1;
+  // The newest deployment has no row if `docker stack deploy` has made it.
+  const newest = view.deployments.byStack(name).find((each) => each.number === number);
+  const { stage, result } = newest?.status ?? {};
+  return {
+    Name: name,
+    Services: services.length,
+    RunningTasks: counts.reduce((sum, { running }) => sum + running, 0),
+    DesiredTasks: counts.reduce((sum, { desired }) => sum + desired, 0),
+    ...(number > 0 && { Deployment: number }),
+    ...(stage !== undefined && { Stage: stage }),
+    ...(result !== undefined && { Result: result }),
+    UpdatedAt: timestamp(
+      Math.max(newest?.updatedAtMs ?? 0, ...services.map(({ updatedAtMs }) => updatedAtMs)),
+    ),
+  };
+}

@@ -1,0 +1,75 @@
+import { messageOf } from '#proto/base/errors.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
+import type { StoreView } from '../../store/view.ts';
+import { parseImageName } from '../image-name.ts';
+import { type ImageResolver, type PinModules, pinExistingImage } from '../image-pin.ts';
+import { withAuth } from '../registry-auth.ts';
+import { Findings } from './problems.ts';
+import { ownerOf, type StackRequest } from './request.ts';
+
+export interface Lookup {
+  readonly signal: AbortSignal;
+  /** Id of the manager that got the request, if it was forwarded. */
+  readonly via?: string;
+}
+
+/** Returns the request with the images of all services pinned, side by side. An image that is not found is a problem. */
+export async function withPinnedImages(
+  view: StoreView,
+  request: StackRequest,
+  modules: PinModules,
+  { signal, ...pin }: Lookup,
+): Promise<StackRequest> {
+  const findings = new Findings(request.stack);
+  const shared = { ...modules, images: sharingLookups(modules.images) };
+  const pinned = async (requested: ServiceSpec): Promise<{ spec: ServiceSpec; error?: unknown }> => {
+    const named = view.services.byName(requested.name);
+    const before = named && ownerOf(named.spec) === request.stack ? named : undefined;
+    const spec = withAuth(requested, requested.task.container.registryAuth ?? keptAuth(before, requested));
+    if (request.unbuilt.includes(spec.name)) return { spec };
+    try {
+      const { task, warnings } = await pinExistingImage(before, spec.task, shared, signal, pin);
+      findings.warnings.push(...warnings);
+      return { spec: { ...spec, task } };
+    } catch (error) {
+      signal.throwIfAborted();
+      return { spec, error };
+    }
+  };
+  const results = await Promise.all(request.services.map(pinned));
+  for (const { spec, error } of results)
+    if (error !== undefined) findings.add({ service: spec.name, key: 'image' }, notFound(spec, error));
+  return {
+    ...request,
+    services: results.map(({ spec }) => spec),
+    problems: [...request.problems, ...findings.problems],
+    warnings: [...request.warnings, ...findings.warnings],
+  };
+}
+
+function notFound({ task }: ServiceSpec, error: unknown): string {
+  return `image ${task.container.image} was not found on the nodes or in its registry: ${messageOf(error)}. Check its name, build it, or log in to its registry`;
+}
+
+/** Returns the credentials that a service has, unless its new image is from another registry. */
+function keptAuth(before: Service | undefined, spec: ServiceSpec): RegistryAuth | undefined {
+  const firstPart = ({ task }: ServiceSpec): string | undefined =>
+    parseImageName(task.container.image)?.name.split('/')[0];
+  return before && firstPart(before.spec) === firstPart(spec)
+    ? before.spec.task.container.registryAuth
+    : undefined;
+}
+
+/** Returns a resolver that looks each name up once, so that all services with one tag get the same digest. */
+function sharingLookups(images: ImageResolver): ImageResolver {
+  const lookups = new Map<string, ReturnType<ImageResolver['resolve']>>();
+  return {
+    resolve(reference, auth, signal, via) {
+      const key = JSON.stringify([reference, auth]);
+      const lookup = lookups.get(key) ?? images.resolve(reference, auth, signal, via);
+      lookups.set(key, lookup);
+      return lookup;
+    },
+  };
+}

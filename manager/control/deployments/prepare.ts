@@ -1,0 +1,94 @@
+import type { DeploymentSpec } from '#proto/types/deployment.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { Change } from '../../store/changes.ts';
+import type { Draft } from '../../store/view.ts';
+import type { CreationContext } from '../networks.ts';
+import { checkReplicas } from '../service-checks.ts';
+import { prepareNetworks } from './networks.ts';
+import { checkPorts } from './ports.ts';
+import { Findings, type Problem } from './problems.ts';
+import { ownerOf, type StackRequest } from './request.ts';
+import { prepareVersions } from './secrets-and-configs.ts';
+import { checkDependencies, prepareServices } from './services.ts';
+import type { StackDraft } from './stack-draft.ts';
+import { checkVolumes } from './volumes.ts';
+
+/** A deployment's row has these specs, and those to go back to. Both must fit into one log entry. */
+const SPECS_KIB_MAX = 700;
+
+/** A deployment that is not stored yet. */
+export interface PreparedStack {
+  readonly stack: string;
+  /** With `problems`, it has only the parts that are valid. */
+  readonly spec: DeploymentSpec;
+  /** The networks, secrets and configs to write with the deployment. */
+  readonly changes: readonly Change[];
+  readonly problems?: readonly Problem[];
+  readonly warnings?: readonly string[];
+}
+
+/** Checks a request against the cluster, and turns it into a deployment. Changes only `view`. */
+export function prepareStack(view: Draft, request: StackRequest, context: CreationContext): PreparedStack {
+  const { stack, settings } = request;
+  const findings = new Findings(stack);
+  const draft: StackDraft = { ...context, stack, view, changes: [], findings };
+  const networks = prepareNetworks(draft, request.networks);
+  const secret = prepareVersions(draft, 'secret', request.secrets);
+  const config = prepareVersions(draft, 'config', request.configs);
+  const services = prepareServices(draft, request, { secret, config });
+  const staying = stayingServices(view, request);
+  checkDependencies(draft, request, staying);
+  checkPorts(draft, request.services, staying);
+  checkVolumes(draft, request, staying);
+  checkSizes(draft, services, staying);
+  // A service that was left out for a problem must not look as if it had left the file.
+  const keepsOthers =
+    settings.keepsOthers || services.length < request.services.length || request.undecoded.length > 0;
+  return {
+    stack,
+    spec: {
+      ...settings,
+      keepsOthers,
+      services,
+      networks,
+      secrets: [...secret.values()],
+      configs: [...config.values()],
+    },
+    changes: draft.changes,
+    problems: [...request.problems, ...findings.problems],
+    warnings: [...request.warnings, ...findings.warnings],
+  };
+}
+
+/** Returns the services of the cluster that the deployment neither changes nor removes. */
+function stayingServices(view: Draft, { stack, services, settings }: StackRequest): Service[] {
+  const names = new Set(services.map(({ name }) => name));
+  return [...view.services.all()].filter(
+    ({ spec, pendingDelete }) =>
+      !pendingDelete && (ownerOf(spec) !== stack || (settings.keepsOthers && !names.has(spec.name))),
+  );
+}
+
+function checkSizes(
+  { view, findings }: StackDraft,
+  specs: readonly ServiceSpec[],
+  staying: readonly Service[],
+): void {
+  const counted: Pick<Service, 'id' | 'spec'>[] = [...staying];
+  for (const spec of specs) {
+    const present = view.services.byName(spec.name);
+    const all = present === undefined ? counted : [...counted, present];
+    findings.attempt({ service: spec.name, key: 'deploy.replicas' }, () =>
+      checkReplicas(all, spec, present?.id),
+    );
+    counted.push({ id: spec.name as ServiceId, spec });
+  }
+  const kib = Math.ceil(Buffer.byteLength(JSON.stringify(specs)) / 1024);
+  if (kib > SPECS_KIB_MAX)
+    findings.add(
+      { key: 'services' },
+      `the services have ${kib} KiB of settings, and a stack can have ${SPECS_KIB_MAX} KiB: move large values to configs, or split the stack`,
+    );
+}

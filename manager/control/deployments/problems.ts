@@ -1,0 +1,61 @@
+import { ShoalError } from '#proto/base/errors.ts';
+
+/** A reason to refuse a stack, or a warning. Part of the replies of the API. */
+export interface Problem {
+  /** The name in the Compose file, without the stack's. */
+  readonly Service?: string;
+  /** The key in the Compose file, such as `ports` or `deploy.placement.constraints`. */
+  readonly Key?: string;
+  readonly Message: string;
+}
+
+/** Where a problem is: the full name of a service, and a key of the Compose file. */
+export interface Place {
+  readonly service?: string | undefined;
+  readonly key?: string | undefined;
+}
+
+/** Returns the name that a service, network, secret or config has in the Compose file. */
+export function shortName(stack: string, name: string): string {
+  return name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
+}
+
+export function problemAt(stack: string, { service, key }: Place, message: string): Problem {
+  return {
+    ...(service !== undefined && { Service: shortName(stack, service) }),
+    ...(key !== undefined && { Key: key }),
+    Message: message,
+  };
+}
+
+/** Collects the problems and warnings of one stack, so that a user learns of all at once. */
+export class Findings {
+  readonly problems: Problem[] = [];
+  readonly warnings: string[] = [];
+  readonly #stack: string;
+
+  constructor(stack: string) {
+    this.#stack = stack;
+  }
+
+  add(place: Place, message: string): void {
+    this.problems.push(problemAt(this.#stack, place, message));
+  }
+
+  /** Returns the result of `step`. If it throws a ShoalError, adds that as a problem and returns undefined. */
+  attempt<T>(place: Place, step: () => T): T | undefined {
+    try {
+      return step();
+    } catch (error) {
+      if (!(error instanceof ShoalError)) throw error;
+      this.add(place, error.message);
+      return undefined;
+    }
+  }
+}
+
+/** Returns a problem as one line, such as `service web: ports: port 80/tcp is published by …`. */
+export function formatProblem({ Service, Key, Message }: Problem): string {
+  const parts = [Service === undefined ? undefined : `service ${Service}`, Key, Message];
+  return parts.filter((part) => part !== undefined).join(': ');
+}

@@ -1,0 +1,38 @@
+import type { DeploymentSpec } from '#proto/types/deployment.ts';
+import type { LabelMap, NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { Problem } from './problems.ts';
+
+/** What a user wants a stack to be. All objects have the stack's label, and services refer to objects by name. */
+export interface StackRequest {
+  readonly stack: string;
+  readonly services: readonly ServiceSpec[];
+  readonly networks: readonly NetworkSpec[];
+  readonly secrets: readonly SecretOrConfigSpec[];
+  readonly configs: readonly SecretOrConfigSpec[];
+  readonly externalVolumes: readonly string[];
+  /** The names of the services whose images are not looked up. */
+  readonly unbuilt: readonly string[];
+  /** The names of the services and other objects that could not be decoded, and so are not in the lists above. */
+  readonly undecoded: readonly string[];
+  readonly requestId?: string;
+  readonly settings: Pick<DeploymentSpec, 'keepsOthers' | 'replaces' | 'observeMs' | 'message' | 'gitCommit'>;
+  /** What earlier steps have found. */
+  readonly problems: readonly Problem[];
+  readonly warnings: readonly string[];
+}
+
+interface Labelled {
+  readonly labels?: LabelMap;
+}
+
+/** Returns the stack that a service, network, secret, config or volume belongs to. */
+export function ownerOf({ labels }: Labelled): string | undefined {
+  return labels?.[STACK_LABEL];
+}
+
+/** Returns the end of a sentence about an object that has a name which the stack wants. */
+export function ownerText(spec: Labelled): string {
+  const stack = ownerOf(spec);
+  return stack === undefined ? 'exists outside any stack' : `belongs to stack ${stack}`;
+}
