@@ -28,6 +28,13 @@ export function parseFileMode(text: string): number {
   return Number.parseInt(text, 8);
 }
 
+/** Parses `NAME=value`. A name alone gets the value that it has in this process, if any. */
+export function parseVariable(text: string): string {
+  if (text === '' || text.startsWith('=')) throw new InvalidArgumentError(`${text}: NAME=VALUE is expected.`);
+  const value = text.includes('=') ? undefined : process.env[text];
+  return value === undefined ? text : `${text}=${value}`;
+}
+
 /** Splits values such as `type=bind,"source=/a,b",readonly` into keys and values; a key without a value has ''. */
 export function parseFields(text: string): (readonly [key: string, value: string])[] {
   const parts = text.match(/(?:"(?:[^"]|"")*"|[^,])+/g) ?? [];

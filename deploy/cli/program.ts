@@ -10,6 +10,7 @@ import { networkCommand } from './network/network.ts';
 import { nodeCommand } from './node.ts';
 import { stackCommand, whatIfCommand } from './plan/plan.ts';
 import { raftCommand } from './raft.ts';
+import { runCommand } from './run/run.ts';
 import { secretOrConfigCommand } from './secret-or-config.ts';
 import { serviceCommand } from './service.ts';
 import { swarmCommand } from './swarm.ts';
@@ -30,6 +31,7 @@ export function clientCommand(): Command {
     swarmCommand(),
     nodeCommand(),
     serviceCommand(),
+    runCommand(),
     stackCommand(),
     whatIfCommand(),
     networkCommand(),

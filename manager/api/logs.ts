@@ -22,7 +22,8 @@ function ofService(view: StoreView, request: ApiRequest, manager: ManagerApiModu
 }
 
 function ofTask(view: StoreView, request: ApiRequest, manager: ManagerApiModules): Reply {
-  const opts = optsOf(request);
+  // Shoal's own parameter, for `shoal run`.
+  const opts = { ...optsOf(request), ...(boolQuery(request.query, 'as-written') && { asWritten: true }) };
   const { id, serviceId, specVersion } = findTask(view, request.ref);
   const tty = view.revision(serviceId, specVersion)?.task.container.tty ?? false;
   return answer({ taskId: id }, opts, request, manager, tty);

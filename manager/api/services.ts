@@ -6,7 +6,8 @@ import type { PinRequest } from '../control/image-pin.ts';
 import { findService } from '../control/lookup.ts';
 import type { AuthSource } from '../control/registry-auth.ts';
 import type { ServiceRequestOpts } from '../control/services.ts';
-import { decodeBody } from './convert/fields.ts';
+import type { OneOffCommand } from '../orchestrator/one-offs/spec.ts';
+import { decodeBody, objectField, textField, textListField } from './convert/fields.ts';
 import { withoutLaterFields } from './convert/gates.ts';
 import { withDroppedSettings } from './convert/own-settings.ts';
 import { serviceSpec } from './convert/service-spec.ts';
@@ -26,6 +27,12 @@ export function serviceRoutes({ reads, writes }: Handlers): Route[] {
       'deploy',
       writes(rebalance),
       'Spreads the running tasks of a service again.',
+    ),
+    route(
+      'POST /shoal/services/{id}/run',
+      'deploy',
+      writes(run),
+      'Creates a job that runs `Args` once like a task of the service; `Entrypoint`, `Env`, `User` and `Dir` are optional.',
     ),
   ];
 }
@@ -59,6 +66,20 @@ async function remove({ control }: ManagerApiModules, request: ApiRequest): Prom
 async function rebalance({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   await control.rollouts.rebalance(request.ref);
   return emptyReply(200);
+}
+
+const oneOffCommand = objectField<OneOffCommand>({
+  entrypoint: ['Entrypoint', textListField],
+  args: ['Args', textListField],
+  env: ['Env', textListField],
+  user: ['User', textField],
+  dir: ['Dir', textField],
+});
+
+async function run({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+  const command = decodeBody(oneOffCommand, await request.json<unknown>());
+  const { id, warnings } = await control.services.createOneOff(request.ref, command);
+  return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
 }
 
 async function bodyOf(request: ApiRequest): Promise<unknown> {

@@ -17,6 +17,7 @@ import {
 import { checkPublishedPorts } from '../allocator/ports.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
+import { type OneOffCommand, oneOffOf } from '../orchestrator/one-offs/spec.ts';
 import { ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
 import { SCHEDULED, shownUpdateOf } from '../orchestrator/updates/shown-status.ts';
@@ -61,6 +62,9 @@ export interface ServiceRequestOpts {
 
 type Warnings = readonly string[];
 
+/** Characters of a one-off job's id in its name. */
+const SUFFIX_CHARS = 8;
+
 /** Creates, updates and removes services. */
 export class Services {
   readonly #opts: ServicesOpts;
@@ -90,10 +94,26 @@ export class Services {
     const { task, warnings } = await this.#pinned(undefined, named, by);
     const { spec, warnings: ofScale } = withAllowedScale({ ...named, task });
     const id = newId<'service'>(random);
-    await this.#write(spec, undefined, (expects) =>
-      store.update({ expects, changes: [{ kind: 'putService', service: { id, spec } }] }),
-    );
+    await this.#insert(id, spec);
     return { id, warnings: [...this.#specWarnings(id, spec), ...warnings, ...ofScale] };
+  }
+
+  /** Creates the job of a one-off task, with the image that the service's tasks have. Throws as create() does. */
+  async createOneOff(ref: string, command: OneOffCommand): ReturnType<Services['create']> {
+    const { store, random } = this.#modules;
+    const view = store.view();
+    const id = newId<'service'>(random);
+    const { spec, warnings } = oneOffOf(view, findService(view, ref), command, id.slice(0, SUFFIX_CHARS));
+    checkServiceSpec(spec);
+    checkClusterState(view, spec);
+    await this.#insert(id, spec);
+    return { id, warnings };
+  }
+
+  #insert(id: ServiceId, spec: ServiceSpec): Promise<void> {
+    return this.#write(spec, undefined, (expects) =>
+      this.#modules.store.update({ expects, changes: [{ kind: 'putService', service: { id, spec } }] }),
+    );
   }
 
   /**

@@ -10,6 +10,7 @@ import { globalController } from '../orchestrator/global.ts';
 import { handoverController } from '../orchestrator/handover.ts';
 import { jobController } from '../orchestrator/jobs.ts';
 import { nodeDownController } from '../orchestrator/node-down.ts';
+import { oneOffController } from '../orchestrator/one-offs/controller.ts';
 import { reaper } from '../orchestrator/reaper.ts';
 import { releaseController } from '../orchestrator/release.ts';
 import { replicatedController } from '../orchestrator/replicated.ts';
@@ -37,6 +38,7 @@ export const CONTROLLERS: readonly Controller[] = [
   globalController,
   scheduledJobController,
   jobController,
+  oneOffController,
   volumeController,
   restartController,
   updateController,

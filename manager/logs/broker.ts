@@ -46,8 +46,10 @@ export class LogBroker {
     try {
       reading.start(chosenTasks(tasksOf(this.#modules.store, selector)));
       if (!opts.follow || 'taskId' in selector) reading.merge.close();
-      yield* wholeLines(reading.merge.records(stop));
-      if (!opts.follow && reading.gaps.size > 0) yield { gaps: [...reading.gaps].slice(0, REASONS_MAX) };
+      const records = reading.merge.records(stop);
+      yield* opts.asWritten ? records : wholeLines(records);
+      if (!hasGapLines(opts) && reading.gaps.size > 0)
+        yield { gaps: [...reading.gaps].slice(0, REASONS_MAX) };
     } finally {
       unfollow?.();
       over.abort(new Error('the client has disconnected'));
@@ -65,6 +67,11 @@ export class LogBroker {
       }
     });
   }
+}
+
+/** Whether missing output is reported as a line of output, instead of at the end. */
+function hasGapLines({ follow, asWritten }: LogOpts): boolean {
+  return follow && !asWritten;
 }
 
 function tasksOf(store: Pick<Store, 'view'>, selector: LogSelector): readonly Task[] {
@@ -129,7 +136,7 @@ class Reading {
     const gaps: LogRecord[] = [];
     const onGap = (source: Task, reason: string): void => {
       this.gaps.add(reason);
-      if (opts.follow && source.nodeId !== undefined) gaps.push(this.#gapRecord(source, reason));
+      if (hasGapLines(opts) && source.nodeId !== undefined) gaps.push(this.#gapRecord(source, reason));
     };
     const modules: TaskSourceModules = { ...this.#modules, onGap };
     yield* withClosedLines(taskRecords(task.id, opts, modules, this.#modules.signal));

@@ -10,6 +10,8 @@ export interface LogOpts {
   readonly untilNs?: bigint;
   /** Number of last lines per task. */
   readonly tail?: number;
+  /** Output is passed on as it was written: lines may come in pieces, and reasons for missing output come only at the end. */
+  readonly asWritten?: boolean;
 }
 
 /** The tasks to read: all present and future tasks of a service, or one task. */

@@ -1,5 +1,6 @@
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
+import { isOneOff } from '#proto/types/settings/read.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { isActive, slotKeyOf } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
@@ -167,6 +168,8 @@ function concurrencyOf({ service: { spec } }: ServiceState): number {
 function nextTask(state: ServiceState, slot: Slot, tasks: readonly Task[], nowMs: number): Plan {
   if (tasks.length === 0)
     return { changes: [toCompletion(successorTask(state, slot, { startFirst: false }))] };
+  // The command of a one-off task may have had effects, so it does not run again after its node was lost.
+  if (isOneOff(state.service.spec)) return EMPTY_PLAN;
   const run: Slot = { key: slot.key, tasks };
   if (!endedByItself(newestOf(run))) return { changes: [toCompletion(replacementTask(state, run))] };
   const decision = decideRestart(state, run, nowMs);

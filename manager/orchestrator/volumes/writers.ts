@@ -1,6 +1,6 @@
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { isOneOff, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { UpdateOrder } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -34,7 +34,7 @@ export function waitsForWriter(view: StoreView, { tasks }: Slot, task: Task): bo
 
 /**
  * Returns a task that must end before a pending task may be assigned: an earlier task of its slot, or a task whose service
- * or slot has given up the volume. Services that name one volume at the same time share it on purpose.
+ * or slot has given up the volume. Services that name one volume at the same time share it on purpose; one-off tasks do not.
  */
 export function blockingWriterOf(
   view: StoreView,
@@ -48,12 +48,34 @@ export function blockingWriterOf(
       if (isOfSlot && other.desired < TaskState.Remove) return task.desired !== TaskState.Ready;
       return hasLeft(view, other, volume.id);
     };
-    const writer = boundTasksOf(view, volume)
-      .filter((other) => isOnNode(other) && other.nodeId === volume.data?.nodeId)
-      .find((other) => precedes(other) && conflicts(view, task, other, volume.id));
+    const bound = boundTasksOf(view, volume);
+    const writer =
+      bound
+        .filter((other) => isOnNode(other) && other.nodeId === volume.data?.nodeId)
+        .find((other) => precedes(other) && conflicts(view, task, other, volume.id)) ??
+      bound.find((other) => takesTurnAfter(view, task, other, volume.id));
     if (writer !== undefined) return { writer, volume };
   }
   return undefined;
+}
+
+/** Whether two writers include a one-off task, and `other` goes first. Of two without a node, a service's task does. */
+function takesTurnAfter(view: StoreView, task: Task, other: LazyTask, name: string): boolean {
+  const [isTaskOneOff, isOtherOneOff] = [task, other].map(({ serviceId }) =>
+    isOneOff(view.services.get(serviceId)?.spec),
+  );
+  if (!(isTaskOneOff || isOtherOneOff) || !writes(view, task, name) || !writes(view, other, name))
+    return false;
+  return isOnNode(other) || !isOtherOneOff || (isTaskOneOff === true && other.task.id < task.id);
+}
+
+/** Whether a volume allows one writer only, and has one that was not asked to stop. */
+export function hasWriter(view: StoreView, name: string): boolean {
+  const volume = view.volumes.get(name);
+  if (volume === undefined || !isExclusive(volume)) return false;
+  return boundTasksOf(view, volume).some(
+    (task) => task.desired < TaskState.Shutdown && writes(view, task, name),
+  );
 }
 
 function hasLeft(view: StoreView, { serviceId, slot, desired }: LazyTask, name: string): boolean {

@@ -27,6 +27,11 @@ export const nodeSettingsOf = readerOf(NODE_SETTINGS);
 export const swarmSettingsOf = readerOf(SWARM_SETTINGS);
 export const volumeSettingsOf = readerOf(VOLUME_SETTINGS);
 
+/** Whether a service is the job of a one-off task (`shoal run`). */
+export function isOneOff(spec: { readonly labels?: LabelMap | undefined } | undefined): boolean {
+  return settingsOf(spec).oneOffOf !== undefined;
+}
+
 /** Returns the labels that are settings of a volume: its own, and those of the swarm as defaults. */
 export function withSwarmDefaults(volume: LabelMap = {}, swarm: LabelMap = {}): LabelMap {
   const pick = (table: Record<string, Setting>, labels: LabelMap): [string, string][] =>

@@ -204,6 +204,13 @@ export const SERVICE_SETTINGS = {
     since: '0.4.0',
     modes: ['replicated-job', 'global-job'],
   },
+  oneOffOf: {
+    label: 'shoal.one-off-of',
+    type: types.plainText('the name of a service'),
+    help: 'Marks a job of `shoal run`: its task is never replaced, and the job is removed a minute after its end.',
+    since: '0.4.0',
+    modes: ['replicated-job'],
+  },
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {

@@ -1,0 +1,147 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { errorText, pathOf } from '../context.ts';
+import { ApiError, type EngineClient } from '../engine-client.ts';
+import { unlessNotFound } from '../volume/requests.ts';
+import { framesOf } from './frames.ts';
+
+/** The exit status of `docker run` if the engine failed, and not the command. */
+export const NOT_RUN = 125;
+/** The command cannot be executed, or was not found. */
+const START_FAILURES = [126, 127];
+const ENDED = ['complete', 'failed', 'rejected', 'shutdown', 'orphaned'];
+const POLL = { firstMs: 25, maxMs: 500 };
+/** Managers answer with this status while they elect a leader. */
+const UNAVAILABLE = 503;
+const UNAVAILABLE_MS_MAX = 60_000;
+
+interface ApiTask {
+  readonly ID: string;
+  readonly DesiredState: string;
+  readonly Status: {
+    readonly State: string;
+    readonly Err?: string;
+    readonly ContainerStatus?: { readonly ExitCode: number };
+  };
+}
+
+/** The task of a job that POST /shoal/services/{id}/run has created. */
+export class OneOffTask {
+  readonly #client: EngineClient;
+  readonly #jobId: string;
+  #taskId: string | undefined;
+  #pauseMs = POLL.firstMs;
+  /** Why the task waits, as last shown. */
+  #reason: string | undefined;
+
+  constructor(client: EngineClient, jobId: string) {
+    this.#client = client;
+    this.#jobId = jobId;
+  }
+
+  /** Copies the command's output to this process's, and returns its exit status. Throws if either is not known in full. */
+  async follow(): Promise<number> {
+    const { ID } = await this.#until(() => true);
+    this.#taskId = ID;
+    const [{ Status }] = await Promise.all([this.#end(), this.#copyOutput(ID)]);
+    return exitStatusOf(Status);
+  }
+
+  /** Removes the job, and waits until a command that still runs has stopped. */
+  async remove(): Promise<void> {
+    await unlessNotFound(this.#client.call('DELETE', pathOf('services', this.#jobId)));
+    this.#pauseMs = POLL.firstMs;
+    if (this.#taskId === undefined) return;
+    for (;;) {
+      const task = await unlessNotFound(this.#client.call<ApiTask>('GET', `/tasks/${this.#taskId}`));
+      // A task with a note, such as one on a node that is down, may not stop for a long time.
+      if (task === undefined || hasEnded(task) || task.Status.Err) return;
+      await this.#pause();
+    }
+  }
+
+  #end(): Promise<ApiTask> {
+    return this.#until((task) => {
+      if (hasEnded(task) || task.DesiredState === 'shutdown') return true;
+      const reason = task.Status.Err;
+      if (reason !== undefined && reason !== this.#reason) console.error(`shoal: ${reason}`);
+      this.#reason = reason;
+      return false;
+    });
+  }
+
+  async #until(holds: (task: ApiTask) => boolean): Promise<ApiTask> {
+    for (;;) {
+      const task = await this.#read();
+      if (task !== undefined && holds(task)) return task;
+      await this.#pause();
+    }
+  }
+
+  /** Returns undefined until the job has a task. Throws if the job was removed. */
+  async #read(): Promise<ApiTask | undefined> {
+    const query = { filters: JSON.stringify({ service: [this.#jobId] }) };
+    const tasks = await unlessNotFound(
+      whenLed(() => this.#client.call<ApiTask[]>('GET', '/tasks', { query })),
+    );
+    if (tasks === undefined || (tasks.length === 0 && this.#taskId !== undefined))
+      throw new Error(
+        `the task was removed before the command had ended${this.#reason ? `: ${this.#reason}` : ''}`,
+      );
+    return tasks[0];
+  }
+
+  async #pause(): Promise<void> {
+    await sleep(this.#pauseMs);
+    this.#pauseMs = Math.min(this.#pauseMs * 1.2, POLL.maxMs);
+  }
+
+  async #copyOutput(taskId: string): Promise<void> {
+    const query = { stdout: '1', stderr: '1', follow: '1', 'as-written': '1' };
+    try {
+      const response = await whenLed(() => this.#client.open('GET', `/tasks/${taskId}/logs`, { query }));
+      for await (const { stream, data } of framesOf(response)) {
+        if (stream === 'error') throw new Error(data.toString().trim());
+        await write(stream === 'stderr' ? process.stderr : process.stdout, data);
+      }
+    } catch (error) {
+      throw new Error(`cannot read all output of the command: ${errorText(error)}`, { cause: error });
+    }
+    // The output ends with the command, so its status is about to arrive.
+    this.#pauseMs = POLL.firstMs;
+  }
+}
+
+function hasEnded({ Status }: ApiTask): boolean {
+  return ENDED.includes(Status.State);
+}
+
+/** Returns the exit status as `docker run` would. Prints the task's error if it says more than that status. */
+function exitStatusOf({ State, Err = '', ContainerStatus }: ApiTask['Status']): number {
+  const code = ContainerStatus?.ExitCode ?? 0;
+  if (State === 'complete') return 0;
+  if (Err !== `task: non-zero exit (${code})`)
+    console.error(
+      `shoal: ${Err || 'the managers have stopped the task, as they do when its node is drained'}`,
+    );
+  const isOwnCode = Err.startsWith('task: non-zero exit') || START_FAILURES.includes(code);
+  return State === 'failed' && isOwnCode ? code : NOT_RUN;
+}
+
+/** Resolves when the data is written, so that a slow reader slows the copy down. A failure goes to the stream's listeners. */
+function write(stream: NodeJS.WriteStream, data: Buffer): Promise<void> {
+  return new Promise((resolve) => void stream.write(data, () => resolve()));
+}
+
+/** Repeats a request while the cluster has no leader. */
+async function whenLed<T>(request: () => Promise<T>): Promise<T> {
+  const untilMs = performance.now() + UNAVAILABLE_MS_MAX;
+  for (;;) {
+    try {
+      return await request();
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.status !== UNAVAILABLE || performance.now() > untilMs)
+        throw error;
+      await sleep(POLL.maxMs);
+    }
+  }
+}

@@ -1,0 +1,107 @@
+import { constants } from 'node:os';
+import { Command, Option } from 'commander';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { clientFor, collectValues, errorText, pathOf } from '../context.ts';
+import { ApiError, type EngineClient } from '../engine-client.ts';
+import { parseVariable } from '../option-values.ts';
+import type { ApiService } from '../service-spec.ts';
+import { NOT_RUN, OneOffTask } from './one-off-task.ts';
+
+interface RunOpts {
+  readonly env?: readonly string[];
+  readonly user?: string;
+  readonly workdir?: string;
+  readonly entrypoint?: string;
+  readonly interactive?: boolean;
+  readonly tty?: boolean;
+}
+
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** `shoal run`. */
+export function runCommand(): Command {
+  return new Command('run')
+    .description("Run a command once, with a service's image, environment, networks, secrets and mounts")
+    .usage('[options] <service> -- [command...]')
+    .argument('<service>')
+    .argument('[command...]', "default: the service's own")
+    .option('-e, --env <key=value>', 'add or change an environment variable', collectValues)
+    .option('-u, --user <name>', 'user[:group] of the command')
+    .option('-w, --workdir <path>', 'working folder of the command')
+    .option('--entrypoint <program>', "replace the service's entrypoint; empty for none")
+    .addOption(new Option('-i, --interactive').hideHelp())
+    .addOption(new Option('-t, --tty').hideHelp())
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : NOT_RUN))
+    .action(async (service: string, args: string[], opts: RunOpts, command: Command) => {
+      try {
+        process.exitCode = await run(clientFor(command), service, bodyOf(args, opts));
+      } catch (error) {
+        console.error(errorText(error));
+        process.exitCode = NOT_RUN;
+      }
+    });
+}
+
+function bodyOf(args: readonly string[], opts: RunOpts): object {
+  if (opts.interactive || opts.tty)
+    throw new Error(
+      'shoal run -i and -t: not implemented. For a command that reads input, use "docker exec" on the node of a task',
+    );
+  return {
+    Args: args,
+    Entrypoint: opts.entrypoint === undefined ? undefined : [opts.entrypoint],
+    Env: opts.env?.map(parseVariable),
+    User: opts.user,
+    Dir: opts.workdir,
+  };
+}
+
+/** Returns the exit status. The job is removed in any case, which also stops a command that still runs. */
+async function run(client: EngineClient, service: string, body: object): Promise<number> {
+  const interrupted = untilInterrupted();
+  const task = new OneOffTask(client, await start(client, service, body));
+  try {
+    return await Promise.race([task.follow(), interrupted]);
+  } finally {
+    await task.remove().catch((error: unknown) => {
+      console.error(`cannot remove the job of the command, which may still run: ${errorText(error)}`);
+    });
+  }
+}
+
+/** Resolves with a shell's exit status at the first signal, or when nothing reads the output. A second signal exits at once. */
+function untilInterrupted(): Promise<number> {
+  const { promise, resolve } = Promise.withResolvers<number>();
+  const statusOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+  for (const signal of STOP_SIGNALS) process.once(signal, () => resolve(statusOf(signal)));
+  // The launcher's listener would exit before the command is stopped.
+  for (const stream of [process.stdout, process.stderr])
+    stream.removeAllListeners('error').on('error', () => resolve(statusOf('SIGPIPE')));
+  return promise;
+}
+
+/** Returns the id of the new job. */
+async function start(client: EngineClient, service: string, body: object): Promise<string> {
+  const path = `/shoal${pathOf('services', service)}/run`;
+  try {
+    const { ID, Warnings } = await client.call<{ ID: string; Warnings: string[] | null }>('POST', path, {
+      body,
+    });
+    for (const warning of Warnings ?? []) console.error(`WARNING: ${warning}`);
+    return ID;
+  } catch (error) {
+    const names = error instanceof ApiError && error.status === 404 ? await fullNames(client, service) : [];
+    if (names.length === 0) throw error;
+    throw new Error(`${errorText(error)}: name it with its stack, as ${names.join(' or ')}`, {
+      cause: error,
+    });
+  }
+}
+
+/** Returns the services that have this name in the file of their stack. */
+async function fullNames(client: EngineClient, name: string): Promise<string[]> {
+  const services = await client.call<ApiService[]>('GET', '/services');
+  return services.flatMap(({ Spec: { Name, Labels } }) =>
+    Name === `${Labels?.[STACK_LABEL]}_${name}` ? [Name] : [],
+  );
+}

@@ -1,0 +1,126 @@
+import type { Service } from '#proto/types/objects.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import type {
+  ContainerSpec,
+  Mount,
+  ResourceRequirements,
+  ServiceSpec,
+  TaskSpec,
+} from '#proto/types/specs.ts';
+import { namedMountsOf } from '#proto/types/volumes/rules.ts';
+import type { StoreView } from '../../store/view.ts';
+import { hasWriter } from '../volumes/writers.ts';
+
+/* A one-off task is a job of its own, whose spec is derived from that of a service. */
+
+/** What a one-off task has in place of its service's settings. Variables are added to those of the service. */
+export interface OneOffCommand {
+  readonly entrypoint?: readonly string[];
+  readonly args?: readonly string[];
+  readonly env?: readonly string[];
+  readonly user?: string;
+  readonly dir?: string;
+}
+
+export interface OneOff {
+  readonly spec: ServiceSpec;
+  readonly warnings: readonly string[];
+}
+
+/** The service's own log may be rotated or not kept, but the client must get the whole output. */
+const WHOLE_LOG = { name: 'json-file', options: { 'max-size': '-1', 'max-file': '1' } };
+/** Leaves room for the suffix within the 63 characters of a service's name. */
+const BASE_NAME_CHARS_MAX = 50;
+
+/**
+ * Returns the job that runs a command like a task of the service. It has none of the ports, aliases, host name and labels by
+ * which requests find the service's tasks, and belongs to no stack. `suffix` makes its name unique.
+ */
+export function oneOffOf(view: StoreView, service: Service, command: OneOffCommand, suffix: string): OneOff {
+  const { name, task } = service.spec;
+  const container = containerOf(service, command);
+  const busy = busyVolumesOf(view, service, container.mounts ?? []);
+  const mounts = container.mounts?.map((mount) => (busy.has(mount) ? { ...mount, readOnly: true } : mount));
+  return {
+    spec: {
+      name: `${name.slice(0, BASE_NAME_CHARS_MAX)}-run-${suffix}`,
+      labels: { [SERVICE_SETTINGS.oneOffOf.label]: name },
+      task: taskOf(task, { ...container, ...(mounts && { mounts }) }),
+      mode: { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 },
+      endpoint: { mode: 'dnsrr' },
+    },
+    warnings: [...busy.values()].map(
+      (volume) =>
+        `volume ${volume} is read-only for this command, because a task writes to it. To write, stop that task first, as with "shoal service scale ${name}=0"; or, if both may write, give the volume the label shoal.volume.overlap=true`,
+    ),
+  };
+}
+
+function taskOf(task: TaskSpec, container: ContainerSpec): TaskSpec {
+  const { networks, resources } = task;
+  return {
+    ...task,
+    container,
+    restart: { condition: 'none' },
+    logDriver: WHOLE_LOG,
+    ...(networks && { networks: networks.map(({ aliases: _, ...network }) => network) }),
+    ...(resources && { resources: withoutReservedAmounts(resources) }),
+  };
+}
+
+/** A node may have no room for a second reservation of the service's size. Devices must still be reserved. */
+function withoutReservedAmounts({ reservations, ...others }: ResourceRequirements): ResourceRequirements {
+  return reservations?.generic ? { ...others, reservations: { generic: reservations.generic } } : others;
+}
+
+function containerOf(
+  service: Service,
+  { entrypoint, args, env = [], ...others }: OneOffCommand,
+): ContainerSpec {
+  const { hostname: _hostname, labels: _labels, ...own } = service.spec.task.container;
+  const replaced = new Set(env.map(variableOf));
+  const kept = (own.env ?? []).filter((entry) => !replaced.has(variableOf(entry)));
+  const fill = (text: string): string => withServiceValues(text, service);
+  return {
+    ...own,
+    ...others,
+    // As in `docker run`, another entrypoint does not get the arguments that were meant for the usual one.
+    ...(entrypoint && { command: entrypoint, args: [] }),
+    ...(args && { args }),
+    env: [...kept.map(fill), ...env.map((entry) => entry.replaceAll('{{', '{{"{{"}}'))],
+    ...(own.secrets && {
+      secrets: own.secrets.filter(({ environment }) => !environment || !replaced.has(environment.name)),
+    }),
+    ...(own.mounts && {
+      mounts: own.mounts.map((mount) => (mount.source ? { ...mount, source: fill(mount.source) } : mount)),
+    }),
+    healthcheck: { test: ['NONE'] },
+    tty: false,
+    openStdin: false,
+  };
+}
+
+function variableOf(entry: string): string {
+  return entry.split('=', 1)[0] ?? '';
+}
+
+const SERVICE_VALUE = /index\s+\.Service\.Labels\s+"([^"]*)"|\.Service\.(?:Labels\.(\w+)|(Name|ID))/g;
+
+/** Writes the service's name, id and labels into a template, which would otherwise get those of the job. */
+function withServiceValues(template: string, { id, spec }: Service): string {
+  const literalOf = (_match: string, indexed?: string, named?: string, field?: string): string => {
+    if (field !== undefined) return JSON.stringify(field === 'ID' ? id : spec.name);
+    return JSON.stringify(spec.labels?.[indexed ?? named ?? ''] ?? '');
+  };
+  return template.replace(/\{\{.*?\}\}/gs, (action) => action.replace(SERVICE_VALUE, literalOf));
+}
+
+/** Returns the writable mounts whose volume has a writer and allows no second one, with the volume's name. */
+function busyVolumesOf(view: StoreView, { id, spec }: Service, mounts: readonly Mount[]): Map<Mount, string> {
+  const busy = mounts.flatMap((mount) => {
+    const task = { container: { image: '', mounts: [mount] } };
+    const [named] = namedMountsOf({ serviceId: id, serviceName: spec.name, task }, 1);
+    return named && !mount.readOnly && hasWriter(view, named.source) ? [[mount, named.source] as const] : [];
+  });
+  return new Map(busy);
+}
