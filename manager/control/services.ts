@@ -21,7 +21,7 @@ import { type OneOffCommand, oneOffOf } from '../orchestrator/one-offs/spec.ts';
 import { ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
 import { SCHEDULED, shownUpdateOf } from '../orchestrator/updates/shown-status.ts';
-import { stableVersionOf, withStableRevision } from '../orchestrator/updates/stable-revision.ts';
+import { NOT_UPDATED, resumeChanges } from '../orchestrator/updates/spec-writes.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -191,9 +191,6 @@ export class Services {
   }
 }
 
-/** The update status of a service whose tasks were never updated. */
-const NOT_UPDATED = { state: 'completed', startedAtMs: 0, message: '', targetVersion: 0 } as const;
-
 /**
  * Returns the changes that set a service's spec. As in Swarm, they resume a paused update even if the spec is the same: the
  * leader then updates all tasks that run another spec. Scaling alone keeps the pause while tasks are outdated or not
@@ -207,8 +204,7 @@ export function specUpdateChanges(view: StoreView, service: Service, spec: Servi
   const state = new ServiceState(view, service);
   const isDone = outdatedSlots(state).length === 0 && state.slots.every(isUp);
   if (isScaledOnly(before, spec) && !isDone) return [change];
-  const resumed = withStableRevision(state, NOT_UPDATED, stableVersionOf(state, update));
-  return [change, { kind: 'setUpdateStatus', serviceId: id, update: resumed }];
+  return [change, ...resumeChanges(state)];
 }
 
 /** Returns the change that keeps the client of an update without a change from waiting for a run that a user forced before. */

@@ -1,6 +1,6 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import { mountsOf } from '../orchestrator/volumes/bindings.ts';
-import type { Change, Expectation } from '../store/changes.ts';
+import { type Change, type Expectation, replacedRow } from '../store/changes.ts';
 import type { Store, StoreView } from '../store/view.ts';
 
 /**
@@ -19,24 +19,51 @@ export interface Planned {
 
 /**
  * Commits a plan and resolves when this manager has applied it. The write fails if a service that the plan depends on has a
- * new spec, or a volume's row has changed. A long plan is written in several entries; if an entry fails, the next pass plans
- * the rest again. A plan that writes a volume is one transaction, because the rows of volumes that move together must change
- * together. Rejects like `Store.update`, or when the signal aborts between entries.
+ * new spec, or the row of a volume or deployment has changed. A long plan is written in several entries; if an entry fails,
+ * the next pass plans the rest again. A plan that writes a volume or a deployment is one transaction: volumes that move
+ * together must change together, and a deployment's status tells which specs it has written. Rejects like `Store.update`, or
+ * when the signal aborts between entries. Must be called before the store applies another entry.
  */
 export async function commit(
   store: Pick<Store, 'view' | 'update'>,
   { changes, services, volumes }: Planned,
   signal: AbortSignal,
 ): Promise<void> {
-  const size = changes.some((change) => writtenVolume(change) !== undefined)
+  const size = changes.some((change) => writtenVolume(change) !== undefined || writesDeployment(change))
     ? changes.length
     : ENTRY_CHANGES_MAX;
+  const rows = [...volumes, ...deploymentExpectations(store, changes)];
   for (let from = 0; from < changes.length; from += size) {
     signal.throwIfAborted();
     const entry = changes.slice(from, from + size);
-    const expects = [...expectations(services, store.view().tasks, entry), ...volumes];
+    const expects = [...expectations(services, store.view().tasks, entry), ...rows];
     await store.update({ expects, changes: entry });
   }
+}
+
+/** The tables that a deployment writes, apart from services. */
+const DEPLOYED_TABLES = ['deployment', 'network', 'secret', 'config'] as const;
+
+function writesDeployment(change: Change): boolean {
+  return change.kind === 'setDeploymentStatus';
+}
+
+/** Users write these rows too: they abort a deployment, submit the next one, or remove a secret. */
+function deploymentExpectations(store: Pick<Store, 'view'>, changes: readonly Change[]): Expectation[] {
+  if (!changes.some(writesDeployment)) return [];
+  const before = store.view();
+  return changes.flatMap((change): Expectation[] => {
+    const row = writtenRow(change);
+    const table = DEPLOYED_TABLES.find((each) => each === row?.table);
+    return row && table
+      ? [{ table, id: row.id, version: before[`${table}s`].get(row.id as never)?.version ?? 0 }]
+      : [];
+  });
+}
+
+function writtenRow(change: Change): Pick<Expectation, 'table' | 'id'> | undefined {
+  if (change.kind === 'setDeploymentStatus') return { table: 'deployment', id: change.deploymentId };
+  return change.kind === 'delete' ? change : replacedRow(change);
 }
 
 /**
@@ -54,8 +81,8 @@ export function volumeExpectations(
 }
 
 function writtenVolume(change: Change): string | undefined {
-  if (change.kind === 'putVolume') return change.volume.id;
-  return change.kind === 'delete' && change.table === 'volume' ? change.id : undefined;
+  const row = writtenRow(change);
+  return row?.table === 'volume' ? row.id : undefined;
 }
 
 function volumesOfTask(draft: StoreView, change: Change): string[] {
@@ -84,5 +111,7 @@ function expectations(
 function specDependency(tasks: StoreView['tasks'], change: Change): ServiceId | undefined {
   // Stopping a task cannot be undone, so the write must fail if a user has scaled up or rolled back since the plan.
   if (change.kind === 'setDesired') return tasks.get(change.taskId)?.serviceId;
-  return 'serviceId' in change ? change.serviceId : undefined;
+  if ('serviceId' in change) return change.serviceId;
+  const row = writtenRow(change);
+  return row?.table === 'service' ? (row.id as ServiceId) : undefined;
 }

@@ -5,6 +5,7 @@ import { serviceAllocator } from '../allocator/services.ts';
 import { taskAllocator } from '../allocator/tasks.ts';
 import { autoscaleController } from '../orchestrator/autoscale/controller.ts';
 import type { Controller } from '../orchestrator/controller.ts';
+import { deploymentController } from '../orchestrator/deployments/controller.ts';
 import { enforcer } from '../orchestrator/enforcer.ts';
 import { globalController } from '../orchestrator/global.ts';
 import { handoverController } from '../orchestrator/handover.ts';
@@ -28,7 +29,7 @@ import { volumeController } from '../orchestrator/volumes/records.ts';
 /**
  * All controllers, in the order in which they run: the orchestrator's, then the allocator's, then the scheduler. A new task
  * gets its addresses and its node in the same round, so most passes need one round to plan and a second to find nothing
- * left.
+ * left. Deployments come last: no controller may act on a spec whose version is not committed.
  */
 export const CONTROLLERS: readonly Controller[] = [
   nodeDownController,
@@ -56,4 +57,5 @@ export const CONTROLLERS: readonly Controller[] = [
   taskAllocator,
   attachmentAllocator,
   scheduleController,
+  deploymentController,
 ];

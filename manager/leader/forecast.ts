@@ -3,6 +3,9 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import type { Controller } from '../orchestrator/controller.ts';
+import { deploymentController, planStack } from '../orchestrator/deployments/controller.ts';
+import { joinPlans } from '../orchestrator/plans.ts';
 import { scheduledJobController } from '../orchestrator/schedules/controller.ts';
 import { updateConfigOf } from '../orchestrator/service-state.ts';
 import { backupScheduleController } from '../orchestrator/volumes/operations/backup-schedule.ts';
@@ -67,21 +70,31 @@ function largerBatches(before: StoreView, { services, tasks }: StoreView): Chang
   });
 }
 
-/** Leaves out scheduled jobs and backups: a run that becomes due during a forecast is not an effect of the change. */
-const OPTS: ReconcileOpts = {
-  ...RECONCILE_OPTS,
-  controllers: CONTROLLERS.filter(
-    (controller) => controller !== scheduledJobController && controller !== backupScheduleController,
-  ),
-};
+/** Left out, because a run that becomes due during a forecast is not an effect of the change. */
+const SCHEDULING = [scheduledJobController, backupScheduleController];
+
+/** Returns the options of a forecast's passes. Only the deployments of these stacks are carried out. */
+function reconcileOpts(stacks: ReadonlySet<string>): ReconcileOpts {
+  const deployments: Controller = {
+    ...deploymentController,
+    plan: (view, context) => joinPlans([...stacks].map((stack) => planStack(view, stack, context))),
+  };
+  const controllers = CONTROLLERS.filter((controller) => !SCHEDULING.includes(controller));
+  return {
+    ...RECONCILE_OPTS,
+    controllers: controllers.map((each) => (each === deploymentController ? deployments : each)),
+  };
+}
 
 class ForecastCluster {
   readonly #opts: ForecastOpts;
   readonly #copy: StoreCopy;
-  readonly #work = new PendingWork(OPTS.tasksMax);
+  readonly #work = new PendingWork(RECONCILE_OPTS.tasksMax);
   readonly #usage: UsageCounters;
   /** Services whose nodes may have something to report. */
   readonly #unreported = new Set<ServiceId>();
+  /** Stacks whose deployments the change has written. What other deployments would do is not its effect. */
+  readonly #stacks = new Set<string>();
 
   constructor(opts: ForecastOpts, copy: StoreCopy) {
     this.#opts = opts;
@@ -102,8 +115,10 @@ class ForecastCluster {
     this.#copy.subscribe((batch) => {
       this.#usage.record(batch);
       this.#work.record(batch);
-      for (const event of batch.events)
+      for (const event of batch.events) {
         if (event.table === 'task' && event.row !== undefined) this.#unreported.add(event.row.serviceId);
+        if (event.table === 'deployment' && event.row !== undefined) this.#stacks.add(event.row.stack);
+      }
     });
   }
 
@@ -126,7 +141,8 @@ class ForecastCluster {
     ];
     this.#unreported.clear();
     if (reported.length > 0) return this.#write(reported);
-    if (!Number.isFinite(this.#work.nextAtMs) || !isConverging(view)) return false;
+    const isDeploying = [...this.#stacks].some((stack) => view.deployments.unfinishedOf(stack).length > 0);
+    if (!Number.isFinite(this.#work.nextAtMs) || !(isDeploying || isConverging(view))) return false;
     this.#copy.nowMs = Math.max(this.#copy.nowMs, Math.ceil(this.#work.nextAtMs));
     return true;
   }
@@ -141,7 +157,7 @@ class ForecastCluster {
     const nowMs = Math.floor(this.#copy.nowMs);
     const scope = this.#work.take(draft, nowMs);
     const context = { nowMs, scope, appliedVersions: { get: () => draft.version }, usage: this.#usage };
-    const result = reconcile(OPTS, draft, context, (_controller, error) => {
+    const result = reconcile(reconcileOpts(this.#stacks), draft, context, (_controller, error) => {
       throw error;
     });
     this.#work.passEnded(draft, scope, result);

@@ -1,3 +1,4 @@
+import type { Deployment } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
@@ -6,6 +7,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Scope } from '../orchestrator/controller.ts';
 import { isUpdateHeld } from '../orchestrator/dependencies/waiting.ts';
+import { stackOf } from '../orchestrator/deployments/stack.ts';
 import { volumesInScope } from '../orchestrator/in-scope.ts';
 import { tasksAwaitingRelease } from '../orchestrator/release.ts';
 import { isGone } from '../orchestrator/slots.ts';
@@ -40,6 +42,7 @@ export class PendingWork {
   readonly #serviceTimers = new RequeueTimers<ServiceId>();
   readonly #nodeTimers = new RequeueTimers<NodeId>();
   readonly #volumeTimers = new RequeueTimers<string>();
+  readonly #stackTimers = new RequeueTimers<string>();
   /**
    * Services with tasks that have no address or node, or whose update waits for a dependency. Any change may end the wait, so
    * each change requeues them.
@@ -54,6 +57,7 @@ export class PendingWork {
   readonly #changedNodes = new Set<NodeId>();
   readonly #lostNodes = new Set<NodeId>();
   #isAllChanged = false;
+  #areDeploymentsChanged = false;
   /** Requests a pass even if the queues are empty: some controllers, such as the attachment allocator, ignore the scope. */
   #isPassDue = false;
 
@@ -67,7 +71,12 @@ export class PendingWork {
 
   /** Wall-clock time of the earliest timer; Infinity when none is set. */
   get nextAtMs(): number {
-    return Math.min(this.#serviceTimers.nextAtMs, this.#nodeTimers.nextAtMs, this.#volumeTimers.nextAtMs);
+    return Math.min(
+      this.#serviceTimers.nextAtMs,
+      this.#nodeTimers.nextAtMs,
+      this.#volumeTimers.nextAtMs,
+      this.#stackTimers.nextAtMs,
+    );
   }
 
   /** Queues what the events of a log entry affect. */
@@ -81,7 +90,8 @@ export class PendingWork {
   }
 
   add(affected: Affected): void {
-    if (affected === 'all' || affected === 'deployments') this.#isPassDue = this.#isAllChanged = true;
+    if (affected === 'all') this.#isPassDue = this.#isAllChanged = true;
+    else if (affected === 'deployments') this.#isPassDue = this.#areDeploymentsChanged = true;
     else this.#queue.add(affected === 'stopping' ? this.#stopping : affected);
   }
 
@@ -92,14 +102,19 @@ export class PendingWork {
       this.#nodeTimers.takeExpired(nowMs),
       this.#volumeTimers.takeExpired(nowMs),
     );
+    this.#queue.addStacks(this.#stackTimers.takeExpired(nowMs));
+    // Whether a task counts as running also depends on its node.
+    if (this.#areDeploymentsChanged || this.#changedNodes.size > 0)
+      this.#queue.addStacks(stacksOf(view.deployments.unfinished.all()));
     if (this.#changedNodes.size > 0) this.#queueChangedNodes(view);
     for (const id of this.#nodesAfterBackup) this.#queue.add([], [], namesOf(view.volumes.byNode(id)));
     this.#nodesAfterBackup.clear();
     if (this.#isAllChanged) {
-      const { services, nodes, volumes } = wholeCluster(view);
+      const { services, nodes, volumes, stacks } = wholeCluster(view);
       this.#queue.add(services, nodes, volumes);
+      this.#queue.addStacks(stacks);
     }
-    this.#isPassDue = this.#isAllChanged = false;
+    this.#isPassDue = this.#isAllChanged = this.#areDeploymentsChanged = false;
     this.#source = this.#urgent.isEmpty ? this.#queue : this.#urgent;
     return this.#source.take(view, this.#tasksMax * (this.#urgent.isEmpty ? 1 : URGENT_SCOPE_FACTOR));
   }
@@ -110,6 +125,7 @@ export class PendingWork {
     this.#serviceTimers.set(scope.services, requeueAtMs);
     this.#nodeTimers.set(scope.nodes, requeueAtMs);
     this.#volumeTimers.set(scope.volumes, requeueAtMs);
+    this.#stackTimers.set(scope.stacks, requeueAtMs);
     this.findWaiting(draft, scope.services);
     for (const name of scope.volumes) this.#displaced.delete(name);
     for (const volume of volumesInScope(draft, scope))
@@ -118,8 +134,9 @@ export class PendingWork {
   }
 
   /** Returns the latest scope to the end of its queue. */
-  putBack({ services, nodes, volumes }: Scope): void {
+  putBack({ services, nodes, volumes, stacks }: Scope): void {
     this.#source.add(services, nodes, volumes);
+    this.#source.addStacks(stacks);
     this.#isPassDue = true;
   }
 
@@ -135,13 +152,31 @@ export class PendingWork {
 
   #recordEvent(event: StoreEvent): void {
     if (event.table === 'task') this.#queue.add([(event.row ?? (event.previous as Task)).serviceId]);
-    else if (event.table === 'service' && event.row !== undefined) this.#queue.add([event.row.id]);
+    else if (event.table === 'service') this.#recordService(event);
+    else if (event.table === 'deployment') this.#recordDeployment(event);
     else if (event.table === 'volume') this.#recordVolume(event);
     else if (event.table === 'node') {
       this.#changedNodes.add(event.id as NodeId);
       if (isGone(event.row) && !isGone(event.previous)) this.#lostNodes.add(event.id as NodeId);
       this.#isAllChanged ||= changesManagersReleases(event);
     } else if (event.table !== 'attachment') this.#isAllChanged = true;
+  }
+
+  #recordService({ row, previous }: RowEvent<'service'>): void {
+    if (row === undefined) this.#isAllChanged = true;
+    else this.#queue.add([row.id]);
+    // The service may have been removed from its stack, or have been the stack's last one.
+    const stack = previous && stackOf(previous);
+    if (stack !== undefined && (row?.pendingDelete || row?.specVersion !== previous?.specVersion))
+      this.#queue.addStacks([stack]);
+  }
+
+  /** The services of a deployment that has ended keep fewer tasks as history. */
+  #recordDeployment({ row }: RowEvent<'deployment'>): void {
+    if (row === undefined) return;
+    this.#queue.addStacks([row.stack]);
+    if (row.status.result !== undefined)
+      this.#queue.add(row.status.changed.map(({ serviceId }) => serviceId));
   }
 
   /** If the data has left a node, that node is queued too: its tasks are no longer kept for its return. */
@@ -171,14 +206,19 @@ export class PendingWork {
   }
 }
 
-/** Returns all services, nodes and volumes, also removed ones that still have tasks, which controllers must clean up. */
-export function wholeCluster({ services, nodes, tasks, volumes }: StoreView): Scope {
+/** Returns all services, nodes, volumes and stacks, also removed ones that still have tasks, which controllers must clean up. */
+export function wholeCluster({ services, nodes, tasks, volumes, deployments }: StoreView): Scope {
   const withTasks = [...tasks.revisions()].map(({ serviceId }) => serviceId);
   return {
     services: new Set([...[...services.all()].map(({ id }) => id), ...withTasks]),
     nodes: new Set([...[...nodes.all()].map(({ id }) => id), ...tasks.nodeIds()]),
     volumes: new Set(namesOf([...volumes.all()])),
+    stacks: new Set(stacksOf(deployments.all())),
   };
+}
+
+function stacksOf(deployments: Iterable<Deployment>): string[] {
+  return [...deployments].map(({ stack }) => stack);
 }
 
 function namesOf(volumes: readonly Volume[]): string[] {

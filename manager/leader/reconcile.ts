@@ -1,6 +1,6 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Controller, ReconcileContext } from '../orchestrator/controller.ts';
-import { truncated } from '../orchestrator/plans.ts';
+import { inGroups, truncated } from '../orchestrator/plans.ts';
 import type { Change } from '../store/changes.ts';
 import type { Draft, StoreEvent } from '../store/view.ts';
 
@@ -48,8 +48,15 @@ export function reconcile(
     const services = changed.services.intersection(context.scope.services);
     if (pass.isTruncated) return pass.result('truncated');
     const tasks = [...services].reduce((sum, id) => sum + draft.tasks.serviceTaskCount(id), 0);
-    if (pass.changes.length === changesBefore || tasks > opts.tasksMax) return pass.result('done');
-    scope = { services, nodes: new Set(), volumes: changed.volumes.intersection(context.scope.volumes) };
+    // The specs that a deployment writes get their versions with the commit, which also queues their services.
+    if (pass.changes.length === changesBefore || tasks > opts.tasksMax || changed.hasDeployment)
+      return pass.result('done');
+    scope = {
+      services,
+      nodes: new Set(),
+      volumes: changed.volumes.intersection(context.scope.volumes),
+      stacks: new Set(),
+    };
   }
   return pass.result('endless');
 }
@@ -57,6 +64,7 @@ export function reconcile(
 interface Changed {
   readonly services: Set<ServiceId>;
   readonly volumes: Set<string>;
+  hasDeployment: boolean;
 }
 
 class Pass {
@@ -76,12 +84,12 @@ class Pass {
 
   /** Runs every controller once. Returns the services and volumes that the round has changed. */
   runRound(context: ReconcileContext): Changed {
-    const changed: Changed = { services: new Set(), volumes: new Set() };
+    const changed: Changed = { services: new Set(), volumes: new Set(), hasDeployment: false };
     for (const controller of this.#opts.controllers) {
       try {
-        for (const change of this.#plan(controller, context)) {
-          for (const event of this.#draft.apply(change)) addChanged(event, changed);
-          this.changes.push(change);
+        for (const group of this.#plan(controller, context)) {
+          for (const event of this.#draft.apply(...group)) addChanged(event, changed);
+          this.changes.push(...group);
         }
       } catch (error) {
         this.#requeueAtMs = Math.min(this.#requeueAtMs, context.nowMs + RETRY_MS);
@@ -95,18 +103,20 @@ class Pass {
     return { changes: this.changes, requeueAtMs: this.#requeueAtMs, outcome };
   }
 
-  #plan(controller: Controller, context: ReconcileContext): readonly Change[] {
+  #plan(controller: Controller, context: ReconcileContext): (readonly Change[])[] {
     const plan = controller.plan(this.#draft, context);
     const { changes, requeueAtMs = Number.POSITIVE_INFINITY } = plan;
     const earlier = this.#changeCounts.get(controller) ?? 0;
     this.#changeCounts.set(controller, earlier + changes.length);
     this.#requeueAtMs = Math.min(this.#requeueAtMs, requeueAtMs);
     this.isTruncated ||= earlier + changes.length > this.#opts.changesMax;
-    return truncated(plan, this.#opts.changesMax - earlier);
+    return inGroups(truncated(plan, this.#opts.changesMax - earlier), plan);
   }
 }
 
-function addChanged(event: StoreEvent, { services, volumes }: Changed): void {
+function addChanged(event: StoreEvent, changed: Changed): void {
+  const { services, volumes } = changed;
+  changed.hasDeployment ||= event.table === 'deployment';
   if (event.table === 'volume') {
     volumes.add(event.id);
     for (const { serviceId } of event.row?.users ?? []) services.add(serviceId);

@@ -8,20 +8,30 @@ import type { StoreView } from '../store/view.ts';
  */
 const UPDATE_WEIGHT = 5;
 
-/** Services, nodes and volumes that wait for a pass, each once, first in, first out. */
+/** Services, nodes, volumes and stacks that wait for a pass, each once, first in, first out. */
 export class WorkQueue {
   readonly #services = new Set<ServiceId>();
   readonly #nodes = new Set<NodeId>();
   readonly #volumes = new Set<string>();
+  readonly #stacks = new Set<string>();
 
   get isEmpty(): boolean {
-    return this.#services.size === 0 && this.#nodes.size === 0 && this.#volumes.size === 0;
+    return (
+      this.#services.size === 0 &&
+      this.#nodes.size === 0 &&
+      this.#volumes.size === 0 &&
+      this.#stacks.size === 0
+    );
   }
 
   add(services: Iterable<ServiceId>, nodes: Iterable<NodeId> = [], volumes: Iterable<string> = []): void {
     for (const id of services) this.#services.add(id);
     for (const id of nodes) this.#nodes.add(id);
     for (const name of volumes) this.#volumes.add(name);
+  }
+
+  addStacks(stacks: Iterable<string>): void {
+    for (const name of stacks) this.#stacks.add(name);
   }
 
   /**
@@ -46,9 +56,14 @@ export class WorkQueue {
       isGone(view.nodes.get(id)) ? view.tasks.byNode(id).length : 0,
     );
     const services = takeFrom(this.#services, (id) => expectedTasks(view, id));
-    // Volumes have a limit of their own, so that services that keep changing cannot hold them back.
+    // Volumes and stacks have a limit of their own, so that services that keep changing cannot hold them back.
     total = 0;
-    return { nodes, services, volumes: takeFrom(this.#volumes, () => 1) };
+    return {
+      nodes,
+      services,
+      volumes: takeFrom(this.#volumes, () => 1),
+      stacks: takeFrom(this.#stacks, () => 1),
+    };
   }
 }
 

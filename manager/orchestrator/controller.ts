@@ -1,5 +1,5 @@
 import type { DeploymentId } from '#proto/types/deployment.ts';
-import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
@@ -7,12 +7,14 @@ import type { Change } from '../store/changes.ts';
 import type { Draft } from '../store/view.ts';
 import type { Recommendation } from './autoscale/recommend.ts';
 
-/** The services, nodes and volumes that a pass covers. They may have been removed from the store. */
+/** The services, nodes, volumes and stacks that a pass covers. They may have been removed from the store. */
 export interface Scope {
   readonly services: ReadonlySet<ServiceId>;
   readonly nodes: ReadonlySet<NodeId>;
   /** By name. `volumesInScope` adds the volumes of `services`. */
   readonly volumes: ReadonlySet<string>;
+  /** By name. `stacksInScope` adds the stacks of `services` that are being deployed. */
+  readonly stacks: ReadonlySet<string>;
 }
 
 /** What the leader knows apart from the store. Each field comes from a `LeaderInput`, and may be absent in forecasts. */
@@ -28,6 +30,8 @@ export interface Observations {
    * If the whole field is absent, no images are fetched ahead, and the stage ends at once.
    */
   readonly imageFetches?: Pick<ReadonlyMap<DeploymentId, ImageFetch>, 'get'>;
+  /** The last log lines of the tasks whose failure has ended a deployment. If the field is absent, none are awaited. */
+  readonly failureLogs?: Pick<ReadonlyMap<TaskId, readonly string[]>, 'get'>;
 }
 
 /** Whether the nodes have the images of a deployment. A fetch has a time limit, so it does not stay pending. */

@@ -18,7 +18,7 @@ export function joinPlans(plans: readonly Plan[]): Plan {
   };
 }
 
-/** Returns a plan whose changes are not divided by truncation. If they write a volume, they also share one transaction. */
+/** Returns a plan whose changes are not divided by truncation. If they write a volume or a deployment, they also share one transaction. */
 export function indivisible(changes: readonly Change[]): Plan {
   return { changes, groups: [changes] };
 }
@@ -28,6 +28,19 @@ export function truncated({ changes, groups = [] }: Plan, max: number): readonly
   const first = changes[max];
   const group = first && groups.find((each) => each.indexOf(first) > 0);
   return changes.slice(0, first && group ? max + group.length - group.indexOf(first) : max);
+}
+
+/** Divides changes of a plan into the units that are applied all or not at all: its groups, and single changes. */
+export function inGroups(changes: readonly Change[], { groups = [] }: Plan): (readonly Change[])[] {
+  const byFirst = new Map(groups.map((group) => [group[0], group]));
+  const units: (readonly Change[])[] = [];
+  for (let index = 0; index < changes.length; ) {
+    const change = changes[index] as Change;
+    const unit = byFirst.get(change) ?? [change];
+    units.push(unit);
+    index += unit.length;
+  }
+  return units;
 }
 
 /** Returns a plan without changes that requests another pass at this time. Infinity requests no pass. */

@@ -7,12 +7,16 @@ import { isDead, isOver } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, Scope } from './controller.ts';
+import { isBeingDeployed } from './deployments/stack.ts';
 import { servicesInScope, stateOf } from './in-scope.ts';
 import { hasTasksOn } from './network-tasks.ts';
 import { rejectionsOf } from './rejections.ts';
 import { type ServiceState, updateConfigOf } from './service-state.ts';
 import { activeOf, newestOf, type Slot } from './slots.ts';
 import { isFailure, type Progress } from './update-progress.ts';
+
+/** Ended tasks that a slot keeps while its service is being deployed, whatever the swarm's limit. */
+const DEPLOYED_HISTORY_MIN = 3;
 
 /**
  * Deletes rows that are no longer needed: ended tasks that are marked for removal, task history beyond the limit, removed
@@ -43,7 +47,9 @@ function history(state: ServiceState, nowMs: number): Change[] {
   const { view, service } = state;
   const progress: Progress = { state, config: updateConfigOf(service), nowMs };
   const requested = view.cluster?.spec.taskHistoryPerSlot ?? LIMITS.taskHistoryPerSlot;
-  const limit = Math.min(requested, LIMITS.taskHistoryPerSlotMax);
+  // A deployment counts failed tasks, and reports their logs.
+  const least = requested >= 0 && isBeingDeployed(view, service) ? DEPLOYED_HISTORY_MIN : requested;
+  const limit = Math.min(Math.max(requested, least), LIMITS.taskHistoryPerSlotMax);
   const slots = state.slotsWhere(
     (tasks) => state.isGlobal || (limit >= 0 && tasks.length > limit && tasks.filter(isOver).length > limit),
   );

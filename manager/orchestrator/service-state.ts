@@ -349,7 +349,8 @@ function portsOf(ports: readonly PortConfig[] | undefined): readonly PortConfig[
  */
 export function updateConfigOf(service: Service): Required<UpdateConfig> {
   const { rollback, update } = service.spec;
-  const config = { ...UPDATE_DEFAULTS, ...(isRollback(service.update) ? rollback : update) };
+  const order = service.update?.startsFirst && { order: 'start-first' as const };
+  const config = { ...UPDATE_DEFAULTS, ...(isRollback(service.update) ? { ...rollback, ...order } : update) };
   if (openCanaryOf(service) === undefined) return config;
   const monitorNs = Math.max(config.monitorNs, settingsOf(service.spec).canaryHoldMs * NS_PER_MS);
   return { ...config, monitorNs, maxFailureRatio: 0, failureAction: 'rollback' };

@@ -1,6 +1,8 @@
+import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
+import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { compareAge, isActive, isDead, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 
@@ -82,6 +84,12 @@ export function activeOf(slot: Slot): readonly Task[] {
 export function endedByItself(task: Task): boolean {
   const { state } = task.status;
   return state === TaskState.Complete || state === TaskState.Failed || state === TaskState.Rejected;
+}
+
+/** Whether a task has exited with 0, and its service does not expect it to keep running. */
+export function hasSucceeded({ spec }: Service, { status }: Task): boolean {
+  if (status.state !== TaskState.Complete) return false;
+  return isJob(spec.mode) || (spec.task.restart?.condition ?? RESTART_DEFAULTS.condition) !== 'any';
 }
 
 /**

@@ -6,8 +6,18 @@ import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import { compareAge, endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
+import { isBeingDeployed } from './deployments/stack.ts';
 import { openCanaryOf, type ServiceState } from './service-state.ts';
-import { activeOf, endedByItself, isAccepting, isRunning, isUnplaced, isVacant, type Slot } from './slots.ts';
+import {
+  activeOf,
+  endedByItself,
+  hasSucceeded,
+  isAccepting,
+  isRunning,
+  isUnplaced,
+  isVacant,
+  type Slot,
+} from './slots.ts';
 
 /*
  * Measures the progress of an update from the stored tasks alone. The tasks of an update are those that match the
@@ -72,9 +82,14 @@ export function isOfUpdate(status: UpdateStatus, task: Task, nowMs: number): boo
 export function isFailure(progress: Progress, status: UpdateStatus, task: Task): boolean {
   if (!isOfUpdate(status, task, progress.nowMs) || progress.state.isOutdated(task)) return false;
   if (isActive(task)) return overdueAtMs(progress.state, task) <= progress.nowMs;
-  if (!endedByItself(task)) return false;
+  if (!endedByItself(task) || isMeantToEnd(progress.state, task)) return false;
   const { startedAtMs, atMs } = task.status;
   return startedAtMs === undefined || atMs - startedAtMs <= progress.config.monitorNs / NS_PER_MS;
+}
+
+/** For a deployment, as for Compose, a task that exits with 0 and is not restarted has succeeded. For Swarm it has failed. */
+function isMeantToEnd({ view, service }: ServiceState, task: Task): boolean {
+  return hasSucceeded(service, task) && isBeingDeployed(view, service);
 }
 
 /** The first failure of each slot, ordered by time. */
@@ -88,7 +103,7 @@ export function failuresOf(progress: Progress, status: UpdateStatus): Task[] {
  * Returns when a task that is not healthy yet misses its deadline (label `shoal.update.deadline`); Infinity if it runs or is
  * held in Ready. Preparing and starting each get the full time. Each task that becomes healthy in time extends the deadline.
  */
-function overdueAtMs(state: ServiceState, task: Task): number {
+export function overdueAtMs(state: ServiceState, task: Task): number {
   const { status, desired, createdAtMs, startAfterMs = 0 } = task;
   const isHeld = status.state === TaskState.Ready && desired === TaskState.Ready;
   if (isHeld || status.state >= TaskState.Running) return Number.POSITIVE_INFINITY;

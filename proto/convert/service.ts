@@ -159,6 +159,7 @@ export const updateStatus = messageConverter<UpdateStatus, wire.UpdateStatus>('u
   targetVersion: uint64,
   promoted: optional(since(CANARIES, flag)),
   stableVersion: optional(since(STABLE_REVISIONS, uint64)),
+  startsFirst: optional(since({ release: '0.4.0', what: 'deployments that go back' }, flag)),
 });
 
 export const REBALANCING = { release: '0.3.0', what: 'requests to spread tasks again' };

@@ -253,6 +253,8 @@ export interface UpdateStatus {
    * during an update it is the replaced spec, after a completed update and during a rollback it is `targetVersion`.
    */
   readonly stableVersion?: number;
+  /** The rollback starts each task before it stops the one that it replaces, although the spec does not ask for that. */
+  readonly startsFirst?: boolean;
 }
 
 /** One version of a service's spec. Stored while the service or a task refers to it, or while it is kept for rollbacks. */

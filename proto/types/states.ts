@@ -53,6 +53,9 @@ export function isAskedToStop({ desired }: { readonly desired: DesiredState }): 
   return desired > TaskState.Complete;
 }
 
+/** Docker's words in the error of a task that was stopped because of its health check. */
+export const UNHEALTHY_ERROR = 'dockerexec: unhealthy container';
+
 export type NodeState = 'unknown' | 'down' | 'ready' | 'disconnected';
 export type NodeRole = 'worker' | 'manager';
 export type NodeAvailability = 'active' | 'pause' | 'drain';

@@ -1,5 +1,6 @@
 import { constants } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
+import { UNHEALTHY_ERROR } from '#proto/types/states.ts';
 import type { HealthState } from '../../core/containers/container-types.ts';
 import type { ContainerExit } from '../../core/engine.ts';
 
@@ -28,7 +29,7 @@ export function exitReason({ exitCode, oomKilled, error }: ContainerExit): strin
 
 /** Returns Docker's message for a container stopped as unhealthy, followed by the result of its last failed check. */
 export function unhealthyReason(health: HealthState | undefined): string {
-  const reason = 'dockerexec: unhealthy container';
+  const reason = UNHEALTHY_ERROR;
   const last = health?.Log.findLast(({ ExitCode }) => ExitCode !== 0);
   if (last === undefined) return reason;
   const output = shortened(oneLine(last.Output));

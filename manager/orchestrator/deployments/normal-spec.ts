@@ -83,13 +83,14 @@ function capabilityName(name: string): string {
   return name.toUpperCase().replace(/^CAP_/, '');
 }
 
+/** `createMountpoint` is left out: Compose sets it by default, and it makes no difference to a task that runs. */
 function normalMountOf({ consistency: _, ...mount }: Mount): Mount {
   const { bind, tmpfs, image, volume: { labels = {}, driver, ...volume } = {} } = mount;
   const { [STACK_LABEL]: _stack, ...ownLabels } = labels;
   const name = driver?.name === 'local' ? undefined : driver?.name;
   return withoutEmpty({
     ...mount,
-    bind: bind && withoutEmpty(bind),
+    bind: withoutEmpty({ ...bind, createMountpoint: false }),
     tmpfs: tmpfs && withoutEmpty(tmpfs),
     image: image && withoutEmpty(image),
     volume: withoutEmpty({ ...volume, labels: ownLabels, driver: withoutEmpty({ ...driver, name }) }),

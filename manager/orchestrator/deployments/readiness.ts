@@ -1,4 +1,3 @@
-import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
@@ -7,7 +6,15 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { resultOfRun } from '../jobs.ts';
 import { tasksAwaitingRelease } from '../release.ts';
 import type { ServiceState } from '../service-state.ts';
-import { decodeSlot, groupBySlot, isAccepting, isLost, isUnconfirmed, newestOf } from '../slots.ts';
+import {
+  decodeSlot,
+  groupBySlot,
+  hasSucceeded,
+  isAccepting,
+  isLost,
+  isUnconfirmed,
+  newestOf,
+} from '../slots.ts';
 
 /** How far the tasks of a service have come with its current spec. */
 export interface Readiness {
@@ -73,10 +80,9 @@ export function isCurrent(state: ServiceState, task: Task | LazyTask): boolean {
   return isJob(spec.mode) ? task.specVersion === specVersion : !state.isOutdated(task);
 }
 
-/** Whether a task has exited with 0, and its service does not expect it to keep running. */
-export function hasSucceeded({ spec }: Service, { status }: Task): boolean {
-  if (status.state !== TaskState.Complete) return false;
-  return isJob(spec.mode) || (spec.task.restart?.condition ?? RESTART_DEFAULTS.condition) !== 'any';
+/** Whether an update or rollback of a service is in progress, also if it only monitors its last tasks. */
+export function isUpdating({ update }: Service): boolean {
+  return update?.state === 'updating' || update?.state === 'rollback_started';
 }
 
 /** Returns a port of the spec that the allocator has not given to the service yet. */

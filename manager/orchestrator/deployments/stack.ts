@@ -16,6 +16,17 @@ export function servicesOfStack({ services }: Pick<ReadonlyTables, 'services'>, 
   return services.byPrefix(`${stack}_`).filter((service) => stackOf(service) === stack);
 }
 
+/** Returns the services of a stack that a deployment removes, because it does not name them. */
+export function leavingServices(
+  view: ReadonlyTables,
+  { stack, spec }: Pick<Deployment, 'stack' | 'spec'>,
+): Service[] {
+  const wanted = new Set(spec.services.map(({ name }) => name));
+  return spec.keepsOthers
+    ? []
+    : servicesOfStack(view, stack).filter((service) => !wanted.has(service.spec.name));
+}
+
 /** Whether an unfinished deployment has changed the service. */
 export function isBeingDeployed({ deployments }: ReadonlyTables, service: Service): boolean {
   const stack = deployments.unfinished.size === 0 ? undefined : stackOf(service);

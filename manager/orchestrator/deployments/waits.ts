@@ -4,9 +4,9 @@ import { isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { unconfirmedStateMessage } from '../explain/task-reason.ts';
 import { currentUpdateOf, openCanaryOf, type ServiceState } from '../service-state.ts';
-import { endedByItself, nodeNameOf, type Slot, taskNameOf } from '../slots.ts';
+import { endedByItself, hasSucceeded, nodeNameOf, type Slot, taskNameOf } from '../slots.ts';
 import { isReplaceable } from '../update-progress.ts';
-import { hasSucceeded, isCurrent, missingPortOf, type Readiness } from './readiness.ts';
+import { isCurrent, missingPortOf, type Readiness } from './readiness.ts';
 
 /** Returns what a service waits for until it runs its current spec; undefined if it waits for nothing. */
 export function whatIsAwaited(state: ServiceState, { isUp, ready, desired }: Readiness): string | undefined {

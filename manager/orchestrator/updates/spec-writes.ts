@@ -3,6 +3,8 @@ import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { Change } from '../../store/changes.ts';
+import type { ServiceState } from '../service-state.ts';
+import { stableVersionOf, withStableRevision } from './stable-revision.ts';
 
 /** How a deployment writes a spec. */
 export interface SpecWrite {
@@ -30,4 +32,15 @@ export function specWriteChanges(id: ServiceId, spec: ServiceSpec, write: SpecWr
       ...(update && !isJob(spec.mode) && { update }),
     },
   ];
+}
+
+/** The update status of a service whose tasks were never updated. */
+export const NOT_UPDATED = { state: 'completed', startedAtMs: 0, message: '', targetVersion: 0 } as const;
+
+/** Returns the change that ends the pause of a service's update, if it is paused. A new update then replaces outdated tasks. */
+export function resumeChanges(state: ServiceState): Change[] {
+  const { id: serviceId, update } = state.service;
+  if (update?.state !== 'paused' && update?.state !== 'rollback_paused') return [];
+  const resumed = withStableRevision(state, NOT_UPDATED, stableVersionOf(state, update));
+  return [{ kind: 'setUpdateStatus', serviceId, update: resumed }];
 }

@@ -81,7 +81,7 @@ export const anyUpdateStatus = object<UpdateStatus>(
     message: text,
     targetVersion: count,
   },
-  { completedAtMs: count, promoted: flag, stableVersion: count },
+  { completedAtMs: count, promoted: flag, stableVersion: count, startsFirst: flag },
 );
 
 export const anyJobSchedule = object<JobSchedule>(

@@ -12,7 +12,12 @@ const WEB = 'web' as ServiceId;
 const SPEC = { name: 'web', task: { container: { image: 'web:1' } }, mode: { kind: 'global' } } as const;
 const CONTEXT: ReconcileContext = {
   nowMs: 0,
-  scope: { services: new Set([WEB, 'db' as ServiceId]), nodes: new Set(), volumes: new Set() },
+  scope: {
+    services: new Set([WEB, 'db' as ServiceId]),
+    nodes: new Set(),
+    volumes: new Set(),
+    stacks: new Set(),
+  },
   usage: new UsageCounters(() => undefined),
 };
 const LIMITS = { changesMax: 1_000, tasksMax: 1_000 };

@@ -56,5 +56,10 @@ test('whole cluster: includes a removed node that still has tasks', (t) => {
   const services = new Set(withServices(sim, 1));
   sim.settle();
   sim.removeNode('a');
-  t.deepEqual(wholeCluster(sim.view), { services, nodes: new Set(['a' as NodeId]), volumes: new Set() });
+  t.deepEqual(wholeCluster(sim.view), {
+    services,
+    nodes: new Set(['a' as NodeId]),
+    volumes: new Set(),
+    stacks: new Set(),
+  });
 });

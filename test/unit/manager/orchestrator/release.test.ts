@@ -58,7 +58,12 @@ test('release: when many tasks wait for a node, the leader reads the version of 
   const asked: NodeId[] = [];
   const context: ReconcileContext = {
     nowMs: 0,
-    scope: { services: new Set([web]), nodes: new Set(), volumes: new Set<string>() },
+    scope: {
+      services: new Set([web]),
+      nodes: new Set(),
+      volumes: new Set<string>(),
+      stacks: new Set<string>(),
+    },
     appliedVersions: { get: (id) => void asked.push(id) },
     usage: new UsageCounters(() => undefined),
   };
