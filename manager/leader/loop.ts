@@ -6,7 +6,7 @@ import type { Log } from '#proto/base/log.ts';
 import type { Histogram, Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import type { Observations, Scope } from '../orchestrator/controller.ts';
+import type { Observations, Scope, Usage } from '../orchestrator/controller.ts';
 import type { Store } from '../store/view.ts';
 import type { ClockSteps } from './clock-steps.ts';
 import { commit, type Planned, volumeExpectations } from './commit.ts';
@@ -64,6 +64,11 @@ export class LeaderLoop {
       'Time in which the leader planned one reconcile pass',
       [0.001, 0.005, 0.025, 0.1, 0.25, 1],
     );
+  }
+
+  /** What the tasks use. Complete from the first pass on. */
+  get usage(): Usage {
+    return this.#usage;
   }
 
   /** Runs until the signal aborts, which happens when this manager stops leading. Never rejects. */

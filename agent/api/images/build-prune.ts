@@ -18,6 +18,7 @@ export async function pruneBuildCache(
 ): Promise<Reply> {
   const rule = ruleOf(query, clock.wallMs());
   const isLimited = Object.keys(rule).some((key) => key !== 'all');
+  await images.kept.tryRefresh();
   const classic = isLimited ? { removals: [], bytes: 0 } : await pruneClassicSteps(images.store);
   const removed = await cache.prune(rule);
   const ids = [

@@ -178,8 +178,10 @@ async function load(request: ApiRequest, { store }: Images): Promise<Reply> {
   return await streamMessages(signal, work, { alwaysOpens: true });
 }
 
-async function prune({ query }: ApiRequest, { store }: Images): Promise<Reply> {
-  const { removals, bytes } = await pruneImages(store, parseFilters(query, PRUNE_FILTERS));
+async function prune({ query }: ApiRequest, { store, kept }: Images): Promise<Reply> {
+  const filters = parseFilters(query, PRUNE_FILTERS);
+  await kept.tryRefresh();
+  const { removals, bytes } = await pruneImages(store, filters);
   return json({ ImagesDeleted: removals.length > 0 ? removals : null, SpaceReclaimed: bytes });
 }
 
@@ -211,10 +213,11 @@ function newTag(repository: string, tag: string): Reference {
   return withDefaultTag(reference);
 }
 
-async function remove({ ref, query }: ApiRequest, { store }: Images): Promise<Reply> {
+async function remove({ ref, query }: ApiRequest, { store, kept }: Images): Promise<Reply> {
   const opts = { force: boolQuery(query, 'force'), prune: !boolQuery(query, 'noprune') };
   // The API names this parameter `platforms`. Ignoring the singular of the other routes would delete the wrong image.
   const platforms = [...platformsQuery(query, 'platforms'), ...platformsQuery(query)];
+  await kept.tryRefresh();
   if (platforms.length > 0) return json(await removeVariants(store, ref, platforms, opts));
   return json(await removeImage(store, ref, opts));
 }

@@ -95,6 +95,8 @@ export class ImageStore implements AsyncDisposable {
   readonly pool: WorkPool;
   readonly leases = new ContentLeases();
   readonly users = new ImageUsers();
+  /** When a container or task last used each image since the store was opened; decides the order of the disk clean-up. */
+  readonly lastUses = new Map<Digest, number>();
   readonly modules: ImageStoreModules;
   #emptying: Promise<void> = Promise.resolve();
   /** Images with layers that remain to be unpacked. */
@@ -202,7 +204,12 @@ export class ImageStore implements AsyncDisposable {
    */
   async release(imageId: Digest, containerId: string): Promise<void> {
     const wasLast = this.users.remove(imageId, containerId);
+    this.noteUse(imageId);
     if (wasLast && this.table.get(imageId)?.removed) await this.collect();
+  }
+
+  noteUse(imageId: Digest): void {
+    if (this.table.get(imageId) !== undefined) this.lastUses.set(imageId, this.modules.clock.wallMs());
   }
 
   #get(imageId: Digest): StoredImage {
@@ -388,6 +395,7 @@ export class ImageStore implements AsyncDisposable {
     if (unusedImages.length > 0)
       await this.table.change((edit) => unusedImages.forEach((id) => void edit.remove(id)));
     const used = this.#referenced();
+    for (const id of this.lastUses.keys()) if (!used.has(id)) this.lastUses.delete(id);
     let bytes = 0;
     for (const digest of this.blobs.all()) if (!used.has(digest)) bytes += this.blobs.remove(digest);
     const layers = this.layerStore.all().filter(({ chainId }) => !used.has(chainId));
@@ -422,7 +430,7 @@ export class ImageStore implements AsyncDisposable {
       for (const { digest } of [manifest, content.config, ...content.layers]) used.add(digest);
       for (const chainId of chain) used.add(chainId);
     }
-    for (const digest of this.table.names().flatMap(blobsOfName)) used.add(digest);
+    for (const digest of [...this.table.names(), ...this.table.kept()].flatMap(blobsOfName)) used.add(digest);
     return used;
   }
 
@@ -448,6 +456,11 @@ export class ImageStore implements AsyncDisposable {
       .catch((err: unknown) => {
         this.modules.log.warn('image trash could not be emptied', { err });
       });
+  }
+
+  /** Resolves when the content that was deleted so far takes no more disk space. */
+  trashEmptied(): Promise<void> {
+    return this.#emptying;
   }
 
   async #empty(): Promise<void> {

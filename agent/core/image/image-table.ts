@@ -67,6 +67,15 @@ export interface ImageName {
   readonly copiedFrom?: string;
 }
 
+/**
+ * An image that the cluster uses and no registry has. Like a name, it protects the content of its target; unlike a name, it
+ * is not listed, and users cannot remove it. `name` is the digest of the target.
+ */
+export interface KeptImage extends ImageName {
+  /** Text for users, such as `service web`. */
+  readonly usedBy: string;
+}
+
 /** A manifest in an index. It has `content` if it is on this node; the name then protects its blobs. */
 export interface IndexEntry {
   readonly descriptor: Descriptor;
@@ -95,6 +104,7 @@ const ANNOTATION = {
   usedAt: 'shoal.used-at-ms',
   useCount: 'shoal.use-count',
   removed: 'shoal.removed',
+  keptFor: 'shoal.kept-for',
 } as const;
 
 /** Delay before a `changeSoon` change is saved, so that the write does not slow down the response to the client. */
@@ -111,14 +121,15 @@ interface Groups {
 }
 
 /**
- * The images of the store and their names, saved in the `index.json` of the OCI layout with one entry for each name and
- * one for each image without a name. Each change replaces the file atomically.
+ * The images of the store and their names, saved in the `index.json` of the OCI layout with one entry for each name,
+ * each kept image and each image without a name. Each change replaces the file atomically.
  */
 export class ImageTable {
   readonly #file: string;
   readonly #modules: ImageTableModules;
   readonly #images = new Map<Digest, StoredImage>();
   readonly #names = new Map<string, ImageName>();
+  readonly #kept = new Map<Digest, KeptImage>();
   /** Computed on demand after each change, so that listing all images takes linear time. */
   #groups: Groups | undefined;
   #changes = 0;
@@ -158,7 +169,8 @@ export class ImageTable {
         annotations,
       );
       this.#images.set(image.id, image);
-      const name = annotations[ANNOTATION.name];
+      const usedBy = annotations[ANNOTATION.keptFor];
+      const name = usedBy === undefined ? annotations[ANNOTATION.name] : target.digest;
       const taggedAtMs = Number(annotations[ANNOTATION.taggedAt] ?? 0);
       if (name === undefined) return;
       const { id, content } = image;
@@ -166,7 +178,8 @@ export class ImageTable {
       const entries = await indexEntries(this.#modules.blobs, target);
       const copiedFrom = annotations[ANNOTATION.copiedFrom];
       const entry = { name, target, image: id, manifest, content, platforms, entries, taggedAtMs };
-      this.#names.set(name, { ...entry, ...(copiedFrom && { copiedFrom }) });
+      if (usedBy === undefined) this.#names.set(name, { ...entry, ...(copiedFrom && { copiedFrom }) });
+      else this.#kept.set(name, { ...entry, usedBy });
     } catch (err) {
       this.#modules.log.warn('image dropped: content is missing or damaged', { digest: target.digest, err });
     }
@@ -209,6 +222,15 @@ export class ImageTable {
   /** Returns the names of an image in alphabetical order. */
   namesOf(id: Digest): ImageName[] {
     return (this.#grouped().namesByImage.get(id) ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  kept(): KeptImage[] {
+    return [...this.#kept.values()];
+  }
+
+  /** Returns the users for which the image is kept, as text; undefined if it is not kept. */
+  keptFor(id: Digest): string | undefined {
+    return this.#kept.values().find(({ image }) => image === id)?.usedBy;
   }
 
   children(id: Digest): StoredImage[] {
@@ -258,6 +280,8 @@ export class ImageTable {
       put: (image) => undo.push(replaceEntry(this.#images, image.id, image)),
       putName: (name) => undo.push(replaceEntry(this.#names, name.name, name)),
       removeName: (name) => undo.push(replaceEntry(this.#names, name, undefined)),
+      putKept: (kept) => undo.push(replaceEntry(this.#kept, kept.name, kept)),
+      removeKept: (digest) => undo.push(replaceEntry(this.#kept, digest, undefined)),
       remove: (id) => undo.push(replaceEntry(this.#images, id, undefined)),
     });
     this.#groups = undefined;
@@ -292,7 +316,8 @@ export class ImageTable {
     const changes = this.#changes;
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    const manifests = this.#rows().map(({ target, annotations }) => ({ ...target, annotations }));
+    const rows = [...this.#rows(), ...this.#keptRows()];
+    const manifests = rows.map(({ target, annotations }) => ({ ...target, annotations }));
     await replaceFile(
       this.#file,
       JSON.stringify({ schemaVersion: 2, mediaType: MEDIA_TYPES.ociIndex, manifests }, undefined, 1),
@@ -318,6 +343,14 @@ export class ImageTable {
       }));
     });
   }
+
+  #keptRows(): Row[] {
+    return this.kept().flatMap(({ target, image: id, manifest, usedBy }) => {
+      const image = this.get(id);
+      const own = { [ANNOTATION.manifest]: manifest, [ANNOTATION.keptFor]: usedBy };
+      return image === undefined ? [] : { target, annotations: { ...annotationsOf(image), ...own } };
+    });
+  }
 }
 
 /** Sets or deletes a map entry and returns a function that undoes this, unless a later change replaced the entry. */
@@ -338,6 +371,8 @@ export interface TableEdit {
   put(image: StoredImage): void;
   putName(name: ImageName): void;
   removeName(name: string): void;
+  putKept(kept: KeptImage): void;
+  removeKept(digest: Digest): void;
   remove(id: Digest): void;
 }
 

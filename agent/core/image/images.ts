@@ -1,4 +1,4 @@
-import { codeOf } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { PortableStep } from '../build/cache/cache-document.ts';
 import type {
   ContentPeers,
@@ -9,14 +9,15 @@ import type {
 } from '../engine.ts';
 import type { HttpClient } from '../registry/http.ts';
 import type { Registries, ResolvedReference } from '../registry/registries.ts';
+import { KeptImages } from './cluster/kept-images.ts';
 import { workerThatSetTag } from './cluster/tag-choice.ts';
 import type { ContentLease } from './content-leases.ts';
 import type { Digest } from './digest.ts';
 import type { ImageStore } from './image-store.ts';
-import type { StoredImage } from './image-table.ts';
-import { findImage, localTag } from './lookup.ts';
+import { indexEntries, type StoredImage } from './image-table.ts';
+import { localTag, maybeFindImage } from './lookup.ts';
 import { type Descriptor, MEDIA_TYPES, type Platform } from './oci.ts';
-import { type ProgressSink, WARNING } from './progress.ts';
+import { noProgress, type ProgressSink, WARNING } from './progress.ts';
 import {
   familiarName,
   familiarRepository,
@@ -62,8 +63,16 @@ interface Origin {
   readonly source: ContentSource;
 }
 
+/** The origin of images that only other nodes can provide. */
+const NO_REGISTRY: ContentSource = { document: onNoNode, blob: onNoNode };
+
+function onNoNode(digest: Digest): Promise<never> {
+  return Promise.reject(new ShoalError('NOT_FOUND', `no node that is up has the content ${digest}`));
+}
+
 /** Finds and fetches images: from this node's store, from other nodes or from registries. */
 export class Images implements ImagesOfEngine {
+  readonly kept: KeptImages;
   readonly #modules: ImagesModules;
   readonly #fetcher: Fetcher;
   readonly #resolver: Resolver;
@@ -75,6 +84,7 @@ export class Images implements ImagesOfEngine {
     this.#modules = modules;
     this.#fetcher = new Fetcher(modules.store, () => modules.transfers?.downloadsMax ?? DOWNLOADS_MAX);
     this.#resolver = new Resolver(modules);
+    this.kept = new KeptImages(modules.store);
   }
 
   /** HTTP client for addresses that are not registries: remote build contexts, ADD and `docker import`. */
@@ -141,6 +151,26 @@ export class Images implements ImagesOfEngine {
       await this.#fetchAndName(parsed, origin, opts);
       return true;
     });
+    const image = maybeFindImage(this.store.table, reference);
+    if (image !== undefined) this.store.noteUse(image.id);
+  }
+
+  /** Fetches an image (`name@digest`) from other nodes, with the images of its other platforms, and keeps it. */
+  async keepCopy(reference: string, signal?: AbortSignal): Promise<void> {
+    const wanted = parseReference(reference);
+    if (wanted.digest === undefined) throw invalid(`cannot copy image ${reference}: expected NAME@DIGEST`);
+    using lease = this.store.lease(wanted.digest);
+    const opts = { source: this.#peersThen(NO_REGISTRY), progress: noProgress, signal };
+    const target = await this.#fetcher.descriptorOf(wanted.digest, opts);
+    if (!this.#isHere(reference))
+      await this.#fetchAndName(wanted, { target, isRegistered: false, source: opts.source }, opts);
+    lease.add(this.store.resolve(reference));
+    for (const { descriptor, content } of await indexEntries(this.store.blobs, target)) {
+      // An index may list manifests that no node has, or that are no images, such as attestations.
+      if (content === undefined)
+        await this.fetchForBuild(descriptor, opts).catch(() => signal?.throwIfAborted());
+    }
+    await this.kept.add(wanted.digest);
   }
 
   #watch(reference: string, explain: Explain): Disposable {
@@ -198,12 +228,8 @@ export class Images implements ImagesOfEngine {
   }
 
   #isHere(reference: string): boolean {
-    try {
-      return this.store.isComplete(findImage(this.store.table, reference));
-    } catch (error) {
-      if (codeOf(error) === 'NOT_FOUND') return false;
-      throw error;
-    }
+    const image = maybeFindImage(this.store.table, reference);
+    return image !== undefined && this.store.isComplete(image);
   }
 
   /**

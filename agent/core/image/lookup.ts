@@ -67,7 +67,8 @@ export function localTag(table: ImageTable, nameOrId: string): LocalTag | undefi
   return { ...found, taggedAtMs, ...(mayHaveMoved && { mayHaveMoved }), ...(copiedFrom && { copiedFrom }) };
 }
 
-function maybeFindImage(table: ImageTable, nameOrId: string): StoredImage | undefined {
+/** Like `findImage`, but returns undefined if the store does not have the image. */
+export function maybeFindImage(table: ImageTable, nameOrId: string): StoredImage | undefined {
   try {
     return findImage(table, nameOrId);
   } catch (error) {
@@ -88,7 +89,8 @@ function findByReference(table: ImageTable, reference: Reference): StoredImage |
 }
 
 function byManifest(table: ImageTable, digest: Digest): StoredImage | undefined {
-  const named = table.names().find(({ target, manifest }) => target.digest === digest || manifest === digest);
+  const names = [...table.names(), ...table.kept()];
+  const named = names.find(({ target, manifest }) => target.digest === digest || manifest === digest);
   const image = named
     ? table.get(named.image)
     : table.images().find(({ manifest }) => manifest.digest === digest);

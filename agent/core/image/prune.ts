@@ -15,7 +15,7 @@ export interface Pruned {
 
 /**
  * `docker image prune`: removes images that have no name and no container. With the filter `dangling=false`, also
- * removes named images without containers, and the spare names of images with containers.
+ * removes named images without containers, and the spare names of images with containers. Kept images stay, with their names.
  */
 export async function pruneImages(store: ImageStore, filters: Filters): Promise<Pruned> {
   const danglingOnly = flagFilter(filters, 'dangling') ?? true;
@@ -25,7 +25,7 @@ export async function pruneImages(store: ImageStore, filters: Filters): Promise<
   const before = contentBytes(store);
   for (const image of store.table.images()) {
     const isWanted = !image.removed && !image.hidden && wanted(image) && createdMs(image) <= until;
-    if (!isWanted) continue;
+    if (!isWanted || store.table.keptFor(image.id) !== undefined) continue;
     if (!isUsed(store, image)) await pruneOne(store, image, danglingOnly, removals);
     else if (!danglingOnly && !store.leases.has(image.id)) await pruneNames(store, image, removals);
   }
@@ -45,7 +45,7 @@ async function pruneOne(
   if (!store.table.get(image.id)) return;
   const names = store.table.namesOf(image.id);
   const isWanted = danglingOnly
-    ? store.table.children(image.id).length === 0 && names.every(isDigestName)
+    ? isUntaggedLeaf(store, image)
     : isDangling(store, image.id) || names.length > 0;
   if (!isWanted) return;
   for (const name of names.length > 0 ? names.map(familiarOf) : [image.id]) {
@@ -79,7 +79,8 @@ async function removeUnused(store: ImageStore, name: string): Promise<Removal[]>
 }
 
 function isUsed(store: ImageStore, { id }: StoredImage): boolean {
-  return store.users.containersOf(id).length > 0 || store.leases.has(id);
+  const { users, leases, table } = store;
+  return users.containersOf(id).length > 0 || leases.has(id) || table.keptFor(id) !== undefined;
 }
 
 function familiarOf({ name }: ImageName): string {
@@ -88,6 +89,24 @@ function familiarOf({ name }: ImageName): string {
 
 function contentBytes(store: ImageStore): number {
   return store.layerStore.all().reduce((sum, { size }) => sum + size, 0);
+}
+
+/** Returns the images that `docker image prune` would remove: those without a tag, a child image or a use. */
+export function unusedDanglingImages(store: ImageStore): StoredImage[] {
+  return store.table
+    .images()
+    .filter(
+      (image) => !image.removed && !image.hidden && !isUsed(store, image) && isUntaggedLeaf(store, image),
+    );
+}
+
+/** Removes one of `unusedDanglingImages`, unless it has got a tag or a use meanwhile. */
+export async function maybeRemoveDangling(store: ImageStore, image: StoredImage): Promise<void> {
+  if (!isUsed(store, image)) await pruneOne(store, image, true, []);
+}
+
+function isUntaggedLeaf({ table }: ImageStore, { id }: StoredImage): boolean {
+  return table.children(id).length === 0 && table.namesOf(id).every(isDigestName);
 }
 
 /** Removes the images of classic build steps that no named image is based on. */

@@ -128,7 +128,7 @@ export function checkDeletable(store: ImageStore, id: Digest, force: boolean): v
 
 interface Conflict {
   readonly error: ShoalError;
-  /** The conflict is caused by a container, a build or a pull that uses the image. */
+  /** The conflict is caused by a container, a build, a pull or a service that uses the image. */
   readonly used: boolean;
 }
 
@@ -149,6 +149,9 @@ function conflictOf(
       used: true,
     });
   }
+  const keptFor = store.table.keptFor(id);
+  if (keptFor !== undefined)
+    return conflict(id, `image is in no registry, and is kept for ${keptFor}`, { hard: true, used: true });
   if (check.force) return undefined;
   if (check.names && store.table.namesOf(id).length > 0) {
     return conflict(id, 'image is referenced in multiple repositories', {});

@@ -19,6 +19,11 @@ export class KnownManifests {
     if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value as Digest);
   }
 
+  /** Returns the digests of the manifests that registries have served most recently. */
+  recentDigests(): Digest[] {
+    return [...this.#recent.keys()];
+  }
+
   /** Returns the manifest with this digest; undefined if it is unknown, or its stored file is damaged. */
   async find(digest: Digest, stored: StoredBlobs | undefined): Promise<Buffer | undefined> {
     const recent = this.#recent.get(digest);

@@ -77,6 +77,11 @@ export class Registries implements Disposable {
     return [...this.#busy].find(([, of]) => of === domain)?.[0];
   }
 
+  /** Returns the digests of the manifests and indexes that registries have served most recently. */
+  recentDigests(): Digest[] {
+    return this.#manifests.recentDigests();
+  }
+
   /** Fetches the manifest or index that a reference refers to. Errors have Docker's messages. */
   async resolve(
     reference: Reference,

@@ -1,9 +1,11 @@
+import { nodeImagesService } from '#agent/core/image/cluster/node-images-service.ts';
 import { NodeInstances } from '#agent/core/networks/node-instances.ts';
 import { ContainerExecutor } from '#agent/exec/container/container-executor.ts';
 import type { Executor } from '#agent/exec/executor.ts';
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import { DataPlaneUpdater } from '#agent/session/applied-version.ts';
 import { ContainerAttachments } from '#agent/session/attachments.ts';
+import { imageUsesFromManagers } from '#agent/session/image-uses.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
 import { type Membership, type MembershipModules, openMembership } from '#agent/session/open.ts';
 import { openClockWatch } from '#agent/session/open-clock-watch.ts';
@@ -89,6 +91,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   worker.resume();
   const dataPlane = stack.use(new DataPlaneUpdater(executor, clock, log));
   const attachments = offerAttachments(manager, modules, stack);
+  offerImages(opts, manager, modules, stack);
   const onAssigned = (assigned: NodeAssignments): void => {
     dataPlane.update(assigned, (version) => membership?.session.setAppliedVersion(version));
     attachments.update(assigned);
@@ -170,6 +173,18 @@ function offerAttachments(
   return attachments;
 }
 
+/** Lets managers put images on this node, and keeps those that services use, until the stack is disposed of. */
+function offerImages(
+  { executor }: AgentOpts,
+  manager: VolumesModules['manager'],
+  { machine: { images }, dialer, peerServer }: AgentModules,
+  stack: AsyncDisposableStack,
+): void {
+  stack.use(images.kept.connect(imageUsesFromManagers({ dialer, manager })));
+  peerServer.add('NodeImages', 'manager', nodeImagesService({ runsContainers: executor !== 'mock' }, images));
+  stack.defer(() => peerServer.remove('NodeImages'));
+}
+
 /** Looks for new volume plugins, and calls `onFound` when one has answered. */
 function watchPlugins({ machine, clock }: AgentModules, onFound: () => void): Disposable {
   const { plugins } = machine.engine.modules.volumeDrivers;
@@ -203,7 +218,7 @@ export function executorOf(
  */
 export async function clearTasks(
   executor: Pick<Executor, 'sweep'>,
-  { machine, log }: { readonly machine: Pick<Machine, 'engine' | 'network'>; readonly log: Log },
+  { machine, log }: { readonly machine: Pick<Machine, 'engine' | 'network' | 'images'>; readonly log: Log },
   signal: AbortSignal,
 ): Promise<void> {
   const records = recordsIn(machine);
@@ -216,6 +231,7 @@ export async function clearTasks(
   } catch (err) {
     log.warn('cannot release every volume of the swarm, leaving it anyway', { err });
   }
+  await machine.images.kept.releaseAll();
   machine.engine.modules.state.facts.delete(IN_SWARM);
   await disconnectContainers({ machine, log });
   await machine.network.applyCluster(undefined);

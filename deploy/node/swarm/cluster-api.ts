@@ -1,6 +1,7 @@
 import { clockOffIn } from '#agent/session/clock-offset.ts';
 import { attachmentService } from '#manager/api/attachments.ts';
 import { controlService } from '#manager/api/forward.ts';
+import { imageUsesService } from '#manager/api/images/uses.ts';
 import { swarmInfo } from '#manager/api/info.ts';
 import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/api/manager.ts';
 import { type ClusterNetworkProvider, clusterNetworkProvider } from '#manager/api/networks.ts';
@@ -67,6 +68,7 @@ export class ClusterApi {
     };
     const cluster = this.#cluster();
     server.add('Attachments', 'node', attachmentService(cluster));
+    server.add('ImageUses', 'node', imageUsesService(cluster));
     server.add('Volumes', 'node', volumeService(cluster));
     server.add('Control', 'manager', controlService(manager, { routes: leaderRoutes(cluster), permits }));
   };

@@ -1,6 +1,8 @@
 import type { Consensus, Leadership, Membership } from '#manager/consensus/consensus.ts';
 import type { RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { ClockSteps } from '#manager/leader/clock-steps.ts';
+import { ImageFetches } from '#manager/leader/images/fetches.ts';
+import { ImageKeeper } from '#manager/leader/images/keeper.ts';
 import { type LeaderInput, LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import { rotateNetworkKeys } from '#manager/leader/network-keys.ts';
 import { syncRaftMembership } from '#manager/leader/role-keeper.ts';
@@ -11,6 +13,7 @@ import type { ReplicatedStore } from '#manager/store/store.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { RpcDialer } from '#proto/rpc/types.ts';
 
 export interface LeaderDutyModules {
   readonly store: ReplicatedStore;
@@ -23,6 +26,8 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
+  /** Reaches the nodes, to put images on them. A simulation has no images. */
+  readonly dialer?: RpcDialer;
   /** Writes the managers' backups until the signal aborts. A simulation has none. */
   readonly keepBackedUp?: (signal: AbortSignal) => Promise<void>;
 }
@@ -43,10 +48,13 @@ export function leadWhenElected(
     const { signal } = term;
     const machines = new SilentMachines({ ...modules, store });
     const scaling = new ScaleAdvisor({ ...modules, store, loads: dispatcher.loads });
-    const loop = new LeaderLoop(RECONCILE_OPTS, {
+    const { dialer } = modules;
+    const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
+    const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
+    const loop: LeaderLoop = new LeaderLoop(RECONCILE_OPTS, {
       ...modules,
       store,
-      inputs: [agentReports(dispatcher), machines, scaling],
+      inputs: [agentReports(dispatcher), machines, scaling, ...fetches],
       clockSteps: new ClockSteps({ ...modules, store }),
       measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
     });
@@ -55,6 +63,7 @@ export function leadWhenElected(
         loop.run(signal),
         scaling.run(signal),
         machines.run(signal),
+        keeper?.run(signal),
         syncRaftMembership({ ...modules, store, consensus, membership }, signal),
         modules.keepBackedUp?.(signal),
         advanceRootRotations({ ...modules, store }, signal),

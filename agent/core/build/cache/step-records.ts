@@ -41,9 +41,10 @@ export function stepRecords(store: ImageStore): StepRecord[] {
   });
 }
 
-/** True if a running build, a container or a name needs the image. */
+/** True if a running build, a container, a name or a service needs the image. */
 export function isUsed({ leases, users, table }: ImageStore, { id }: StoredImage): boolean {
-  return leases.has(id) || users.containersOf(id).length > 0 || table.namesOf(id).length > 0;
+  const isNamed = table.namesOf(id).length > 0 || table.keptFor(id) !== undefined;
+  return leases.has(id) || users.containersOf(id).length > 0 || isNamed;
 }
 
 function recordId({ id }: StoredImage): string {

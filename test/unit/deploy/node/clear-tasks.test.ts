@@ -6,7 +6,9 @@ test('leaving: a container that can’t be removed or disconnected does not keep
   const records = new Map([['t1', { task: { id: 't1' } }]]);
   const tasks = { all: () => [...records.values()], delete: (id: string) => records.delete(id) };
   const applied: unknown[] = [];
+  const kept = new Set(['sha256:1']);
   const machine = {
+    images: { kept: { releaseAll: async () => kept.clear() } },
     engine: {
       modules: { state: { tasks, facts: new Map() } },
       membership: { leaveCluster: () => Promise.reject(new Error('it did not leave')) },
@@ -16,5 +18,6 @@ test('leaving: a container that can’t be removed or disconnected does not keep
   const executor = { sweep: () => Promise.reject(new Error('it did not end')) };
   await clearTasks(executor, { machine: machine as never, log: nullLog }, new AbortController().signal);
   t.is(records.size, 0, 'no task is remembered');
+  t.is(kept.size, 0, 'no image is kept for its services');
   t.deepEqual(applied, [undefined], 'nothing is left of its networks');
 });
