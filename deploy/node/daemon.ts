@@ -12,6 +12,7 @@ import type { DaemonOpts, ReadOpts } from './config/flags.ts';
 import { hostWarnings, listensOf } from './config/hosts.ts';
 import { applyReload, reloadAttributes } from './config/reload.ts';
 import { withRemappedRoots } from './config/userns-remap.ts';
+import { type DiskCleanup, startDiskCleanup } from './data-root/cleanup.ts';
 import { explainedStartFailure, withRoomForRemovals } from './data-root/full-disk.ts';
 import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
@@ -104,7 +105,8 @@ async function startNode(
   await swarm.resume();
   attachable.resumed();
   const builder = builderModules(machine, opts.builder, shared);
-  stack.use(builder.cache);
+  const cache = stack.use(builder.cache);
+  const cleanup = stack.use(startDiskCleanup(opts, { ...machine, ...shared, cache }));
   const buildkit = lazyBuildkit({
     ...builder,
     log,
@@ -118,7 +120,7 @@ async function startNode(
     permits: shared.permits,
   };
   stack.use(await serveApi({ ...api, listen: listensOf(opts), caller: ADMINISTRATOR }, { log }));
-  await maybeServeDashboard(opts, { ...modules, swarm }, stack);
+  await maybeServeDashboard(opts, { ...modules, swarm, cleanup }, stack);
   stack.use(keepMemorySmall(log));
   const running = stack.move();
   return {
@@ -145,15 +147,23 @@ function metricsWhenAsked(): () => Promise<MetricsRegistry> {
 
 async function maybeServeDashboard(
   opts: DaemonOpts,
-  { metrics, swarm, machine, permits, log }: LazySwarmModules & { readonly swarm: LazySwarm },
+  {
+    metrics,
+    swarm,
+    machine,
+    permits,
+    log,
+    cleanup,
+  }: LazySwarmModules & { readonly swarm: LazySwarm; readonly cleanup: DiskCleanup },
   stack: AsyncDisposableStack,
 ): Promise<void> {
   if (opts.metricsAddr === undefined) return;
   const where = hostPortOf(opts.metricsAddr);
   const { serveDashboard } = await import('#manager/dashboard/server.ts');
   const registry = await metrics();
-  const { observeConditions } = await import('./metrics.ts');
+  const { observeCleanup, observeConditions } = await import('./metrics.ts');
   stack.defer(observeConditions(registry, machine.conditions));
+  stack.defer(observeCleanup(registry, cleanup));
   const feed = () => swarm.node?.manager?.feed;
   const connections = (serviceId: string) => connectionsOf(machine.engine.modules.net, serviceId);
   const modules = { metrics: () => registry.scrape(), feed, hostname: opts.hostname, connections };

@@ -2,6 +2,7 @@ import * as prom from 'prom-client';
 import type { Conditions } from '#proto/base/conditions.ts';
 import type { Counter, Gauge, Histogram, Metrics } from '#proto/base/metrics.ts';
 import { ConditionKind } from '#proto/types/conditions.ts';
+import type { DiskCleanup, Removed } from './data-root/cleanup.ts';
 
 /** The metrics of a daemon. */
 export interface MetricsRegistry extends Metrics {
@@ -48,6 +49,22 @@ export function observeConditions(metrics: Metrics, conditions: Pick<Conditions,
   return metrics.onScrape(() => {
     const kinds = conditions.list().map(({ kind }) => kind);
     for (const kind of Object.values(ConditionKind)) gauge.set(Number(kinds.includes(kind)), { kind });
+  });
+}
+
+/** Exports what the clean-up of the disk has removed. The returned function ends this. */
+export function observeCleanup(metrics: Metrics, cleanup: Pick<DiskCleanup, 'removed'>): () => void {
+  const counter = metrics.counter(
+    'shoal_disk_cleanup_removed_total',
+    'Images and records of the build cache that this node has removed to free disk space',
+    ['kind'],
+  );
+  let counted: Removed = { images: 0, cacheRecords: 0 };
+  return metrics.onScrape(() => {
+    const { removed } = cleanup;
+    counter.inc(removed.images - counted.images, { kind: 'image' });
+    counter.inc(removed.cacheRecords - counted.cacheRecords, { kind: 'build-cache' });
+    counted = removed;
   });
 }
 

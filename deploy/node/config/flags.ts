@@ -8,6 +8,7 @@ import { invalid } from '#proto/base/errors.ts';
 import { type BuilderSetting, buildCacheRules } from './build-cache-rules.ts';
 import { type AddressPool, readCommandLine } from './command-line.ts';
 import { readConfigFile } from './config-file.ts';
+import { checkCleanupSetting, type DiskCleanupSetting } from './disk-cleanup.ts';
 import { bridgeSettingsOf, containerOpts } from './engine-opts.ts';
 import { type HostOpts, parseHost } from './hosts.ts';
 import { IGNORED_SETTINGS } from './ignored-settings.ts';
@@ -26,6 +27,7 @@ export interface DaemonOpts extends HostOpts {
   /** Used for registries, remote build contexts, `ADD` and imports from URLs. */
   readonly proxies: ProxyOpts;
   readonly builder: BuilderSetting;
+  readonly diskCleanup: DiskCleanupSetting;
   readonly prefersClassicBuilder: boolean;
   readonly logLevel: LogLevel;
   /** `key=value` labels of this engine. */
@@ -158,6 +160,7 @@ interface Values {
   readonly 'max-concurrent-downloads'?: number;
   readonly 'max-concurrent-uploads'?: number;
   readonly builder?: BuilderSetting;
+  readonly 'disk-cleanup'?: DiskCleanupSetting;
   readonly features?: Readonly<Record<string, string | boolean>>;
   readonly 'http-proxy'?: string;
   readonly 'https-proxy'?: string;
@@ -192,6 +195,7 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
       process.env,
     ),
     builder: builderOf(values),
+    diskCleanup: diskCleanupOf(values),
     prefersClassicBuilder: String(values.features?.['buildkit']) === 'false',
     logLevel: values.debug ? 'debug' : (values['log-level'] ?? 'info'),
     labels: values.labels ?? [],
@@ -222,6 +226,11 @@ function builderOf({ builder = {} }: Values): BuilderSetting {
   // Called only to validate the setting. The real rules are built later, when the size of the disk is known.
   buildCacheRules(builder, 0);
   return builder;
+}
+
+function diskCleanupOf({ 'disk-cleanup': setting = {} }: Values): DiskCleanupSetting {
+  checkCleanupSetting(setting);
+  return setting;
 }
 
 /** Returns an object with the field only if it has a value. */

@@ -100,6 +100,10 @@ const BUILDER: SettingType = {
   },
   expected: 'an object, such as {"gc": {"defaultKeepStorage": "20GB"}}',
 };
+const DISK_CLEANUP: SettingType = {
+  schema: objectOf({ enabled: { type: 'boolean' }, minFreeSpace: size, targetFreeSpace: size }),
+  expected: 'an object, such as {"enabled": true, "minFreeSpace": "15%", "targetFreeSpace": "20%"}',
+};
 const PROXIES: SettingType = {
   schema: objectOf({ 'http-proxy': string, 'https-proxy': string, 'no-proxy': string }),
   expected: 'an object with the texts "http-proxy", "https-proxy" and "no-proxy"',
@@ -164,6 +168,13 @@ const DAEMON: readonly Row[] = [
     '',
     BUILDER,
     'limits of the build cache (gc) and privileges of builds (entitlements), as for dockerd',
+  ],
+  [
+    'disk-cleanup',
+    '',
+    DISK_CLEANUP,
+    'free space below which unused images and build cache are removed, and at which that ends',
+    '15% or 20GB, whichever is less; a third more',
   ],
   ['proxies', '', PROXIES, 'the three settings below, under one key'],
   [
