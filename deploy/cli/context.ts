@@ -5,14 +5,20 @@ import { ApiError, EngineClient } from './engine-client.ts';
 
 export const DEFAULT_HOST = 'unix:///run/shoal/docker.sock';
 
-/** Creates a client for --host, SHOAL_HOST, DOCKER_HOST or the local daemon, in this order. */
-export function clientFor(command: Command): EngineClient {
+/** Returns the daemon's address or Docker context from --host, SHOAL_HOST, DOCKER_HOST or the default, in this order. */
+export function addressFor(command: Command): { readonly from: string; readonly address: string } {
   const opts = command.optsWithGlobals<{ host?: string }>();
   const given = [
     ['--host', opts.host] as const,
     ...['SHOAL_HOST', 'DOCKER_HOST'].map((name) => [name, process.env[name]] as const),
   ];
   const [from, address = DEFAULT_HOST] = given.find(([, value]) => value) ?? [''];
+  return { from, address };
+}
+
+/** Creates a client for the daemon of `addressFor`. */
+export function clientFor(command: Command): EngineClient {
+  const { from, address } = addressFor(command);
   try {
     const { host, tls } = endpointOf(address);
     return new EngineClient(host, undefined, tls);

@@ -93,10 +93,11 @@ interface ContextFile {
   };
 }
 
-function configFolder(environment: Environment): string {
+/** Returns the folder with the configuration of docker's client. */
+export function configFolder(environment: Environment): string {
   return environment['DOCKER_CONFIG'] || join(homedir(), '.docker');
 }
 
-function readIfPresent(file: string): string | undefined {
+export function readIfPresent(file: string): string | undefined {
   return existsSync(file) ? readFileSync(file, 'utf8') : undefined;
 }

@@ -8,11 +8,12 @@ import { localCommands } from './local.ts';
 import { machineCommands } from './machine.ts';
 import { networkCommand } from './network/network.ts';
 import { nodeCommand } from './node.ts';
-import { stackCommand, whatIfCommand } from './plan/plan.ts';
+import { whatIfCommand } from './plan/plan.ts';
 import { raftCommand } from './raft.ts';
 import { runCommand } from './run/run.ts';
 import { secretOrConfigCommand } from './secret-or-config.ts';
 import { serviceCommand } from './service.ts';
+import { deployCommand, stackCommand } from './stack/commands.ts';
 import { swarmCommand } from './swarm.ts';
 import { upgradeCommand } from './upgrade/upgrade.ts';
 import { volumeCommand } from './volume/volume.ts';
@@ -27,6 +28,7 @@ export function clientCommand(): Command {
     .option('-H, --host <url>', 'address of the daemon: unix:///path, tcp://host:port or ssh://user@host')
     .enablePositionalOptions();
   for (const command of [
+    deployCommand(),
     ...localCommands(),
     swarmCommand(),
     nodeCommand(),

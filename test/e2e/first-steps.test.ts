@@ -38,6 +38,7 @@ const OUTPUT: Readonly<Record<string, RegExp>> = {
   'A container': /^it works$/m,
   'A service': /^Welcome to nginx!$/m,
   'Your own image': /^hello from Shoal$/m,
+  'Several services at once': /^hello from Shoal$/m,
 };
 
 for (const [title, commands] of STEPS)

@@ -86,7 +86,32 @@ export interface ComposeService {
 
 export interface ComposeBuild {
   readonly secrets?: readonly ComposeDataReference[];
-  readonly [key: string]: unknown;
+  readonly context?: string;
+  readonly dockerfile?: string;
+  readonly dockerfile_inline?: string;
+  readonly target?: string;
+  readonly network?: string;
+  readonly args?: Readonly<Record<string, string | null>>;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly additional_contexts?: Readonly<Record<string, string>>;
+  /** `default`, or `ID: PATH`. */
+  readonly ssh?: readonly string[];
+  /** `NAME=ADDRESS`. */
+  readonly extra_hosts?: readonly string[];
+  readonly cache_from?: readonly string[];
+  readonly cache_to?: readonly string[];
+  readonly tags?: readonly string[];
+  readonly platforms?: readonly string[];
+  readonly entitlements?: readonly string[];
+  readonly ulimits?: Readonly<Record<string, string | { readonly soft?: string; readonly hard?: string }>>;
+  readonly shm_size?: string;
+  readonly no_cache?: boolean;
+  readonly no_cache_filter?: readonly string[];
+  readonly pull?: boolean;
+  readonly privileged?: boolean;
+  readonly isolation?: string;
+  readonly provenance?: string | boolean;
+  readonly sbom?: string | boolean;
 }
 
 export interface ComposeDeploy {

@@ -1,7 +1,9 @@
 import type { PlanView } from '#manager/api/plan.ts';
-import type { ServicePlan, TaskPlan } from '#manager/orchestrator/plan-difference.ts';
+import type { ObjectPlan, ServicePlan, TaskPlan } from '#manager/orchestrator/plan-difference.ts';
 import type { VolumePlan } from '#manager/orchestrator/volumes/difference.ts';
 import { humanSize, printJson } from '../output.ts';
+
+export const INCOMPLETE = 'The forecast ended early: more tasks will change.';
 
 export function printPlan(plan: PlanView, json: boolean): void {
   if (json) return printJson(plan);
@@ -12,12 +14,16 @@ export function printPlan(plan: PlanView, json: boolean): void {
 export function planLines({ Objects, Services, Volumes = [], Complete, Warnings = [] }: PlanView): string[] {
   const lines = [
     ...Warnings,
-    ...Objects.map(({ Kind, Name, Action }) => `${Kind} ${Name}: ${Action}`),
+    ...Objects.map(objectLine),
     ...Services.flatMap(serviceLines),
     ...Volumes.map(volumeLine),
-    ...(Complete ? [] : ['The forecast ended early: more tasks will change.']),
+    ...(Complete ? [] : [INCOMPLETE]),
   ];
   return lines.length === 0 ? ['Nothing changes.'] : lines;
+}
+
+export function objectLine({ Kind, Name, Action }: ObjectPlan): string {
+  return `${Kind} ${Name}: ${Action}`;
 }
 
 function serviceLines({ Name, Action, Tasks, Kept }: ServicePlan): string[] {
@@ -28,7 +34,7 @@ function serviceLines({ Name, Action, Tasks, Kept }: ServicePlan): string[] {
   return [`service ${Name}: ${action}${inPlace}`, ...Tasks.map(taskLine), ...kept];
 }
 
-function taskLine({ Name, Action, From, To, Reason }: TaskPlan): string {
+export function taskLine({ Name, Action, From, To, Reason }: TaskPlan): string {
   if (Action === 'remove' && Reason !== undefined) return `  ${Name}: lost with ${From}: ${Reason}`;
   if (Reason !== undefined) return `  ${Name}: ${Action}, finds no node: ${Reason}`;
   if (Action === 'remove') return `  ${Name}: remove${From === undefined ? '' : ` from ${From}`}`;
@@ -36,7 +42,7 @@ function taskLine({ Name, Action, From, To, Reason }: TaskPlan): string {
   return `  ${Name}: ${Action}${from} ${from === '' ? 'on' : 'to'} ${To}`;
 }
 
-function volumeLine({ Name, Action, From, To, SizeBytes, Reason }: VolumePlan): string {
+export function volumeLine({ Name, Action, From, To, SizeBytes, Reason }: VolumePlan): string {
   const texts: Record<VolumePlan['Action'], string> = {
     create: `create on ${To}`,
     adopt: `use the folder on ${To}`,

@@ -2,7 +2,6 @@ import { basename, dirname, resolve } from 'node:path';
 import { Command } from 'commander';
 import type { PlanView } from '#manager/api/plan.ts';
 import { clientFor, pathOf } from '../context.ts';
-import { addStackRevisions } from '../revisions/stack-revisions.ts';
 import { printPlan } from './plan-text.ts';
 import { planOfCommand } from './recorder.ts';
 
@@ -24,27 +23,20 @@ export function addServicePlan(service: Command): void {
     });
 }
 
-/** `shoal stack …`. */
-export function stackCommand(): Command {
-  const stack = new Command('stack').description(
-    'Plan stacks and undo deployments; "docker stack" deploys them',
+/** `shoal stack plan FILE [STACK]`: the plan of `docker stack deploy`. The default name is that of the file's folder. */
+export async function planStackDeploy(
+  file: string,
+  name: string | undefined,
+  opts: Opts & { readonly prune: boolean },
+  command: Command,
+): Promise<void> {
+  const stackName = name ?? basename(dirname(resolve(file)));
+  const prune = opts.prune ? ['--prune'] : [];
+  const args = ['stack', 'deploy', '--detach=true', ...prune, '--compose-file', file, stackName];
+  console.error(
+    `This is the plan of "docker stack deploy". For that of "shoal deploy", name the file with -f.`,
   );
-  stack
-    .command('plan <file> [stack]')
-    .description('Show what "docker stack deploy" would change, and change nothing')
-    .option('--prune', 'also remove services that the file does not name', false)
-    .option('--json', 'print the reply of the API', false)
-    .addHelpText('after', '\nWithout a name, the stack is named like the folder of the file.')
-    .action(
-      async (file: string, name: string | undefined, opts: Opts & { prune: boolean }, command: Command) => {
-        const stackName = name ?? basename(dirname(resolve(file)));
-        const prune = opts.prune ? ['--prune'] : [];
-        const args = ['stack', 'deploy', '--detach=true', ...prune, '--compose-file', file, stackName];
-        printPlan(await planOfCommand(clientFor(command), args), opts.json);
-      },
-    );
-  addStackRevisions(stack);
-  return stack;
+  printPlan(await planOfCommand(clientFor(command), args), opts.json);
 }
 
 /** `shoal what-if …`. */

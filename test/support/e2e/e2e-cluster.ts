@@ -104,6 +104,15 @@ export class E2eCluster {
     throw new Error(`docker ${args.join(' ')} on ${node}: exit ${code}: ${err || out}`);
   }
 
+  /** Runs `shoal ARGS…` on this node and returns its exit code and output. */
+  tryShoal(
+    node: string,
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+  ): Promise<DockerAnswer> {
+    return this.#docker.runShoal(this.node(node).socket, args, { env });
+  }
+
   /** Runs `shoal ARGS…` on this node with `input`, and returns its output; throws if it fails. */
   async shoal(node: string, args: readonly string[], input = ''): Promise<string> {
     const { code, out, err } = await this.#docker.runShoal(this.node(node).socket, args, { input });

@@ -1,0 +1,110 @@
+import type { Command } from 'commander';
+import type { DeploymentStatusView, StackView } from '#manager/api/deployments/json.ts';
+import { clientFor, errorText } from '../context.ts';
+import { humanAge, printJson, printTable } from '../output.ts';
+import { requireManager } from './manager-check.ts';
+import { isRefusal } from './retry.ts';
+import { isUnknownRoute, StackClient, tooOld } from './stack-client.ts';
+import { noteOf, outcomeLines, serviceRow } from './status-text.ts';
+import { harmless } from './terminal.ts';
+import { EXIT, exitWith, watchDeployment, watchModules, withLog } from './watch.ts';
+
+/* The commands below `shoal stack` that read, wait or abort. */
+
+interface Opts {
+  readonly json?: boolean;
+  readonly detach?: boolean;
+}
+
+export async function listStacks({ json }: Opts, command: Command): Promise<void> {
+  const stacks = await clientFor(command)
+    .call<readonly StackView[]>('GET', '/shoal/stacks')
+    .catch((error: unknown) => {
+      throw isUnknownRoute(error) ? tooOld() : error;
+    });
+  if (json) return printJson(stacks);
+  const rows = stacks.map((stack) => [
+    harmless(stack.Name),
+    String(stack.Services),
+    `${stack.RunningTasks}/${stack.DesiredTasks}`,
+    String(stack.Deployment ?? ''),
+    stack.Result ?? stack.Stage ?? '',
+    ago(stack.UpdatedAt),
+  ]);
+  printTable(['NAME', 'SERVICES', 'TASKS', 'DEPLOYMENT', 'RESULT', 'UPDATED'], rows);
+}
+
+function ago(time: string): string {
+  return `${humanAge(Date.parse(time), Date.now())} ago`;
+}
+
+export async function showStatus(
+  name: string,
+  number: number | undefined,
+  opts: Opts,
+  command: Command,
+): Promise<void> {
+  const modules = watchModules(new StackClient(name, clientFor(command)), opts);
+  const status = await withLog(
+    await modules.stack.call<DeploymentStatusView>('GET', `deployments/${number ?? 'last'}`),
+    modules,
+  );
+  if (opts.json) return printJson(status);
+  const note = noteOf(status);
+  modules.out.print([
+    ...outcomeLines(status),
+    `Started ${ago(status.CreatedAt).toLowerCase()}${note && `: ${note}`}`,
+    '',
+  ]);
+  const rows = status.Services.map(serviceRow).map((row) => [row.name, row.state, harmless(row.detail)]);
+  printTable(['SERVICE', 'STATE', 'TASKS'], rows);
+}
+
+export function waitForDeployment(
+  name: string,
+  number: number | undefined,
+  opts: Opts,
+  command: Command,
+): Promise<void> {
+  return exitWith(async () => {
+    const client = clientFor(command);
+    const modules = watchModules(new StackClient(name, client), opts);
+    let found: number;
+    try {
+      await requireManager(client);
+      found = (await modules.stack.status(number ?? 'last', undefined)).Deployment;
+    } catch (error) {
+      if (isRefusal(error)) throw error;
+      modules.errors.print([errorText(error), 'The outcome of the deployment is unknown.']);
+      return EXIT.unknown;
+    }
+    const { exitCode, status } = await watchDeployment(found, modules);
+    if (opts.json && status) printJson(status);
+    return exitCode;
+  });
+}
+
+/** The exit status is 0 if the services are as they were before the deployments. */
+export function abortDeployments(
+  name: string,
+  number: number | undefined,
+  opts: Opts,
+  command: Command,
+): Promise<void> {
+  return exitWith(async () => {
+    const modules = watchModules(new StackClient(name, clientFor(command)), opts);
+    const query = number === undefined ? {} : { deployment: String(number) };
+    const { Deployments } = await modules.stack.call<{ readonly Deployments: readonly number[] }>(
+      'POST',
+      'abort',
+      { query },
+    );
+    modules.out.print([`Aborting deployment ${Deployments.join(', ')} of ${name}`], 'bold');
+    if (opts.detach) return 0;
+    for (const each of Deployments) {
+      const { exitCode } = await watchDeployment(each, modules);
+      if (exitCode !== EXIT.notDeployed) return exitCode === EXIT.deployed ? 1 : exitCode;
+    }
+    return 0;
+  });
+}

@@ -1,0 +1,93 @@
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
+import { tryParseReference } from '#agent/core/image/reference.ts';
+import type { Problem } from '#manager/api/deployments/json.ts';
+import type { StackBuild } from '../../compose/builds.ts';
+import type { ComposeBuild } from '../../compose/model.ts';
+import { type BuildOrder, buildOrder, buildsInCycles, servicesNamedBy } from './build-order.ts';
+import { localDockerfile } from './buildx-arguments.ts';
+import { recipesOf } from './recipe.ts';
+
+export interface BuildPlan {
+  readonly order: BuildOrder;
+  /** With problems, nothing may be built. */
+  readonly problems: readonly Problem[];
+}
+
+/** Orders the builds of a stack, and finds what would fail them before any of them starts. */
+export function planBuilds(builds: readonly StackBuild[]): BuildPlan {
+  const order = buildOrder(recipesOf(builds), dockerfileText);
+  const cyclic = buildsInCycles(order).flatMap(({ services }) => services.map(({ service }) => service));
+  const Message = `the builds of ${cyclic.join(', ')} need each other's images: one of them must do without`;
+  const problems = [
+    ...builds.flatMap((build) =>
+      [...missingFiles(build), ...badNames(build, builds), ...unsupported(build.build)].map(
+        ([Key, text]) => ({
+          Service: build.service,
+          Key,
+          Message: text,
+        }),
+      ),
+    ),
+    ...cyclic.map((Service) => ({ Service, Key: 'build', Message })),
+  ];
+  return { order, problems };
+}
+
+function dockerfileText(build: ComposeBuild): string {
+  const path = localDockerfile(build);
+  return path !== undefined && isFile(path) ? readFileSync(path, 'utf8') : (build.dockerfile_inline ?? '');
+}
+
+function isFile(path: string): boolean {
+  return existsSync(path) && statSync(path).isFile();
+}
+
+type Finding = readonly [key: string, message: string];
+
+function missingFiles({ build }: StackBuild): Finding[] {
+  const isMissing = (path: string): boolean => isAbsolute(path) && !existsSync(path);
+  const missing = (key: string, paths: readonly string[]): Finding[] =>
+    paths.filter(isMissing).map((path) => [`build.${key}`, `${path} does not exist`]);
+  const context = missing('context', [build.context ?? '']);
+  return [
+    ...(context.length > 0 ? context : missing('dockerfile', [localDockerfile(build) ?? ''])),
+    ...missing('additional_contexts', Object.values(build.additional_contexts ?? {})),
+  ];
+}
+
+function unsupported({ isolation = 'default', provenance = false, sbom = false }: ComposeBuild): Finding[] {
+  const attestations = Object.entries({ provenance, sbom }).filter(([, value]) => String(value) !== 'false');
+  return [
+    ...(isolation === 'default'
+      ? []
+      : [['build.isolation', `${isolation} exists only on Windows: remove the key`] as const]),
+    ...attestations.map(
+      ([key]): Finding => [
+        `build.${key}`,
+        'Shoal writes no attestations: remove the key, or build elsewhere and deploy that image',
+      ],
+    ),
+  ];
+}
+
+function badNames({ image, build }: StackBuild, all: readonly StackBuild[]): Finding[] {
+  const badTags = (key: string, names: readonly string[]): Finding[] =>
+    names
+      .filter((name) => name.includes('@') || tryParseReference(name) === undefined)
+      .map((name) => [
+        key,
+        `a built image cannot be named ${name}: expected NAME[:TAG] in lower case, without a digest`,
+      ]);
+  const unknown = servicesNamedBy(build).filter((name) => !all.some(({ service }) => service === name));
+  return [
+    ...badTags('image', [image]),
+    ...badTags('build.tags', build.tags ?? []),
+    ...unknown.map(
+      (name): Finding => [
+        'build.additional_contexts',
+        `service ${name} has no "build", or its profile is not active`,
+      ],
+    ),
+  ];
+}

@@ -1,0 +1,27 @@
+import type { StackBuild } from '../../compose/builds.ts';
+
+/** One run of buildx, for all services whose builds are equal. */
+export interface Recipe extends Pick<StackBuild, 'build' | 'secrets' | 'platform'> {
+  readonly services: readonly StackBuild[];
+}
+
+export const SERVICE_CONTEXT = 'service:';
+
+export function recipesOf(builds: readonly StackBuild[]): Recipe[] {
+  const groups = Map.groupBy(builds, ({ build, secrets, platform }) =>
+    JSON.stringify([build, secrets, platform]),
+  );
+  return [...groups.values()].map((services) => {
+    const { build, secrets, platform } = services[0] as StackBuild;
+    return { services, build, secrets, ...(platform !== undefined && { platform }) };
+  });
+}
+
+/** Returns all names that the image gets. */
+export function tagsOf({ services, build }: Recipe): string[] {
+  return [...new Set([...services.map(({ image }) => image), ...(build.tags ?? [])])];
+}
+
+export function nameOf({ services }: Recipe): string {
+  return services.map(({ service }) => service).join(', ');
+}

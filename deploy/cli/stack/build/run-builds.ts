@@ -1,0 +1,133 @@
+import type { NamedJson, StackJson } from '#manager/api/deployments/json.ts';
+import { parseImageName, pinnedName } from '#manager/control/image-name.ts';
+import { messageOf } from '#proto/base/errors.ts';
+import type { StackBuild } from '../../compose/builds.ts';
+import type { Board, Row } from '../board.ts';
+import { elapsed, withShortDigests } from '../terminal.ts';
+import { type BuildOrder, canonicalName } from './build-order.ts';
+import { BuildError, type BuildxOpts } from './buildx.ts';
+import { type BuildxCall, buildxCall } from './buildx-arguments.ts';
+import { nameOf, type Recipe } from './recipe.ts';
+
+export interface BuildModules {
+  /** Builds one image and returns its digest. */
+  readonly buildx: (call: BuildxCall, opts: Omit<BuildxOpts, 'address'>) => Promise<string>;
+  readonly board: Pick<Board, 'show'>;
+}
+
+/** Builds that run at the same time. Each is a process here, and one or more containers on the manager. */
+const BUILDS_MAX = 8;
+
+/**
+ * Runs the builds side by side, each after those that it needs. Returns `NAME:TAG@DIGEST` by the service's short name. The
+ * first failure cancels the other builds and is thrown as a BuildError.
+ */
+export async function runBuilds(
+  order: BuildOrder,
+  modules: BuildModules,
+  signal: AbortSignal,
+): Promise<Map<string, string>> {
+  const images = new Map<string, string>();
+  const rows = new Map([...order.keys()].map((recipe) => [recipe, rowOf(recipe, 'waiting')]));
+  const failed = new AbortController();
+  const stop = AbortSignal.any([signal, failed.signal]);
+  const show = (recipe: Recipe, state: BuildState, detail?: string): void => {
+    modules.board.show([...rows.set(recipe, rowOf(recipe, state, detail)).values()]);
+  };
+  const build = async (recipe: Recipe): Promise<void> => {
+    const startMs = performance.now();
+    const call = buildxCall(recipe, (service) => images.get(service) ?? service);
+    show(recipe, 'building');
+    try {
+      const digest = await modules.buildx(call, {
+        signal: stop,
+        onStep: (step) => show(recipe, 'building', step),
+      });
+      for (const { service, image } of recipe.services) images.set(service, withDigest(image, digest));
+      show(recipe, 'built', `${withShortDigests(digest)}  ${elapsed(performance.now() - startMs)}`);
+    } catch (error) {
+      show(recipe, stop.aborted ? 'cancelled' : 'failed');
+      const output = error instanceof BuildError ? error.output : [];
+      failed.abort(new BuildError(`The build of ${nameOf(recipe)} failed: ${messageOf(error)}`, output));
+    }
+  };
+  await inOrder(order, build, stop);
+  stop.throwIfAborted();
+  return images;
+}
+
+/** Calls `build`, which must not throw, for each recipe. After `stop` it starts no more, and waits for those that run. */
+async function inOrder(
+  order: BuildOrder,
+  build: (recipe: Recipe) => Promise<void>,
+  stop: AbortSignal,
+): Promise<void> {
+  const waiting = new Map(order);
+  const running = new Map<Recipe, Promise<unknown>>();
+  do {
+    for (const [recipe, needs] of waiting) {
+      if (stop.aborted || running.size >= BUILDS_MAX) break;
+      if (needs.some((other) => waiting.has(other) || running.has(other))) continue;
+      waiting.delete(recipe);
+      running.set(
+        recipe,
+        build(recipe).then(() => running.delete(recipe)),
+      );
+    }
+    if (running.size === 0) return;
+    await Promise.race(running.values());
+  } while (waiting.size + running.size > 0);
+}
+
+const COLORS = {
+  waiting: 'dim',
+  building: undefined,
+  built: 'green',
+  failed: 'red',
+  cancelled: 'dim',
+} as const;
+type BuildState = keyof typeof COLORS;
+
+function rowOf(recipe: Recipe, state: BuildState, detail = ''): Row {
+  const color = COLORS[state];
+  return { name: nameOf(recipe), state, detail, ...(color && { color }) };
+}
+
+function withDigest(image: string, digest: string): string {
+  return pinnedName(parseImageName(image) ?? { name: image }, digest);
+}
+
+interface ServiceJson extends NamedJson {
+  readonly TaskTemplate?: { readonly ContainerSpec?: { readonly Image?: string } };
+}
+
+export function imageOf(service: ServiceJson): string {
+  return service.TaskTemplate?.ContainerSpec?.Image ?? '';
+}
+
+/** Returns the build that makes a service's image: its own, or that of another service with the same image. */
+export function buildFor(service: NamedJson, builds: readonly StackBuild[]): StackBuild | undefined {
+  const wanted = canonicalName(imageOf(service));
+  return (
+    builds.find(({ fullName }) => fullName === service.Name) ??
+    builds.find(({ image }) => canonicalName(image) === wanted)
+  );
+}
+
+/** Returns the stack with the results of `runBuilds` as the images of its services. */
+export function withBuiltImages(
+  stack: StackJson,
+  builds: readonly StackBuild[],
+  images: ReadonlyMap<string, string>,
+): StackJson {
+  const Services = stack.Services.map((service: ServiceJson) => {
+    const Image = images.get(buildFor(service, builds)?.service ?? '');
+    if (Image === undefined) return service;
+    const { TaskTemplate } = service;
+    return {
+      ...service,
+      TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...TaskTemplate?.ContainerSpec, Image } },
+    };
+  });
+  return { ...stack, Services };
+}

@@ -1,0 +1,130 @@
+import { existsSync, statSync } from 'node:fs';
+import { Command, InvalidArgumentError } from 'commander';
+import { NS_PER_MS, parseDuration } from '#proto/base/duration.ts';
+import { collectValues } from '../context.ts';
+import { parseWhole } from '../option-values.ts';
+import { planStackDeploy } from '../plan/plan.ts';
+import { addStackRevisions } from '../revisions/stack-revisions.ts';
+import type { DeployOpts } from './deploy.ts';
+
+/* The actions are loaded on demand, so that other commands do not wait for the translation of Compose files. */
+
+const EXIT_HELP = `
+Exit status: 0 deployed; 1 not deployed, the stack is as before; 2 it could not go back, or was replaced;
+3 the outcome is unknown; 130 detached with Ctrl-C.`;
+
+/** `shoal deploy`. */
+export function deployCommand(): Command {
+  const command = new Command('deploy')
+    .description('Build and deploy a Compose project; if any part fails, all services go back')
+    .argument('[name]', "of the stack; by default that of the project, usually its folder's");
+  return withFileOptions(command)
+    .option('-y, --yes', 'do not ask; without a terminal it never asks', false)
+    .option('--dry-run', 'show the plan; build and change nothing', false)
+    .option('--json', 'print the plan and the result as JSON, and all text to standard error', false)
+    .option('-d, --detach', 'do not wait until the deployment has ended', false)
+    .option('--replace', 'take the place of an unfinished deployment instead of waiting for it', false)
+    .option('-m, --message <text>', 'a note for "shoal stack history"')
+    .option(
+      '--observe <duration>',
+      'how long changed services must run without a failure (default: 5s)',
+      parseObserve,
+    )
+    .addHelpText('after', EXIT_HELP)
+    .action(async (name: string | undefined, opts: DeployOpts) => {
+      await (await import('./deploy.ts')).deploy(name, opts, command);
+    });
+}
+
+function withFileOptions(command: Command): Command {
+  return command
+    .option('-f, --file <file>', 'a Compose file; later ones override earlier ones', collectValues)
+    .option('--profile <name>', 'also deploy the services of this profile', collectValues)
+    .option('--env-file <file>', 'variables for the Compose files, instead of .env', collectValues)
+    .option('--project-directory <folder>', 'where relative paths start; by default at the first file')
+    .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false);
+}
+
+/** Returns nanoseconds. */
+function parseObserve(text: string): number {
+  const ms = parseDuration(text);
+  if (ms === undefined || ms < 0)
+    throw new InvalidArgumentError('a duration is expected, such as 0s, 30s or 5m.');
+  return Math.round(ms) * NS_PER_MS;
+}
+
+/** `shoal stack …`. */
+export function stackCommand(): Command {
+  const stack = new Command('stack').description('Plan, follow and undo the deployments of stacks');
+  const actions = (): Promise<typeof import('./actions.ts')> => import('./actions.ts');
+  const json = ['--json', 'print the reply of the API', false] as const;
+  const number = ['[deployment]', 'its number; by default the newest', parseWhole] as const;
+  stack
+    .command('ls')
+    .description('List the stacks with their tasks and newest deployments')
+    .option(...json)
+    .action(async (opts: { json: boolean }, command: Command) => (await actions()).listStacks(opts, command));
+  addPlan(stack);
+  stack
+    .command('status <stack>')
+    .description('Show how far a deployment is, or how it has ended')
+    .argument(...number)
+    .option(...json)
+    .action(async (...args: StackArguments) => (await actions()).showStatus(...args));
+  stack
+    .command('wait <stack>')
+    .description('Follow a deployment to its end, and exit as "shoal deploy" does')
+    .argument(...number)
+    .option('--json', 'print the result as JSON, and all text to standard error', false)
+    .addHelpText('after', EXIT_HELP)
+    .action(async (...args: StackArguments) => (await actions()).waitForDeployment(...args));
+  stack
+    .command('abort <stack>')
+    .description('End the unfinished deployments of a stack; its services go back')
+    .argument('[deployment]', 'only the one with this number', parseWhole)
+    .option('-d, --detach', 'do not wait until the services have gone back', false)
+    .action(async (...args: StackArguments) => (await actions()).abortDeployments(...args));
+  addStackRevisions(stack);
+  return stack;
+}
+
+type StackArguments = [
+  name: string,
+  number: number | undefined,
+  opts: { readonly json?: boolean; readonly detach?: boolean; readonly dryRun?: boolean },
+  command: Command,
+];
+
+function addPlan(stack: Command): void {
+  const plan = stack
+    .command('plan [name] [stack]')
+    .usage('[options] [name]')
+    .description('Show what "shoal deploy" would change; build and change nothing');
+  withFileOptions(plan)
+    .option('--json', 'print the plan as JSON', false)
+    .option('--prune', 'with FILE: also remove services that the file does not name', false)
+    .addHelpText(
+      'after',
+      '\n"shoal stack plan FILE [STACK]" shows what "docker stack deploy -c FILE STACK" would change.',
+    )
+    .action(
+      async (
+        first: string | undefined,
+        second: string | undefined,
+        opts: DeployOpts & { prune: boolean },
+      ) => {
+        if (first === undefined || (second === undefined && !isFileName(first))) {
+          if (opts.prune)
+            plan.error('error: --prune needs a FILE; "shoal deploy" removes such services by default');
+          return (await import('./deploy.ts')).deploy(first, { ...opts, dryRun: true }, plan);
+        }
+        if (opts.file || opts.profile || opts.envFile || opts.projectDirectory || opts.keepOrphans)
+          plan.error(`error: name the file with -f, as for "shoal deploy": -f ${first}`);
+        await planStackDeploy(first, second, opts, plan);
+      },
+    );
+}
+
+function isFileName(text: string): boolean {
+  return /^-$|\/|\.ya?ml$/.test(text) || (existsSync(text) && statSync(text).isFile());
+}

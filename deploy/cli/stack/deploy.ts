@@ -1,0 +1,238 @@
+import { randomUUID } from 'node:crypto';
+import type { Command } from 'commander';
+import type {
+  DeploymentRequest,
+  Problem,
+  StackPlanView,
+  SubmittedView,
+} from '#manager/api/deployments/json.ts';
+import { formatProblem } from '#manager/control/deployments/problems.ts';
+import { type LoadedStack, loadStack } from '../compose/load.ts';
+import { addressFor, clientFor } from '../context.ts';
+import { printJson } from '../output.ts';
+import { openBoard } from './board.ts';
+import type { BuildOrder } from './build/build-order.ts';
+import { planBuilds } from './build/build-plan.ts';
+import { BuildError, runBuildx } from './build/buildx.ts';
+import { buildFor, imageOf, runBuilds, withBuiltImages } from './build/run-builds.ts';
+import { gitCommitOf } from './git-commit.ts';
+import { catchInterrupt } from './interrupt.ts';
+import { requireManager } from './manager-check.ts';
+import { printStackPlan } from './plan-text.ts';
+import { credentialsFor } from './registry-credentials.ts';
+import { StackClient } from './stack-client.ts';
+import { agrees, counted } from './terminal.ts';
+import {
+  EXIT,
+  exitWith,
+  followDeployment,
+  type Outcome,
+  submitChange,
+  type WatchModules,
+  watchModules,
+} from './watch.ts';
+
+export interface DeployOpts {
+  readonly file?: readonly string[];
+  readonly profile?: readonly string[];
+  readonly envFile?: readonly string[];
+  readonly projectDirectory?: string;
+  readonly keepOrphans: boolean;
+  readonly json: boolean;
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+  readonly detach?: boolean;
+  readonly replace?: boolean;
+  readonly message?: string;
+  /** Nanoseconds. */
+  readonly observe?: number;
+}
+
+interface Run extends WatchModules {
+  readonly opts: DeployOpts;
+  readonly loaded: LoadedStack;
+  /** Of the daemon, for buildx. */
+  readonly address: string;
+  /** The warnings that were printed. */
+  readonly warnings: Set<string>;
+}
+
+interface RunOutcome extends Outcome {
+  readonly plan?: StackPlanView;
+  readonly problems?: readonly Problem[];
+}
+
+/** `shoal deploy`: reads the files, checks, builds, shows the plan, asks, submits and watches. Sets the exit status. */
+export function deploy(name: string | undefined, opts: DeployOpts, command: Command): Promise<void> {
+  return exitWith(async () => {
+    const client = clientFor(command);
+    const checked = requireManager(client);
+    // An error in the files comes first: it needs no daemon.
+    checked.catch(() => undefined);
+    const loaded = await load(name, opts);
+    await checked;
+    const modules = watchModules(new StackClient(loaded.name, client), opts);
+    const run = {
+      ...modules,
+      opts,
+      loaded,
+      address: addressFor(command).address,
+      warnings: new Set<string>(),
+    };
+    const outcome = await carryOut(run);
+    if (opts.json) printJson(reportOf(run, outcome));
+    return outcome.exitCode;
+  });
+}
+
+function load(name: string | undefined, opts: DeployOpts): Promise<LoadedStack> {
+  const { file: files = [], profile: profiles = [], envFile: envFiles = [], projectDirectory } = opts;
+  return loadStack({
+    files,
+    name,
+    profiles,
+    envFiles,
+    projectDirectory,
+    cwd: process.cwd(),
+    env: process.env,
+  });
+}
+
+function reportOf({ loaded, warnings }: Run, { plan, problems = [], number, status }: RunOutcome): object {
+  const Builds = loaded.builds.map(({ fullName }) => fullName);
+  return {
+    Stack: loaded.name,
+    Builds,
+    ...plan,
+    Problems: problems,
+    Warnings: [...warnings],
+    Deployment: number,
+    Result: status?.Result,
+    Status: status,
+  };
+}
+
+async function carryOut(run: Run): Promise<RunOutcome> {
+  const { loaded, opts, stack } = run;
+  const { builds } = loaded;
+  warn(run, loaded.warnings.map(formatProblem));
+  const { order, problems: buildProblems } = planBuilds(builds);
+  const request = await requestOf(run);
+  const Unbuilt = request.Services.filter((service) => buildFor(service, builds)).map(({ Name }) => Name);
+  const known = [...loaded.problems, ...buildProblems];
+  const plan = await stack.plan({ ...request, Unbuilt }).catch((error: unknown) => {
+    // The problems of the files are worth more than the reason why there is no plan.
+    if (known.length === 0) throw error;
+  });
+  if (plan === undefined || known.length > 0) return refuse(run, [...known, ...(plan?.Problems ?? [])]);
+  if (builds.length === 0 || opts.dryRun || plan.Problems.length > 0) return offer(run, request, plan);
+  const images = await build(run, order);
+  if (!(images instanceof Map)) return images;
+  const built = { ...request, ...withBuiltImages(request, builds, images) };
+  return offer(run, built, await stack.plan(built));
+}
+
+async function requestOf(run: Run): Promise<DeploymentRequest> {
+  const { stack, builds, directory } = run.loaded;
+  const { keepOrphans, replace = false, observe, message } = run.opts;
+  const pulled = stack.Services.filter((service) => buildFor(service, builds) === undefined);
+  const [credentials, commit] = await Promise.all([
+    credentialsFor(pulled.map(imageOf)),
+    gitCommitOf(directory),
+  ]);
+  warn(run, credentials.warnings);
+  const logins = pulled.flatMap((service) => {
+    const auth = credentials.byImage.get(imageOf(service));
+    return auth === undefined ? [] : [[service.Name, auth] as const];
+  });
+  return {
+    ...stack,
+    RegistryAuth: Object.fromEntries(logins),
+    KeepOthers: keepOrphans,
+    Replace: replace,
+    ...(observe !== undefined && { Observe: observe }),
+    ...(message && { Message: message }),
+    ...(commit && { GitCommit: commit }),
+  };
+}
+
+function warn({ warnings, errors }: Run, texts: readonly string[]): void {
+  for (const text of texts) {
+    if (!warnings.has(text)) errors.print([`Warning: ${text.trim()}`], 'yellow');
+    warnings.add(text);
+  }
+}
+
+function refuse({ errors, stack }: Run, problems: readonly Problem[]): RunOutcome {
+  const lines = [...new Set(problems.map(formatProblem))];
+  errors.print(
+    [`${stack.name} cannot be deployed: ${counted(lines.length, 'problem')}. Nothing was changed.`],
+    'bold',
+  );
+  errors.print(lines.map((line) => `  ${line.replaceAll('\n', '\n    ')}`));
+  return { exitCode: EXIT.notDeployed, problems };
+}
+
+/** Returns the images by service, or the outcome if a build has failed. */
+async function build(
+  { out, errors, address, stack }: Run,
+  order: BuildOrder,
+): Promise<Map<string, string> | RunOutcome> {
+  using interrupt = catchInterrupt();
+  out.print([`Building ${stack.name}`], 'bold');
+  try {
+    using board = openBoard(out);
+    return await runBuilds(
+      order,
+      { board, buildx: (call, opts) => runBuildx(call, { ...opts, address }) },
+      interrupt.signal,
+    );
+  } catch (error) {
+    if (interrupt.signal.aborted) {
+      errors.print(['Interrupted. Nothing was deployed.']);
+      return { exitCode: EXIT.interrupted };
+    }
+    if (!(error instanceof BuildError)) throw error;
+    errors.print([...error.output, `${error.message}. Nothing was deployed.`]);
+    return { exitCode: EXIT.notDeployed, problems: [{ Key: 'build', Message: error.message }] };
+  }
+}
+
+/** Shows the plan, and submits the request if the user agrees. */
+async function offer(run: Run, request: DeploymentRequest, plan: StackPlanView): Promise<RunOutcome> {
+  const { opts, stack, out, errors } = run;
+  warn(run, plan.Warnings ?? []);
+  if (plan.Problems.length > 0) return refuse(run, plan.Problems);
+  if (opts.dryRun) showDryRun(run, plan);
+  else if (plan.Unchanged) out.print([`${stack.name} is up to date. Nothing changes.`]);
+  if (opts.dryRun || plan.Unchanged) return { exitCode: EXIT.deployed, plan };
+  printStackPlan(out, `Plan for ${stack.name}`, plan);
+  if (opts.yes || (await agrees(`Deploy ${stack.name}?`))) return { ...(await submit(run, request)), plan };
+  errors.print(['Nothing was deployed.']);
+  return { exitCode: EXIT.notDeployed, plan };
+}
+
+function showDryRun({ out, stack, loaded, opts }: Run, plan: StackPlanView): void {
+  if (opts.json) return;
+  const built = loaded.builds.map(({ service }) => service).join(', ');
+  if (!plan.Unchanged) printStackPlan(out, `Plan for ${stack.name}`, plan);
+  else out.print([built === '' ? `${stack.name} is up to date. Nothing changes.` : 'No setting changes.']);
+  if (built !== '')
+    out.print([
+      `Not built: ${built}. A deployment builds first, and replaces the tasks of each image that has changed.`,
+    ]);
+}
+
+async function submit(run: Run, request: DeploymentRequest): Promise<Outcome> {
+  const body = { ...request, RequestID: randomUUID() };
+  const sent = await submitChange(
+    (wait) => run.stack.submit<SubmittedView>('deployments', { body }, wait),
+    run,
+  );
+  if (!('reply' in sent)) return sent;
+  const { Deployment, Warnings } = sent.reply;
+  warn(run, Warnings);
+  if (Deployment !== undefined) return followDeployment(Deployment, run.opts, run);
+  run.out.print([`${run.stack.name} is up to date. Nothing changes.`]);
+  return { exitCode: EXIT.deployed };
+}

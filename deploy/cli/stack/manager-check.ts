@@ -1,0 +1,26 @@
+import type { EngineClient } from '../engine-client.ts';
+
+interface Info {
+  readonly Name: string;
+  readonly Swarm?: {
+    readonly LocalNodeState: string;
+    readonly ControlAvailable: boolean;
+    readonly NodeID?: string;
+    readonly RemoteManagers?: readonly { readonly NodeID: string }[] | null;
+  };
+}
+
+/** Throws if the daemon cannot be reached, or if waiting will not make it a manager. */
+export async function requireManager(client: Pick<EngineClient, 'call'>): Promise<void> {
+  const { Name, Swarm } = await client.call<Info>('GET', '/info');
+  if (Swarm === undefined || Swarm.LocalNodeState === 'inactive')
+    throw new Error(
+      `${Name} is not in a swarm. Start one with "shoal swarm init" (one machine is enough), or name a manager with --host.`,
+    );
+  if (Swarm.LocalNodeState === 'locked')
+    throw new Error(`${Name} is locked. Unlock it with "docker swarm unlock".`);
+  // A manager that is still starting has no control either, but is listed.
+  const isListed = Swarm.RemoteManagers?.some(({ NodeID }) => NodeID === Swarm.NodeID);
+  if (Swarm.LocalNodeState === 'active' && !Swarm.ControlAvailable && !isListed)
+    throw new Error(`${Name} is a worker, and only managers deploy. Name a manager with --host.`);
+}

@@ -1,0 +1,44 @@
+import { backoffMs } from '#proto/base/backoff.ts';
+import type { Clock } from '#proto/base/clock.ts';
+import { systemRandom } from '#proto/base/random.ts';
+import { ApiError } from '../engine-client.ts';
+
+export interface RetryOpts {
+  /** How long the daemon or the leader may be away. */
+  readonly patienceMs: number;
+  readonly signal?: AbortSignal;
+  readonly onRetry?: (error: unknown) => void;
+}
+
+export type RetryClock = Pick<Clock, 'sleep' | 'monotonicMs'>;
+
+const BACKOFF = { firstMs: 100, maxMs: 1_000 };
+/** Status 500 can mean a leader that was too slow, but also a fault that stays. */
+const SERVER_ERRORS_MAX = 3;
+
+/** Whether the daemon has answered that it did not carry out the request. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof ApiError && (error.status < 500 || error.status === 501);
+}
+
+/** Repeats a request while the daemon cannot be reached or has no leader. Throws a refusal at once, else the last error. */
+export async function withRetries<T>(
+  request: () => Promise<T>,
+  opts: RetryOpts,
+  clock: RetryClock,
+): Promise<T> {
+  let untilMs: number | undefined;
+  let serverErrors = 0;
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await request();
+    } catch (error) {
+      opts.signal?.throwIfAborted();
+      untilMs ??= clock.monotonicMs() + opts.patienceMs;
+      if (error instanceof ApiError && error.status === 500) serverErrors++;
+      if (isRefusal(error) || serverErrors > SERVER_ERRORS_MAX || clock.monotonicMs() >= untilMs) throw error;
+      opts.onRetry?.(error);
+      await clock.sleep(backoffMs(BACKOFF, attempt, systemRandom), opts.signal);
+    }
+  }
+}

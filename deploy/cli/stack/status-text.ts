@@ -1,0 +1,71 @@
+import type {
+  DeploymentStatusView,
+  FailureView,
+  ServiceProgressView,
+} from '#manager/api/deployments/json.ts';
+import type { DeploymentResult } from '#proto/types/deployment.ts';
+import type { Row } from './board.ts';
+import { counted, elapsed, harmless } from './terminal.ts';
+
+/** The status of a deployment, with the last lines of the task that has failed. */
+export interface StatusReport extends DeploymentStatusView {
+  readonly Log?: readonly string[];
+}
+
+const STEPS: Readonly<Record<ServiceProgressView['Step'], Pick<Row, 'state' | 'color'>>> = {
+  unchanged: { state: 'unchanged', color: 'dim' },
+  waiting: { state: 'waiting', color: 'dim' },
+  fetching: { state: 'fetching' },
+  updating: { state: 'updating' },
+  'running-job': { state: 'running' },
+  done: { state: 'done', color: 'green' },
+  failed: { state: 'failed', color: 'red' },
+  'going-back': { state: 'going back', color: 'yellow' },
+  'went-back': { state: 'went back', color: 'yellow' },
+  removed: { state: 'removed', color: 'green' },
+};
+
+/** In these steps the numbers of tasks say nothing. */
+const UNCOUNTED: readonly ServiceProgressView['Step'][] = ['waiting', 'fetching', 'failed', 'removed'];
+
+export function serviceRow({ Name, Step, Ready, Desired, Detail }: ServiceProgressView): Row {
+  const count = UNCOUNTED.includes(Step) || Desired === 0 ? '' : `${Ready}/${Desired}`;
+  return { name: Name, ...STEPS[Step], detail: [count, Detail].filter(Boolean).join('  ') };
+}
+
+/** Returns how a deployment has ended. After a failure: its cause, the task's last lines, and what went back. */
+export function outcomeLines(status: StatusReport): string[] {
+  const { Stack, Deployment, Result, Summary, Failure, WentBack, JobsRun, CreatedAt, EndedAt } = status;
+  const name = `Deployment ${Deployment} of ${Stack}`;
+  if (Result === undefined) return [`${name} has not ended: ${Summary}`];
+  const tookMs = Date.parse(EndedAt ?? CreatedAt) - Date.parse(CreatedAt);
+  if (Result === 'succeeded') return [`${name} succeeded in ${elapsed(tookMs)}.`];
+  const hasFailed = Result === 'rolled-back' || Result === 'failed';
+  return [
+    hasFailed ? `${name} failed: ${Failure?.Message ?? Summary}` : `${name} was ${Result}.`,
+    ...(Failure === undefined ? [] : taskLines(Failure, status.Log ?? [])),
+    ...(WentBack.length > 0 ? [`Went back: ${WentBack.join(', ')}`] : []),
+    ...(JobsRun.length > 0 ? [`Jobs that ran, and are not undone: ${JobsRun.join(', ')}`] : []),
+    stateSentence(Result, Stack),
+  ];
+}
+
+function taskLines({ Task, Node, ExitCode }: FailureView, log: readonly string[]): string[] {
+  if (Task === undefined) return [];
+  const where = Node === undefined ? '' : ` on ${Node}`;
+  const code = ExitCode === undefined ? '' : `, exit code ${ExitCode}`;
+  const lines = log.length === 0 ? 'no log lines' : `last ${counted(log.length, 'log line')}:`;
+  return [`  Task ${Task}${where}${code}, ${lines}`, ...log.map((line) => `  | ${harmless(line)}`)];
+}
+
+function stateSentence(result: Exclude<DeploymentResult, 'succeeded'>, stack: string): string {
+  if (result === 'replaced') return `Follow the deployment that took its place: shoal stack wait ${stack}`;
+  if (result === 'failed') return `Not every service is as it was before: see "docker stack ps ${stack}".`;
+  return `The services of ${stack} are as they were before.`;
+}
+
+/** Returns the message and the short commit of a deployment, as far as it has them. */
+export function noteOf({ Message, GitCommit }: Pick<DeploymentStatusView, 'Message' | 'GitCommit'>): string {
+  const commit = GitCommit?.replace(/^([0-9a-f]{8})[0-9a-f]+/, '$1');
+  return harmless([commit, Message].filter(Boolean).join(' '));
+}

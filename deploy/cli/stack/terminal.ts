@@ -1,0 +1,73 @@
+import { stripVTControlCharacters, styleText } from 'node:util';
+
+type Style = Parameters<typeof styleText>[0];
+
+/** Returns one line of text without escape sequences, control characters and marks that change the direction of writing. */
+export function harmless(text: string): string {
+  return stripVTControlCharacters(text)
+    .replaceAll('\t', '  ')
+    .replace(/[\r\n]+/g, ' ')
+    .replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, '');
+}
+
+/** Prints the text of a command. Much of it comes from containers and files, so no control character passes. */
+export class Terminal {
+  readonly stream: NodeJS.WriteStream;
+
+  constructor(stream: NodeJS.WriteStream) {
+    this.stream = stream;
+  }
+
+  /** Whether lines can be redrawn. A terminal that a program has opened may have no size. */
+  get isLive(): boolean {
+    return this.stream.isTTY && this.stream.columns > 0 && process.env['TERM'] !== 'dumb';
+  }
+
+  print(lines: readonly string[], style?: Style): void {
+    for (const line of lines.flatMap((text) => text.split('\n')))
+      this.stream.write(`${this.styled(line, style)}\n`);
+  }
+
+  /** Returns a line with its style, if the stream shows colours. */
+  styled(line: string, style?: Style): string {
+    const text = harmless(line).trimEnd();
+    return style === undefined ? text : styleText(style, text, { stream: this.stream });
+  }
+}
+
+/** Returns the terminal for plans and progress. With --json, standard output has nothing but the JSON. */
+export function outputFor({ json = false }: { readonly json?: boolean }): Terminal {
+  return new Terminal(json ? process.stderr : process.stdout);
+}
+
+/** Asks on a terminal, and returns whether the answer is yes. Without a terminal, as in CI, returns true. */
+export async function agrees(question: string): Promise<boolean> {
+  if (!process.stdin.isTTY || !process.stderr.isTTY) return true;
+  const { createInterface } = await import('node:readline/promises');
+  const reader = createInterface({ input: process.stdin, output: process.stderr });
+  const closed = new Promise<string>((resolve) => reader.once('close', () => resolve('')));
+  try {
+    // Ctrl-C and Ctrl-D reject the question or close the reader.
+    const answer = await Promise.race([reader.question(`${question} [y/N] `).catch(() => ''), closed]);
+    return /^y(es)?$/i.test(answer.trim());
+  } finally {
+    reader.close();
+  }
+}
+
+/** Returns a number with its noun: `1 task`, `2 tasks`. */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** Returns a duration such as `0.4s` or `2m05s`. */
+export function elapsed(ms: number): string {
+  if (ms < 60_000) return `${(ms / 1_000).toFixed(1)}s`;
+  const seconds = Math.floor(ms / 1_000);
+  return `${Math.floor(seconds / 60)}m${String(seconds % 60).padStart(2, '0')}s`;
+}
+
+/** Shortens the digests in a text to 12 digits, as Docker shows them. */
+export function withShortDigests(text: string): string {
+  return text.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}/g, '$1');
+}
