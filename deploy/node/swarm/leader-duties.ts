@@ -9,6 +9,8 @@ import { syncRaftMembership } from '#manager/leader/role-keeper.ts';
 import { advanceRootRotations } from '#manager/leader/root-keeper.ts';
 import { ScaleAdvisor } from '#manager/leader/scale-advisor.ts';
 import { SilentMachines, type SilentMachinesModules } from '#manager/leader/silent-machines.ts';
+import { LogBroker } from '#manager/logs/broker.ts';
+import { FailureLogs } from '#manager/logs/failure-logs.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
@@ -26,7 +28,7 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
-  /** Reaches the nodes, to put images on them. A simulation has no images. */
+  /** Reaches the nodes, to put images on them and to read logs. A simulation has neither. */
   readonly dialer?: RpcDialer;
   /** Writes the managers' backups until the signal aborts. A simulation has none. */
   readonly keepBackedUp?: (signal: AbortSignal) => Promise<void>;
@@ -51,10 +53,12 @@ export function leadWhenElected(
     const { dialer } = modules;
     const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
     const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
+    const logs = dialer && new LogBroker({ ...modules, store, dialer });
+    const failureLogs = logs ? [new FailureLogs({ ...modules, store, logs })] : [];
     const loop: LeaderLoop = new LeaderLoop(RECONCILE_OPTS, {
       ...modules,
       store,
-      inputs: [agentReports(dispatcher), machines, scaling, ...fetches],
+      inputs: [agentReports(dispatcher), machines, scaling, ...fetches, ...failureLogs],
       clockSteps: new ClockSteps({ ...modules, store }),
       measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
     });
