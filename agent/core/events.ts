@@ -11,6 +11,7 @@ export type EventType =
   /** Cluster events, emitted while this node is a manager. */
   | 'service'
   | 'node'
+  | 'stack'
   | 'secret'
   | 'config';
 

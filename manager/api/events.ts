@@ -4,10 +4,11 @@ import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
 import { type EventBatch, notifies, type Store, type StoreEvent } from '../store/view.ts';
+import { type StackEvent, stackEvents } from './deployments/events.ts';
 import { type VolumeEvent, volumeEvents } from './volumes/events.ts';
 
 /** An event of the cluster in GET /events (scope `swarm`). */
-export type ClusterEvent = ObjectEvent | VolumeEvent;
+export type ClusterEvent = ObjectEvent | VolumeEvent | StackEvent;
 
 interface ObjectEvent {
   readonly type: 'service' | 'node' | 'network' | 'secret' | 'config';
@@ -67,6 +68,7 @@ export class ClusterEvents implements AsyncDisposable {
     const { store, tell } = this.#modules;
     for (const event of events) {
       if (event.table === 'volume') for (const each of volumeEvents(event, store.view())) tell(each);
+      if (event.table === 'deployment') for (const each of stackEvents(event)) tell(each);
       const objectEvent = objectEventOf(event);
       if (objectEvent !== undefined) tell(objectEvent);
     }

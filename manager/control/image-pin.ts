@@ -130,7 +130,7 @@ export async function pinExistingImage(
   const name = parseImageName(image);
   if (name === undefined) return { task, warnings: [] };
   const was = before?.spec.task;
-  const current = was && currentPin(was, name);
+  const current = was && currentPinWithPlatforms(was, name);
   if (current && name.digest !== undefined && current.image.endsWith(name.digest))
     return { task: { ...task, pinned: current }, warnings: [] };
   const isRefresh = before !== undefined && current !== undefined && name.digest === undefined;
@@ -163,6 +163,13 @@ function currentPin({ pinned, container }: TaskSpec, tag: ImageName): PinnedImag
   const name = parseImageName(current.image);
   if (name?.digest === undefined) return undefined;
   return pinnedName(name, name.digest) === pinnedName(tag, name.digest) ? current : undefined;
+}
+
+/** Like `currentPin`. A client that has resolved the image itself has written its platforms into the placement. */
+function currentPinWithPlatforms(task: TaskSpec, tag: ImageName): PinnedImage | undefined {
+  const current = currentPin(task, tag);
+  const platforms = task.pinned === undefined ? task.placement?.platforms : undefined;
+  return current && platforms ? { ...current, platforms } : current;
 }
 
 /** Whether an image lookup failed, or returned a cached digest from before the spec was written at `writtenAtMs`. */

@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { LIMITS } from '#proto/base/limits.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { newId, type SecretOrConfigId, type ServiceId } from '#proto/types/ids.ts';
@@ -22,8 +23,6 @@ import type { Store, StoreView } from '../store/view.ts';
 import { findSecretOrConfig } from './lookup.ts';
 import { planRotation } from './secret-rotation.ts';
 
-/** Exclusive size limits of the data, as in Docker Swarm. Data below them fits in one log entry. */
-const BYTES_END: Readonly<Record<SecretOrConfigKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 };
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9._-]{0,62}[a-zA-Z0-9])?$/;
 /** The only template language, as in Docker. */
 const TEMPLATING = 'golang';
@@ -125,8 +124,9 @@ export function checkSecretOrConfigSpec(
         ? 'name must be provided'
         : 'invalid name, only 64 [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]',
     );
-  if (data.length === 0 || data.length >= BYTES_END[kind])
-    throw invalid(`${kind} data must be larger than 0 and less than ${BYTES_END[kind]} bytes`);
+  const bytesEnd = LIMITS[`${kind}BytesEnd`];
+  if (data.length === 0 || data.length >= bytesEnd)
+    throw invalid(`${kind} data must be larger than 0 and less than ${bytesEnd} bytes`);
   if (templating !== undefined && templating.name !== TEMPLATING)
     throw invalid(
       `${kind} ${name}: unknown template driver ${JSON.stringify(templating.name)}: use ${TEMPLATING}`,

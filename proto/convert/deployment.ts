@@ -3,6 +3,7 @@ import type * as types from '../types/deployment.ts';
 import type { NetworkId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
 import type { Need } from '../types/version.ts';
 import { rowConverter } from './common.ts';
+import { networkSpec } from './network.ts';
 import { serviceSpec } from './service.ts';
 import {
   flag,
@@ -11,6 +12,7 @@ import {
   list,
   messageConverter,
   optional,
+  optionalList,
   optionalTextList,
   text,
   uint64,
@@ -39,6 +41,7 @@ const result = word<types.DeploymentResult>('result of a deployment', {
 const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deployment spec', {
   services: list(serviceSpec),
   networks: list(id<NetworkId>()),
+  networkSpecs: optional(optionalList(networkSpec)),
   secrets: list(id<SecretOrConfigId>()),
   configs: list(id<SecretOrConfigId>()),
   keepsOthers: flag,

@@ -1,6 +1,6 @@
 import type { Id, NetworkId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
 import type { Stored } from './objects.ts';
-import type { ServiceSpec } from './specs.ts';
+import type { NetworkSpec, ServiceSpec } from './specs.ts';
 
 export type DeploymentId = Id<'deployment'>;
 
@@ -43,6 +43,8 @@ export interface DeploymentSpec {
   readonly networks: readonly NetworkId[];
   readonly secrets: readonly SecretOrConfigId[];
   readonly configs: readonly SecretOrConfigId[];
+  /** The specs of `networks`, in their order, from which a rollback creates removed networks again. */
+  readonly networkSpecs?: readonly NetworkSpec[];
   /** Whether services that `services` lacks stay. */
   readonly keepsOthers: boolean;
   /** Whether it takes the place of the stack's unfinished deployments, instead of waiting for them. */

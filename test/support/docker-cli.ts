@@ -41,7 +41,7 @@ export class DockerCli implements Disposable {
   /** Starts `docker ARGS…`, for tests that end it early. */
   start(socket: string, args: readonly string[], env: Readonly<Record<string, string>> = {}): ChildProcess {
     return spawn(this.#program, args, {
-      env: { ...this.#env(socket), ...env },
+      env: { ...this.env(socket), ...env },
       stdio: ['ignore', 'ignore', 'pipe'],
     });
   }
@@ -88,7 +88,7 @@ export class DockerCli implements Disposable {
     return new Promise((resolve, reject) => {
       // The docker client reports success when SIGTERM ends it.
       const limit = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
-      const child = spawn(program, args, { env: { ...this.#env(socket), ...env }, ...limit });
+      const child = spawn(program, args, { env: { ...this.env(socket), ...env }, ...limit });
       let out = '';
       let err = '';
       child.stdout.setEncoding('utf8').on('data', (text: string) => (out += text));
@@ -99,7 +99,8 @@ export class DockerCli implements Disposable {
     });
   }
 
-  #env(socket: string): NodeJS.ProcessEnv {
+  /** Returns the environment in which programs find this client with its plugins. */
+  env(socket: string): NodeJS.ProcessEnv {
     return {
       PATH: process.env.PATH,
       HOME: this.#folder,

@@ -103,6 +103,9 @@ export class Resolver {
     const trusted = once(async (): Promise<KnownTag[]> => {
       return [...(own ? [own] : []), ...(await this.#tagsOf('manager', wanted, opts))];
     });
+    // A digest cannot move, so a manager that has the image answers for the registry, which a built image is not in.
+    const [holder] = opts.purpose === 'pin' && wanted.digest !== undefined ? await trusted() : [];
+    if (holder) return { tag: holder };
     if (opts.purpose !== 'pull') {
       const built = (await trusted()).filter(isAuthoritative);
       const tag = built.find(({ holderId }) => holderId === opts.via) ?? bestTag(built);

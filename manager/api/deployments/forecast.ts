@@ -5,7 +5,7 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
-import { type Problem, problemAt } from '../../control/deployments/problems.ts';
+import { type Problem, problemAt, shortName } from '../../control/deployments/problems.ts';
 import { forecast } from '../../leader/forecast.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { explainService } from '../../orchestrator/explain/service.ts';
@@ -22,13 +22,44 @@ const WAITING_LABELS: readonly string[] = [
   SERVICE_SETTINGS.canaryTasks.label,
 ];
 
-/** Carries a deployment out in `copy`, all services at once. Returns false if the forecast ended before they had converged. */
-export function forecastStack(
+export interface StackForecast {
+  /** False if the forecast ended before the services had converged. */
+  readonly isComplete: boolean;
+  /** One for each written service with a task that finds no node. */
+  readonly problems: readonly Problem[];
+}
+
+/**
+ * Carries a deployment out in `copy`. Unlike the controller, it writes all services at once, so that a service that finds no
+ * node does not hide the problems of those that depend on it.
+ */
+export async function forecastStack(
   copy: StoreCopy,
   prepared: PreparedStack,
   outline: Outline,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<StackForecast> {
+  const start = copy.copy();
+  const all = await forecastWrites(copy, prepared, outline, signal);
+  const jobs = outline.writes.filter(({ runsJob }) => runsJob);
+  const jobNames = new Set(jobs.map(({ spec }) => shortName(prepared.stack, spec.name)));
+  const isOfJob = ({ Service = '' }: Problem): boolean => jobNames.has(Service);
+  if (!all.problems.some(isOfJob)) return all;
+  // A job may have run before other services take their resources.
+  const alone = await forecastWrites(start, prepared, { ...outline, writes: jobs, removed: [] }, signal);
+  const failing = new Set(alone.problems.map(({ Service }) => Service));
+  return {
+    ...all,
+    problems: all.problems.filter((problem) => !isOfJob(problem) || failing.has(problem.Service)),
+  };
+}
+
+async function forecastWrites(
+  copy: StoreCopy,
+  prepared: PreparedStack,
+  outline: Outline,
+  signal: AbortSignal,
+): Promise<StackForecast> {
   const unfinished = copy.view().deployments.unfinishedOf(prepared.stack);
   const write = ({ id, spec, runsJob }: ServiceWrite): Change[] =>
     specWriteChanges(id, withoutWaiting(spec), {
@@ -41,7 +72,11 @@ export function forecastStack(
     ...outline.removed.map(removalOf),
     ...outline.writes.flatMap(write),
   ];
-  return forecast(copy, async () => copy.write(changes), signal, { completesJobs: true });
+  const isComplete = await forecast(copy, async () => copy.write(changes), signal, { completesJobs: true });
+  return {
+    isComplete,
+    problems: await placementProblems(copy.view(), prepared.stack, outline.writes, copy.nowMs),
+  };
 }
 
 /** Also limits a job to the tasks that run at the same time: later ones find the same nodes. */
@@ -57,8 +92,7 @@ function withoutWaiting(spec: ServiceSpec): ServiceSpec {
   };
 }
 
-/** Returns a problem for each written service that has a task without a node at the end of a forecast. */
-export async function placementProblems(
+async function placementProblems(
   after: StoreView,
   stack: string,
   writes: readonly ServiceWrite[],

@@ -9,7 +9,7 @@ import type { StoreCopy, StoreView } from '../../store/view.ts';
 import { serviceDifferences } from '../plan.ts';
 import { dangersOf } from './dangers.ts';
 import { fieldChanges, secretHider } from './fields.ts';
-import { forecastStack, placementProblems } from './forecast.ts';
+import { forecastStack } from './forecast.ts';
 import type { StackPlanView } from './json.ts';
 import { type Outline, outlineOf, putOf } from './outline.ts';
 
@@ -71,7 +71,7 @@ async function taskEffects(
   const ids = [...outline.writes, ...outline.removed].map(({ id }) => id);
   if (ids.length === 0) return { Services: [], Complete: true, Problems: [] };
   const before = copy.view();
-  const Complete = await forecastStack(copy, prepared, outline, signal);
+  const { isComplete, problems } = await forecastStack(copy, prepared, outline, signal);
   const after = copy.view();
   const used = new Set(
     [before, after].flatMap(({ volumes }) => ids.flatMap((id) => volumes.byService(id))).map(({ id }) => id),
@@ -81,8 +81,8 @@ async function taskEffects(
   return {
     Services: serviceDifferences(before, after, ids),
     ...(volumes.length > 0 && { Volumes: volumes }),
-    Complete,
-    Problems: await placementProblems(after, prepared.stack, outline.writes, copy.nowMs),
+    Complete: isComplete,
+    Problems: problems,
   };
 }
 

@@ -53,6 +53,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
       keepsOthers,
       services,
       networks,
+      networkSpecs: networks.flatMap((id) => view.networks.get(id)?.spec ?? []),
       secrets: [...secret.values()],
       configs: [...config.values()],
     },

@@ -15,7 +15,12 @@ const spec = object<types.DeploymentSpec>(
     replaces: flag,
     observeMs: count,
   },
-  { restores: count, message: text, gitCommit: text },
+  {
+    networkSpecs: shortList(text.map((name) => ({ name }))),
+    restores: count,
+    message: text,
+    gitCommit: text,
+  },
 );
 
 const changedService = object<types.ChangedService>(

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
 import type { Change } from '#manager/store/changes.ts';
+import type { DeploymentStatus } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { nodeState, placeTask } from '#test/support/store-changes.ts';
 import { ApiLab, node, web } from './lab.ts';
@@ -96,4 +97,20 @@ test('events: none for earlier changes, and none after dispose', async (t) => {
   await events[Symbol.asyncDispose]();
   await lab.write(node('late'));
   t.is(told().length, 1);
+});
+
+test('events: a deployment reports its start and its result, and nothing in between', async (t) => {
+  const { lab, told } = await listening();
+  await using _ = lab;
+  await lab.call('POST', '/shoal/stacks/shop/deployments', { Services: [web({ Name: 'shop_web' })] });
+  const change = async (more: Partial<DeploymentStatus>): Promise<string[]> => {
+    for (const { id, status } of lab.view.deployments.all())
+      await lab.write({ kind: 'setDeploymentStatus', deploymentId: id, status: { ...status, ...more } });
+    return told();
+  };
+  t.deepEqual(await change({ stage: 'fetching' }), ['stack deploy: started name=shop deployment=1']);
+  t.deepEqual(await change({ stage: 'going-back', failure: { stage: 'fetching', message: 'no image' } }), []);
+  t.deepEqual(await change({ result: 'rolled-back' }), [
+    'stack deploy: rolled-back name=shop deployment=1 error=no image',
+  ]);
 });

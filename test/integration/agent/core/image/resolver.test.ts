@@ -63,6 +63,14 @@ test.serial('the tag of a worker never beats a registry that has the name', asyn
   t.is((await m1.images.resolve(name)).digest, published, 'an earlier pull shows that it has the name');
 });
 
+test.serial('a digest that another manager has is resolved without the registry', async (t) => {
+  const { registry, m1, m2, name, build } = await openCluster(t);
+  const digest = await build(m2, '1');
+  const asked = registry.asked.length;
+  t.is((await m1.images.resolve(`${name}@${digest}`)).digest, digest);
+  t.is(registry.asked.length, asked);
+});
+
 test.serial('a tag that only a worker has is used with a warning that names the worker', async (t) => {
   const { cluster, registry, m1, m2, w1, w2, name, build, pull } = await openCluster(t);
   const first = await build(w1, '1');
