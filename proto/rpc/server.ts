@@ -6,6 +6,7 @@ import type { Log } from '../base/log.ts';
 import type { ClusterId } from '../types/ids.ts';
 import { Admission } from './admission.ts';
 import { type Calls, grpcHandlerOf } from './calls.ts';
+import { HeldIdentity } from './identity.ts';
 import { methodsOf, SERVICE_NAMES } from './methods.ts';
 import { identityOf, serverCredentials } from './tls.ts';
 import type {
@@ -75,6 +76,11 @@ class GrpcServer implements RpcServer {
   readonly #services = new Map<ServiceName, Calls>();
   #port = 0;
   #clusterId: ClusterId;
+  /**
+   * Follows the node's identity until the server has stopped. grpc-js listens to this copy, because it does so until its last
+   * connection has closed, which may be after the node has deleted its certificate.
+   */
+  readonly #identity: HeldIdentity;
   readonly #unfollow: () => void;
   #stopped: Promise<void> | undefined;
 
@@ -82,8 +88,10 @@ class GrpcServer implements RpcServer {
     this.#opts = opts;
     this.#modules = modules;
     this.#clusterId = identityOf(modules.identity.current().certificate).clusterId;
-    this.#unfollow = modules.identity.onChange(({ certificate }) => {
-      this.#clusterId = identityOf(certificate).clusterId;
+    this.#identity = new HeldIdentity(modules.identity.current());
+    this.#unfollow = modules.identity.onChange((identity) => {
+      this.#clusterId = identityOf(identity.certificate).clusterId;
+      this.#identity.set(identity);
     });
     for (const service of SERVICE_NAMES) this.#register(service);
   }
@@ -95,7 +103,7 @@ class GrpcServer implements RpcServer {
   async listen(): Promise<void> {
     const { host, port } = this.#opts;
     const address = `${host.includes(':') ? `[${host}]` : host}:${port}`;
-    const credentials = serverCredentials(this.#modules.identity);
+    const credentials = serverCredentials(this.#identity);
     this.#port = await new Promise<number>((resolve, reject) => {
       this.#server.bindAsync(address, credentials, (error, bound) => {
         if (error === null) resolve(bound);

@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { systemClock } from '#proto/base/clock.ts';
 import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
@@ -261,6 +263,27 @@ test('server: an inactive service fails with UNAVAILABLE', async (t) => {
   await read();
   net.server.remove('NodeLogs');
   await refused(t, read(), 'UNAVAILABLE', /does not offer NodeLogs/);
+});
+
+test('server: once stopped, it no longer follows the identity, even if a connection lingers', async (t) => {
+  let followers = 0;
+  const identity: IdentitySource = {
+    current: () => manager.identity.current(),
+    onChange: () => {
+      followers++;
+      return () => void followers--;
+    },
+  };
+  const opts = { host: '127.0.0.1', port: 0, stopGraceMs: 0 };
+  await using server = await listenRpc(opts, { identity, clock: systemClock, log: nullLog });
+  const silent = connect(server.port, opts.host).on('error', () => undefined);
+  t.teardown(() => void silent.destroy());
+  await once(silent, 'connect');
+  await using dialer = openDialer({}, { identity: worker.identity });
+  // The server accepts connections in order, so it has the silent one when it answers this call.
+  await t.throwsAsync(dialer.client('Membership', `${opts.host}:${server.port}`, 'manager').join({}));
+  await server[Symbol.asyncDispose]();
+  t.is(followers, 0);
 });
 
 test('client: an unreachable server fails with UNAVAILABLE and the address', async (t) => {
