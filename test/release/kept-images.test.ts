@@ -1,3 +1,4 @@
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
@@ -8,10 +9,10 @@ import { waitFor } from '#test/support/wait-for.ts';
 const IMAGE = '127.0.0.1:1/kept:latest';
 const NODES = ['m1', 'w1', 'w2'];
 
-/** Builds a version on w2, and returns the id of the image. */
-function build(cluster: E2eCluster, version: string): Promise<string> {
+/** Builds a version on a node, and returns the id of the image. */
+function build(cluster: E2eCluster, version: string, node = 'w2'): Promise<string> {
   const context = busyboxContext(join(cluster.folder, 'context'), `\nENV VERSION=${version}\n`);
-  return cluster.docker('w2', 'build', '-q', '-t', IMAGE, context);
+  return cluster.docker(node, 'build', '-q', '-t', IMAGE, context);
 }
 
 async function nodesWith(cluster: E2eCluster, id: string, nodes = NODES): Promise<string> {
@@ -53,5 +54,29 @@ test('kept images: two nodes keep what a service without tasks uses, until the u
     await cluster.docker('m1', 'service', 'rm', 'app');
     await prune(cluster, 'm1', 'w1');
     t.deepEqual([await nodesWith(cluster, first), await nodesWith(cluster, second)], ['', '']);
+  });
+});
+
+test('a deployment whose image a node cannot fetch names the node, and stops no task', async (t) => {
+  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
+    const file = join(cluster.folder, 'compose.yaml');
+    const deploy = (image: string): Promise<string> => {
+      const placement = { constraints: ['node.hostname==w1'] };
+      const app = { image, command: 'sleep 600', stop_grace_period: '1ms', deploy: { placement } };
+      writeFileSync(file, JSON.stringify({ services: { app } }));
+      return cluster.shoal('m1', ['deploy', '--yes', '-f', file, 'shop']);
+    };
+    await build(cluster, 'a', 'm1');
+    await deploy(IMAGE);
+    const tasks = await cluster.lines('m1', 'service', 'ps', '-q', 'shop_app');
+
+    const second = await build(cluster, 'b', 'm1');
+    // The manager resolves the tag, but cannot send the image.
+    rmSync(join(cluster.node('m1').dataRoot, 'image/blobs', second.replace(':', '/')));
+    await t.throwsAsync(deploy(IMAGE), {
+      message: /node w1 cannot fetch image 127\.0\.0\.1:1\/kept:latest@/,
+    });
+    t.deepEqual(await cluster.lines('m1', 'service', 'ps', '-q', 'shop_app'), tasks);
+    await cluster.docker('m1', 'stack', 'rm', 'shop');
   });
 });
