@@ -10,6 +10,7 @@ import { networkCallRoutes, networkKeyRoutes } from './networks.ts';
 import { nodeRoutes } from './nodes.ts';
 import { planRoutes } from './plan.ts';
 import { revisionRoutes } from './revisions/revisions.ts';
+import { stackHistoryRoutes } from './revisions/stack-history.ts';
 import { secretAndConfigRoutes } from './secrets-and-configs.ts';
 import { serviceRoutes } from './services.ts';
 import { swarmRoutes } from './swarm.ts';
@@ -63,6 +64,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),
     ...revisionRoutes(handlers),
+    ...stackHistoryRoutes(handlers, modules),
     ...deploymentRoutes(handlers, modules),
     ...volumeRoutes(handlers, modules),
     ...managersBackupRoutes(handlers),

@@ -57,9 +57,8 @@ function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): Retur
   const runStartedAtMs = isScheduled(service.spec)
     ? service.schedule?.runs.at(-1)?.startedAtMs
     : view.revision(service.id, service.specVersion)?.createdAtMs;
-  return serviceView(service, {
+  return serviceView(view, service, {
     ...opts,
-    networks: view.networks,
     ...(runStartedAtMs !== undefined && { runStartedAtMs }),
   });
 }

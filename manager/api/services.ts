@@ -51,7 +51,7 @@ async function update({ control, store }: ManagerApiModules, request: ApiRequest
     await control.rollouts.rollBack(id, version);
     return json({ Warnings: null });
   }
-  const by = { ...askedBy(request), authFrom };
+  const by = { ...askedBy(request), authFrom, isAlone: isServiceUpdate(request) };
   const body = await bodyOf(request);
   const spec = withDroppedSettings(decodeBody(serviceSpec, body), body, findService(store.view(), id).spec);
   const warnings = await control.services.update(id, version, spec, by);
@@ -103,6 +103,13 @@ function pinRequestOf({ query, forwardedBy: via, version }: ApiRequest): PinRequ
   if (boolQuery(query, 'resolveImage')) return { ...request, image: 'named' };
   if (query.get('rollback') === 'none') return { ...request, image: 'untold' };
   return { ...request, clientWarns: version.minor >= CLIENTS_RESOLVE_SINCE_MINOR };
+}
+
+/** Whether a request has a parameter that `service update` of docker or shoal sends, and `docker stack deploy` does not. */
+function isServiceUpdate({ query }: ApiRequest): boolean {
+  return (
+    Boolean(query.get('registryAuthFrom') || query.get('resolveImage')) || query.get('rollback') === 'none'
+  );
 }
 
 function shownWarnings(warnings: readonly string[]): readonly string[] | null {

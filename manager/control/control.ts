@@ -13,6 +13,8 @@ import { Nodes, type NodesModules } from './nodes.ts';
 import { Rollouts } from './rollouts.ts';
 import { SecretsAndConfigs } from './secrets-and-configs.ts';
 import { Services, type ServicesOpts } from './services.ts';
+import { DeploymentNumbering } from './stacks/numbering.ts';
+import { StackRollbacks } from './stacks/rollbacks.ts';
 import { Volumes } from './volumes/volumes.ts';
 
 export interface ControlModules {
@@ -34,6 +36,7 @@ const CHANGES_WAITING_MAX = 1_000;
 export interface Control {
   readonly services: Services;
   readonly rollouts: Rollouts;
+  readonly stackRollbacks: StackRollbacks;
   readonly deployments: Deployments;
   readonly networks: Networks;
   readonly attachments: Attachments;
@@ -48,10 +51,17 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
   // Held while an object is checked against other objects and written. A transaction's expectations cover only the objects
   // they name, so they miss a conflicting object created meanwhile. A local mutex suffices: only the leader writes.
   const mutex = new Mutex({ callsMax: CHANGES_WAITING_MAX });
-  const shared = { ...modules, mutex, log: modules.log.child('control') };
+  const shared = {
+    ...modules,
+    mutex,
+    log: modules.log.child('control'),
+    numbering: new DeploymentNumbering(modules),
+  };
+  const rollouts = new Rollouts(shared);
   return {
     services: new Services(opts, shared),
-    rollouts: new Rollouts(shared),
+    rollouts,
+    stackRollbacks: new StackRollbacks({ ...shared, rollouts }),
     deployments: new Deployments(opts, shared),
     networks: new Networks(shared),
     attachments: new Attachments(shared),

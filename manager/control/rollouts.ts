@@ -1,26 +1,37 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Service, UpdateStatus } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { rebalancingRefusal } from '#scheduler/rebalance.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
+import { stackOf } from '../orchestrator/deployments/stack.ts';
 import { openCanaryOf, ServiceState } from '../orchestrator/service-state.ts';
 import { requestedRollback } from '../orchestrator/updates/stable-revision.ts';
-import type { Expectation } from '../store/changes.ts';
+import type { Change, Expectation } from '../store/changes.ts';
+import { mayWriteTable } from '../store/releases.ts';
+import type { StoreView } from '../store/view.ts';
 import { findService } from './lookup.ts';
 import { retryOutOfSequence } from './retry.ts';
-import type { RestoredSpec } from './revisions.ts';
+import { type RestoredSpec, revisionsOf } from './revisions.ts';
 import { checkReplicas } from './service-checks.ts';
 import { checkClusterState, type ServicesModules, specUpdateChanges } from './services.ts';
 
+type RolloutsModules = Pick<ServicesModules, 'store' | 'mutex' | 'clock' | 'numbering'>;
+
 /** Controls service updates: rolls back to earlier specs, promotes canaries and rebalances tasks. */
 export class Rollouts {
-  readonly #modules: Pick<ServicesModules, 'store' | 'mutex' | 'clock'>;
+  readonly #modules: RolloutsModules;
 
-  constructor(modules: Pick<ServicesModules, 'store' | 'mutex' | 'clock'>) {
+  constructor(modules: RolloutsModules) {
     this.#modules = modules;
   }
 
-  /** Restores the previous spec. Throws FAILED_PRECONDITION if there is none, OUT_OF_SEQUENCE as in Services.update. */
+  /**
+   * Restores the previous spec. Throws FAILED_PRECONDITION if there is none or it was rolled back itself, OUT_OF_SEQUENCE as
+   * in Services.update.
+   */
   rollBack(ref: string, version: number): Promise<void> {
-    const { store, mutex, clock } = this.#modules;
+    const { store, mutex, numbering } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
       const service = findService(view, ref);
@@ -30,18 +41,16 @@ export class Rollouts {
           'FAILED_PRECONDITION',
           `service ${spec.name} (${id}) does not have a previous spec`,
         );
+      refuseFailedSpec(view, service);
       checkClusterState(store.view(), previousSpec, id);
-      const update = {
-        state: 'rollback_started',
-        startedAtMs: Math.floor(clock.wallMs()),
-        message: 'manually requested rollback',
-        targetVersion: 0,
-      } as const;
-      const rollback = requestedRollback(new ServiceState(view, service), update);
-      await store.update({
-        expects: [{ table: 'service', id, version }],
-        changes: [{ kind: 'rollBackService', serviceId: id, ...rollback }],
-      });
+      const rollback = requestedRollback(new ServiceState(view, service), this.#requested());
+      await numbering.write(
+        { id, spec: previousSpec, isAlone: true },
+        {
+          expects: [{ table: 'service', id, version }],
+          changes: [{ kind: 'rollBackService', serviceId: id, ...rollback }],
+        },
+      );
     });
   }
 
@@ -72,14 +81,16 @@ export class Rollouts {
   }
 
   /**
-   * Restores earlier specs of several services in one transaction; each then rolls out as a normal update. Throws the errors
+   * Restores earlier specs of several services in one transaction; each then rolls out as a normal update, or as a
+   * rollback if an update would wait for dependencies. Throws the errors
    * of Services.update; on an error nothing is changed.
    */
   async restore(targets: readonly RestoredSpec[]): Promise<void> {
-    const { store, mutex } = this.#modules;
-    const changes = targets.flatMap(({ service, spec }) =>
-      specUpdateChanges(store.view(), service, withAllowedScale(spec, service.spec).spec),
-    );
+    const { store, mutex, numbering } = this.#modules;
+    const changes = targets.flatMap(({ service, spec }) => [
+      ...specUpdateChanges(store.view(), service, withAllowedScale(spec, service.spec).spec),
+      ...this.#withoutWaiting(service, spec),
+    ]);
     const attempt = (): Promise<number> => {
       // The services may exchange ports, so each is checked against the others' new specs.
       const after = store.draft();
@@ -89,8 +100,47 @@ export class Rollouts {
         checkReplicas(store.view().services.all(), spec, id);
         return [{ table: 'service', id, version }, ...used];
       });
-      return store.update({ expects, changes });
+      const [first] = targets;
+      if (first === undefined || targets.length > 1) return store.update({ expects, changes });
+      return numbering.write({ id: first.service.id, spec: first.spec, isAlone: true }, { expects, changes });
     };
     await mutex.run(() => retryOutOfSequence(attempt));
   }
+
+  /** Returns the change that makes the update to a restored spec a rollback, which does not wait for dependencies. */
+  #withoutWaiting({ id: serviceId }: Service, spec: ServiceSpec): Change[] {
+    const { store, clock } = this.#modules;
+    if (settingsOf(spec).dependsOn === undefined || isJob(spec.mode)) return [];
+    if (!mayWriteTable('deployment', store.view(), clock.wallMs())) return [];
+    return [{ kind: 'annotateSpec', serviceId, update: this.#requested() }];
+  }
+
+  #requested(): UpdateStatus {
+    const startedAtMs = Math.floor(this.#modules.clock.wallMs());
+    return {
+      state: 'rollback_started',
+      startedAtMs,
+      message: 'manually requested rollback',
+      targetVersion: 0,
+    };
+  }
+}
+
+/** After the leader has undone an update, the previous spec is the one that has failed. Swarm then has no previous spec. */
+function refuseFailedSpec(view: StoreView, service: Service): void {
+  const [previous, current] = revisionsOf(view, service).slice(-2);
+  if (previous === undefined || current === undefined || previous.specVersion !== service.previousSpecVersion)
+    return;
+  const isOfOneDeployment = current.deployment !== undefined && current.deployment === previous.deployment;
+  if (!current.isRollback && !(isOfOneDeployment && hasGoneBack(view, service, current.deployment))) return;
+  const { name } = service.spec;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    `service ${name} was rolled back already, and its previous spec, revision ${previous.number}, is the one that was undone: to choose a revision, run "shoal service history ${name}" and "shoal service rollback ${name} REVISION"`,
+  );
+}
+
+function hasGoneBack({ deployments }: StoreView, service: Service, number: number | undefined): boolean {
+  const stored = deployments.byStack(stackOf(service) ?? '').find((each) => each.number === number);
+  return stored?.status.stage === 'going-back';
 }

@@ -65,7 +65,10 @@ export class SecretsAndConfigs {
     const { labels, ...others } = requested;
     // Clients cannot send back the data of a secret, because they never get it.
     const data = others.data.length === 0 ? fixed.data : others.data;
-    if (!sameValue({ ...others, data }, fixed)) throw invalid('only updates to Labels are allowed');
+    if (!sameValue({ ...others, data }, fixed))
+      throw invalid(
+        `only updates to Labels are allowed: to change the content of ${this.#kind} ${spec.name}, deploy its stack with "shoal deploy", or run "shoal ${this.#kind} rotate ${spec.name} FILE"`,
+      );
     await store.update({
       expects: [{ table: this.#kind, id, version }],
       changes: [putSecretOrConfig(this.#kind, id, { ...fixed, ...(labels === undefined ? {} : { labels }) })],

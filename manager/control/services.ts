@@ -32,6 +32,7 @@ import { retryOutOfSequence } from './retry.ts';
 import { secretAndConfigExpectations } from './secrets-and-configs.ts';
 import { checkReplicas, checkServiceSpec, serviceSpecWarnings } from './service-checks.ts';
 import { checkIngress, withNetworkIds } from './service-networks.ts';
+import type { DeploymentNumbering } from './stacks/numbering.ts';
 import { volumeWarnings } from './volumes/spec-checks.ts';
 
 export interface ServicesOpts {
@@ -49,6 +50,7 @@ export interface ServicesModules {
   readonly clock: Pick<Clock, 'timer' | 'wallMs'>;
   readonly random: Random;
   readonly log: Log;
+  readonly numbering: Pick<DeploymentNumbering, 'write'>;
 }
 
 export interface ServiceRequestOpts {
@@ -57,6 +59,8 @@ export interface ServiceRequestOpts {
   /** For an update without `auth`: which stored credentials to keep. Default: `spec`. */
   readonly authFrom?: AuthSource;
   readonly pin?: PinRequest;
+  /** The request is known to be no part of a `docker stack deploy`. */
+  readonly isAlone?: boolean;
   readonly signal?: AbortSignal;
 }
 
@@ -112,7 +116,10 @@ export class Services {
 
   #insert(id: ServiceId, spec: ServiceSpec): Promise<void> {
     return this.#write(spec, undefined, (expects) =>
-      this.#modules.store.update({ expects, changes: [{ kind: 'putService', service: { id, spec } }] }),
+      this.#modules.numbering.write(
+        { id, spec },
+        { expects, changes: [{ kind: 'putService', service: { id, spec } }] },
+      ),
     );
   }
 
@@ -126,7 +133,7 @@ export class Services {
     requested: ServiceSpec,
     by: ServiceRequestOpts = {},
   ): Promise<Warnings> {
-    const { store } = this.#modules;
+    const { store, numbering } = this.#modules;
     const view = store.view();
     const service = findService(view, ref);
     const auth = by.auth ?? keptAuth(service, by.authFrom ?? 'spec');
@@ -145,7 +152,11 @@ export class Services {
       ofScale = allowed.warnings;
       const own: Expectation = { table: 'service', id: service.id, version };
       const changes = specUpdateChanges(store.view(), present, allowed.spec);
-      return store.update({ expects: [own, ...expects], changes });
+      const how = { isAlone: by.isAlone ?? false, isScaling: isScaledOnly(present.spec, allowed.spec) };
+      return numbering.write(
+        { id: service.id, spec: allowed.spec, ...how },
+        { expects: [own, ...expects], changes },
+      );
     });
     return [...this.#specWarnings(service.id, named), ...warnings, ...ofScale];
   }

@@ -19,7 +19,7 @@ export function pathsOf(
   if (service === undefined) return undefined;
   const tasks = view.tasks.byService(id).filter(({ status }) => !isTerminal(status.state));
   return servicePaths({
-    service: serviceView(service, { networks: view.networks }) as unknown as PathFacts['service'],
+    service: serviceView(view, service) as unknown as PathFacts['service'],
     tasks: tasks
       .slice(0, TASKS_MAX)
       .map((task) => taskView(view, task) as unknown as PathFacts['tasks'][number]),

@@ -156,7 +156,8 @@ class ForecastCluster {
     const draft = this.#copy.draft();
     const nowMs = Math.floor(this.#copy.nowMs);
     const scope = this.#work.take(draft, nowMs);
-    const context = { nowMs, scope, appliedVersions: { get: () => draft.version }, usage: this.#usage };
+    const appliedVersions = { get: (): number => draft.version };
+    const context = { nowMs, scope, appliedVersions, usage: this.#usage, isForecast: true };
     const result = reconcile(reconcileOpts(this.#stacks), draft, context, (_controller, error) => {
       throw error;
     });

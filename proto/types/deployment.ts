@@ -26,6 +26,9 @@ export type ServiceStep =
   | 'went-back'
   | 'removed';
 
+/** The time of observation of a deployment that names none. */
+export const OBSERVE_DEFAULT_MS = 5_000;
+
 /** One change of a whole stack, which the leader carries out. Only `status` changes after it was stored. */
 export interface Deployment extends Stored {
   readonly id: DeploymentId;

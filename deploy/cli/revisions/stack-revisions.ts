@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { DeploymentView } from '#manager/api/revisions/revisions.ts';
+import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
 import { clientFor } from '../context.ts';
 import { humanAge, printJson, printTable } from '../output.ts';
 import { rollBack } from './service-revisions.ts';

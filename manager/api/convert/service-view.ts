@@ -2,7 +2,7 @@ import type { Endpoint, Service, UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
 import { awaitedIteration } from '../../orchestrator/schedules/iteration.ts';
-import { currentUpdateOf } from '../../orchestrator/service-state.ts';
+import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withDefaults } from './defaults.ts';
 import { listField } from './fields.ts';
@@ -24,21 +24,23 @@ export interface ServiceViewOpts {
   readonly counts?: TaskCounts;
   /** When the current run of a job was started. */
   readonly runStartedAtMs?: number;
-  /** If given, the view includes IPv6 addresses, which are derived from the networks' subnets. */
-  readonly networks?: Pick<StoreView['networks'], 'get'>;
 }
 
 /** Converts a service for the API. */
-export function serviceView(service: Service, opts: ServiceViewOpts = {}): Record<string, unknown> {
+export function serviceView(
+  view: StoreView,
+  service: Service,
+  opts: ServiceViewOpts = {},
+): Record<string, unknown> {
   const shownSpec = (spec: ServiceSpec): unknown =>
     serviceSpec.encode(opts.insertDefaults ? withDefaults(spec) : spec);
-  const update = currentUpdateOf(service);
+  const update = shownUpdateOf(view, service);
   return {
     ID: service.id,
     ...metaView(service),
     Spec: shownSpec(service.spec),
     ...(service.previousSpec && { PreviousSpec: shownSpec(service.previousSpec) }),
-    Endpoint: endpointView(service, opts),
+    Endpoint: endpointView(service, view),
     ...(update && { UpdateStatus: updateView(update) }),
     ...(opts.counts && { ServiceStatus: countsView(opts.counts) }),
     ...(isJob(service.spec.mode) && { JobStatus: jobView(service, opts.runStartedAtMs) }),
@@ -46,18 +48,18 @@ export function serviceView(service: Service, opts: ServiceViewOpts = {}): Recor
 }
 
 /** Returns the allocated ports and addresses. If there are none, returns an empty endpoint, as Docker does. */
-function endpointView({ spec, endpoint }: Service, opts: ServiceViewOpts): Record<string, unknown> {
+function endpointView({ spec, endpoint }: Service, view: StoreView): Record<string, unknown> {
   if (endpoint === undefined || endpoint.ports.length + endpoint.vips.length === 0) return { Spec: {} };
   return {
     Spec: spec.endpoint === undefined ? {} : endpointSpec.encode({ ...spec.endpoint, mode: endpoint.mode }),
     ...(endpoint.ports.length > 0 && { Ports: ports.encode(endpoint.ports) }),
-    ...(endpoint.vips.length > 0 && { VirtualIPs: vipsView(endpoint, opts) }),
+    ...(endpoint.vips.length > 0 && { VirtualIPs: vipsView(endpoint, view) }),
   };
 }
 
-function vipsView({ vips }: Endpoint, { networks }: ServiceViewOpts): unknown {
+function vipsView({ vips }: Endpoint, { networks }: StoreView): unknown {
   return vips.flatMap(({ networkId, addr }) =>
-    withIpv6(networks?.get(networkId), addr).map((Addr) => ({ NetworkID: networkId, Addr })),
+    withIpv6(networks.get(networkId), addr).map((Addr) => ({ NetworkID: networkId, Addr })),
   );
 }
 

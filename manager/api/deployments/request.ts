@@ -2,6 +2,7 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import { parseAuthObject } from '#proto/http/registry-auth.ts';
+import { OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import type { LabelMap, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { Findings, type Place, shortName } from '../../control/deployments/problems.ts';
@@ -24,7 +25,6 @@ import type { DeploymentRequest } from './json.ts';
 
 /** For services, networks, secrets and configs each. */
 const OBJECTS_MAX = 500;
-const OBSERVE_DEFAULT_MS = 5_000;
 const OBSERVE_HOURS_MAX = 24;
 const MESSAGE_CHARS_MAX = 1_000;
 const ID_CHARS_MAX = 128;

@@ -53,7 +53,9 @@ export class Members {
     const changing = new Set(open.filter((member) => this.#needsChange(member)));
     // A service that has lost only some tasks must not block a change of the others, such as while a node is down.
     const isIdle = changing.size === 0 && status.changed.every(({ action }) => action === 'restart');
-    const isDown = ({ readiness }: Member): boolean => !readiness?.isUp && (isIdle || readiness?.ready === 0);
+    // Nor must one that is down block a rollback, which would return to the version that the user wants to leave.
+    const isDown = ({ readiness }: Member): boolean =>
+      !readiness?.isUp && (isIdle || (readiness?.ready === 0 && spec.restores === undefined));
     this.#unwritten = changing.union(new Set(open.filter(isDown)));
   }
 

@@ -94,13 +94,18 @@ function provenVersion(state: ServiceState, nowMs: number): number | undefined {
 /** Returns the spec version of a service before its first update: NONE if tasks have failed and none has run for long. */
 function firstVersion(state: ServiceState, nowMs: number): number {
   const tasks = state.slots.flatMap((slot) => slot.tasks).filter((task) => state.isOutdated(task));
-  const ranWell = tasks.findLast((task) => ranMs(task, nowMs) >= UPDATE_DEFAULTS.monitorNs / NS_PER_MS);
+  const ranWell = tasks.findLast((task) => hasRunLong(task, nowMs));
   if (ranWell !== undefined) return ranWell.specVersion;
   return tasks.some(hasFailed) ? NONE : (tasks[0]?.specVersion ?? previousVersion(state));
 }
 
 function hasFailed({ status }: Task): boolean {
   return status.state === TaskState.Failed || status.state === TaskState.Rejected;
+}
+
+/** Whether a task has run for the default monitor period. */
+export function hasRunLong(task: Task, nowMs: number): boolean {
+  return ranMs(task, nowMs) >= UPDATE_DEFAULTS.monitorNs / NS_PER_MS;
 }
 
 function ranMs(task: Task, nowMs: number): number {

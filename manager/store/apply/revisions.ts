@@ -59,7 +59,7 @@ function nextNumber({ tables }: Writer, spec: ServiceSpec, replaced: Service | u
 
 /**
  * Returns the number of the stack's deployment that a new spec belongs to. A new deployment begins if the last one has
- * ended or has already changed this service.
+ * ended, has already changed this service, or is a stored one, whose controller numbers its revisions itself.
  */
 function maybeDeployment(
   { tables, atMs }: Writer,
@@ -73,6 +73,8 @@ function maybeDeployment(
     .filter((service) => service.spec.labels?.[STACK_LABEL] === stack)
     .flatMap((service) => tables.revisionsOf(service.id).at(-1) ?? []);
   const last = Math.max(0, ...newest.map(({ deployment = 0 }) => deployment));
+  const stored = tables.deployments.byStack(stack).at(-1)?.number;
+  if (stored !== undefined && stored >= last) return { deployment: stored + 1 };
   const its = newest.filter(({ deployment }) => deployment === last);
   const hasEnded = its.every(({ createdAtMs }) => atMs - createdAtMs > DEPLOYMENT_PAUSE_MS_MAX);
   const isRepeated = its.some(({ serviceId }) => serviceId === id);

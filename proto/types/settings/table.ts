@@ -193,7 +193,7 @@ export const SERVICE_SETTINGS = {
   dependsOn: {
     label: 'shoal.depends-on',
     type: types.DEPENDENCIES,
-    help: 'The first tasks of the service, and each run of a job, wait for these services.',
+    help: 'The first tasks of the service, its updates and each run of a job wait for these services.',
     since: '0.3.0',
   },
   deployRun: {

@@ -1,5 +1,6 @@
 import test from 'ava';
-import type { DeploymentView, RevisionView } from '#manager/api/revisions/revisions.ts';
+import type { RevisionView } from '#manager/api/revisions/revisions.ts';
+import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { ApiLab, web } from './lab.ts';
@@ -92,8 +93,25 @@ test('stacks: changes that follow each other closely are one deployment, and a r
     ['web:1', 'api:1', 'db:1', 'cache:1'],
   );
   t.is((await deployments()).at(-1), '4 shop_api shop_web');
-  await lab.call('POST', '/shoal/stacks/shop/rollback');
+  await lab.call('POST', '/shoal/stacks/shop/rollback?deployment=3');
   t.is(imageOf(lab, 'shop_api'), 'api:3');
+});
+
+test('stacks: a dry run plans the rollback, and a repeated request stores it once', async (t) => {
+  await using lab = await openLab();
+  const id = await lab.create(part('web', 'web:1'));
+  await update(lab, part('web', 'web:2'));
+  const { version } = lab.view;
+  const plan = await lab.call('POST', '/shoal/stacks/shop/rollback?dry-run=1');
+  t.like(plan.body, { Restores: 1, Unchanged: false, Fields: { shop_web: [{ Added: ['web:1'] }] } });
+  t.is(lab.view.version, version);
+  for (let count = 0; count < 2; count++) {
+    const { body } = await lab.call('POST', '/shoal/stacks/shop/rollback?request-id=a');
+    t.deepEqual(body, { Services: [id], Restores: 1, Deployment: 3, Warnings: [] });
+  }
+  const { body } = await lab.get('/shoal/stacks/shop/deployments');
+  t.like(body, [{ Result: 'succeeded' }, { Deployment: 2 }, { Restores: 1, Stage: 'updating' }]);
+  t.is((body as unknown[]).length, 3);
 });
 
 test('stacks: an unknown stack or deployment is refused', async (t) => {

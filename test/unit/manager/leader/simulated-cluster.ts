@@ -175,7 +175,7 @@ export class SimulatedCluster {
     for (let passes = 0; passes < STEPS_MAX; passes++) {
       // As after a report of a manager.
       this.#work.add('stopping');
-      const draft = this.#draft();
+      const draft = this.draft();
       const scope = this.#work.take(draft, this.nowMs);
       const result = this.#pass(draft, scope);
       this.#work.passEnded(draft, scope, result);
@@ -184,7 +184,7 @@ export class SimulatedCluster {
       all.push(...changes);
       if (changes.length > 0 || !this.#work.isEmpty) continue;
       // A pass over the whole cluster must not find anything that the smaller scopes missed.
-      const missed = this.#pass(this.#draft(), wholeCluster(this.view));
+      const missed = this.#pass(this.draft(), wholeCluster(this.view));
       assert(missed.changes.length === 0, `a partial scope missed ${JSON.stringify(missed.changes)}`);
       assert(missed.requeueAtMs >= this.requeueAtMs, 'no partial scope missed a requeue time');
       checkUsageCounters(this.#usage, this.view);
@@ -194,7 +194,7 @@ export class SimulatedCluster {
     throw new Error(`controllers still plan changes after ${STEPS_MAX} passes`);
   }
 
-  #draft(): Draft {
+  draft(): Draft {
     return new TablesDraft(this.#tables.copy(), this.#version, this.nowMs);
   }
 
@@ -208,7 +208,7 @@ export class SimulatedCluster {
       ...(this.#scaleAdvice && { scaleAdvice: this.#scaleAdvice }),
       ...(this.loads && { loads: this.loads }),
     };
-    checkSkippedSlots(() => this.#draft(), context);
+    checkSkippedSlots(() => this.draft(), context);
     const result = reconcile(RECONCILE_OPTS, draft, context, fail);
     assert(result.outcome !== 'endless', 'the controllers converge');
     const rolledBack = new Set<ServiceId>();

@@ -1,5 +1,4 @@
 import { specUpdateChanges } from '#manager/control/services.ts';
-import type { ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { SimulatedCluster } from '../../leader/simulated-cluster.ts';
@@ -57,8 +56,8 @@ export class DeployedStack {
   /** Returns the images of the running tasks of a service on nodes that are up. */
   running(name: string): string[] {
     const { sim } = this;
-    return sim
-      .running(`service-shop_${name}` as ServiceId)
+    const id = sim.view.services.byName(`shop_${name}`)?.id;
+    return (id === undefined ? [] : sim.running(id))
       .filter(({ nodeId }) => nodeId && sim.view.nodes.get(nodeId)?.status.state === 'ready')
       .map((task) => sim.imageOf(task));
   }
