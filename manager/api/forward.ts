@@ -118,7 +118,9 @@ export function controlService(
     async call(call, { signal, peer }) {
       requireLeadership();
       const caller = call.caller === '' ? ADMINISTRATOR : { name: call.caller };
-      const reply = await callApi(api, { ...call, caller, forwardedBy: peer?.nodeId ?? '' }, signal);
+      // An empty body is not on the wire. The decoded message inherits a default, which a spread would drop.
+      const body = Buffer.from(call.body);
+      const reply = await callApi(api, { ...call, body, caller, forwardedBy: peer?.nodeId ?? '' }, signal);
       // If leadership was lost, nothing was changed, and the other manager can try the new leader.
       if (reply.status === FAILURES.UNAVAILABLE.http) requireLeadership();
       return reply;

@@ -13,7 +13,7 @@ stack file. [Services](services.md), [updates](updates.md), [networking](network
   \`docker info\` has it too: on a manager for services, nodes and the swarm, and on each node for its volumes.
 - On a service or its containers, such a label is refused if it starts with \`shoal.network.\`, \`shoal.placement.\`, \`shoal.update.\`,
   \`shoal.autoscale.\`, \`shoal.schedule\` or \`shoal.depends-on\`.
-- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](nodes.md)), and \`shoal.version-of\` on rotated secrets and configs.
+- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](nodes.md)), and \`shoal.version-of\` on the other versions of a secret or config.
 `;
 
 /** Returns docs/labels.md: every label that is a setting. */

@@ -24,33 +24,47 @@ export function prepareVersions(
   kind: SecretOrConfigKind,
   specs: readonly SecretOrConfigSpec[],
 ): Versions {
+  const own = [...draft.view[`${kind}s`].all()].filter(({ spec }) => ownerOf(spec) === draft.stack);
+  const files = { kind, own, requested: new Set(specs.map(({ name }) => name)) };
+  const versions = new Map<string, SecretOrConfigId>();
+  for (const spec of specs) {
+    const key = `${kind}s.${shortName(draft.stack, spec.name)}`;
+    const id = draft.findings.attempt({ key }, () => prepareVersion(draft, files, spec));
+    if (id !== undefined) versions.set(spec.name, id);
+  }
+  return versions;
+}
+
+/** The secrets, or the configs, of a stack. */
+interface StackFiles {
+  readonly kind: SecretOrConfigKind;
+  /** All stored versions. */
+  readonly own: readonly SecretOrConfig[];
+  /** The names in the request, which a new version must not take. */
+  readonly requested: ReadonlySet<string>;
+}
+
+function prepareVersion(
+  draft: StackDraft,
+  { kind, own, requested }: StackFiles,
+  spec: SecretOrConfigSpec,
+): SecretOrConfigId {
+  checkSecretOrConfigSpec(kind, spec);
   const table = draft.view[`${kind}s`];
-  const own = [...table.all()].filter(({ spec }) => ownerOf(spec) === draft.stack);
-  const requested = new Set(specs.map(({ name }) => name));
-  const isTaken = (name: string): boolean =>
-    requested.has(name) || draft.view[`${kind}s`].byName(name) !== undefined;
-  const prepare = (spec: SecretOrConfigSpec): SecretOrConfigId => {
-    checkSecretOrConfigSpec(kind, spec);
-    const current = draft.view[`${kind}s`].byName(spec.name);
-    if (current !== undefined) checkOwner(kind, current, draft.stack);
-    const versions = [...(current ? [current] : []), ...own.filter((each) => answersToName(each, spec.name))];
-    const found = versions.find((each) => hasSameContent(each.spec, spec));
-    const id = found?.id ?? newId<'secret or config'>(draft.random);
-    const hasName = found === undefined ? current === undefined : found === current;
-    const stored = hasName ? spec : asOtherVersion(spec, isTaken);
-    // Labels reach no task, so other labels need no new version.
-    if (found === undefined || !sameValue(found.spec.labels, stored.labels))
-      addChange(draft, putSecretOrConfig(kind, id, { ...stored, name: found?.spec.name ?? stored.name }));
-    return id;
-  };
-  return new Map(
-    specs.flatMap((spec) => {
-      const id = draft.findings.attempt({ key: `${kind}s.${shortName(draft.stack, spec.name)}` }, () =>
-        prepare(spec),
-      );
-      return id === undefined ? [] : [[spec.name, id] as const];
-    }),
-  );
+  const current = table.byName(spec.name);
+  if (current !== undefined) checkOwner(kind, current, draft.stack);
+  const isWanted = (each?: SecretOrConfig): boolean =>
+    each !== undefined && answersToName(each, spec.name) && hasSameContent(each.spec, spec);
+  const found = isWanted(current) ? current : own.find(isWanted);
+  const id = found?.id ?? newId<'secret or config'>(draft.random);
+  // Either this is the current version, or there is none at all. Other versions get the name when the deployment succeeds.
+  const hasName = found === current;
+  const isTaken = (name: string): boolean => requested.has(name) || table.byName(name) !== undefined;
+  const stored = hasName ? spec : asOtherVersion(spec, isTaken);
+  // Labels reach no task, so other labels need no new version.
+  if (found === undefined || !sameValue(found.spec.labels, stored.labels))
+    addChange(draft, putSecretOrConfig(kind, id, { ...stored, name: found?.spec.name ?? stored.name }));
+  return id;
 }
 
 function checkOwner(kind: SecretOrConfigKind, { spec }: SecretOrConfig, stack: string): void {

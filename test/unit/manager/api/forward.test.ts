@@ -3,6 +3,7 @@ import { controlService } from '#manager/api/forward.ts';
 import type { Leadership } from '#manager/consensus/consensus.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { HttpCall } from '#proto/gen/shoal.ts';
+import { decode, encode } from '#proto/rpc/codec.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -192,6 +193,13 @@ test('forwarded request: is not forwarded again', async (t) => {
   const answer = await callRoutes(lab.api.routes, { ...call, forwardedBy: 'other' });
   t.is(answer.status, 503);
   t.deepEqual(calls, []);
+});
+
+test('forwarded request: an empty body is refused as invalid JSON', async (t) => {
+  await using lab = await ApiLab.open();
+  const call = decode('HttpCall', encode('HttpCall', { method: 'POST', target: '/services/create' }));
+  const info = { peerAddr: 'x', signal: new AbortController().signal };
+  t.like(await controlService(lab.manager, lab.api).call(call, info), { status: 400 });
 });
 
 test('follower: refuses forwarded requests and names the leader', async (t) => {

@@ -1,5 +1,6 @@
 import test from 'ava';
 import type { DeploymentStatusView } from '#manager/api/deployments/json.ts';
+import fc from '#test/support/fast-check.ts';
 import { DIGEST } from '../lab.ts';
 import { file, StackLab, secretReference, service } from './stack-lab.ts';
 
@@ -68,6 +69,32 @@ test('submit: values out of bounds are refused', async (t) => {
     t.is((await lab.submit({ ...WEB, ...change })).status, 400, Object.keys(change).join());
   t.is((await lab.submit(WEB, 'a%20b')).status, 400);
   t.is(lab.view.deployments.size, 0);
+});
+
+test('plan: any JSON in place of a field is answered or refused as bad input', async (t) => {
+  await using lab = await StackLab.open();
+  const value = fc.jsonValue({ maxDepth: 2 });
+  const ofBody = fc.constantFrom(
+    'Services',
+    'Networks',
+    'Secrets',
+    'Configs',
+    'RegistryAuth',
+    'Observe',
+    'Message',
+  );
+  const ofService = fc.constantFrom('Name', 'Labels', 'Mode', 'TaskTemplate', 'EndpointSpec', 'UpdateConfig');
+  const request = fc.oneof(
+    fc
+      .tuple(ofBody, fc.oneof(value, fc.array(value, { maxLength: 2 })))
+      .map(([key, json]) => ({ ...WEB, [key]: json })),
+    fc.tuple(ofService, value).map(([key, json]) => ({ Services: [service('web', { [key]: json })] })),
+  );
+  const isAnswered = async (body: object): Promise<void> => {
+    const reply = await lab.api.call('POST', '/shoal/stacks/shop/plan', body);
+    t.true([200, 400].includes(reply.status), JSON.stringify([body, reply]));
+  };
+  await fc.assert(fc.asyncProperty(request, isAnswered), { numRuns: 100 });
 });
 
 test('abort: marks one unfinished deployment or all, and is refused if there is none', async (t) => {
