@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { DeploymentStatusView, StackView } from '#manager/api/deployments/json.ts';
+import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
 import { clientFor, errorText } from '../context.ts';
 import { humanAge, printJson, printTable } from '../output.ts';
 import { requireManager } from './manager-check.ts';
@@ -36,6 +37,25 @@ export async function listStacks({ json }: Opts, command: Command): Promise<void
 
 function ago(time: string): string {
   return `${humanAge(Date.parse(time), Date.now())} ago`;
+}
+
+export async function showHistory(name: string, { json }: Opts, command: Command): Promise<void> {
+  const stack = new StackClient(name, clientFor(command));
+  const deployments = await stack.call<readonly DeploymentView[]>('GET', 'deployments');
+  if (json) return printJson(deployments);
+  printTable(['DEPLOYMENT', 'ENDED', 'RESULT', 'NOTE', 'CHANGED'], deployments.map(historyRow).reverse());
+}
+
+function historyRow(view: DeploymentView): string[] {
+  const { Deployment, EndedAt, Result, Stage, Restores, Changed } = view;
+  const restores = Restores === undefined ? '' : `rollback to ${Restores}`;
+  return [
+    String(Deployment),
+    Result === undefined && Stage !== undefined ? '' : ago(EndedAt),
+    Result ?? Stage ?? '',
+    [restores, noteOf(view)].filter(Boolean).join(' '),
+    Changed.map(({ Service, Revision }) => `${Service} (revision ${Revision})`).join(', '),
+  ];
 }
 
 export async function showStatus(

@@ -4,7 +4,6 @@ import { NS_PER_MS, parseDuration } from '#proto/base/duration.ts';
 import { collectValues } from '../context.ts';
 import { parseWhole } from '../option-values.ts';
 import { planStackDeploy } from '../plan/plan.ts';
-import { addStackRevisions } from '../revisions/stack-revisions.ts';
 import type { DeployOpts } from './deploy.ts';
 
 /* The actions are loaded on demand, so that other commands do not wait for the translation of Compose files. */
@@ -84,7 +83,20 @@ export function stackCommand(): Command {
     .argument('[deployment]', 'only the one with this number', parseWhole)
     .option('-d, --detach', 'do not wait until the services have gone back', false)
     .action(async (...args: StackArguments) => (await actions()).abortDeployments(...args));
-  addStackRevisions(stack);
+  stack
+    .command('history <stack>')
+    .description('List the deployments of a stack with their results')
+    .option(...json)
+    .action(async (name: string, opts: { json: boolean }, command: Command) =>
+      (await actions()).showHistory(name, opts, command),
+    );
+  stack
+    .command('rollback <stack>')
+    .description('Restore the services of an earlier deployment')
+    .argument('[deployment]', 'its number; by default the last good one before the current state', parseWhole)
+    .option('-d, --detach', 'do not wait until the services have converged', false)
+    .option('--dry-run', 'show what would change, and change nothing', false)
+    .action(async (...args: StackArguments) => (await import('./rollback.ts')).rollBackStack(...args));
   return stack;
 }
 
