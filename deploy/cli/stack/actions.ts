@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { DeploymentStatusView, StackView } from '#manager/api/deployments/json.ts';
+import type { AbortedView, DeploymentStatusView, StackView } from '#manager/api/deployments/json.ts';
 import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
 import { clientFor, errorText } from '../context.ts';
 import { humanAge, printJson, printTable } from '../output.ts';
@@ -8,7 +8,7 @@ import { isRefusal } from './retry.ts';
 import { isUnknownRoute, StackClient, tooOld } from './stack-client.ts';
 import { noteOf, outcomeLines, serviceRow } from './status-text.ts';
 import { harmless } from './terminal.ts';
-import { EXIT, exitWith, watchDeployment, watchModules, withLog } from './watch.ts';
+import { EXIT, exitWith, type WatchModules, watchDeployment, watchModules, withLog } from './watch.ts';
 
 /* The commands below `shoal stack` that read, wait or abort. */
 
@@ -69,6 +69,7 @@ export async function showStatus(
     await modules.stack.call<DeploymentStatusView>('GET', `deployments/${number ?? 'last'}`),
     modules,
   );
+  if (number === undefined) await maybeNoteLaterChanges(status, modules);
   if (opts.json) return printJson(status);
   const note = noteOf(status);
   modules.out.print([
@@ -76,7 +77,11 @@ export async function showStatus(
     `Started ${ago(status.CreatedAt).toLowerCase()}${note && `: ${note}`}`,
     '',
   ]);
-  const rows = status.Services.map(serviceRow).map((row) => [row.name, row.state, harmless(row.detail)]);
+  const rows = status.Services.map(serviceRow).map((row) => [
+    row.name,
+    row.state,
+    harmless([row.detail, row.activity].filter(Boolean).join('  ')),
+  ]);
   printTable(['SERVICE', 'STATE', 'TASKS'], rows);
 }
 
@@ -89,19 +94,36 @@ export function waitForDeployment(
   return exitWith(async () => {
     const client = clientFor(command);
     const modules = watchModules(new StackClient(name, client), opts);
-    let found: number;
+    let found: DeploymentStatusView;
     try {
       await requireManager(client);
-      found = (await modules.stack.status(number ?? 'last', undefined)).Deployment;
+      found = await modules.stack.status(number ?? 'last', undefined);
+      if (number === undefined) await maybeNoteLaterChanges(found, modules);
     } catch (error) {
       if (isRefusal(error)) throw error;
       modules.errors.print([errorText(error), 'The outcome of the deployment is unknown.']);
       return EXIT.unknown;
     }
-    const { exitCode, status } = await watchDeployment(found, modules);
+    const { exitCode, status } = await watchDeployment(found.Deployment, modules);
     if (opts.json && status) printJson(status);
     return exitCode;
   });
+}
+
+/** Only deployments of `shoal deploy` and rollbacks have a status, so the newest of them may not be how the stack runs. */
+async function maybeNoteLaterChanges(
+  { Deployment, Result }: DeploymentStatusView,
+  { stack, errors }: WatchModules,
+): Promise<void> {
+  if (Result === undefined) return;
+  const newest = (await stack.ask<readonly DeploymentView[]>('GET', 'deployments')).at(-1);
+  if (newest !== undefined && newest.Deployment > Deployment)
+    errors.print(
+      [
+        `Warning: other commands have changed the stack since deployment ${Deployment}: see "shoal stack history ${stack.name}"`,
+      ],
+      'yellow',
+    );
 }
 
 /** The exit status is 0 if the services are as they were before the deployments. */
@@ -114,11 +136,7 @@ export function abortDeployments(
   return exitWith(async () => {
     const modules = watchModules(new StackClient(name, clientFor(command)), opts);
     const query = number === undefined ? {} : { deployment: String(number) };
-    const { Deployments } = await modules.stack.call<{ readonly Deployments: readonly number[] }>(
-      'POST',
-      'abort',
-      { query },
-    );
+    const { Deployments } = await modules.stack.call<AbortedView>('POST', 'abort', { query });
     modules.out.print([`Aborting deployment ${Deployments.join(', ')} of ${name}`], 'bold');
     if (opts.detach) return 0;
     for (const each of Deployments) {

@@ -6,6 +6,8 @@ export interface Row {
   readonly name: string;
   readonly state: string;
   readonly detail: string;
+  /** What it does or waits for just now. A log shows this only if the state lasts. */
+  readonly activity?: string;
   readonly color?: 'green' | 'red' | 'yellow' | 'dim';
 }
 
@@ -27,8 +29,8 @@ const STATE_CHARS = 10;
 
 function linesOf(rows: readonly Row[]): string[] {
   const width = Math.max(0, ...rows.map(({ name }) => name.length));
-  return rows.map(
-    ({ name, state, detail }) => `  ${name.padEnd(width)}  ${state.padEnd(STATE_CHARS)}  ${detail}`,
+  return rows.map(({ name, state, detail, activity }) =>
+    ['', name.padEnd(width), state.padEnd(STATE_CHARS), ...[detail, activity].filter(Boolean)].join('  '),
   );
 }
 
@@ -49,25 +51,38 @@ function liveBoard(terminal: Terminal): Board {
   };
 }
 
-/** Prints a row at once when its state changes, and with a delay when only its detail does. */
+interface PlainLine {
+  readonly name: string;
+  readonly state: string;
+  readonly short: string;
+  readonly full: string;
+}
+
+/** Prints a row at once when its state changes, and with a delay when only the rest does. */
 function plainBoard(terminal: Terminal): Board {
-  const printed = new Map<string, { readonly state: string; readonly line: string; readonly atMs: number }>();
-  let current: { readonly name: string; readonly state: string; readonly line: string }[] = [];
+  const printed = new Map<string, { readonly state: string; readonly text: string; readonly atMs: number }>();
+  let current: PlainLine[] = [];
   const printChanges = (): void => {
     const atMs = performance.now();
-    for (const { name, state, line } of current) {
+    for (const { name, state, short, full } of current) {
       const last = printed.get(name);
-      if (last?.state === state && (last.line === line || atMs - last.atMs < DETAIL_EVERY_MS)) continue;
-      terminal.print([line]);
-      printed.set(name, { state, line, atMs });
+      if (last?.state === state && (last.text === full || atMs - last.atMs < DETAIL_EVERY_MS)) continue;
+      const text = last?.state === state ? full : short;
+      terminal.print([text]);
+      printed.set(name, { state, text, atMs });
     }
   };
   const timer = setInterval(printChanges, DETAIL_EVERY_MS).unref();
   return {
     show(rows, footer) {
-      const lines = linesOf(rows);
-      current = rows.map(({ name, state }, index) => ({ name, state, line: lines[index] ?? '' }));
-      if (footer) current.push({ name: '', state: footer, line: footer });
+      const [short, full] = [linesOf(rows.map((row) => ({ ...row, activity: '' }))), linesOf(rows)];
+      current = rows.map(({ name, state }, at) => ({
+        name,
+        state,
+        short: short[at] ?? '',
+        full: full[at] ?? '',
+      }));
+      if (footer) current.push({ name: '', state: footer, short: footer, full: footer });
       printChanges();
     },
     [Symbol.dispose]: () => clearInterval(timer),

@@ -8,7 +8,7 @@ import type {
 } from '#manager/api/deployments/json.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import { type LoadedStack, loadStack } from '../compose/load.ts';
-import { addressFor, clientFor } from '../context.ts';
+import { addressFor, clientFor, errorText } from '../context.ts';
 import { printJson } from '../output.ts';
 import { openBoard } from './board.ts';
 import type { BuildOrder } from './build/build-order.ts';
@@ -65,24 +65,27 @@ interface RunOutcome extends Outcome {
 /** `shoal deploy`: reads the files, checks, builds, shows the plan, asks, submits and watches. Sets the exit status. */
 export function deploy(name: string | undefined, opts: DeployOpts, command: Command): Promise<void> {
   return exitWith(async () => {
-    const client = clientFor(command);
-    const checked = requireManager(client);
-    // An error in the files comes first: it needs no daemon.
-    checked.catch(() => undefined);
-    const loaded = await load(name, opts);
-    await checked;
-    const modules = watchModules(new StackClient(loaded.name, client), opts);
-    const run = {
-      ...modules,
-      opts,
-      loaded,
-      address: addressFor(command).address,
-      warnings: new Set<string>(),
-    };
-    const outcome = await carryOut(run);
-    if (opts.json) printJson(reportOf(run, outcome));
-    return outcome.exitCode;
+    try {
+      const run = await openRun(name, opts, command);
+      const outcome = await carryOut(run);
+      if (opts.json) printJson(reportOf(run, outcome));
+      return outcome.exitCode;
+    } catch (error) {
+      if (opts.json) printJson({ Problems: [{ Message: errorText(error) }] });
+      throw error;
+    }
   });
+}
+
+async function openRun(name: string | undefined, opts: DeployOpts, command: Command): Promise<Run> {
+  const client = clientFor(command);
+  const checked = requireManager(client);
+  // An error in the files comes first: it needs no daemon.
+  checked.catch(() => undefined);
+  const loaded = await load(name, opts);
+  await checked;
+  const modules = watchModules(new StackClient(loaded.name, client), opts);
+  return { ...modules, opts, loaded, address: addressFor(command).address, warnings: new Set() };
 }
 
 function load(name: string | undefined, opts: DeployOpts): Promise<LoadedStack> {
@@ -98,12 +101,17 @@ function load(name: string | undefined, opts: DeployOpts): Promise<LoadedStack> 
   });
 }
 
-function reportOf({ loaded, warnings }: Run, { plan, problems = [], number, status }: RunOutcome): object {
+function reportOf(
+  { loaded, warnings, opts }: Run,
+  { plan, problems = [], number, status }: RunOutcome,
+): object {
   const Builds = loaded.builds.map(({ fullName }) => fullName);
   return {
     Stack: loaded.name,
     Builds,
     ...plan,
+    // Without a build it is unknown whether an image changes.
+    ...(opts.dryRun && Builds.length > 0 && { Unchanged: false }),
     Problems: problems,
     Warnings: [...warnings],
     Deployment: number,
@@ -219,7 +227,7 @@ function showDryRun({ out, stack, loaded, opts }: Run, plan: StackPlanView): voi
   else out.print([built === '' ? `${stack.name} is up to date. Nothing changes.` : 'No setting changes.']);
   if (built !== '')
     out.print([
-      `Not built: ${built}. A deployment builds first, and replaces the tasks of each image that has changed.`,
+      `Not built: ${built}. If an image has changed, a deployment also replaces its tasks, or runs its job.`,
     ]);
 }
 

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import type { StackPlanView } from '#manager/api/deployments/json.ts';
+import type { RollbackPlanView, StackRollbackView } from '#manager/api/revisions/stack-history.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
@@ -14,12 +14,8 @@ interface RollbackOpts {
   readonly dryRun?: boolean;
 }
 
-/** The reply of POST /shoal/stacks/{name}/rollback. While a manager runs 0.3.0, it has no deployment to watch. */
-interface RollbackReply {
-  readonly Services: readonly string[];
-  readonly Deployment?: number;
-  readonly Warnings?: readonly string[];
-}
+/** Release 0.3.0 replies only with `Services`. */
+type RollbackReply = Pick<StackRollbackView, 'Services'> & Partial<StackRollbackView>;
 
 const UNCHANGED = 'Every service has the spec of that deployment already.';
 
@@ -73,7 +69,7 @@ async function plansRollbacks(client: EngineClient): Promise<boolean> {
 /** Prints what a rollback changes, and returns the number of the deployment that it restores. Throws its problems. */
 async function showPlan(number: number | undefined, { stack, out }: WatchModules): Promise<number> {
   const query = { ...deploymentQuery(number), 'dry-run': '1' };
-  const plan = await stack.ask<StackPlanView & { readonly Restores: number }>('POST', 'rollback', { query });
+  const plan = await stack.ask<RollbackPlanView>('POST', 'rollback', { query });
   if (plan.Problems.length > 0) throw new Error(plan.Problems.map(formatProblem).join('\n'));
   const title = `Rollback of ${stack.name} to deployment ${plan.Restores}`;
   if (plan.Unchanged) out.print([`${title}: nothing changes.`]);

@@ -12,7 +12,9 @@ export interface StatusReport extends DeploymentStatusView {
   readonly Log?: readonly string[];
 }
 
-const STEPS: Readonly<Record<ServiceProgressView['Step'], Pick<Row, 'state' | 'color'>>> = {
+type Step = ServiceProgressView['Step'];
+
+const STEPS: Readonly<Record<Step, Pick<Row, 'state' | 'color'>>> = {
   unchanged: { state: 'unchanged', color: 'dim' },
   waiting: { state: 'waiting', color: 'dim' },
   fetching: { state: 'fetching' },
@@ -26,11 +28,16 @@ const STEPS: Readonly<Record<ServiceProgressView['Step'], Pick<Row, 'state' | 'c
 };
 
 /** In these steps the numbers of tasks say nothing. */
-const UNCOUNTED: readonly ServiceProgressView['Step'][] = ['waiting', 'fetching', 'failed', 'removed'];
+const UNCOUNTED: readonly Step[] = ['waiting', 'fetching', 'failed', 'removed'];
+
+/** In these steps the detail changes with every state of a task. */
+const PASSING: readonly Step[] = ['fetching', 'updating', 'running-job', 'going-back'];
 
 export function serviceRow({ Name, Step, Ready, Desired, Detail }: ServiceProgressView): Row {
   const count = UNCOUNTED.includes(Step) || Desired === 0 ? '' : `${Ready}/${Desired}`;
-  return { name: Name, ...STEPS[Step], detail: [count, Detail].filter(Boolean).join('  ') };
+  const row = { name: Name, ...STEPS[Step] };
+  if (PASSING.includes(Step)) return { ...row, detail: count, activity: Detail ?? '' };
+  return { ...row, detail: [count, Detail].filter(Boolean).join('  ') };
 }
 
 /** Returns how a deployment has ended. After a failure: its cause, the task's last lines, and what went back. */

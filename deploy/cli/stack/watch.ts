@@ -78,7 +78,7 @@ export async function watchDeployment(number: number, modules: WatchModules): Pr
       errors.print([
         `Detached. Deployment ${number} continues.`,
         `  Follow it:  ${follow}`,
-        `  Undo it:    shoal stack abort ${stack.name}`,
+        `  Undo it:    shoal stack abort ${stack.name} ${number}`,
       ]);
       return { exitCode: EXIT.interrupted };
     }
@@ -111,7 +111,9 @@ async function untilEnded(
 /** A log gets the summary only in the stages in which no row says what happens. */
 function footerOf({ Result, Stage, Summary }: DeploymentStatusView, out: Terminal): string | undefined {
   const isNeeded = out.isLive || Stage === 'waiting' || Stage === 'observing';
-  return Result === undefined && isNeeded ? Summary : undefined;
+  return Result === undefined && isNeeded
+    ? `${Summary.charAt(0).toUpperCase()}${Summary.slice(1)}.`
+    : undefined;
 }
 
 /** Adds the lines of the failed task. If they cannot be read, the failure is still reported. */

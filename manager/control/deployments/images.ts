@@ -1,8 +1,9 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
+import { sameValue } from '../../store/same.ts';
 import type { StoreView } from '../../store/view.ts';
-import { parseImageName } from '../image-name.ts';
+import { parseImageName, pinnedName } from '../image-name.ts';
 import { type ImageResolver, type PinModules, pinExistingImage } from '../image-pin.ts';
 import { withAuth } from '../registry-auth.ts';
 import { Findings } from './problems.ts';
@@ -27,7 +28,7 @@ export async function withPinnedImages(
     const named = view.services.byName(requested.name);
     const before = named && ownerOf(named.spec) === request.stack ? named : undefined;
     const spec = withAuth(requested, requested.task.container.registryAuth ?? keptAuth(before, requested));
-    if (request.unbuilt.includes(spec.name)) return { spec };
+    if (request.unbuilt.includes(spec.name)) return { spec: withLastBuild(spec, before) };
     try {
       const { task, warnings } = await pinExistingImage(before, spec.task, shared, signal, pin);
       findings.warnings.push(...warnings);
@@ -46,6 +47,20 @@ export async function withPinnedImages(
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],
   };
+}
+
+/** Returns the spec with the digest that the service runs under the same tag, so that a plan shows only changes that are certain. */
+function withLastBuild(spec: ServiceSpec, before: Service | undefined): ServiceSpec {
+  if (
+    before === undefined ||
+    !sameValue(before.spec.task.placement?.platforms, spec.task.placement?.platforms)
+  )
+    return spec;
+  const { container, pinned } = before.spec.task;
+  const [name, digest] = [parseImageName(spec.task.container.image), parseImageName(container.image)?.digest];
+  if (name === undefined || digest === undefined || pinnedName(name, digest) !== container.image) return spec;
+  const task = { ...spec.task, container: { ...spec.task.container, image: container.image } };
+  return { ...spec, task: { ...task, ...(pinned && { pinned }) } };
 }
 
 function notFound({ task }: ServiceSpec, error: unknown): string {

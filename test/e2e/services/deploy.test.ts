@@ -107,6 +107,7 @@ async function checkFirstDeployment(
     Unchanged: true,
     Builds: ['shop_migrate', 'shop_web'],
   });
+  t.regex(succeeded(t, await deploy('--dry-run')), /^No setting changes\.\nNot built: migrate, web\./);
   t.deepEqual(await tasks('shop'), before);
 }
 

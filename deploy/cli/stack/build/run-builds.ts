@@ -90,7 +90,8 @@ type BuildState = keyof typeof COLORS;
 
 function rowOf(recipe: Recipe, state: BuildState, detail = ''): Row {
   const color = COLORS[state];
-  return { name: nameOf(recipe), state, detail, ...(color && { color }) };
+  const texts = state === 'building' ? { detail: '', activity: detail } : { detail };
+  return { name: nameOf(recipe), state, ...texts, ...(color && { color }) };
 }
 
 function withDigest(image: string, digest: string): string {
