@@ -3,6 +3,7 @@ import type { AbortedView, DeploymentStatusView, StackView } from '#manager/api/
 import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
 import { clientFor, errorText } from '../context.ts';
 import { humanAge, printJson, printTable } from '../output.ts';
+import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
 import { isRefusal } from './retry.ts';
 import { isUnknownRoute, StackClient, tooOld } from './stack-client.ts';
@@ -104,7 +105,8 @@ export function waitForDeployment(
       modules.errors.print([errorText(error), 'The outcome of the deployment is unknown.']);
       return EXIT.unknown;
     }
-    const { exitCode, status } = await watchDeployment(found.Deployment, modules);
+    using interrupt = catchInterrupt();
+    const { exitCode, status } = await watchDeployment(found.Deployment, modules, interrupt.signal);
     if (opts.json && status) printJson(status);
     return exitCode;
   });
@@ -139,8 +141,9 @@ export function abortDeployments(
     const { Deployments } = await modules.stack.call<AbortedView>('POST', 'abort', { query });
     modules.out.print([`Aborting deployment ${Deployments.join(', ')} of ${name}`], 'bold');
     if (opts.detach) return 0;
+    using interrupt = catchInterrupt();
     for (const each of Deployments) {
-      const { exitCode } = await watchDeployment(each, modules);
+      const { exitCode } = await watchDeployment(each, modules, interrupt.signal);
       if (exitCode !== EXIT.notDeployed) return exitCode === EXIT.deployed ? 1 : exitCode;
     }
     return 0;

@@ -8,6 +8,8 @@ export interface Row {
   readonly detail: string;
   /** What it does or waits for just now. A log shows this only if the state lasts. */
   readonly activity?: string;
+  /** Whether the state often passes at once. A log then shows the row only if it lasts. */
+  readonly isBrief?: boolean;
   readonly color?: 'green' | 'red' | 'yellow' | 'dim';
 }
 
@@ -54,6 +56,7 @@ function liveBoard(terminal: Terminal): Board {
 interface PlainLine {
   readonly name: string;
   readonly state: string;
+  /** For a new state; empty if that is not printed at once. */
   readonly short: string;
   readonly full: string;
 }
@@ -68,7 +71,7 @@ function plainBoard(terminal: Terminal): Board {
       const last = printed.get(name);
       if (last?.state === state && (last.text === full || atMs - last.atMs < DETAIL_EVERY_MS)) continue;
       const text = last?.state === state ? full : short;
-      terminal.print([text]);
+      if (text !== '') terminal.print([text]);
       printed.set(name, { state, text, atMs });
     }
   };
@@ -76,10 +79,10 @@ function plainBoard(terminal: Terminal): Board {
   return {
     show(rows, footer) {
       const [short, full] = [linesOf(rows.map((row) => ({ ...row, activity: '' }))), linesOf(rows)];
-      current = rows.map(({ name, state }, at) => ({
+      current = rows.map(({ name, state, isBrief }, at) => ({
         name,
         state,
-        short: short[at] ?? '',
+        short: isBrief ? '' : (short[at] ?? ''),
         full: full[at] ?? '',
       }));
       if (footer) current.push({ name: '', state: footer, short: footer, full: footer });

@@ -232,15 +232,17 @@ function showDryRun({ out, stack, loaded, opts }: Run, plan: StackPlanView): voi
 }
 
 async function submit(run: Run, request: DeploymentRequest): Promise<Outcome> {
+  using interrupt = catchInterrupt();
   const body = { ...request, RequestID: randomUUID() };
   const sent = await submitChange(
     (wait) => run.stack.submit<SubmittedView>('deployments', { body }, wait),
     run,
+    interrupt.signal,
   );
   if (!('reply' in sent)) return sent;
   const { Deployment, Warnings } = sent.reply;
   warn(run, Warnings);
-  if (Deployment !== undefined) return followDeployment(Deployment, run.opts, run);
+  if (Deployment !== undefined) return followDeployment(Deployment, run.opts, run, interrupt.signal);
   run.out.print([`${run.stack.name} is up to date. Nothing changes.`]);
   return { exitCode: EXIT.deployed };
 }

@@ -5,19 +5,23 @@ import { formatProblem } from '#manager/control/deployments/problems.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { followProgress } from '../progress.ts';
+import { catchInterrupt } from './interrupt.ts';
 import { printStackPlan } from './plan-text.ts';
 import { isUnknownRoute, StackClient, tooOld } from './stack-client.ts';
-import { EXIT, exitWith, followDeployment, submitChange, type WatchModules, watchModules } from './watch.ts';
+import {
+  EXIT,
+  exitWith,
+  followDeployment,
+  type Outcome,
+  submitChange,
+  type WatchModules,
+  watchModules,
+} from './watch.ts';
 
 interface RollbackOpts {
   readonly detach?: boolean;
   readonly dryRun?: boolean;
 }
-
-/** Release 0.3.0 replies only with `Services`. */
-type RollbackReply = Pick<StackRollbackView, 'Services'> & Partial<StackRollbackView>;
-
-const UNCHANGED = 'Every service has the spec of that deployment already.';
 
 /** `shoal stack rollback`: shows what changes, restores an earlier deployment and watches. Sets the exit status. */
 export function rollBackStack(
@@ -29,34 +33,62 @@ export function rollBackStack(
   return exitWith(async () => {
     const client = clientFor(command);
     const modules = watchModules(new StackClient(name, client), {});
-    const hasPlans = await plansRollbacks(client);
-    if (opts.dryRun && !hasPlans) throw tooOld();
-    const target = hasPlans ? await showPlan(number, modules) : number;
+    const hasDeployments = await knowsDeployments(client);
+    if (opts.dryRun && !hasDeployments) throw tooOld();
+    if (!hasDeployments) {
+      // Sent only once: without an id, a repeated request could go back twice.
+      const query = deploymentQuery(number);
+      const { Services } = await modules.stack.call<Pick<StackRollbackView, 'Services'>>('POST', 'rollback', {
+        query,
+      });
+      return followServices(client, Services, opts);
+    }
+    const target = await showPlan(number, modules);
     if (opts.dryRun) return EXIT.deployed;
-    const path = `/shoal/stacks/${encodeURIComponent(name)}/rollback`;
-    const query = { ...deploymentQuery(target), 'request-id': randomUUID() };
-    // Release 0.3.0 ignores the id, so a repeated request could go back twice.
-    const sent = hasPlans
-      ? await submitChange(
-          (wait) => modules.stack.submit<RollbackReply>('rollback', { query }, wait),
-          modules,
-        )
-      : { reply: await client.call<RollbackReply>('POST', path, { query }) };
-    if (!('reply' in sent)) return sent.exitCode;
-    const { Services, Deployment, Warnings = [] } = sent.reply;
-    modules.errors.print(
-      Warnings.map((text) => `Warning: ${text}`),
-      'yellow',
-    );
-    if (Deployment !== undefined) return (await followDeployment(Deployment, opts, modules)).exitCode;
-    if (Services.length === 0) modules.out.print([UNCHANGED]);
-    if (!opts.detach) for (const id of Services) await followProgress(client, id);
-    return EXIT.deployed;
+    const done = await restore(target, opts, modules);
+    return 'exitCode' in done ? done.exitCode : followServices(client, done.Services, opts);
   });
 }
 
+/** Returns the outcome of the deployment that restores `target`, or the reply if the managers have stored none. */
+async function restore(
+  target: number,
+  opts: RollbackOpts,
+  modules: WatchModules,
+): Promise<Outcome | StackRollbackView> {
+  using interrupt = catchInterrupt();
+  const query = { ...deploymentQuery(target), 'request-id': randomUUID() };
+  const sent = await submitChange(
+    (wait) => modules.stack.submit<StackRollbackView>('rollback', { query }, wait),
+    modules,
+    interrupt.signal,
+  );
+  if (!('reply' in sent)) return sent;
+  const { Deployment } = sent.reply;
+  // A leader of release 0.3.0 sends no warnings.
+  const { Warnings = [] }: Partial<StackRollbackView> = sent.reply;
+  modules.errors.print(
+    Warnings.map((text) => `Warning: ${text}`),
+    'yellow',
+  );
+  return Deployment === undefined
+    ? sent.reply
+    : await followDeployment(Deployment, opts, modules, interrupt.signal);
+}
+
+/** While a manager runs release 0.3.0, a rollback is an ordinary update of each service. */
+async function followServices(
+  client: EngineClient,
+  ids: readonly string[],
+  { detach }: RollbackOpts,
+): Promise<number> {
+  if (ids.length === 0) console.log('Every service has the spec of that deployment already.');
+  if (!detach) for (const id of ids) await followProgress(client, id);
+  return EXIT.deployed;
+}
+
 /** Release 0.3.0 would take a dry run for a rollback. It is known by its lack of the list of stacks. */
-async function plansRollbacks(client: EngineClient): Promise<boolean> {
+async function knowsDeployments(client: EngineClient): Promise<boolean> {
   try {
     await client.call('GET', '/shoal/stacks', { query: { stale: '1' } });
     return true;

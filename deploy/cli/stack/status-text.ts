@@ -5,7 +5,7 @@ import type {
 } from '#manager/api/deployments/json.ts';
 import type { DeploymentResult } from '#proto/types/deployment.ts';
 import type { Row } from './board.ts';
-import { counted, elapsed, harmless } from './terminal.ts';
+import { elapsed, harmless } from './terminal.ts';
 
 /** The status of a deployment, with the last lines of the task that has failed. */
 export interface StatusReport extends DeploymentStatusView {
@@ -14,10 +14,10 @@ export interface StatusReport extends DeploymentStatusView {
 
 type Step = ServiceProgressView['Step'];
 
-const STEPS: Readonly<Record<Step, Pick<Row, 'state' | 'color'>>> = {
+const STEPS: Readonly<Record<Step, Pick<Row, 'state' | 'color' | 'isBrief'>>> = {
   unchanged: { state: 'unchanged', color: 'dim' },
   waiting: { state: 'waiting', color: 'dim' },
-  fetching: { state: 'fetching' },
+  fetching: { state: 'fetching', isBrief: true },
   updating: { state: 'updating' },
   'running-job': { state: 'running' },
   done: { state: 'done', color: 'green' },
@@ -61,7 +61,7 @@ function taskLines({ Task, Node, ExitCode }: FailureView, log: readonly string[]
   if (Task === undefined) return [];
   const where = Node === undefined ? '' : ` on ${Node}`;
   const code = ExitCode === undefined ? '' : `, exit code ${ExitCode}`;
-  const lines = log.length === 0 ? 'no log lines' : `last ${counted(log.length, 'log line')}:`;
+  const lines = log.length === 0 ? 'no log lines' : 'its last log lines:';
   return [`  Task ${Task}${where}${code}, ${lines}`, ...log.map((line) => `  | ${harmless(line)}`)];
 }
 

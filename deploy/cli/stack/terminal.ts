@@ -45,11 +45,12 @@ export async function agrees(question: string): Promise<boolean> {
   if (!process.stdin.isTTY || !process.stderr.isTTY) return true;
   const { createInterface } = await import('node:readline/promises');
   const reader = createInterface({ input: process.stdin, output: process.stderr });
-  const closed = new Promise<string>((resolve) => reader.once('close', () => resolve('')));
+  const closed = new Promise<undefined>((resolve) => reader.once('close', () => resolve(undefined)));
   try {
     // Ctrl-C and Ctrl-D reject the question or close the reader.
-    const answer = await Promise.race([reader.question(`${question} [y/N] `).catch(() => ''), closed]);
-    return /^y(es)?$/i.test(answer.trim());
+    const answer = await Promise.race([reader.question(`${question} [y/N] `).catch(() => undefined), closed]);
+    if (answer === undefined) process.stderr.write('\n');
+    return /^y(es)?$/i.test(answer?.trim() ?? '');
   } finally {
     reader.close();
   }

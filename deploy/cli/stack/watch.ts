@@ -2,7 +2,6 @@ import type { DeploymentStatusView } from '#manager/api/deployments/json.ts';
 import type { DeploymentResult } from '#proto/types/deployment.ts';
 import { errorText } from '../context.ts';
 import { openBoard, type Row } from './board.ts';
-import { catchInterrupt } from './interrupt.ts';
 import { type StackClient, UnknownOutcomeError, type WaitOpts } from './stack-client.ts';
 import { outcomeLines, type StatusReport, serviceRow } from './status-text.ts';
 import { outputFor, Terminal } from './terminal.ts';
@@ -50,6 +49,7 @@ export async function followDeployment(
   number: number,
   { detach }: { readonly detach?: boolean },
   modules: WatchModules,
+  signal: AbortSignal,
 ): Promise<Outcome> {
   const { stack, out } = modules;
   if (detach) {
@@ -59,22 +59,25 @@ export async function followDeployment(
     return { exitCode: EXIT.deployed, number };
   }
   out.print([`Deployment ${number} of ${stack.name}`], 'bold');
-  return { ...(await watchDeployment(number, modules)), number };
+  return { ...(await watchDeployment(number, modules, signal)), number };
 }
 
-/** Shows a deployment until it has ended, and then how. Ctrl-C only ends the watching. */
-export async function watchDeployment(number: number, modules: WatchModules): Promise<Outcome> {
+/** Shows a deployment until it has ended, and then how. `signal`, for Ctrl-C, only ends the watching. */
+export async function watchDeployment(
+  number: number,
+  modules: WatchModules,
+  signal: AbortSignal,
+): Promise<Outcome> {
   const { stack, out, errors } = modules;
-  using interrupt = catchInterrupt();
   const follow = `shoal stack wait ${stack.name} ${number}`;
   try {
-    const { status, result } = await untilEnded(number, modules, interrupt.signal);
+    const { status, result } = await untilEnded(number, modules, signal);
     const report = await withLog(status, modules);
     if (result === 'succeeded') out.print(outcomeLines(report), 'green');
     else errors.print(outcomeLines(report));
     return { exitCode: EXIT_OF[result], status: report };
   } catch (error) {
-    if (interrupt.signal.aborted) {
+    if (signal.aborted) {
       errors.print([
         `Detached. Deployment ${number} continues.`,
         `  Follow it:  ${follow}`,
@@ -137,23 +140,23 @@ export async function withLog(
 export async function submitChange<T>(
   submit: (wait: WaitOpts) => Promise<T>,
   { stack, errors }: WatchModules,
+  signal: AbortSignal,
 ): Promise<{ readonly reply: T } | Outcome> {
-  using interrupt = catchInterrupt();
   let hasWarned = false;
   const onRetry = (error: unknown): void => {
     if (!hasWarned) errors.print([errorText(error), 'Trying again.']);
     hasWarned = true;
   };
   try {
-    return { reply: await submit({ signal: interrupt.signal, onRetry }) };
+    return { reply: await submit({ signal, onRetry }) };
   } catch (error) {
     if (!(error instanceof UnknownOutcomeError)) throw error;
-    const cause = interrupt.signal.aborted ? 'Interrupted.' : errorText(error.cause);
+    const cause = signal.aborted ? 'Interrupted.' : errorText(error.cause);
     errors.print([
       cause,
       `The outcome is unknown: the deployment may have started. See: shoal stack history ${stack.name}`,
     ]);
-    return { exitCode: interrupt.signal.aborted ? EXIT.interrupted : EXIT.unknown };
+    return { exitCode: signal.aborted ? EXIT.interrupted : EXIT.unknown };
   }
 }
 

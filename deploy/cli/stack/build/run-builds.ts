@@ -79,19 +79,18 @@ async function inOrder(
   } while (waiting.size + running.size > 0);
 }
 
-const COLORS = {
-  waiting: 'dim',
-  building: undefined,
-  built: 'green',
-  failed: 'red',
-  cancelled: 'dim',
-} as const;
-type BuildState = keyof typeof COLORS;
+type BuildState = 'waiting' | 'building' | 'built' | 'failed' | 'cancelled';
+
+const STYLES: Readonly<Record<BuildState, Pick<Row, 'color' | 'isBrief'>>> = {
+  waiting: { color: 'dim', isBrief: true },
+  building: { isBrief: true },
+  built: { color: 'green' },
+  failed: { color: 'red' },
+  cancelled: { color: 'dim' },
+};
 
 function rowOf(recipe: Recipe, state: BuildState, detail = ''): Row {
-  const color = COLORS[state];
-  const texts = state === 'building' ? { detail: '', activity: detail } : { detail };
-  return { name: nameOf(recipe), state, ...texts, ...(color && { color }) };
+  return { name: nameOf(recipe), state, detail, ...STYLES[state] };
 }
 
 function withDigest(image: string, digest: string): string {

@@ -2,7 +2,7 @@ import test from 'ava';
 import { ApiError } from '#deploy/cli/engine-client.ts';
 import { openBoard } from '#deploy/cli/stack/board.ts';
 import { harmless } from '#deploy/cli/stack/terminal.ts';
-import { submitChange, watchDeployment } from '#deploy/cli/stack/watch.ts';
+import { type Outcome, submitChange, watchDeployment } from '#deploy/cli/stack/watch.ts';
 import type { DeploymentStatusView, ServiceProgressView } from '#manager/api/deployments/json.ts';
 import fc from '#test/support/fast-check.ts';
 import { fakeTerminal, type ScriptedDaemon, scriptedDaemon } from './fakes.ts';
@@ -10,6 +10,10 @@ import { fakeTerminal, type ScriptedDaemon, scriptedDaemon } from './fakes.ts';
 const REFUSED = Object.assign(new Error('connect ECONNREFUSED'), { syscall: 'connect' });
 const RESET = Object.assign(new Error('socket hang up'), { code: 'ECONNRESET' });
 const NO_LEADER = new ApiError(503, 'The swarm does not have a leader.');
+
+function watch(daemon: ScriptedDaemon, signal = new AbortController().signal): Promise<Outcome> {
+  return watchDeployment(4, daemon, signal);
+}
 
 function statusOf(
   Step: ServiceProgressView['Step'],
@@ -33,7 +37,7 @@ function statusOf(
   };
 }
 
-test.serial('watch: continues while the daemon restarts and the managers elect a leader', async (t) => {
+test('watch: continues while the daemon restarts and the managers elect a leader', async (t) => {
   const done = statusOf('done', { Result: 'succeeded' });
   const daemon = scriptedDaemon([
     statusOf('updating'),
@@ -43,7 +47,7 @@ test.serial('watch: continues while the daemon restarts and the managers elect a
     statusOf('updating'),
     done,
   ]);
-  t.is((await watchDeployment(4, daemon)).exitCode, 0);
+  t.is((await watch(daemon)).exitCode, 0);
   t.deepEqual(daemon.text().split('\n'), [
     '  shop_web  updating    0/2',
     'The daemon or the leader does not answer; trying again.',
@@ -54,7 +58,7 @@ test.serial('watch: continues while the daemon restarts and the managers elect a
   t.deepEqual(daemon.requests.at(-1)?.query, { after: 'updating' });
 });
 
-test.serial('watch: a failure shows the task, its lines, what went back and the jobs that ran', async (t) => {
+test('watch: a failure shows the task, its lines, what went back and the jobs that ran', async (t) => {
   const failed = statusOf('went-back', {
     Result: 'rolled-back',
     Failure: { Message: 'task shop_web.1 has ended', Task: 'shop_web.1', Node: 'w1', ExitCode: 3 },
@@ -62,10 +66,10 @@ test.serial('watch: a failure shows the task, its lines, what went back and the 
     JobsRun: ['shop_migrate'],
   });
   const daemon = scriptedDaemon([failed, { Lines: ['\u001b[2Jno\u0007 database', 'a\nb'] }]);
-  t.is((await watchDeployment(4, daemon)).exitCode, 1);
+  t.is((await watch(daemon)).exitCode, 1);
   t.deepEqual(daemon.text().split('\n').slice(1, -1), [
     'Deployment 4 of shop failed: task shop_web.1 has ended',
-    '  Task shop_web.1 on w1, exit code 3, last 2 log lines:',
+    '  Task shop_web.1 on w1, exit code 3, its last log lines:',
     '  | no database',
     '  | a b',
     'Went back: shop_web',
@@ -74,7 +78,7 @@ test.serial('watch: a failure shows the task, its lines, what went back and the 
   ]);
 });
 
-test.serial('watch: the exit status tells whether the stack is new, old or neither', async (t) => {
+test('watch: the exit status tells whether the stack is new, old or neither', async (t) => {
   const expected = [
     ['succeeded', 0],
     ['rolled-back', 1],
@@ -83,22 +87,28 @@ test.serial('watch: the exit status tells whether the stack is new, old or neith
     ['replaced', 2],
   ] as const;
   for (const [Result, code] of expected)
-    t.is((await watchDeployment(4, scriptedDaemon([statusOf('done', { Result })]))).exitCode, code, Result);
+    t.is((await watch(scriptedDaemon([statusOf('done', { Result })]))).exitCode, code, Result);
 });
 
-test.serial('watch: if the daemon stays away, the outcome is unknown', async (t) => {
+test('watch: if the daemon stays away, the outcome is unknown', async (t) => {
   const daemon = scriptedDaemon([statusOf('updating'), REFUSED]);
-  t.is((await watchDeployment(4, daemon)).exitCode, 3);
+  t.is((await watch(daemon)).exitCode, 3);
   t.regex(daemon.text(), /outcome of deployment 4 is unknown.*shoal stack wait shop 4\n$/);
 });
 
-test.serial('watch: a log that cannot be read does not change the exit status', async (t) => {
+test('watch: Ctrl-C detaches, and says how to follow', async (t) => {
+  const daemon = scriptedDaemon([statusOf('updating'), RESET]);
+  t.is((await watch(daemon, AbortSignal.abort())).exitCode, 130);
+  t.regex(daemon.text(), /Deployment 4 continues.*shoal stack wait shop 4\n.*shoal stack abort shop 4/s);
+});
+
+test('watch: a log that cannot be read does not change the exit status', async (t) => {
   const failed = statusOf('failed', {
     Result: 'rolled-back',
     Failure: { Message: 'ended', Task: 'shop_web.1' },
   });
   const daemon = scriptedDaemon([failed, new ApiError(403, 'forbidden')]);
-  t.is((await watchDeployment(4, daemon)).exitCode, 1);
+  t.is((await watch(daemon)).exitCode, 1);
   t.regex(daemon.text(), /The log of shop_web\.1 cannot be read.*forbidden\nDeployment 4 of shop failed/);
 });
 
@@ -106,10 +116,11 @@ function submit(daemon: ScriptedDaemon): Promise<unknown> {
   return submitChange(
     (wait) => daemon.stack.submit('deployments', { body: { RequestID: 'a' } }, wait),
     daemon,
+    new AbortController().signal,
   );
 }
 
-test.serial('submit: a request whose answer was lost is repeated with its id', async (t) => {
+test('submit: a request whose answer was lost is repeated with its id', async (t) => {
   const daemon = scriptedDaemon([RESET, NO_LEADER, { Deployment: 4 }]);
   t.deepEqual(await submit(daemon), { reply: { Deployment: 4 } });
   t.deepEqual(
@@ -118,7 +129,7 @@ test.serial('submit: a request whose answer was lost is repeated with its id', a
   );
 });
 
-test.serial('submit: the outcome is unknown only if a request may have arrived', async (t) => {
+test('submit: the outcome is unknown only if a request may have arrived', async (t) => {
   t.deepEqual(await submit(scriptedDaemon([RESET, REFUSED])), { exitCode: 3 });
   t.deepEqual(await submit(scriptedDaemon([new ApiError(500, 'timeout')])), { exitCode: 3 });
   await t.throwsAsync(submit(scriptedDaemon([REFUSED])), { is: REFUSED });
@@ -126,7 +137,7 @@ test.serial('submit: the outcome is unknown only if a request may have arrived',
   await t.throwsAsync(submit(scriptedDaemon([new ApiError(404, 'page not found')])), { message: /0\.4\.0/ });
 });
 
-test.serial('board: on a terminal the last rows stay, and the footer goes', (t) => {
+test('board: on a terminal the last rows stay, and the footer goes', (t) => {
   const { terminal, text } = fakeTerminal(true);
   {
     using board = openBoard(terminal);

@@ -1,0 +1,81 @@
+import { once } from 'node:events';
+import { mkdtempDisposableSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { changeLines } from '#deploy/cli/stack/plan-text.ts';
+import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
+
+const REPLIES_OF_0_3: Readonly<Record<string, unknown>> = {
+  'GET /shoal/stacks/shop/deployments': [
+    { Deployment: 1, EndedAt: '2020-01-01T00:00:00Z', Changed: [{ Service: 'shop_web', Revision: 1 }] },
+  ],
+  'POST /shoal/stacks/shop/rollback': { Services: ['id'] },
+};
+
+/** Runs `shoal stack ARGS…` against a server with the routes of release 0.3.0. Also returns the changes that it was sent. */
+async function withOldDaemon(...args: string[]): Promise<DockerAnswer & { readonly changes: string[] }> {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-old-'));
+  using cli = new DockerCli('old');
+  const changes: string[] = [];
+  await using server = createServer(({ method, url = '' }, response) => {
+    const target = url.replace(/^\/v[\d.]+/, '');
+    if (method === 'POST') changes.push(target);
+    const reply = REPLIES_OF_0_3[`${method} ${target.split('?')[0]}`];
+    response.writeHead(reply ? 200 : 404).end(JSON.stringify(reply ?? { message: 'page not found' }));
+  });
+  const socket = join(folder.path, 'docker.sock');
+  await once(server.listen(socket), 'listening');
+  return { ...(await cli.runShoal(socket, ['stack', ...args])), changes };
+}
+
+test('release 0.3.0: history and rollback work, and a dry run sends no rollback', async (t) => {
+  t.regex((await withOldDaemon('history', 'shop')).out, /\n1 .* ago +shop_web \(revision 1\)\n$/);
+  t.like(await withOldDaemon('rollback', 'shop', '1', '-d'), {
+    code: 0,
+    changes: ['/shoal/stacks/shop/rollback?deployment=1'],
+  });
+  const { code, err, changes } = await withOldDaemon('rollback', 'shop', '--dry-run');
+  t.deepEqual([code, changes], [1, []]);
+  t.regex(err, /needs Shoal 0\.4\.0/);
+});
+
+test('plan: a line for each service and field, and for each task that finds no node', (t) => {
+  const replaced = (To: string) => ({ Name: 'shop_web.1', Action: 'replace', From: 'm1', To }) as const;
+  const lines = changeLines({
+    Objects: [{ Kind: 'config', Name: 'shop_page', Action: 'update' }],
+    Services: [
+      { Name: 'shop_db', Action: 'update', Tasks: [], Kept: 1 },
+      {
+        Name: 'shop_web',
+        Action: 'update',
+        Kept: 0,
+        Tasks: [
+          replaced('w1'),
+          replaced('m1'),
+          { Name: 'shop_web.3', Action: 'create', Reason: 'no memory' },
+        ],
+      },
+    ],
+    Fields: {
+      shop_web: [
+        { Field: 'TaskTemplate.ContainerSpec.Image', Removed: [`a@sha256:${'1'.repeat(64)}`], Added: ['b'] },
+      ],
+    },
+    Jobs: ['shop_migrate'],
+    Complete: true,
+    Problems: [],
+    Dangers: [],
+    Unchanged: false,
+  });
+  t.deepEqual(lines, [
+    'config shop_page: update',
+    'service shop_db: update, no task restarts',
+    'service shop_web: update, replace 2 tasks (m1, w1)',
+    '  - Image: a@sha256:111111111111',
+    '  + Image: b',
+    '  shop_web.3: create, finds no node: no memory',
+    'job shop_migrate: run',
+  ]);
+});
