@@ -242,7 +242,7 @@ async function submit(run: Run, request: DeploymentRequest): Promise<Outcome> {
   if (!('reply' in sent)) return sent;
   const { Deployment, Warnings } = sent.reply;
   warn(run, Warnings);
-  if (Deployment !== undefined) return followDeployment(Deployment, run.opts, run, interrupt.signal);
+  if (Deployment !== undefined) return await followDeployment(Deployment, run.opts, run, interrupt.signal);
   run.out.print([`${run.stack.name} is up to date. Nothing changes.`]);
   return { exitCode: EXIT.deployed };
 }

@@ -4,16 +4,15 @@ export interface Interrupt extends Disposable {
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
-/** Until disposal, the first Ctrl-C or SIGTERM aborts the signal instead of ending the process. */
+/** Until disposal, Ctrl-C and SIGTERM abort the signal instead of ending the process. */
 export function catchInterrupt(): Interrupt {
   const controller = new AbortController();
-  const release = (): void => {
-    for (const name of SIGNALS) process.off(name, abort);
-  };
-  const abort = (): void => {
-    release();
-    controller.abort(new Error('Interrupted.'));
-  };
+  const abort = (): void => controller.abort(new Error('Interrupted.'));
   for (const name of SIGNALS) process.on(name, abort);
-  return { signal: controller.signal, [Symbol.dispose]: release };
+  return {
+    signal: controller.signal,
+    [Symbol.dispose]() {
+      for (const name of SIGNALS) process.off(name, abort);
+    },
+  };
 }

@@ -105,18 +105,15 @@ async function untilEnded(
   for (;;) {
     const status = await stack.status(number, tag, { signal, onRetry });
     rows = status.Services.filter(({ Step }) => Step !== 'unchanged').map(serviceRow);
-    board.show(rows, footerOf(status, out));
+    board.show(rows, footerOf(status));
     if (status.Result !== undefined) return { status, result: status.Result };
     tag = status.Tag;
   }
 }
 
-/** A log gets the summary only in the stages in which no row says what happens. */
-function footerOf({ Result, Stage, Summary }: DeploymentStatusView, out: Terminal): string | undefined {
-  const isNeeded = out.isLive || Stage === 'waiting' || Stage === 'observing';
-  return Result === undefined && isNeeded
-    ? `${Summary.charAt(0).toUpperCase()}${Summary.slice(1)}.`
-    : undefined;
+/** Returns the summary in the stages in which no row says what happens. */
+function footerOf({ Result, Stage, Summary }: DeploymentStatusView): string | undefined {
+  return Result === undefined && (Stage === 'waiting' || Stage === 'observing') ? `  ${Summary}` : undefined;
 }
 
 /** Adds the lines of the failed task. If they cannot be read, the failure is still reported. */
