@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { LogRecord as WireRecord } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
@@ -5,7 +6,6 @@ import type { Implementation } from '#proto/rpc/types.ts';
 import type { Containers, LogOpts, LogRecord } from '../../core/engine.ts';
 import { TASK_LABEL } from './spec.ts';
 
-/** Records in one message. With `follow`, each record is sent immediately. */
 const RECORDS_PER_MESSAGE = 64;
 
 /** Provides the output of this node's tasks to managers (proto/logs.proto). */
@@ -29,17 +29,29 @@ export function taskLogs(containers: Pick<Containers, 'withLabel' | 'logs'>): Im
   };
 }
 
-/** Groups records into messages; with `follow` one record per message. */
+/** Groups records into messages. With `follow`, a message takes only the records that are there already, and waits for no more. */
 async function* grouped(
   records: AsyncIterable<LogRecord>,
   follow: boolean,
 ): AsyncGenerator<{ records: EncodableMessage<WireRecord>[] }> {
-  let group: EncodableMessage<WireRecord>[] = [];
-  for await (const { stream, at, data } of records) {
-    group.push({ stderr: stream === 'stderr', at, data });
-    if (!follow && group.length < RECORDS_PER_MESSAGE) continue;
-    yield { records: group };
-    group = [];
+  const iterator = records[Symbol.asyncIterator]();
+  let next = iterator.next();
+  try {
+    while (!(await next).done) {
+      const group: EncodableMessage<WireRecord>[] = [];
+      const idle = follow ? [setImmediate(undefined)] : [];
+      while (group.length < RECORDS_PER_MESSAGE) {
+        const result = await Promise.race([next, ...idle]);
+        if (result === undefined || result.done) break;
+        const { stream, at, data } = result.value;
+        group.push({ stderr: stream === 'stderr', at, data });
+        next = iterator.next();
+        // A failure is thrown when `next` is awaited, which may be after the message was sent.
+        next.catch(() => undefined);
+      }
+      yield { records: group };
+    }
+  } finally {
+    void iterator.return?.().catch(() => undefined);
   }
-  if (group.length > 0) yield { records: group };
 }

@@ -1,21 +1,28 @@
 const HEADER_BYTES = 8;
 const STREAMS = ['stdin', 'stdout', 'stderr', 'error'] as const;
 
-export interface Frame {
+interface Frame {
   /** `error`: the daemon's reason why output is missing. */
   readonly stream: (typeof STREAMS)[number];
   readonly data: Buffer;
 }
 
-/** Splits a multiplexed stream of the Engine API into its frames. Throws if it ends within one. */
+/**
+ * Splits a multiplexed stream of the Engine API into its frames, and joins those of one stream that arrive together.
+ * Throws if it ends within a frame.
+ */
 export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
   let rest: Buffer = Buffer.alloc(0);
   for await (const chunk of chunks) {
     rest = Buffer.concat([rest, chunk]);
+    const runs: { readonly stream: Frame['stream']; readonly pieces: Buffer[] }[] = [];
     for (let end = frameEnd(rest); end <= rest.length; end = frameEnd(rest)) {
-      yield { stream: STREAMS[rest.readUInt8(0)] ?? 'error', data: rest.subarray(HEADER_BYTES, end) };
+      const stream = STREAMS[rest.readUInt8(0)] ?? 'error';
+      if (runs.at(-1)?.stream !== stream) runs.push({ stream, pieces: [] });
+      runs.at(-1)?.pieces.push(rest.subarray(HEADER_BYTES, end));
       rest = rest.subarray(end);
     }
+    for (const { stream, pieces } of runs) yield { stream, data: Buffer.concat(pieces) };
   }
   if (rest.length > 0) throw new Error('the output ends within a frame');
 }

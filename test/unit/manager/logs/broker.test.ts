@@ -370,3 +370,14 @@ test('logs: unfinished lines exceed the limit, the longest is cut and no byte is
   })();
   t.deepEqual(await allOf(wholeLines(source, 1_000)), ['x'.repeat(1_200), 'ab', 'y']);
 });
+
+test('as written: pieces of lines are not joined, and missing output is reported at the end, also with follow', async (t) => {
+  const { nodes, opened, broker, web1 } = await setUp();
+  await using _ = opened;
+  nodes.says('n1:2378', { ...line(1, ''), text: 'a' }, line(2, 'b'));
+  const read = async (): Promise<string[]> =>
+    (await Array.fromAsync(broker.read({ taskId: web1 }, { ...FOLLOW, asWritten: true }))).map(textOf);
+  t.deepEqual(await read(), ['a', 'b']);
+  await opened.store.update({ changes: [nodeState('n1', 'down')] });
+  t.deepEqual(await read(), ['gaps: node n1 is not available']);
+});
