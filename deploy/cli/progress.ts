@@ -13,25 +13,34 @@ const REQUESTED_ROLLBACK = 'manually requested rollback';
 
 type Client = Pick<EngineClient, 'call'>;
 
+interface ProgressOpts {
+  /** Names the previous spec in the error message. */
+  readonly before?: string;
+  /** The service before the change, whose status is no outcome of it. Default: the service as first seen. */
+  readonly earlier?: ApiService | undefined;
+  readonly isQuiet?: boolean | undefined;
+}
+
 /**
  * Shows the running replicas, the update status and the moves of a service until it has converged. Throws if the update is
- * paused, or fails and is rolled back. `before` names the previous spec in the error message.
+ * paused, or fails and is rolled back.
  */
 export async function followProgress(
   client: Client,
   serviceId: string,
-  before = 'an earlier spec',
+  { before = 'an earlier spec', earlier, isQuiet }: ProgressOpts = {},
 ): Promise<void> {
   const { createLogUpdate } = await import('log-update');
-  const draw = process.stdout.isTTY ? createLogUpdate(process.stdout, { showCursor: true }) : undefined;
+  const draw =
+    process.stdout.isTTY && !isQuiet ? createLogUpdate(process.stdout, { showCursor: true }) : undefined;
   let service = await statusOf(client, serviceId);
-  const isRollbackExpected = isOtherRollback(service);
+  const first = earlier ?? service;
   using log = openLogDisplay();
   let volumes: string[] = [];
   for (let poll = 1; ; poll++) {
     if (poll % VOLUME_POLLS === 0) volumes = await volumeStatusOf(client, [service]);
     if (draw) draw([lineOf(service), ...volumes].join('\n'));
-    else log.show(volumes);
+    else if (!isQuiet) log.show(volumes);
     if (isConverged(service) && (await isUpToDate(client, service))) break;
     await sleep(POLL_MS);
     service = await statusOf(client, serviceId);
@@ -39,16 +48,17 @@ export async function followProgress(
   draw?.(lineOf(service));
   draw?.done();
   const { Spec, UpdateStatus } = service;
-  if (UpdateStatus?.State === 'rollback_completed' && !isRollbackExpected)
+  if (UpdateStatus?.State === 'rollback_completed' && !isOtherRollback(first, service))
     throw new Error(
       `the update failed, and service ${Spec.Name} went back to ${before}: ${UpdateStatus.Message}`,
     );
-  console.log('Service converged');
+  if (!isQuiet) console.log('Service converged');
 }
 
-/** Whether the status shows a rollback that is no failure of this update: a user requested it, or it had already ended. */
-function isOtherRollback({ UpdateStatus }: ApiService): boolean {
-  return UpdateStatus?.State === 'rollback_completed' || UpdateStatus?.Message === REQUESTED_ROLLBACK;
+/** Whether the last status is that of a rollback which a user had requested, or which had ended, at the first one. */
+function isOtherRollback({ UpdateStatus: first }: ApiService, { UpdateStatus: last }: ApiService): boolean {
+  const isExpected = first?.State === 'rollback_completed' || first?.Message === REQUESTED_ROLLBACK;
+  return isExpected && first.StartedAt === last?.StartedAt;
 }
 
 /** Whether enough tasks run with the current spec. Just after a change, UpdateStatus still describes the previous update. */

@@ -1,18 +1,17 @@
 import { Command } from 'commander';
-import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from './context.ts';
+import { clientFor, pathOf, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
-import { parseWhole } from './option-values.ts';
 import { printJson, printTable } from './output.ts';
 import { addServicePlan } from './plan/plan.ts';
 import { followProgress } from './progress.ts';
 import { addRevisions, rollBack } from './revisions/service-revisions.ts';
+import { addCreate } from './service/create.ts';
 import { addExplain } from './service/explain.ts';
 import { addLoad } from './service/load.ts';
 import { addSchedule } from './service/schedule.ts';
-import { addSettingOptions, withSettingOptions } from './service/setting-options.ts';
-import { addCreate } from './service-create.ts';
+import { addUpdate } from './service/update.ts';
 import { addRebalance } from './service-rebalance.ts';
-import { type ApiPort, type ApiService, type ApiServiceSpec, NOT_GLOBAL } from './service-spec.ts';
+import type { ApiPort, ApiService, ApiServiceSpec } from './service-spec.ts';
 import { printTasks } from './tasks.ts';
 import { volumeStatusOf } from './volume/service-status.ts';
 
@@ -90,19 +89,7 @@ function addChanges(service: Command): void {
     .action(async (items: string[], opts: { detach: boolean }, command: Command) =>
       scale(clientFor(command), items, opts.detach),
     );
-  const update = service
-    .command('update <service>')
-    .description('Change a service')
-    .option('--image <image>', 'image to run')
-    .option('--replicas <count>', 'tasks to run', parseWhole)
-    .option('--label-add <key=value>', 'add or change a label', collectValues, [])
-    .option('--label-rm <key>', 'remove a label', collectValues, [])
-    .option('--force', 'restart every task even if nothing changed', false)
-    .option('-d, --detach', 'do not wait until it has converged', false);
-  addSettingOptions(update).action(async (name: string, opts: UpdateOpts, command: Command) => {
-    const query = opts.image === undefined ? {} : { resolveImage: '1' };
-    await change(clientFor(command), name, (spec) => updated(spec, opts), opts.detach, query);
-  });
+  addUpdate(service);
   service
     .command('rollback <service> [revision]')
     .description('Restore the spec before the last change, or a revision that "shoal service history" lists')
@@ -121,35 +108,6 @@ function addChanges(service: Command): void {
     .action(async (names: string[], _opts: object, command: Command) => {
       await runForEachName(names, (name) => clientFor(command).call('DELETE', pathOf('services', name)));
     });
-}
-
-interface UpdateOpts {
-  readonly labelAdd: readonly string[];
-  readonly labelRm: readonly string[];
-  readonly image?: string;
-  readonly replicas?: number;
-  readonly force: boolean;
-  readonly detach: boolean;
-}
-
-function updated(spec: ApiServiceSpec, opts: UpdateOpts): object {
-  if (opts.replicas !== undefined && !spec.Mode.Replicated) throw new Error(NOT_GLOBAL);
-  const template = spec.TaskTemplate as ApiServiceSpec['TaskTemplate'] & { readonly ForceUpdate?: number };
-  const labels = withSettingOptions({ ...spec.Labels, ...parseKeyValues(opts.labelAdd) }, opts);
-  for (const key of opts.labelRm) delete labels[key];
-  return {
-    ...spec,
-    Labels: labels,
-    ...(opts.replicas === undefined ? {} : { Mode: { Replicated: { Replicas: opts.replicas } } }),
-    TaskTemplate: {
-      ...template,
-      ...(opts.force ? { ForceUpdate: (template.ForceUpdate ?? 0) + 1 } : {}),
-      ContainerSpec: {
-        ...template.ContainerSpec,
-        ...(opts.image === undefined ? {} : { Image: opts.image }),
-      },
-    },
-  };
 }
 
 /** Parses all arguments before scaling the first service. */
@@ -183,7 +141,7 @@ async function change(
   extra: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const service = await client.call<ApiService>('GET', pathOf('services', name));
-  const query = { version: String(service.Version.Index), ...extra };
+  const query = { version: String(service.Version.Index), registryAuthFrom: 'spec', ...extra };
   const { Warnings } = await client.call<{ Warnings: string[] | null }>(
     'POST',
     `/services/${service.ID}/update`,

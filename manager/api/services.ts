@@ -100,7 +100,8 @@ const CLIENTS_RESOLVE_SINCE_MINOR = 30;
  */
 function pinRequestOf({ query, forwardedBy: via, version }: ApiRequest): PinRequest {
   const request = via === undefined ? {} : { via };
-  if (boolQuery(query, 'resolveImage')) return { ...request, image: 'named' };
+  if (query.has('resolveImage'))
+    return { ...request, image: boolQuery(query, 'resolveImage') ? 'named' : 'unpinned' };
   if (query.get('rollback') === 'none') return { ...request, image: 'untold' };
   return { ...request, clientWarns: version.minor >= CLIENTS_RESOLVE_SINCE_MINOR };
 }

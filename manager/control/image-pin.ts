@@ -43,9 +43,10 @@ export interface PinRequest {
   readonly via?: string;
   /**
    * How to treat a tag without a digest in an update. `named`: the user specified the image. `untold`: unknown, because the
-   * client resolves no tags and sends the same request whether the user specified the image or not.
+   * client resolves no tags and sends the same request whether the user specified the image or not. `unpinned`: the user
+   * wants each node to resolve the tag, also for a new service.
    */
-  readonly image?: 'named' | 'untold';
+  readonly image?: 'named' | 'untold' | 'unpinned';
   /** The client prints Docker's warning itself if it cannot resolve an image. */
   readonly clientWarns?: boolean;
 }
@@ -78,7 +79,7 @@ export async function pinImage(
 ): Promise<PinnedTask> {
   const context = { ...modules, ...request, signal };
   const name = parseImageName(task.container.image);
-  if (name === undefined) return { task, warnings: [] };
+  if (name === undefined || request.image === 'unpinned') return { task, warnings: [] };
   if (name.digest !== undefined) return { task, warnings: await workerWarnings(task, name, context) };
   return withOutcome(task, await resolve(task, name, RESOLVE_MS_MAX, context), context);
 }
@@ -98,7 +99,8 @@ export async function repinImage(
   const name = parseImageName(task.container.image);
   if (name === undefined || (name.digest !== undefined && was.container.image === task.container.image))
     return { task, warnings: [] };
-  if (name.digest !== undefined) return await pinImage(task, modules, signal, request);
+  if (name.digest !== undefined || request.image === 'unpinned')
+    return await pinImage(task, modules, signal, request);
   const current = currentPin(was, name);
   if (!isResolvedAgain(before.spec, after, request)) {
     if (current === undefined) return { task, warnings: [] };

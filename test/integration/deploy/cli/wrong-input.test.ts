@@ -65,7 +65,7 @@ const WRONG: readonly (readonly [command: string, message: RegExp])[] = [
   ['service create', /missing required argument 'image'/],
   ['service create --mode some web', /Allowed choices are replicated, global/],
   ['service create --mode global --replicas 2 web', /replicas can only be used with replicated mode/],
-  ['service create -p 80 web', /invalid port 80: PUBLISHED:TARGET/],
+  ['service create -p http web', /'http' is invalid. \[PUBLISHED:\]TARGET/],
   ['service create --constraint node:role==manager web', /node:role/],
   ['service scale web', /^invalid scale specifier "web": expected SERVICE=REPLICAS, such as web=3/],
   ['service scale none=2', /service none not found/],

@@ -1,5 +1,12 @@
 import test from 'ava';
 import { followProgress } from '#deploy/cli/progress.ts';
+import type { ApiService } from '#deploy/cli/service-spec.ts';
+
+const IDLE = {
+  ID: 's',
+  Spec: { Name: 'web', Mode: {} },
+  ServiceStatus: { RunningTasks: 0, DesiredTasks: 0 },
+};
 
 /** Follows a service without tasks whose update passes these states. */
 function follow(...statuses: readonly (readonly [State: string, Message: string])[]): Promise<void> {
@@ -7,8 +14,7 @@ function follow(...statuses: readonly (readonly [State: string, Message: string]
   const call = async (_method: string, path: string): Promise<unknown> => {
     if (path === '/tasks') return [];
     const [State, Message] = statuses[Math.min(asked++, statuses.length - 1)] ?? [];
-    const ServiceStatus = { RunningTasks: 0, DesiredTasks: 0 };
-    return [{ ID: 's', Spec: { Name: 'web', Mode: {} }, ServiceStatus, UpdateStatus: { State, Message } }];
+    return [{ ...IDLE, UpdateStatus: { State, Message } }];
   };
   return followProgress({ call } as Parameters<typeof followProgress>[0], 's');
 }
@@ -24,4 +30,17 @@ test('progress: the update fails and is rolled back, the command fails', async (
 test('progress: a user has requested the rollback, or it had ended before, the command succeeds', async (t) => {
   await t.notThrowsAsync(follow(['rollback_started', 'manually requested rollback'], ROLLED_BACK));
   await t.notThrowsAsync(follow(ROLLED_BACK));
+});
+
+test('progress: an update that follows a rollback and is rolled back too fails the command', async (t) => {
+  const rolledBackAt = (StartedAt: string): object => ({
+    ...IDLE,
+    UpdateStatus: { State: ROLLED_BACK[0], StartedAt },
+  });
+  const call = async (_method: string, path: string): Promise<unknown> =>
+    path === '/tasks' ? [] : [rolledBackAt('now')];
+  const earlier = rolledBackAt('before') as ApiService;
+  await t.throwsAsync(followProgress({ call } as Parameters<typeof followProgress>[0], 's', { earlier }), {
+    message: /the update failed/,
+  });
 });

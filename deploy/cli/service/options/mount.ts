@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { parseBytes, parseFields, parseFileMode } from './option-values.ts';
+import { parseBytes, parseFields, parseFileMode } from '../../option-values.ts';
 
 type Mount = Record<string, unknown>;
 

@@ -1,0 +1,55 @@
+import { followProgress } from '../progress.ts';
+import type { ApiService } from '../service-spec.ts';
+import { credentialsFor } from '../stack/registry-credentials.ts';
+import { CONTAINER, type EditContext, type Json, valueAt } from './options/edits.ts';
+import { switchFlag } from './options/flags.ts';
+
+/* How `shoal service create` and `update` send a spec and wait for its effect. */
+
+export const DETACH = switchFlag('-d, --detach', 'do not wait until it has converged');
+export const QUIET = switchFlag('-q, --quiet', 'show no progress');
+export const NO_RESOLVE = switchFlag(
+  '--no-resolve-image',
+  "do not pin the image's digest: each node resolves the tag",
+);
+const WITH_AUTH = switchFlag(
+  '--with-registry-auth',
+  "give nodes the login of docker's client for the image's registry",
+);
+
+export const REQUEST_FLAGS = [DETACH, QUIET, NO_RESOLVE, WITH_AUTH];
+
+/** Posts the spec, prints the warnings of the reply, and returns the reply. */
+export async function sendSpec<Reply extends object>(
+  path: string,
+  spec: Json,
+  query: Readonly<Record<string, string>>,
+  { client, given }: EditContext,
+): Promise<Reply> {
+  const headers = given.last(WITH_AUTH)
+    ? await authHeaders(valueAt(spec, `${CONTAINER}.Image`) as string)
+    : {};
+  const reply = await client.call<Reply & { Warnings: string[] | null }>('POST', path, {
+    query,
+    headers,
+    body: spec,
+  });
+  for (const warning of reply.Warnings ?? []) console.error(warning);
+  return reply;
+}
+
+async function authHeaders(image: string): Promise<Record<string, string>> {
+  const { byImage, warnings } = await credentialsFor([image]);
+  for (const warning of warnings) console.error(warning);
+  const auth = byImage.get(image);
+  return auth ? { 'X-Registry-Auth': Buffer.from(JSON.stringify(auth)).toString('base64url') } : {};
+}
+
+/** Throws if the update is paused or rolled back. `earlier` is the service before the change. */
+export async function waitUnlessDetached(
+  id: string,
+  { client, given }: EditContext,
+  earlier?: ApiService,
+): Promise<void> {
+  if (!given.last(DETACH)) await followProgress(client, id, { earlier, isQuiet: given.last(QUIET) });
+}

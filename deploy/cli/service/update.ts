@@ -1,0 +1,41 @@
+import type { Command } from 'commander';
+import { clientFor, pathOf } from '../context.ts';
+import type { ApiService } from '../service-spec.ts';
+import { IMAGE } from './options/container.ts';
+import type { EditContext } from './options/edits.ts';
+import { type Flag, GivenFlags, switchFlag } from './options/flags.ts';
+import { editedSpec, SPEC_FLAGS } from './options/table.ts';
+import { DETACH, NO_RESOLVE, QUIET, REQUEST_FLAGS, sendSpec, waitUnlessDetached } from './requests.ts';
+
+const ROLLBACK = switchFlag('--rollback', 'restore the spec before the last change');
+const WITH_ROLLBACK: readonly Flag<unknown>[] = [ROLLBACK, DETACH, QUIET];
+
+/** Adds `shoal service update`, which has the options of `docker service update` and Shoal's own. */
+export function addUpdate(service: Command): void {
+  const command = service.command('update <service>').description('Change a service');
+  const given = new GivenFlags(command, 'update', [...REQUEST_FLAGS, ROLLBACK, ...SPEC_FLAGS]);
+  command.action((name: string) => update(name, { client: clientFor(command), given, command: 'update' }));
+}
+
+async function update(name: string, context: EditContext): Promise<void> {
+  const { client, given } = context;
+  const isRollback = given.last(ROLLBACK) ?? false;
+  if (isRollback && given.flags.some((flag) => !WITH_ROLLBACK.includes(flag)))
+    throw new Error('other flags may not be combined with --rollback');
+  const service = await client.call<ApiService>('GET', pathOf('services', name));
+  const query = {
+    version: String(service.Version.Index),
+    // As docker's client sends it. It also tells the manager that the update is no part of a `docker stack deploy`.
+    registryAuthFrom: 'spec',
+    ...(isRollback && { rollback: 'previous' }),
+    ...(given.last(IMAGE) !== undefined && { resolveImage: given.last(NO_RESOLVE) ? '0' : '1' }),
+  };
+  await sendSpec(
+    `/services/${service.ID}/update`,
+    await editedSpec({ ...service.Spec }, context),
+    query,
+    context,
+  );
+  console.log(name);
+  await waitUnlessDetached(service.ID, context, isRollback ? undefined : service);
+}
