@@ -37,14 +37,14 @@ export function shownUpdateOf(view: StoreView, service: Service): UpdateStatus |
   return isScheduled(service.spec) ? undefined : stored;
 }
 
-/** Whether a user has forced a run of a scheduled job that is yet to start, or has not succeeded and no update followed. */
+/** Whether a user has forced a run of a scheduled job that is yet to start, or that no update or other run has followed. */
 function isForced(service: Service): boolean {
   const { schedule, spec, specVersion } = service;
   if (schedule === undefined) return false;
   if ((spec.task.forceUpdate ?? 0) > schedule.forceUpdate) return true;
   const run = schedule.runs.at(-1);
-  const isOpen = run?.specVersion === specVersion && run.result !== 'completed' && !wasScheduled(run);
-  return isOpen && currentUpdateOf(service)?.state !== 'completed';
+  const isLatest = run?.specVersion === specVersion && !wasScheduled(run);
+  return isLatest && currentUpdateOf(service)?.state !== 'completed';
 }
 
 /** Scheduled times are whole minutes. */

@@ -1,3 +1,4 @@
+import { ServiceState } from '#manager/orchestrator/service-state.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
@@ -37,7 +38,7 @@ function serviceDifference(view: StoreView, service: Service): string | undefine
   const leaving = all.find((task) => isStopping(view, task));
   if (leaving !== undefined) return `${nameOf(leaving)} is stopping`;
   if (isJob(service.spec.mode)) return jobDifference(view, service);
-  if (isFailing(service.spec.task)) return undefined;
+  if (isFailing(service.spec.task) || awaitsDependency(view, service)) return undefined;
   // A global service keeps its task on a node that is down, which may return with it.
   const isGlobal = service.spec.mode.kind === 'global';
   const isLost = ({ nodeId }: Task): boolean => isGlobal && !isReady(view, nodeId);
@@ -59,6 +60,14 @@ function isFailing({ container: { labels = {} } }: TaskSpec): boolean {
   return ['run-ms', 'start-error', 'prepare-error'].some(
     (name) => labels[`shoal.mock.${name}`] !== undefined,
   );
+}
+
+/** Whether the tasks keep an old spec because of a dependency, and the update's status says so. */
+function awaitsDependency(view: StoreView, service: Service): boolean {
+  const isExplained = /waits for service |paused because (job|service|the update of) /.test(
+    service.update?.message ?? '',
+  );
+  return isExplained && new ServiceState(view, service).awaitsDependencies;
 }
 
 /** Whether some tasks that end are not replaced: also only after a rollback. */

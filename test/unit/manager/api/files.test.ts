@@ -76,7 +76,12 @@ test('secret update: changes labels and nothing else', async (t) => {
   const { body } = await lab.get(`/secrets/${id}`);
   const version = (body as { Version: { Index: number } }).Version.Index;
   const update = (spec: object) => lab.call('POST', `/secrets/${id}/update?version=${version}`, spec);
-  t.is((await update({ Name: 'db', Data: base64('two') })).status, 400);
+  const changed = await update({ Name: 'db', Data: base64('two') });
+  t.is(changed.status, 400);
+  t.regex(
+    (changed.body as { message: string }).message,
+    /"shoal deploy", or run "shoal secret rotate db FILE"$/,
+  );
   t.is((await update({ Name: 'other' })).status, 400);
   t.is((await update({ Name: 'db', Labels: { new: 'yes' } })).status, 200);
   const secret = lab.view.secrets.byName('db');

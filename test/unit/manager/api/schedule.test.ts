@@ -47,6 +47,12 @@ test('scheduled job: has no last execution before its first run', async (t) => {
   t.deepEqual(Object.keys(JobStatus), ['JobIteration']);
 });
 
+test("scheduled job: has the update status that ends the wait of docker's client", async (t) => {
+  await using lab = await ApiLab.open();
+  await lab.create(BACKUP);
+  t.like((await lab.get('/services/backup')).body, { UpdateStatus: { State: 'completed' } });
+});
+
 test('scheduled job: after a run was forced, the client of the run in progress still finds its tasks', async (t) => {
   await using lab = await ApiLab.open();
   const serviceId = (await lab.create(BACKUP)) as ServiceId;

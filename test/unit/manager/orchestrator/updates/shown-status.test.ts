@@ -26,7 +26,7 @@ for (const mode of [JOB.mode, { kind: 'global-job' } as const]) {
 
   test(`shown status: clients wait for a forced run of a scheduled ${mode.kind} until the next update`, (t) => {
     for (const [image, state] of [
-      ['backup:1', 'completed'],
+      ['backup:1', undefined],
       ['backup:slow', undefined],
       ['backup:bad', 'paused'],
     ] as const) {
