@@ -75,8 +75,7 @@ export async function rollBack(
   path: string,
   query: Readonly<Record<string, string>>,
   detach: boolean,
-): Promise<readonly string[]> {
+): Promise<void> {
   const { Services } = await client.call<RestoredView>('POST', path, { query });
   if (!detach) for (const id of Services) await followProgress(client, id);
-  return Services;
 }

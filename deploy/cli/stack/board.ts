@@ -1,4 +1,5 @@
 import { createLogUpdate } from 'log-update';
+import { type Clock, systemClock } from '#proto/base/clock.ts';
 import type { Terminal } from './terminal.ts';
 
 /** The progress of one service or build. */
@@ -19,11 +20,16 @@ export interface Board extends Disposable {
   show(rows: readonly Row[], footer?: string): void;
 }
 
-/** In a log, a row whose state stays the same is printed at most this often. */
-const DETAIL_EVERY_MS = 3_000;
+/** While the state of a row stays the same, a log gets its new text after that has lasted this long. */
+const LASTING_MS = 3_000;
+/** A text that keeps changing is printed this often, which also shows a CI system that the job is alive. */
+const SILENCE_MS_MAX = 20_000;
+const CHECK_EVERY_MS = 1_000;
 
-export function openBoard(terminal: Terminal): Board {
-  return terminal.isLive ? liveBoard(terminal) : plainBoard(terminal);
+type BoardClock = Pick<Clock, 'timer' | 'monotonicMs'>;
+
+export function openBoard(terminal: Terminal, clock: BoardClock = systemClock): Board {
+  return terminal.isLive ? liveBoard(terminal) : plainBoard(terminal, clock);
 }
 
 /** The length of the longest state, so that columns do not move. */
@@ -61,33 +67,51 @@ interface PlainLine {
   readonly full: string;
 }
 
-/** Prints a row at once when its state changes, and with a delay when only the rest does. */
-function plainBoard(terminal: Terminal): Board {
-  const printed = new Map<string, { readonly state: string; readonly text: string; readonly atMs: number }>();
-  let current: PlainLine[] = [];
-  const printChanges = (): void => {
-    const atMs = performance.now();
-    for (const { name, state, short, full } of current) {
-      const last = printed.get(name);
-      if (last?.state === state && (last.text === full || atMs - last.atMs < DETAIL_EVERY_MS)) continue;
-      const text = last?.state === state ? full : short;
-      if (text !== '') terminal.print([text]);
-      printed.set(name, { state, text, atMs });
-    }
+interface LoggedRow {
+  readonly state: string;
+  readonly text: string;
+  readonly sinceMs: number;
+  readonly printed: string;
+  readonly printedAtMs: number;
+}
+
+/** Prints a row at once when its state changes, and otherwise only what lasts. */
+function plainBoard(terminal: Terminal, clock: BoardClock): Board {
+  let logged = new Map<string, LoggedRow>();
+  const print = (row: LoggedRow, printed: string): LoggedRow => {
+    if (printed !== '') terminal.print([printed]);
+    return { ...row, printed, printedAtMs: clock.monotonicMs() };
   };
-  const timer = setInterval(printChanges, DETAIL_EVERY_MS).unref();
+  const next = ({ name, state, short, full: text }: PlainLine): LoggedRow => {
+    const [last, sinceMs] = [logged.get(name), clock.monotonicMs()];
+    if (last?.state !== state)
+      return print({ state, text, sinceMs, printed: '', printedAtMs: sinceMs }, short);
+    return last.text === text ? last : { ...last, text, sinceMs };
+  };
+  const printLasting = (): void => {
+    const nowMs = clock.monotonicMs();
+    for (const [name, row] of logged) {
+      const isDue = nowMs - row.sinceMs >= LASTING_MS || nowMs - row.printedAtMs >= SILENCE_MS_MAX;
+      if (isDue && row.text !== row.printed) logged.set(name, print(row, row.text));
+    }
+    cancel = clock.timer(CHECK_EVERY_MS, printLasting);
+  };
+  let cancel = clock.timer(CHECK_EVERY_MS, printLasting);
   return {
     show(rows, footer) {
-      const [short, full] = [linesOf(rows.map((row) => ({ ...row, activity: '' }))), linesOf(rows)];
-      current = rows.map(({ name, state, isBrief }, at) => ({
-        name,
-        state,
-        short: isBrief ? '' : (short[at] ?? ''),
-        full: full[at] ?? '',
-      }));
-      if (footer) current.push({ name: '', state: footer, short: footer, full: footer });
-      printChanges();
+      logged = new Map(plainLines(rows, footer).map((line) => [line.name, next(line)]));
     },
-    [Symbol.dispose]: () => clearInterval(timer),
+    [Symbol.dispose]: () => cancel(),
   };
+}
+
+function plainLines(rows: readonly Row[], footer: string | undefined): PlainLine[] {
+  const [short, full] = [linesOf(rows.map((row) => ({ ...row, activity: '' }))), linesOf(rows)];
+  const lines = rows.map(({ name, state, isBrief }, at) => ({
+    name,
+    state,
+    short: isBrief ? '' : (short[at] ?? ''),
+    full: full[at] ?? '',
+  }));
+  return footer ? [...lines, { name: '', state: footer, short: footer, full: footer }] : lines;
 }

@@ -51,7 +51,7 @@ export interface DeployOpts {
 interface Run extends WatchModules {
   readonly opts: DeployOpts;
   readonly loaded: LoadedStack;
-  /** Of the daemon, for buildx. */
+  /** The daemon's address, for buildx. */
   readonly address: string;
   /** The warnings that were printed. */
   readonly warnings: Set<string>;

@@ -43,8 +43,8 @@ export function rollBackStack(
       });
       return followServices(client, Services, opts);
     }
-    const target = await showPlan(number, modules);
-    if (opts.dryRun) return EXIT.deployed;
+    const { Restores: target, Unchanged } = await showPlan(number, modules);
+    if (opts.dryRun || Unchanged) return EXIT.deployed;
     const done = await restore(target, opts, modules);
     return 'exitCode' in done ? done.exitCode : followServices(client, done.Services, opts);
   });
@@ -98,15 +98,15 @@ async function knowsDeployments(client: EngineClient): Promise<boolean> {
   }
 }
 
-/** Prints what a rollback changes, and returns the number of the deployment that it restores. Throws its problems. */
-async function showPlan(number: number | undefined, { stack, out }: WatchModules): Promise<number> {
+/** Prints what a rollback changes, and returns its plan. Throws its problems. */
+async function showPlan(number: number | undefined, { stack, out }: WatchModules): Promise<RollbackPlanView> {
   const query = { ...deploymentQuery(number), 'dry-run': '1' };
   const plan = await stack.ask<RollbackPlanView>('POST', 'rollback', { query });
   if (plan.Problems.length > 0) throw new Error(plan.Problems.map(formatProblem).join('\n'));
   const title = `Rollback of ${stack.name} to deployment ${plan.Restores}`;
   if (plan.Unchanged) out.print([`${title}: nothing changes.`]);
   else printStackPlan(out, title, plan);
-  return plan.Restores;
+  return plan;
 }
 
 function deploymentQuery(number: number | undefined): Record<string, string> {

@@ -28,7 +28,7 @@ const EXIT_OF: Readonly<Record<DeploymentResult, number>> = {
 
 export interface Outcome {
   readonly exitCode: number;
-  /** Of the deployment, if one is known to be stored. */
+  /** The number of the deployment, if one is known to be stored. */
   readonly number?: number;
   /** Absent if the deployment's end was not seen. */
   readonly status?: StatusReport;
@@ -105,15 +105,19 @@ async function untilEnded(
   for (;;) {
     const status = await stack.status(number, tag, { signal, onRetry });
     rows = status.Services.filter(({ Step }) => Step !== 'unchanged').map(serviceRow);
-    board.show(rows, footerOf(status));
+    board.show(rows, footerOf(status, out));
     if (status.Result !== undefined) return { status, result: status.Result };
     tag = status.Tag;
   }
 }
 
-/** Returns the summary in the stages in which no row says what happens. */
-function footerOf({ Result, Stage, Summary }: DeploymentStatusView): string | undefined {
-  return Result === undefined && (Stage === 'waiting' || Stage === 'observing') ? `  ${Summary}` : undefined;
+/** Returns what the rows do not say. A log gets the cause of a failure once, at the end. */
+function footerOf(status: DeploymentStatusView, out: Terminal): string | undefined {
+  const { Result, Stage, Summary, Failure } = status;
+  if (Result !== undefined) return undefined;
+  if (Stage === 'waiting') return `  ${Summary}`;
+  if (Stage === 'observing') return 'Observing the new tasks';
+  return out.isLive ? Failure?.Message : undefined;
 }
 
 /** Adds the lines of the failed task. If they cannot be read, the failure is still reported. */

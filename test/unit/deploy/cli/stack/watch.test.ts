@@ -147,6 +147,24 @@ test('board: on a terminal the last rows stay, and the footer goes', (t) => {
   t.regex(text(), /web {2}done {8}2\/2\n$/);
 });
 
+test('board: a log gets each state at once, and an activity only if it lasts', (t) => {
+  const { terminal, text } = fakeTerminal();
+  let nowMs = 0;
+  let tick = (): void => undefined;
+  const timer = (_ms: number, callback: () => void): (() => void) => {
+    tick = callback;
+    return () => undefined;
+  };
+  using board = openBoard(terminal, { timer, monotonicMs: () => nowMs });
+  board.show([{ name: 'web', state: 'fetching', detail: '', isBrief: true }]);
+  for (const activity of ['assigned', 'ready', ...Array<string>(9).fill('no node')]) {
+    board.show([{ name: 'web', state: 'updating', detail: '0/2', activity }]);
+    nowMs += 1_000;
+    tick();
+  }
+  t.is(text(), '  web  updating    0/2\n  web  updating    0/2  no node\n');
+});
+
 test('text from containers: no control character is left', (t) => {
   const unit = fc.constantFrom(...'\u001b\u009b\u009d\u0007\r\n\b\u202e[]0;2Jam');
   fc.assert(fc.property(fc.string({ unit }), (text) => !/[\p{Cc}\u202e]/u.test(harmless(text))));
