@@ -29,7 +29,7 @@ export function findDeployment({ deployments }: StoreView, stack: string, ref: s
   );
 }
 
-export function statusView(view: StoreView, deployment: Deployment): DeploymentStatusView {
+function statusView(view: StoreView, deployment: Deployment): DeploymentStatusView {
   const { stack, number, spec, status, createdAtMs } = deployment;
   const { summary, services, jobsRun, wentBack } = progressOf(view, deployment);
   const shown = {
