@@ -1,13 +1,19 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
-import type { DockerAnswer } from '#test/support/docker-cli.ts';
+import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { waitFor } from '#test/support/wait-for.ts';
+import { sized } from '#test/support/suite.ts';
+import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* `shoal deploy` with the real Compose and buildx. */
 
+const SHOAL = join(import.meta.dirname, '../../../deploy/bin/shoal');
 const PORT = 8080;
 
 const COMPOSE = `
@@ -21,7 +27,7 @@ services:
     ports: ["${PORT}:80"]
     configs: [{source: page, target: /page}]
     depends_on: {migrate: {condition: service_completed_successfully}}
-    deploy: {replicas: 2}
+    deploy: {replicas: 2, update_config: {monitor: 1ms, parallelism: 2}, rollback_config: {monitor: 1ms}}
 configs: {page: {file: page.txt}}
 secrets: {token: {environment: TOKEN}}
 `;
@@ -57,7 +63,7 @@ function projectIn(cluster: E2eCluster): Project {
   return {
     cluster,
     shoal,
-    write: (name, text) => writeFileSync(join(folder, name), text),
+    write: (name, content) => writeFileSync(join(folder, name), content),
     deploy: (...args) => shoal('deploy', '-f', join(folder, 'compose.yaml'), '--observe', '0s', ...args),
     tasks: async (stack) =>
       (await cluster.lines('m1', 'stack', 'ps', '-q', '-f', 'desired-state=running', stack)).sort(),
@@ -72,6 +78,7 @@ test('shoal deploy: builds, updates, fails as a whole, goes back, and shares sta
     await checkUpdate(t, project);
     await checkFailures(t, project);
     await checkRollback(t, project);
+    if (sized({ short: false, full: true })) await checkDetaching(t, project);
     await checkTakeover(t, project);
     await cluster.docker('m1', 'stack', 'rm', 'shop', 'old');
     await waitFor(
@@ -154,6 +161,26 @@ async function checkRollback(t: ExecutionContext, { cluster, shoal }: Project): 
   );
   t.regex(succeeded(t, await shoal('stack', 'ls')), /\nshop +2 +2\/2 +4 +succeeded/);
   t.regex(succeeded(t, await shoal('stack', 'status', 'shop', '3')), /\| schema bad\n/);
+}
+
+async function checkDetaching(t: ExecutionContext, { cluster, write, shoal }: Project): Promise<void> {
+  write('.env', 'SCHEMA=1\nTOKEN=opensesame\n');
+  using cli = new DockerCli('detach');
+  const opts = {
+    cwd: join(cluster.folder, 'shop'),
+    env: cli.env(cluster.node('m1').socket),
+    signal: timeLimit(),
+  };
+  const child = spawn(SHOAL, ['deploy', '--observe', '10m'], opts);
+  const ended = Promise.all([once(child, 'close'), text(child.stderr)]);
+  for await (const line of createInterface(child.stdout))
+    if (line.startsWith('Observing')) child.kill('SIGINT');
+  const [[code], errors] = await ended;
+  t.is(code, 130, errors);
+  t.regex(errors, /Deployment 5 continues.*shoal stack wait shop 5/s);
+  t.is(await cluster.ask('w1', PORT), 'two-green');
+  succeeded(t, await shoal('stack', 'abort', 'shop'));
+  t.is(await cluster.ask('w1', PORT), 'one-red');
 }
 
 async function checkTakeover(t: ExecutionContext, { cluster, write, deploy, tasks }: Project): Promise<void> {
