@@ -4,7 +4,8 @@ import { buffer } from 'node:stream/consumers';
 import { invalid } from '#proto/base/errors.ts';
 import { readMessages } from './compose-messages.ts';
 import { type ComposeOutput, type ComposeProgram, findCompose } from './compose-program.ts';
-import { type ComposeModel, parseModel, parseOutput } from './model.ts';
+import type { ComposeModel } from './model.ts';
+import { parseModel, parseOutput } from './parse-output.ts';
 import { servicesOf } from './project.ts';
 
 /** The options of `docker compose` that choose the files and their variables. */

@@ -46,10 +46,14 @@ async function run(
   args: readonly string[],
   { cwd, env, input }: RunOpts,
 ): Promise<ComposeOutput> {
-  const child = spawn(program, args, { cwd, env, timeout: RUN_MAX_MS, killSignal: 'SIGKILL' });
+  // The timer of the option `timeout` would keep this process alive if the program does not exist.
+  const signal = AbortSignal.timeout(RUN_MAX_MS);
+  const child = spawn(program, args, { cwd, env, signal, killSignal: 'SIGKILL' });
   const ended = new Promise<string | undefined>((resolve) => {
     child.on('error', (error) => resolve(error.message));
-    child.on('close', (_code, signal) => resolve(signal ? `${program} was ended by ${signal}` : undefined));
+    child.on('close', (_code, killedBy) =>
+      resolve(killedBy ? `${program} was ended by ${killedBy}` : undefined),
+    );
   });
   // A program that fails early does not read its input.
   child.stdin.on('error', () => undefined).end(input);

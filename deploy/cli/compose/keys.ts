@@ -28,7 +28,7 @@ const refused = row('refused', true);
 
 /** Compose applies these keys before it prints the model. */
 function resolved(keys: string): Row {
-  return row('translated', true)(keys, 'Compose applies them');
+  return row('translated', true)(keys, 'applied by Compose');
 }
 
 const SERVICE = 'services.*';
@@ -105,8 +105,8 @@ const GPU_KEYS: readonly Row[] = [
   warned('options', 'devices of CDI have no options'),
 ];
 
-const OBJECT_KEYS = translated('name labels external');
-const EXTERNAL_KEYS = [resolved('name')];
+/** Compose replaces the old form `external.name` by `name`. */
+const OBJECT_KEYS: Row = { ...translated('name labels external'), coversChildren: true };
 
 /** By the path of the parent. A key that is a parent here is translated. */
 const ROWS: Readonly<Record<string, readonly Row[]>> = {
@@ -193,19 +193,15 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     translated('internal attachable enable_ipv6'),
     translated('enable_ipv4', '`false` is refused'),
   ],
-  'networks.*.external': EXTERNAL_KEYS,
   'networks.*.ipam': [translated('driver options')],
   'networks.*.ipam.config': [translated('subnet gateway ip_range aux_addresses')],
   'volumes.*': [OBJECT_KEYS, translated('driver driver_opts')],
-  'volumes.*.external': EXTERNAL_KEYS,
   'secrets.*': [
     OBJECT_KEYS,
     translated('file environment template_driver'),
     refused('driver driver_opts', NO_SECRET_DRIVERS),
   ],
-  'secrets.*.external': EXTERNAL_KEYS,
   'configs.*': [OBJECT_KEYS, translated('file environment content template_driver')],
-  'configs.*.external': EXTERNAL_KEYS,
 };
 
 export const KEY_RULES: readonly KeyRule[] = Object.entries(ROWS).flatMap(([parent, rows]) =>

@@ -6,7 +6,7 @@ import type { LocalFile, LocalPath } from './project.ts';
 import { compareText } from './values.ts';
 
 /** Each file of a folder becomes a config, and a mount of each task. Folders count, too. */
-const FOLDER_ENTRIES_MAX = 100;
+export const FOLDER_ENTRIES_MAX = 100;
 
 /** Says why a path cannot be sent; the message continues a sentence that begins with the path. */
 class Unusable extends Error {}

@@ -1,8 +1,6 @@
-import { parse } from 'yaml';
-
 /*
  * The output of `docker compose config`, in which Compose has checked all keys and replaced short forms by long ones.
- * Numbers are text here: see `parseModel`.
+ * Numbers are text here: see parse-output.ts.
  */
 
 export type Named<T> = Readonly<Record<string, T>>;
@@ -252,19 +250,6 @@ export interface ComposeData extends ComposeObject {
   readonly content?: string;
   readonly driver?: string;
   readonly template_driver?: string;
-}
-
-/**
- * Parses YAML that Compose has printed. Numbers stay text, because Compose leaves some texts unquoted that look like numbers
- * to other parsers, such as `0x` with 40 digits. Text that is not UTF-8 becomes a Uint8Array.
- */
-export function parseOutput(yaml: string): unknown {
-  return parse(yaml, { schema: 'failsafe', customTags: ['null', 'bool', 'binary'], logLevel: 'error' });
-}
-
-/** Parses the output of `docker compose config`, which doubles every `$`. */
-export function parseModel(yaml: string): ComposeModel {
-  return parseOutput(yaml.replaceAll('$$', '$')) as ComposeModel;
 }
 
 /** Returns the entry with this name. Unlike an index, it does not find `constructor` or `toString`. */

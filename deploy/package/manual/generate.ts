@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { apiPage } from './api-page.ts';
 import { cliPage } from './cli-page.ts';
+import { composePage } from './compose-page.ts';
 import { configurationPage } from './configuration.ts';
 import { labelsPage } from './labels-page.ts';
 import { metricsPage } from './metrics-page.ts';
@@ -14,6 +15,7 @@ for (const [name, text] of Object.entries({
   'api.md': apiPage(),
   'labels.md': labelsPage(),
   'cli.md': cliPage(),
+  'compose.md': composePage(),
   'metrics.md': metricsPage(),
 })) {
   const file = join(DOCS, name);

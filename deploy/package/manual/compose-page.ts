@@ -1,0 +1,94 @@
+import { LIMITS } from '#proto/base/limits.ts';
+import { KEY_RULES, type KeyRule, type Verdict } from '../../cli/compose/keys.ts';
+import { FOLDER_ENTRIES_MAX } from '../../cli/compose/local-paths.ts';
+import { code, table } from './configuration.ts';
+
+const INTRODUCTION = `<!-- Generated from deploy/cli/compose/keys.ts and deploy/package/manual/compose-page.ts by \`npm run gen\`. Do not edit. -->
+# Compose files
+
+[\`shoal deploy\`](deploy.md) lets Docker Compose read the files: \`docker compose\` or \`docker-compose\`, version 2 or later. So \`.env\`, variables,
+\`include\`, \`extends\`, profiles and override files mean what they mean there. This page says what becomes of the result in a cluster.
+
+## Variables
+
+A variable that is not set is refused, where Compose only warns. Write \`\${NAME:-}\` if it may be empty. Compose 2 drops the first character of a
+value that begins with a line feed; Compose 5 keeps it.
+
+Secrets and configs can take their data from a variable of the shell or of the project's \`.env\`. A service gets a secret as a file, or with
+\`x-shoal-environment\` as a variable that no inspection shows:
+
+\`\`\`yaml
+services:
+  db:
+    image: postgres:17
+    secrets:
+      - source: password
+        x-shoal-environment: POSTGRES_PASSWORD
+secrets:
+  password:
+    environment: DB_PASSWORD
+\`\`\`
+
+## Files and folders
+
+The nodes do not have the project's folder, so a bind with a relative path cannot work as it does on one machine.
+
+| item of \`volumes\` | result |
+| --- | --- |
+| \`./nginx.conf:/etc/nginx/nginx.conf:ro\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config, which tasks cannot write to; without \`:ro\`, a warning says so. A changed file updates the service |
+| \`./conf.d:/etc/nginx/conf.d:ro\`, a folder of that size with up to ${FOLDER_ENTRIES_MAX} entries | a config for each file. \`/docker-entrypoint-initdb.d\` needs no \`:ro\` |
+| \`./data:/var/lib/mysql\`, any other relative path | refused, with the lines that can replace it |
+| \`data:/var/lib/mysql\` | a [volume](volumes.md), whose data stays with the task |
+| \`/srv/data:/data\`, \`~/data:/data\` | that path on the node that runs the task, created if it is missing. With several nodes, add a placement constraint |
+| \`/cache\` | a new volume for each task, with a warning |
+
+Such a config has the mode of its file, without write permission for group and others. It belongs to root, unless the file is not readable for
+everyone: it then keeps its owner. \`docker config inspect\` shows its content, so declare keys and passwords under \`secrets\`.
+
+## Ports
+
+A published port is open on all addresses of every node, or with \`mode: host\` of the task's node. A port that the file limits to one address never
+becomes public: \`127.0.0.1:5432:5432\` is not published, with a warning, and any other address is refused. Services of the same network need no
+published port to reach each other.
+
+## Starts and updates
+
+- A service without \`restart\` is restarted whenever it ends, as in Docker Swarm. Give one that is meant to end \`restart: "no"\`.
+- A service that another one needs \`service_completed_successfully\` is a [job](services.md#jobs).
+- In an update, the new task starts before the old one stops, so that no request fails. The old one stops first if the service has a writable named
+  volume or bind, a port with \`mode: host\`, a namespace of the host, devices, \`privileged\`, reservations or \`max_replicas_per_node\`. Set
+  \`deploy.update_config.order: stop-first\` for a program that must never run twice, such as a scheduler of tasks.
+- Taking over a stack of \`docker stack deploy\` replaces the tasks of services with keys that it has dropped, such as \`shm_size\`, \`tmpfs\` or
+  \`container_name\`, or with a relative bind.
+
+## Keys
+
+A key with the result *warning* has no effect. So has a key that is newer than this table; it gets a warning, too. Keys that start with \`x-\` are
+left to other programs. Networks, volumes, secrets and configs that no service uses are not created.
+`;
+
+const RESULTS: Readonly<Record<Verdict, string>> = {
+  translated: 'translated',
+  warned: 'warning',
+  refused: 'refused',
+};
+const SERVICE = /^services\.\*\.?/;
+
+/** Returns docs/compose.md, with the table of all keys of the Compose specification. */
+export function composePage(): string {
+  const titles = ['in', 'keys', 'result', 'effect or reason'];
+  const rowsOf = (ofService: boolean): string[][] =>
+    KEY_RULES.filter(({ parent }) => SERVICE.test(parent) === ofService).map(rowOf);
+  return [
+    INTRODUCTION,
+    '### Keys of a service\n',
+    ...table(titles, rowsOf(true)),
+    '### Other keys\n',
+    ...table(titles, rowsOf(false)),
+  ].join('\n');
+}
+
+function rowOf({ parent, keys, verdict, note }: KeyRule): string[] {
+  const place = parent.replace(SERVICE, '').replaceAll('*', 'NAME');
+  return [place && code(place), keys.map(code).join(', '), RESULTS[verdict], note];
+}

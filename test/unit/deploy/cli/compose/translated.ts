@@ -1,0 +1,47 @@
+import { parseModel } from '#deploy/cli/compose/parse-output.ts';
+import type { LocalFile, Project } from '#deploy/cli/compose/project.ts';
+import { type Translation, translate } from '#deploy/cli/compose/translate.ts';
+import { decodeBody } from '#manager/api/convert/fields.ts';
+import { serviceSpec } from '#manager/api/convert/service-spec.ts';
+import type { Problem, StackJson } from '#manager/api/deployments/json.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+
+/** Translates a model in Compose's long form as the project `shop` in /srv/shop. */
+export function translated(model: object, facts: Partial<Project> = {}): Translation {
+  return translate({
+    stack: 'shop',
+    model: parseModel(JSON.stringify({ name: 'shop', ...model }).replaceAll('$', '$$$$')),
+    directory: '/srv/shop',
+    relativeBinds: new Map(),
+    paths: new Map(),
+    variables: new Map(),
+    createsHostPaths: false,
+    ...facts,
+  });
+}
+
+/** Translates a project with the one service `web`. */
+export function translatedService(
+  service: object,
+  others: object = {},
+  facts: Partial<Project> = {},
+): Translation & { readonly spec: ServiceSpec } {
+  const translation = translated({ services: { web: { image: 'web:1', ...service } }, ...others }, facts);
+  return { ...translation, spec: specOf(translation.stack, 'web') };
+}
+
+/** Returns a service of the stack as the managers decode it. */
+export function specOf({ Services }: StackJson, name: string): ServiceSpec {
+  return decodeBody(
+    serviceSpec,
+    Services.find(({ Name }) => Name.endsWith(`_${name}`)),
+  );
+}
+
+export function placesOf(problems: readonly Problem[]): string[] {
+  return problems.map(({ Service, Key }) => [Service, Key].filter(Boolean).join(' '));
+}
+
+export function localFile(text: string, mode = 0o644): LocalFile {
+  return { kind: 'file', data: Buffer.from(text), mode, uid: 1000, gid: 100 };
+}
