@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { dockerClient } from '#deploy/demo/docker-client.ts';
 import { buildArchive } from '#deploy/package/archive/archive.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
 import { DebianServer } from '#test/support/debian/debian-server.ts';
 import { debianRoot } from '#test/support/debian/root-folder.ts';
 import { ServerLan } from '#test/support/debian/server-lan.ts';
-import { dockerClient } from '#test/support/docker-cli.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Reboots of a Debian server with systemd, with the Debian package and with the archive. */

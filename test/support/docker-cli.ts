@@ -1,7 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { accessSync, constants, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { DOCKER_PLUGINS, dockerClient } from '#deploy/demo/docker-client.ts';
 
 /** Result of a docker command; `code` is null if the command was killed after its time limit. */
 export interface DockerAnswer {
@@ -11,6 +12,7 @@ export interface DockerAnswer {
 }
 
 interface RunOpts {
+  readonly cwd?: string;
   /** Text for the program's standard input. */
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
@@ -18,10 +20,6 @@ interface RunOpts {
   readonly timeoutMs?: number;
 }
 
-/** Folder in which `deploy/setup --test` installs the client if the machine has none, and its plugins. */
-const OWN_FOLDER = join(import.meta.dirname, '../../node_modules/.docker-client/usr');
-const OWN_CLIENT = join(OWN_FOLDER, 'bin/docker');
-const PLUGINS = join(OWN_FOLDER, 'libexec/docker/cli-plugins');
 const SHOAL = join(import.meta.dirname, '..', '..', 'deploy', 'bin', 'shoal');
 const COMMAND_MAX_MS = 300_000;
 
@@ -35,7 +33,7 @@ export class DockerCli implements Disposable {
 
   constructor(name: string) {
     this.#folder = mkdtempSync(join(tmpdir(), `shoal-${name}-docker-`));
-    symlinkSync(PLUGINS, join(this.#folder, 'cli-plugins'));
+    symlinkSync(DOCKER_PLUGINS, join(this.#folder, 'cli-plugins'));
   }
 
   /** Starts `docker ARGS…`, for tests that end it early. */
@@ -60,7 +58,7 @@ export class DockerCli implements Disposable {
 
   /** Runs `docker buildx ARGS…` by starting the plugin itself, which takes half the processor time. */
   runBuildx(socket: string, args: readonly string[], opts: RunOpts = {}): Promise<DockerAnswer> {
-    return this.#runProgram(join(PLUGINS, 'docker-buildx'), socket, args, opts);
+    return this.#runProgram(join(DOCKER_PLUGINS, 'docker-buildx'), socket, args, opts);
   }
 
   /** Runs `shoal ARGS…` in the same way. */
@@ -83,12 +81,12 @@ export class DockerCli implements Disposable {
     program: string,
     socket: string,
     args: readonly string[],
-    { input = '', env = {}, timeoutMs = COMMAND_MAX_MS }: RunOpts,
+    { cwd, input = '', env = {}, timeoutMs = COMMAND_MAX_MS }: RunOpts,
   ): Promise<DockerAnswer> {
     return new Promise((resolve, reject) => {
       // The docker client reports success when SIGTERM ends it.
       const limit = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
-      const child = spawn(program, args, { env: { ...this.env(socket), ...env }, ...limit });
+      const child = spawn(program, args, { cwd, env: { ...this.env(socket), ...env }, ...limit });
       let out = '';
       let err = '';
       child.stdout.setEncoding('utf8').on('data', (text: string) => (out += text));
@@ -102,7 +100,8 @@ export class DockerCli implements Disposable {
   /** Returns the environment in which programs find this client with its plugins. */
   env(socket: string): NodeJS.ProcessEnv {
     return {
-      PATH: process.env.PATH,
+      // `shoal deploy` runs the docker client.
+      PATH: `${process.env.PATH}:${dirname(this.#program)}`,
       HOME: this.#folder,
       TMPDIR: this.#folder,
       DOCKER_CONFIG: this.#folder,
@@ -114,22 +113,5 @@ export class DockerCli implements Disposable {
 
   [Symbol.dispose](): void {
     rmSync(this.#folder, { recursive: true, force: true });
-  }
-}
-
-/** Path of the docker client: the machine's, or the one that was fetched for tests. */
-export function dockerClient(): string {
-  const folders = (process.env.PATH ?? '').split(':');
-  const found = [...folders.map((folder) => join(folder, 'docker')), OWN_CLIENT].find(isProgram);
-  if (found === undefined) throw new Error('the docker client is missing: deploy/setup --test fetches it');
-  return found;
-}
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
   }
 }

@@ -109,8 +109,9 @@ export class E2eCluster {
     node: string,
     args: readonly string[],
     env: Readonly<Record<string, string>> = {},
+    cwd = process.cwd(),
   ): Promise<DockerAnswer> {
-    return this.#docker.runShoal(this.node(node).socket, args, { env });
+    return this.#docker.runShoal(this.node(node).socket, args, { env, cwd });
   }
 
   /** Runs `shoal ARGS…` on this node with `input`, and returns its output; throws if it fails. */

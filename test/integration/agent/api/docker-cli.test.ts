@@ -5,8 +5,8 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
 import { WebSocket } from 'ws';
+import { dockerClient } from '#deploy/demo/docker-client.ts';
 import type { ApiServer } from '#proto/http/server.ts';
-import { dockerClient } from '#test/support/docker-cli.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { serveEngine } from '#test/support/engine/engine-server.ts';
 

@@ -1,0 +1,2 @@
+#!/bin/sh
+echo "CREATE USER $POSTGRES_NON_ROOT_USER"

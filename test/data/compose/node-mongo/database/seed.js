@@ -1,0 +1,1 @@
+db.todos.insertOne({ title: 'first' });

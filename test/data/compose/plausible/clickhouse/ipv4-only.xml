@@ -1,0 +1,1 @@
+<clickhouse><listen_host>0.0.0.0</listen_host></clickhouse>

@@ -1,0 +1,1 @@
+<clickhouse><logger><level>warning</level></logger></clickhouse>
