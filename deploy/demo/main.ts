@@ -1,5 +1,5 @@
 /**
- * `npm start`: a real cluster on this machine, and one service's whole life on it, under load.
+ * `npm start`: a real cluster on this machine, and one service's whole life on it with `shoal deploy`, under load.
  *   --once       take everything down at the end; exit 0 only if all converged and no request failed
  *   --json FILE  where the report goes (default: shoal-demo.json in the temporary directory)
  *   --name NAME  of the cluster (default: demo)
@@ -9,7 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type LocalCluster, removeLocalCluster, startLocalCluster } from '../local/cluster.ts';
-import { METRICS_PORT } from '../local/daemon.ts';
+import { type LocalNode, METRICS_PORT } from '../local/daemon.ts';
+import { Project } from './project.ts';
 import { type Report, reportOf, tableOf } from './report.ts';
 import { type Progress, Scenario, serviceUrl } from './scenario.ts';
 import { openScreen, type Screen } from './screen.ts';
@@ -30,21 +31,22 @@ const interrupted = new Promise<'interrupted'>((resolve) => {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve('interrupted'));
 });
 
-/** Runs the demonstration, after removing any cluster that an interrupted run has left. */
-async function main(): Promise<void> {
+/** Runs the demonstration, after removing any cluster that an interrupted run has left. Returns the exit status. */
+async function main(): Promise<number> {
+  using project = new Project();
   await removeLocalCluster(opts.name);
-  const outcome = await Promise.race([wholeRun(), interrupted]);
+  const outcome = await Promise.race([wholeRun(project), interrupted]);
   if (outcome !== 'interrupted' && !opts.once && outcome.report.ok) {
-    invite(outcome.cluster);
+    invite(outcome.cluster, project);
     await interrupted;
   }
   if (outcome !== 'interrupted' && !outcome.report.ok) await keepLogs(outcome.cluster);
   console.log('taking the cluster down …');
   await removeLocalCluster(opts.name);
-  process.exit(outcome !== 'interrupted' && outcome.report.ok ? 0 : 1);
+  return outcome !== 'interrupted' && outcome.report.ok ? 0 : 1;
 }
 
-async function wholeRun(): Promise<{ cluster: LocalCluster; report: Report }> {
+async function wholeRun(project: Project): Promise<{ cluster: LocalCluster; report: Report }> {
   let progress: Progress | undefined;
   let cluster: LocalCluster;
   {
@@ -56,7 +58,7 @@ async function wholeRun(): Promise<{ cluster: LocalCluster; report: Report }> {
       workers: WORKERS,
       progress: (step) => screen.say(step),
     });
-    await using scenario = new Scenario(cluster);
+    await using scenario = new Scenario(cluster, project);
     progress = scenario.progress;
     progress.phases.push({
       name: `bring up ${MANAGERS} managers and ${WORKERS} workers`,
@@ -95,17 +97,17 @@ function dashboardUrl(cluster: LocalCluster): string {
   return `http://${cluster.nodes[1]?.address}:${METRICS_PORT}/`;
 }
 
-function invite(cluster: LocalCluster): void {
-  const [first] = cluster.nodes;
+function invite(cluster: LocalCluster, project: Project): void {
   console.log(`
 The cluster stays up until Ctrl-C. Try it:
-  export DOCKER_HOST=unix://${first?.socket}
+  ${project.exportsFor(cluster.nodes[0] as LocalNode)}
+  cd ${project.folder} && VERSION=3 shoal deploy
+  shoal stack history demo
   docker node ls
-  docker service ps web
-  docker service scale web=20
-  deploy/bin/shoal volume ls
+  docker service ps demo_web
+  shoal volume ls
   curl ${serviceUrl(cluster)}
 and watch it live: ${dashboardUrl(cluster)}`);
 }
 
-await main();
+process.exit(await main());

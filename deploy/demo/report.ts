@@ -68,7 +68,7 @@ export function tableOf(report: Report): string {
   });
   for (const { name, ms, failed } of report.phases) table.push([name, failed ?? formatSeconds(ms)]);
   table.push(
-    ['time to first replica (create to first answer)', formatSeconds(report.firstReplicaMs)],
+    ['time to first replica (build to first answer)', formatSeconds(report.firstReplicaMs)],
     ['time without a leader', formatSeconds(report.leaderlessMs)],
     ['requests sent', String(report.requests.sent)],
     ['requests failed', String(report.requests.failed)],

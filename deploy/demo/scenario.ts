@@ -1,26 +1,23 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiError, type EngineClient } from '../cli/engine-client.ts';
+import type { EngineClient } from '../cli/engine-client.ts';
 import { clientOf, type LocalCluster } from '../local/cluster.ts';
 import { type LocalNode, METRICS_PORT, signalDaemon, startDaemon } from '../local/daemon.ts';
 import { hostAddress } from '../local/lan.ts';
 import { journalSpec, readJournal } from './journal-service.ts';
 import type { LoadCounts } from './load.ts';
 import { LoadMeter } from './load-meter.ts';
-import {
-  type ApiNode,
-  type ApiService,
-  isConverged,
-  type Observation,
-  Observer,
-  runningTasks,
-} from './observe.ts';
-import { buildWebService } from './web-service.ts';
+import { type ApiNode, isConverged, type Observation, Observer, runningTasks } from './observe.ts';
+import type { Project } from './project.ts';
 
-const SERVICE = 'web';
+/* As in app/compose.yaml. */
+const STACK = 'demo';
+const SERVICE = `${STACK}_web`;
 const PORT = 8080;
 const IMAGES = { first: 'shoal-demo:1', second: 'shoal-demo:2' } as const;
 const REPLICAS = { start: 6, scaled: 12 } as const;
+/** How long a new version must run without a failure: shorter than the default, to keep the demonstration short. */
+const OBSERVE = '1s';
 /** Requests per second to each node's published port. */
 const LOAD_PER_NODE = 20;
 const POLL_MS = 50;
@@ -34,6 +31,8 @@ export interface Phase {
   readonly startedAtMs: number;
   endedAtMs?: number;
   failed?: string;
+  /** The lines that `shoal` has printed. */
+  output?: string[];
 }
 
 /** The current state of the demonstration, for the screen and the report. */
@@ -54,28 +53,26 @@ export class Scenario implements AsyncDisposable {
     load: undefined,
   };
   readonly #cluster: LocalCluster;
+  readonly #project: Project;
   readonly #observer: Observer;
   #meter: LoadMeter | undefined;
 
-  constructor(cluster: LocalCluster) {
+  constructor(cluster: LocalCluster, project: Project) {
+    this.#project = project;
     this.#cluster = cluster;
     this.#observer = new Observer(this.#managers().map(clientOf));
   }
 
   /** Runs all phases. Throws if one does not converge in PHASE_WAIT_MS. */
   async run(): Promise<void> {
-    const builder = clientOf(this.#managers()[0] as LocalNode);
-    await this.phase('build two versions of a web service', async () => {
-      await buildWebService(builder, IMAGES.first, '1');
-      await buildWebService(builder, IMAGES.second, '2');
-    });
-    await this.phase(`create it with ${REPLICAS.start} replicas on port ${PORT}`, () => this.#create());
+    await this.phase(`shoal deploy: build a web service, ${REPLICAS.start} replicas on port ${PORT}`, () =>
+      this.#create(),
+    );
     this.#meter = await LoadMeter.start(this.#urls(), LOAD_PER_NODE);
     await this.phase(`scale to ${REPLICAS.scaled}`, () => this.#scale());
-    await this.phase('upgrade to version 2, start-first, and kill the leading manager', () =>
-      this.#upgrade(),
-    );
+    await this.phase('deploy version 2, and kill the leading manager', () => this.#upgrade());
     await this.phase('roll back to version 1', () => this.#rollBack());
+    await this.phase('deploy a broken version: it goes back by itself', () => this.#deployBroken());
     const [one, other] = this.#cluster.nodes.filter(({ manager }) => !manager) as [LocalNode, LocalNode];
     await this.phase('drain a worker', () => this.#drain(one));
     await this.phase('drain the node of a service with data: its volume moves along', () =>
@@ -126,12 +123,32 @@ export class Scenario implements AsyncDisposable {
     return this.#cluster.nodes.map(({ address }) => `http://${address}:${PORT}/`);
   }
 
+  /** Runs `shoal` on the second manager, because the first one is killed. Throws unless it succeeds or fails as expected. */
+  async #shoal(
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+    succeeds = true,
+  ): Promise<void> {
+    const output: string[] = [];
+    (this.progress.phases.at(-1) as Phase).output = output;
+    const onLine = (line: string): void => void output.push(line);
+    const code = await this.#project.shoal(this.#managers()[1] as LocalNode, { args, env, onLine });
+    if ((code === 0) !== succeeds) throw new Error(`shoal ${args.join(' ')} ended with status ${code}`);
+  }
+
+  #deploy(VERSION: string, replicas: number, succeeds = true): Promise<void> {
+    return this.#shoal(['deploy', '--observe', OBSERVE], { VERSION, REPLICAS: String(replicas) }, succeeds);
+  }
+
   async #create(): Promise<void> {
+    await Promise.all([this.#deploy('1', REPLICAS.start), this.#timeFirstReplica()]);
+    await this.#converged(REPLICAS.start, IMAGES.first);
+  }
+
+  async #timeFirstReplica(): Promise<void> {
     const startedAtMs = performance.now();
-    await this.#observer.any((client) => client.call('POST', '/services/create', { body: serviceSpec() }));
     await this.#until('the first replica answers', () => this.#answers());
     this.progress.firstReplicaMs = performance.now() - startedAtMs;
-    await this.#converged(REPLICAS.start, IMAGES.first);
   }
 
   /** Sends a request to the published port of the first node. */
@@ -142,12 +159,21 @@ export class Scenario implements AsyncDisposable {
   }
 
   async #scale(): Promise<void> {
-    await this.#change((spec) => ({ ...spec, Mode: { Replicated: { Replicas: REPLICAS.scaled } } }));
+    await this.#deploy('1', REPLICAS.scaled);
     await this.#converged(REPLICAS.scaled, IMAGES.first);
   }
 
   async #upgrade(): Promise<void> {
-    await this.#change((spec) => ({ ...spec, TaskTemplate: withImage(spec.TaskTemplate, IMAGES.second) }));
+    await Promise.all([this.#deploy('2', REPLICAS.scaled), this.#killLeaderHalfway()]);
+    await this.#converged(REPLICAS.scaled, IMAGES.second);
+  }
+
+  async #deployBroken(): Promise<void> {
+    await this.#deploy('broken', REPLICAS.scaled, false);
+    await this.#converged(REPLICAS.scaled, IMAGES.first);
+  }
+
+  async #killLeaderHalfway(): Promise<void> {
     await this.#until('half of the replicas are upgraded', async () => {
       const observation = await this.observe();
       const upgraded = runningTasks(observation).filter(({ Spec }) =>
@@ -156,7 +182,6 @@ export class Scenario implements AsyncDisposable {
       return upgraded.length >= REPLICAS.scaled / 2;
     });
     await this.#killLeader();
-    await this.#converged(REPLICAS.scaled, IMAGES.second, 'completed');
   }
 
   async #killLeader(): Promise<void> {
@@ -191,12 +216,8 @@ export class Scenario implements AsyncDisposable {
   }
 
   async #rollBack(): Promise<void> {
-    await this.#observer.any(async (client) => {
-      const service = await client.call<ApiService>('GET', `/services/${SERVICE}`);
-      const query = { version: String(service.Version.Index), rollback: 'previous' };
-      await client.call('POST', `/services/${service.ID}/update`, { query, body: service.Spec });
-    });
-    await this.#converged(REPLICAS.scaled, IMAGES.first, 'rollback_completed');
+    await this.#shoal(['stack', 'rollback', STACK]);
+    await this.#converged(REPLICAS.scaled, IMAGES.first);
   }
 
   async #drain(worker: LocalNode): Promise<void> {
@@ -240,29 +261,10 @@ export class Scenario implements AsyncDisposable {
     });
   }
 
-  /** Updates the service's spec through any manager, and retries if another update came first. */
-  async #change(change: (spec: ApiService['Spec']) => object): Promise<void> {
-    await this.#until('the service is updated', () =>
-      this.#observer.any(async (client) => {
-        const service = await client.call<ApiService>('GET', `/services/${SERVICE}`);
-        const query = { version: String(service.Version.Index) };
-        try {
-          await client.call('POST', `/services/${service.ID}/update`, { query, body: change(service.Spec) });
-          return true;
-        } catch (error) {
-          if (error instanceof ApiError && error.message.includes('out of sequence')) return false;
-          throw error;
-        }
-      }),
+  #converged(replicas: number, image: string): Promise<void> {
+    return this.#until(`${replicas} replicas of ${image} run`, async () =>
+      isConverged(await this.observe(), replicas, image),
     );
-  }
-
-  #converged(replicas: number, image: string, updateState?: string): Promise<void> {
-    return this.#until(`${replicas} replicas of ${image} run`, async () => {
-      const observation = await this.observe();
-      const updated = updateState === undefined || observation.service?.UpdateStatus?.State === updateState;
-      return updated && isConverged(observation, replicas, image);
-    });
   }
 
   async #until(what: string, holds: () => Promise<boolean>): Promise<void> {
@@ -283,25 +285,6 @@ async function anyNode(client: EngineClient): Promise<ApiNode> {
 async function updateNode(client: EngineClient, node: ApiNode, change: object): Promise<void> {
   const query = { version: String(node.Version.Index) };
   await client.call('POST', `/nodes/${node.ID}/update`, { query, body: { ...node.Spec, ...change } });
-}
-
-function serviceSpec(): object {
-  const update = { Parallelism: 2, Order: 'start-first', Monitor: 1_000_000_000, FailureAction: 'rollback' };
-  return {
-    Name: SERVICE,
-    TaskTemplate: { ContainerSpec: { Image: IMAGES.first } },
-    Mode: { Replicated: { Replicas: REPLICAS.start } },
-    UpdateConfig: update,
-    RollbackConfig: { ...update, FailureAction: 'pause' },
-    EndpointSpec: {
-      Ports: [{ Protocol: 'tcp', TargetPort: 80, PublishedPort: PORT, PublishMode: 'ingress' }],
-    },
-  };
-}
-
-function withImage(template: object, image: string): object {
-  const container = (template as { ContainerSpec: object }).ContainerSpec;
-  return { ...template, ContainerSpec: { ...container, Image: image } };
 }
 
 /** Returns the URL of the service on this machine. */

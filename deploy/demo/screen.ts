@@ -6,6 +6,8 @@ import { formatSeconds, versionsText } from './report.ts';
 import type { Phase, Progress } from './scenario.ts';
 
 const FRAME_MS = 100;
+/** How many of the latest lines of `shoal` a terminal shows. */
+const OUTPUT_LINES = 10;
 const SPINNER = '⠋⠙⠹⠸⠼⠴⠦⠧⠇⠏';
 
 /** Shows the progress until disposed: redrawn ten times a second in a terminal, else as plain lines. */
@@ -45,6 +47,7 @@ function plainScreen(title: string, progress: () => Progress | undefined): Scree
   const look = (): void => {
     for (const phase of progress()?.phases ?? []) {
       tell(`${phase.name}/begun`, `… ${phase.name}`);
+      for (const [at, line] of phase.output?.entries() ?? []) tell(`${phase.name}/${at}`, `    ${line}`);
       if (phase.endedAtMs !== undefined)
         tell(`${phase.name}/ended`, `${mark(phase)} ${phase.name}: ${duration(phase)}`);
     }
@@ -70,6 +73,8 @@ function frameText(
   if (progress === undefined) return parts.join('\n');
   parts.push(...progress.phases.map((phase) => phaseLine(phase, nowMs)), '', ...nodeLines(progress), '');
   if (progress.load !== undefined) parts.push(loadLine(progress));
+  const output = progress.phases.findLast((phase) => phase.output !== undefined)?.output ?? [];
+  parts.push('', ...output.slice(-OUTPUT_LINES).map((line) => `  ${styleText('dim', line)}`));
   return parts.join('\n');
 }
 
