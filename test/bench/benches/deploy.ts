@@ -1,0 +1,92 @@
+import { DockerEngine } from '../engines/docker-engine.ts';
+import { EngineSubject, type Slice } from '../engines/engine-subject.ts';
+import { ShoalEngine } from '../engines/shoal-engine.ts';
+import { timeSourceChanges } from '../engines/source-change.ts';
+import { StackWork } from '../engines/stack-work.ts';
+import { DOCKERD } from '../peers/dockerd.ts';
+import type { Bench } from '../subject.ts';
+
+const GOALS_MS = { unchanged: 1_000, source: 5_000 } as const;
+const UNCHANGED_RUNS = 5;
+
+export const bench: Bench = {
+  about: 'shoal deploy, beside docker stack deploy --detach=false',
+  peer: DOCKERD,
+  figures: [
+    {
+      name: 'first-vs-swarm',
+      meaning: 'first deployment of 10 services with 30 tasks',
+      unit: 'ms',
+      goal: 0.2,
+    },
+    { name: 'update-vs-swarm', meaning: 'an update of all of them', unit: 'ms', goal: 0.2 },
+    {
+      name: 'unchanged',
+      meaning: 'a run without changes, less docker compose config',
+      unit: 'ms',
+      goal: 1,
+      peer: 'goal',
+    },
+    {
+      name: 'source',
+      meaning: 'a changed source line, until 3 nodes answer with it',
+      unit: 'ms',
+      goal: 1,
+      peer: 'goal',
+    },
+  ],
+  slices: ['stack', 'unchanged', 'source'],
+  warmUp: 'warm-up',
+  sliceMsMax: 1_800_000,
+  runs: 3,
+  subjects: (programs) =>
+    Promise.resolve({
+      ours: new EngineSubject(new ShoalEngine(), {
+        'warm-up': warmUp((work) => work.shoalDeploy()),
+        stack: firstAndUpdate((work) => work.shoalDeploy()),
+        unchanged,
+        source: async (_socket, signal) =>
+          (await timeSourceChanges(signal)).map((value) => ({ figure: 'source', value })),
+      }),
+      theirs: new EngineSubject(new DockerEngine(programs), {
+        'warm-up': warmUp((work) => work.stackDeploy()),
+        stack: firstAndUpdate((work) => work.stackDeploy()),
+        unchanged: goal('unchanged'),
+        source: goal('source'),
+      }),
+    }),
+};
+
+type Deploy = (work: StackWork) => Promise<number>;
+
+function warmUp(deploy: Deploy): Slice {
+  return async (socket, signal) => {
+    await using work = new StackWork(socket, signal, 1);
+    await work.prepare(1);
+    await deploy(work);
+    return [];
+  };
+}
+
+function firstAndUpdate(deploy: Deploy): Slice {
+  return async (socket, signal) => {
+    await using work = new StackWork(socket, signal);
+    await work.prepare(1);
+    const first = { figure: 'first-vs-swarm', value: await deploy(work) };
+    await work.prepare(2);
+    return [first, { figure: 'update-vs-swarm', value: await deploy(work) }];
+  };
+}
+
+async function unchanged(socket: string, signal: AbortSignal): ReturnType<Slice> {
+  await using work = new StackWork(socket, signal);
+  await work.prepare(1);
+  await work.shoalDeploy();
+  const times: number[] = [];
+  while (times.length < UNCHANGED_RUNS) times.push((await work.shoalDeploy()) - (await work.composeConfig()));
+  return times.map((value) => ({ figure: 'unchanged', value }));
+}
+
+function goal(figure: keyof typeof GOALS_MS): Slice {
+  return () => Promise.resolve([{ figure, value: GOALS_MS[figure] }]);
+}

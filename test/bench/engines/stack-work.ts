@@ -1,0 +1,94 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { stringify } from 'yaml';
+import { DockerCli } from '../../support/docker-cli.ts';
+import { untilQuiet } from '../quiet.ts';
+import { benchSize } from '../size.ts';
+import { IMAGE, STOPPABLE_COMMAND } from './image.ts';
+import { Polling } from './polling.ts';
+
+const STACK = 'bench';
+const SERVICES = 10;
+const REPLICAS = 3;
+/** Clients ask the registry of an image by default. This one refuses at once, inside the engine's network namespace. */
+const NAMED_IMAGE = `127.0.0.1:5000/${IMAGE}`;
+const COMMAND_MS_MAX = 900_000;
+const POLL_MS = 50;
+/** Pause between two deployments: both engines finish work in the background. */
+const SETTLE_MS = 5_000;
+
+/** A stack's file and the clients that deploy it to one engine. All times are in milliseconds. */
+export class StackWork implements AsyncDisposable {
+  readonly #cli = new DockerCli('bench');
+  readonly #folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-bench-stack-'));
+  readonly #services: number;
+  readonly #socket: string;
+  readonly #signal: AbortSignal;
+  readonly #polling: Polling;
+
+  constructor(socket: string, signal: AbortSignal, services = Math.ceil(SERVICES * benchSize())) {
+    this.#services = services;
+    this.#socket = socket;
+    this.#signal = signal;
+    this.#polling = new Polling(socket, { pollMs: POLL_MS, signal });
+  }
+
+  /** Writes the file of a version. All services differ from those of another version. */
+  async prepare(version: number): Promise<void> {
+    await this.#docker('tag', IMAGE, NAMED_IMAGE);
+    const names = Array.from({ length: this.#services }, (_, at) => `service${at + 1}`);
+    const services = names.map((name): [string, object] => [
+      name,
+      {
+        image: NAMED_IMAGE,
+        command: [...STOPPABLE_COMMAND],
+        environment: { VERSION: String(version) },
+        deploy: { replicas: REPLICAS },
+      },
+    ]);
+    writeFileSync(
+      join(this.#folder.path, 'compose.yaml'),
+      stringify({ services: Object.fromEntries(services) }),
+    );
+    await untilQuiet(SETTLE_MS, this.#signal);
+  }
+
+  shoalDeploy(): Promise<number> {
+    return this.#polling.timed(async () => {
+      const { code, out, err } = await this.#cli.runShoal(this.#socket, ['deploy', STACK], this.#opts);
+      if (code !== 0) throw new Error(`shoal deploy: exit ${code}: ${out}${err}`);
+    });
+  }
+
+  stackDeploy(): Promise<number> {
+    return this.#polling.timed(() =>
+      this.#docker('stack', 'deploy', '--detach=false', '-c', 'compose.yaml', STACK),
+    );
+  }
+
+  composeConfig(): Promise<number> {
+    return this.#polling.timed(() => this.#docker('compose', 'config'));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    using _cli = this.#cli;
+    using _folder = this.#folder;
+    await this.#docker('stack', 'rm', STACK);
+    const label = `com.docker.stack.namespace=${STACK}`;
+    await this.#polling.untilNoContainer(label);
+    const query = { filters: JSON.stringify({ label: [label] }) };
+    await this.#polling.until(
+      'the removal of the network',
+      async () => (await this.#polling.call<object[]>('GET', '/networks', { query })).length === 0,
+    );
+  }
+
+  get #opts(): { readonly cwd: string; readonly timeoutMs: number } {
+    return { cwd: this.#folder.path, timeoutMs: COMMAND_MS_MAX };
+  }
+
+  async #docker(...args: readonly string[]): Promise<void> {
+    await this.#cli.output(this.#socket, args, this.#opts);
+  }
+}
