@@ -22,7 +22,7 @@ interface StoredLogin {
   readonly registrytoken?: string;
 }
 
-export interface Credentials {
+interface Credentials {
   /** By the image's name; only images whose registry has a login. */
   readonly byImage: ReadonlyMap<string, RegistryAuth>;
   readonly warnings: readonly string[];

@@ -3,7 +3,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { ApiError } from '../engine-client.ts';
 
-export interface RetryOpts {
+interface RetryOpts {
   /** How long the daemon or the leader may be away. */
   readonly patienceMs: number;
   readonly signal?: AbortSignal;

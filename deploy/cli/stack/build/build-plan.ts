@@ -8,7 +8,7 @@ import { type BuildOrder, buildOrder, buildsInCycles, servicesNamedBy } from './
 import { localDockerfile } from './buildx-arguments.ts';
 import { recipesOf } from './recipe.ts';
 
-export interface BuildPlan {
+interface BuildPlan {
   readonly order: BuildOrder;
   /** With problems, nothing may be built. */
   readonly problems: readonly Problem[];

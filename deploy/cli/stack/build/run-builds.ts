@@ -9,7 +9,7 @@ import { BuildError, type BuildxOpts } from './buildx.ts';
 import { type BuildxCall, buildxCall } from './buildx-arguments.ts';
 import { nameOf, type Recipe } from './recipe.ts';
 
-export interface BuildModules {
+interface BuildModules {
   /** Builds one image and returns its digest. */
   readonly buildx: (call: BuildxCall, opts: Omit<BuildxOpts, 'address'>) => Promise<string>;
   readonly board: Pick<Board, 'show'>;
