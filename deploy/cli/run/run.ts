@@ -5,6 +5,7 @@ import { clientFor, collectValues, errorText, pathOf } from '../context.ts';
 import { ApiError, type EngineClient } from '../engine-client.ts';
 import { parseVariable } from '../option-values.ts';
 import type { ApiService } from '../service-spec.ts';
+import { isUnknownRoute } from '../stack/stack-client.ts';
 import { NOT_RUN, OneOffTask } from './one-off-task.ts';
 
 interface RunOpts {
@@ -90,6 +91,10 @@ async function start(client: EngineClient, service: string, body: object): Promi
     for (const warning of Warnings ?? []) console.error(`WARNING: ${warning}`);
     return ID;
   } catch (error) {
+    if (isUnknownRoute(error))
+      throw new Error('shoal run needs Shoal 0.4.0 or later on the managers: upgrade them first', {
+        cause: error,
+      });
     const names = error instanceof ApiError && error.status === 404 ? await fullNames(client, service) : [];
     if (names.length === 0) throw error;
     throw new Error(`${errorText(error)}: name it with its stack, as ${names.join(' or ')}`, {
