@@ -87,8 +87,10 @@ export class ContainerController implements TaskController {
   }
 
   async #startContainer(id: string): Promise<void> {
+    // Outside of the `try`, so that a TemporaryError stays one: the daemon may have restarted since `prepare`.
+    const inputs = this.#memoryInputs();
     try {
-      await ignoring('NOT_MODIFIED', this.#modules.containers.start(id, this.#memoryInputs()));
+      await ignoring('NOT_MODIFIED', this.#modules.containers.start(id, inputs));
     } catch (error) {
       throw new Error(`starting container failed: ${messageOf(error)}`, { cause: error });
     }

@@ -184,7 +184,11 @@ test('prepare: an unreachable registry is a temporary error', async (t) => {
 });
 
 /** Returns the controller of a task whose container has this state after its start. */
-function startedWith(state: Partial<ContainerState>, start: () => Promise<void> = async () => undefined) {
+function startedWith(
+  state: Partial<ContainerState>,
+  start: () => Promise<void> = async () => undefined,
+  context = contextOf(),
+) {
   let status: ContainerState['Status'] = 'created';
   const summary = () => ({
     id: 'c1',
@@ -206,7 +210,7 @@ function startedWith(state: Partial<ContainerState>, start: () => Promise<void> 
     stop: async () => undefined,
     wait: async () => ({ exitCode: state.ExitCode, oomKilled: state.OOMKilled ?? false }),
   };
-  const controller = new ContainerController(contextOf(), {
+  const controller = new ContainerController(context, {
     containers,
     portWaits: { listening: async () => undefined },
     files: new TaskFiles(),
@@ -253,6 +257,17 @@ test('start: an unhealthy container is stopped and reported as unhealthy', async
   const Health = { Status: 'unhealthy', FailingStreak: 3, Log: [] } as const;
   await t.throwsAsync(startedWith({ Running: true, ExitCode: 143, Health }), {
     message: 'task: non-zero exit (143): dockerexec: unhealthy container',
+  });
+});
+
+test('start: a config that a restarted daemon has not received again is a temporary error', async (t) => {
+  const configs = [
+    { id: 'c1', name: 'settings', target: { name: '/settings', uid: '0', gid: '0', mode: 0o444 } },
+  ];
+  const context = contextOf({ container: { image: 'web:1', configs } } as unknown as Partial<TaskSpec>);
+  await t.throwsAsync(startedWith({}, undefined, context), {
+    instanceOf: TemporaryError,
+    message: /^settings has not arrived/,
   });
 });
 
