@@ -92,10 +92,10 @@ class Runs {
       Math.round(this.#usualMs / (version.FAULT === 'migration-fails' ? 3 : 1)),
     );
     const leader = await this.#cluster.leader(client);
-    const [{ code, out, err }] = await Promise.all([
-      this.#deployAndCheck(client, leader, version),
-      this.#restart(leader, afterMs),
-    ]);
+    const steps = [this.#deployAndCheck(client, leader, version), this.#restart(leader, afterMs)] as const;
+    // After a failed check, the cluster must not be removed while a daemon starts.
+    await Promise.allSettled(steps);
+    const [{ code, out, err }] = await Promise.all(steps);
     const what = `SHOAL_TEST_SEED=${seed}: ${version.FAULT || 'good'}, client at ${client}, ${leader} killed after ${afterMs} ms`;
     t.log(`${what}: exit ${code}`);
     if (version.FAULT !== '') t.not(code, 0, `${what}\n${out}${err}`);
