@@ -75,6 +75,7 @@ function normalContainerOf({ registryAuth: _, ...container }: ContainerSpec): Co
       dns: dns && withoutEmpty(dns),
       privileges: privileges && withoutEmpty(privileges),
     }),
+    image: container.image,
     stopGracePeriodNs: container.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS,
   };
 }

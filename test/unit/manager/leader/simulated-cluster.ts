@@ -28,6 +28,8 @@ export type DecideOutcome = (
   step: 'prepare' | 'start' | 'run' | 'stop',
 ) => Outcome;
 
+type OfDeployments = Pick<ReconcileContext, 'imageFetches' | 'failureLogs'>;
+
 const INGRESS = { ingress: true, ipam: { configs: [{ subnet: '10.0.0.0/24' }] } };
 /** More passes or steps than any test needs to reach a stable state. */
 const STEPS_MAX = 200;
@@ -51,6 +53,7 @@ export class SimulatedCluster {
   readonly #tables = new Tables();
   readonly #work = new PendingWork(RECONCILE_OPTS.tasksMax);
   #version = 1;
+  #ofDeployments: OfDeployments = {};
   #scaleAdvice: ReconcileContext['scaleAdvice'];
   readonly #usage = new UsageCounters((id, version) => this.view.revision(id, version));
 
@@ -205,6 +208,7 @@ export class SimulatedCluster {
       appliedVersions: this.#appliedVersions(),
       silentMachines: this.silentMachines,
       usage: this.#usage,
+      ...this.#ofDeployments,
       ...(this.#scaleAdvice && { scaleAdvice: this.#scaleAdvice }),
       ...(this.loads && { loads: this.loads }),
     };
@@ -224,6 +228,12 @@ export class SimulatedCluster {
   advise(advice: ReconcileContext['scaleAdvice'], services: ReadonlySet<ServiceId>): void {
     this.#scaleAdvice = advice;
     this.#work.add(services);
+  }
+
+  /** Tells deployments about their images or the logs of failed tasks. */
+  observe(observations: OfDeployments): void {
+    this.#ofDeployments = { ...this.#ofDeployments, ...observations };
+    this.#work.add('deployments');
   }
 
   /** Every agent takes one step with each of its tasks. Returns false if no task changed. */
