@@ -11,6 +11,7 @@ import type { Store } from '../store/view.ts';
 import type { ClockSteps } from './clock-steps.ts';
 import { commit, type Planned, volumeExpectations } from './commit.ts';
 import { CONTROLLERS } from './controllers.ts';
+import { deploymentResultRecorder } from './deployment-results.ts';
 import { type Affected, PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, type ReconcileResult, reconcile } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
@@ -89,7 +90,7 @@ export class LeaderLoop {
   }
 
   #subscribe(signal: AbortSignal): Disposable {
-    const { store, inputs } = this.#modules;
+    const { store, inputs, log, metrics } = this.#modules;
     const stack = new DisposableStack();
     const wakeIfDue = (): void => {
       if (signal.aborted || !this.#work.isEmpty) this.#wake();
@@ -101,6 +102,7 @@ export class LeaderLoop {
         wakeIfDue();
       }),
     );
+    stack.defer(store.subscribe(deploymentResultRecorder(log, metrics)));
     for (const input of inputs)
       stack.defer(
         input.subscribe((affected) => {

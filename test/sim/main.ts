@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { simulateCluster } from '../support/sim/cluster/simulate-cluster.ts';
+import { simulateDeployments } from '../support/sim/deployments/simulate-deployments.ts';
 import { readArgs, replayCommand, type SimArgs } from '../support/sim/main-args.ts';
 import { simulateRoles } from '../support/sim/roles/simulate-roles.ts';
 import { simulate } from '../support/sim/simulate.ts';
@@ -13,7 +14,8 @@ import { simulate } from '../support/sim/simulate.ts';
 const USAGE =
   'npm run sim -- [--seeds N] [--from SEED] [--members 3|5|7] [--workers N]: runs histories\n' +
   'npm run sim -- --seed SEED [--members 3|5|7]: tells one of them\n' +
-  'with --roles: histories of role changes; with --cluster: histories of whole clusters with services';
+  'with --roles: histories of role changes; with --cluster: histories of whole clusters with services;\n' +
+  'with --deployments: histories of the deployments of a stack';
 
 interface HistoryReport {
   readonly seed: number;
@@ -51,6 +53,7 @@ function run(
 ): Promise<HistoryReport> {
   const opts = { seed, ...(tell && { tell }) };
   if (kind === 'cluster') return simulateCluster(opts);
+  if (kind === 'deployments') return simulateDeployments(opts);
   return kind === 'roles' ? simulateRoles(opts) : simulate({ ...opts, members });
 }
 

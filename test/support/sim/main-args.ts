@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 
-export type HistoryKind = 'group' | 'roles' | 'cluster';
+export type HistoryKind = 'group' | 'roles' | 'cluster' | 'deployments';
 
 export interface SimArgs {
   readonly from: number;
@@ -9,7 +9,7 @@ export interface SimArgs {
   /** Seed of a single history to run, printing every event. */
   readonly replay: number | undefined;
   readonly workers: number;
-  /** Histories of groups of managers, of role changes, or of whole clusters. */
+  /** Histories of groups of managers, of role changes, of whole clusters, or of the deployments of a stack. */
   readonly kind: HistoryKind;
 }
 
@@ -27,6 +27,7 @@ export function readArgs(args: readonly string[], workers: number): SimArgs {
     workers: text,
     roles: { type: 'boolean' },
     cluster: { type: 'boolean' },
+    deployments: { type: 'boolean' },
   } as const;
   const { values } = parseArgs({ args: [...args], options });
   const members = values.members === undefined ? undefined : numberIn('members', values.members);
@@ -38,7 +39,7 @@ export function readArgs(args: readonly string[], workers: number): SimArgs {
     members,
     replay: values.seed === undefined ? undefined : numberIn('seed', values.seed),
     workers: numberIn('workers', values.workers ?? String(workers)),
-    kind: values.cluster ? 'cluster' : values.roles ? 'roles' : 'group',
+    kind: (['deployments', 'cluster', 'roles'] as const).find((kind) => values[kind]) ?? 'group',
   };
 }
 

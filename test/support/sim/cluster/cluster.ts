@@ -1,6 +1,6 @@
 import { initialNetworks } from '#manager/leader/bootstrap.ts';
 import type { Change } from '#manager/store/changes.ts';
-import type { StoreView } from '#manager/store/view.ts';
+import type { EventBatch, StoreView } from '#manager/store/view.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { type Log, nullLog } from '#proto/base/log.ts';
 import { type Random, seededRandom } from '#proto/base/random.ts';
@@ -50,6 +50,8 @@ export class SimCluster {
   readonly nodes: SimNode[] = [];
   readonly random: Random;
   readonly ledger = new Ledger((violation) => this.group.checker.violate(violation));
+  /** Called for each entry that a manager applies. Each returns the violation that it finds. */
+  readonly rules: ((view: StoreView, batch: EventBatch) => string | undefined)[] = [brokenJobRule];
   readonly #log: Log;
   readonly #tell: ((line: string) => void) | undefined;
   readonly #planes = new WeakMap<ProcessState, ControlPlane>();
@@ -311,8 +313,10 @@ export class SimCluster {
     plane.store.subscribe((batch) => {
       this.ledger.observe(plane.store.view());
       kept.check(plane.store.view(), batch);
-      const broken = brokenJobRule(plane.store.view(), batch);
-      if (broken !== undefined) this.group.checker.violate(broken);
+      for (const rule of this.rules) {
+        const broken = rule(plane.store.view(), batch);
+        if (broken !== undefined) this.group.checker.violate(broken);
+      }
     });
     this.#startAgent(node, life, life.clock);
   }

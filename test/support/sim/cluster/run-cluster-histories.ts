@@ -5,12 +5,18 @@ import type { ExecutionContext } from 'ava';
 
 const MAIN = join(import.meta.dirname, '../../../sim/main.ts');
 
-/** Runs histories of `npm run sim -- --cluster` from this seed on. Fails with the output if one has a violation. */
+interface Histories {
+  readonly kind?: 'cluster' | 'deployments';
+  readonly from: number;
+  readonly histories: number;
+}
+
+/** Runs histories of `npm run sim` from this seed on. Fails with the output if one has a violation. */
 export async function runClusterHistories(
   t: ExecutionContext,
-  { from, histories }: { readonly from: number; readonly histories: number },
+  { kind = 'cluster', from, histories }: Histories,
 ): Promise<void> {
-  const args = ['--cluster', '--from', `${from}`, '--seeds', `${histories}`];
+  const args = [`--${kind}`, '--from', `${from}`, '--seeds', `${histories}`];
   const { stdout } = await promisify(execFile)(process.execPath, [MAIN, ...args]).catch((error) => {
     throw new Error(`${error.stdout}${error.stderr}`, { cause: error });
   });

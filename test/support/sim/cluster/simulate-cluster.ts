@@ -83,7 +83,8 @@ export async function simulateCluster(opts: ClusterHistoryOpts): Promise<Cluster
   };
 }
 
-async function untilViolation(cluster: SimCluster, step: Promise<void>): Promise<void> {
+/** Runs a step of a history. An error that it throws counts as a violation. */
+export async function untilViolation(cluster: SimCluster, step: Promise<void>): Promise<void> {
   try {
     await step;
   } catch (error) {
@@ -137,7 +138,7 @@ function checkTimes({ group }: SimCluster): void {
 }
 
 /** Without services there are no tasks and no containers. */
-function checkEmpty(cluster: SimCluster): void {
+export function checkEmpty(cluster: SimCluster): void {
   const tasks = cluster.view()?.tasks.size ?? 0;
   const containers = cluster.nodes.flatMap(({ executor }) => executor.running()).length;
   const secrets = [...(cluster.view()?.secrets.all() ?? [])].length;

@@ -182,7 +182,9 @@ test('if the old version no longer runs, the result is failed, with both causes'
 
 test('a service goes back to its last spec that ran well, not to that of a paused update', (t) => {
   const sim = deployed(spec('web:1', { replicas: 2 }));
-  sim.commit([{ kind: 'putService', service: { id: sim.idOf('web'), spec: spec('web:bad', { replicas: 2 }) } }]);
+  sim.commit([
+    { kind: 'putService', service: { id: sim.idOf('web'), spec: spec('web:bad', { replicas: 2 }) } },
+  ]);
   sim.advance(10_000);
   t.is(sim.deploy([spec('web:crash', { replicas: 2 })]), 'rolled-back');
   t.is(sim.images(), 'web:1 web:1');
