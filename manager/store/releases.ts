@@ -35,13 +35,23 @@ const RETURN_MS_MAX = 3_600_000;
  * checked: it runs this code, even if its stored description still names an older release.
  */
 export function refuseUnreadable(
-  { changes, atMs }: Pick<Transaction, 'changes' | 'atMs'>,
+  transaction: Pick<Transaction, 'changes' | 'atMs'>,
   view: StoreView,
   leader?: NodeId,
 ): void {
+  const refusal = whyUnreadable(transaction, view, leader);
+  if (refusal !== undefined) throw refusal;
+}
+
+/** Returns the error that `refuseUnreadable` throws; undefined if all nodes can read the changes. */
+export function whyUnreadable(
+  { changes, atMs }: Pick<Transaction, 'changes' | 'atMs'>,
+  view: StoreView,
+  leader?: NodeId,
+): ShoalError | undefined {
   const added = changes.filter((change) => addsNeed(change, view));
   const need = releaseNeededByChanges(added);
-  if (need === undefined) return;
+  if (need === undefined) return undefined;
   const reachesAll = added.some(waitsForAllNodes);
   const old = [...view.nodes.all()].filter(
     (node) =>
@@ -51,7 +61,7 @@ export function refuseUnreadable(
       // A node that has not described itself yet counts as current.
       isOlderEngine(node.description?.engine.version ?? '', need.release),
   );
-  if (old.length > 0) throw unreadable(need, old);
+  return old.length > 0 ? unreadable(need, old) : undefined;
 }
 
 /**

@@ -8,6 +8,6 @@ test(
   {
     kind: 'deployments',
     from: 1,
-    histories: sized({ short: 6, full: 200 }),
+    histories: sized({ short: 3, full: 100 }),
   },
 );

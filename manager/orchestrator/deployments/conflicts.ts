@@ -1,19 +1,26 @@
+import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import type { Change } from '../../store/changes.ts';
+import { whyUnreadable } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isSamePort } from './readiness.ts';
 import { stackOf } from './stack.ts';
+import type { StepInput } from './step.ts';
 
 /* Checks a spec against the cluster just before it is written: what was true at the submission may have changed. */
 
 /** Returns why a spec cannot be written; undefined if it can. The services in `own` give up their ports if necessary. */
 export function whyUnwritable(
-  view: StoreView,
+  { view, nowMs }: StepInput,
   spec: ServiceSpec,
   own: ReadonlySet<string>,
 ): string | undefined {
-  return whyNameIsTaken(view, spec) ?? missingObjectOf(view, spec) ?? takenPortOf(view, spec, own);
+  const refusal = whyNameIsTaken(view, spec) ?? missingObjectOf(view, spec) ?? takenPortOf(view, spec, own);
+  // The store would refuse the whole pass, again and again.
+  const id = view.services.byName(spec.name)?.id ?? ('' as ServiceId);
+  const changes: Change[] = [{ kind: 'putService', service: { id, spec } }];
+  return refusal ?? whyUnreadable({ changes, atMs: nowMs }, view)?.message;
 }
 
 function whyNameIsTaken({ services }: StoreView, spec: ServiceSpec): string | undefined {

@@ -85,7 +85,7 @@ function restoreService(input: StepInput, given: ChangedService, own: ReadonlySe
     return left(entry, interferenceMessage(name, interference));
   if (before === undefined) return { entry };
   const isTaken = action === 'remove' && view.services.byName(name) !== undefined;
-  const refusal = isTaken ? 'another request has created it again' : whyUnwritable(view, before, own);
+  const refusal = isTaken ? 'another request has created it again' : whyUnwritable(input, before, own);
   if (refusal !== undefined) return left(entry, `service ${name} cannot go back: ${refusal}`);
   const service = presentService(view, entry.serviceId);
   if (service !== undefined)

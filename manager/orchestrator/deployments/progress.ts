@@ -121,7 +121,8 @@ function progressBack(view: StoreView, { status }: Deployment, entry: ChangedSer
 function summaryOf(view: StoreView, deployment: Deployment, services: readonly ServiceProgress[]): string {
   const { stack, number, status } = deployment;
   if (status.result !== undefined) return summaryOfResult(deployment);
-  const busy = services.find(({ step, detail }) => detail !== undefined && step !== 'waiting');
+  const detailed = services.filter(({ detail }) => detail !== undefined);
+  const busy = detailed.find(({ step }) => step !== 'waiting') ?? detailed[0];
   const awaited = busy && `${busy.name}: ${busy.detail}`;
   switch (status.stage) {
     case 'waiting': {

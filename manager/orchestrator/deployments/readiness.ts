@@ -1,6 +1,6 @@
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
-import type { Service, Task } from '#proto/types/objects.ts';
+import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { isJob, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { resultOfRun } from '../jobs.ts';
@@ -30,9 +30,10 @@ export interface Readiness {
 export function readinessOf(state: ServiceState): Readiness {
   const { service, view } = state;
   if (isScheduled(service.spec)) return { desired: 0, ready: 0, started: 0, isUp: true };
-  const desired = desiredOf(service.spec, state);
-  if (service.withoutRun) return { desired, ready: desired, started: desired, isUp: true };
   const slots = groupBySlot(state.tasks).filter((tasks) => isWantedSlot(state, tasks));
+  const desired =
+    desiredOf(service.spec, state) + slots.filter((tasks) => isOnSilentNode(state, tasks)).length;
+  if (service.withoutRun) return { desired, ready: desired, started: desired, isUp: true };
   const states = slots.map((tasks) => stateOfSlot(state, tasks));
   const ready = states.filter((each) => each === 'ready').length;
   const started = states.filter((each) => each !== 'other').length;
@@ -52,10 +53,23 @@ export function desiredOf({ mode }: ServiceSpec, state?: ServiceState): number {
 }
 
 /** A global service needs a task only on the nodes that accept one. */
-function isWantedSlot(state: ServiceState, [first]: readonly LazyTask[]): boolean {
-  if (!state.isGlobal) return true;
-  const node = first?.nodeId && state.view.nodes.get(first.nodeId);
+function isWantedSlot(state: ServiceState, tasks: readonly LazyTask[]): boolean {
+  if (!state.isGlobal || isOnSilentNode(state, tasks)) return true;
+  const node = nodeOf(state, tasks);
   return isAccepting(node) && state.suits(node);
+}
+
+/**
+ * Whether the slot of a global service is on a node that has not reported to a new leader. The node is ready or down within
+ * seconds; until then its task may run an old spec.
+ */
+function isOnSilentNode(state: ServiceState, tasks: readonly LazyTask[]): boolean {
+  const node = state.service.spec.mode.kind === 'global' ? nodeOf(state, tasks) : undefined;
+  return node?.status.state === 'unknown' && node.spec.availability === 'active' && state.suits(node);
+}
+
+function nodeOf({ view }: ServiceState, [first]: readonly LazyTask[]): Node | undefined {
+  return first?.nodeId && view.nodes.get(first.nodeId);
 }
 
 function stateOfSlot(state: ServiceState, tasks: readonly LazyTask[]): 'ready' | 'started' | 'other' {

@@ -25,7 +25,10 @@ export function whatIsAwaited(state: ServiceState, { isUp, ready, desired }: Rea
 
 function firstOpenTask(state: ServiceState): string | undefined {
   for (const slot of state.slots) {
-    const described = isReplaceable(state, slot) ? describeOpenTask(state, slot) : undefined;
+    const described =
+      isReplaceable(state, slot) || state.node(slot)?.status.state === 'unknown'
+        ? describeOpenTask(state, slot)
+        : undefined;
     if (described !== undefined) return described;
   }
   return undefined;

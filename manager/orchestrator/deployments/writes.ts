@@ -59,11 +59,12 @@ export function planWrites(input: StepInput, members: Members): Step | Cause | u
 }
 
 /** Checks all members that have yet to be written, so that a deployment that cannot succeed changes as little as possible. */
-export function whyImpossible({ view, deployment }: StepInput, members: Members): Cause | undefined {
+export function whyImpossible(input: StepInput, members: Members): Cause | undefined {
+  const { view, deployment } = input;
   const specs = [...deployment.spec.services, ...leavingServices(view, deployment).map(({ spec }) => spec)];
   const own = new Set(specs.map(({ name }) => name));
   for (const { wanted } of members.all.filter((member) => members.isUnwritten(member))) {
-    const refusal = whyUnwritable(view, wanted, own);
+    const refusal = whyUnwritable(input, wanted, own);
     if (refusal !== undefined) return { service: wanted.name, message: `service ${wanted.name}: ${refusal}` };
   }
   return undefined;

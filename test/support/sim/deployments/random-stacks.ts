@@ -30,9 +30,9 @@ export class RandomStacks {
   #secret = 0;
   #version = 0;
 
-  constructor(random: Random) {
+  constructor(random: Random, hasVolume: boolean) {
     this.#random = random;
-    this.#hasVolume = random.next() < 0.3;
+    this.#hasVolume = hasVolume;
   }
 
   next(replaces: boolean): StackRequest {

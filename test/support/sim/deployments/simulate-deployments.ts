@@ -52,7 +52,7 @@ class History {
 
   constructor(cluster: SimCluster, hasNodeFaults: boolean) {
     this.#cluster = cluster;
-    this.#stacks = new RandomStacks(cluster.random);
+    this.#stacks = new RandomStacks(cluster.random, cluster.random.next() < 0.3);
     this.#hasNodeFaults = hasNodeFaults;
     cluster.rules.push((view, batch) => brokenRule(view, batch, { ofNodes: hasNodeFaults }));
   }

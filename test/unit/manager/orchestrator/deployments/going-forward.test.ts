@@ -1,6 +1,5 @@
 import test from 'ava';
 import type { ImageFetch } from '#manager/orchestrator/controller.ts';
-import { effectsOf } from '#manager/orchestrator/deployments/members.ts';
 import { keptDeployments } from '#manager/orchestrator/deployments/stack.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { deployed, JOB, SimulatedStack, START_FIRST, spec } from './simulated-stack.ts';
@@ -108,7 +107,7 @@ test('jobs: another label starts no run', (t) => {
   const sim = deployed(spec('seed:1', JOB));
   t.is(sim.deploy([spec('seed:1', { ...JOB, labels: { team: 'a' } })]), 'succeeded');
   t.is(sim.tasksOf('seed').length, 1);
-  t.deepEqual(effectsOf(sim.view, sim.deployment().spec), { services: [], jobs: [] });
+  t.deepEqual(sim.unwritten(), []);
 });
 
 test('a task that exits with 0 has succeeded, unless its policy restarts it', (t) => {
@@ -116,7 +115,7 @@ test('a task that exits with 0 has succeeded, unless its policy restarts it', (t
   const sim = deployed(spec('init:ends', once));
   sim.actsAs.set('init:2', 'ends');
   t.is(sim.deploy([spec('init:2', once)]), 'succeeded');
-  t.deepEqual(effectsOf(sim.view, sim.deployment().spec).services, []);
+  t.deepEqual(sim.unwritten(), []);
   t.is(sim.deploy([spec('other:ends')]), 'rolled-back');
   t.regex(sim.progress().summary, /exited with code 0.*restart: "no"/);
 });
@@ -207,6 +206,18 @@ test('a node that is lost in the middle fails nothing', (t) => {
   sim.nodeState('b', 'down');
   t.is(sim.finish(), 'succeeded');
   t.deepEqual(sim.steps(), ['web done 4/4', 'agent done 1/1']);
+});
+
+test('a global service waits for a node that has not reported to a new leader', (t) => {
+  const agent = (tag: number) => spec(`agent:${tag}`, { mode: { kind: 'global' } });
+  const sim = deployed(agent(1));
+  sim.nodeState('b', 'unknown');
+  sim.submit([agent(2)]);
+  sim.advance(10_000);
+  t.deepEqual(sim.steps(), ['agent updating 1/2']);
+  sim.nodeState('b', 'ready');
+  t.is(sim.finish(), 'succeeded');
+  t.is(sim.images(), 'agent:2 agent:2');
 });
 
 test('removal: services that have left go after the observation, unless others are kept', (t) => {

@@ -1,3 +1,4 @@
+import { Members } from '#manager/orchestrator/deployments/members.ts';
 import { type DeploymentProgress, progressOf } from '#manager/orchestrator/deployments/progress.ts';
 import { servicesOfStack } from '#manager/orchestrator/deployments/stack.ts';
 import { assert } from '#proto/base/assert.ts';
@@ -134,6 +135,12 @@ export class SimulatedStack extends SimulatedCluster {
     return this.progress().services.map(
       ({ name, step, ready, desired }) => `${name.slice(5)} ${step} ${ready}/${desired}`,
     );
+  }
+
+  /** The services that the last deployment would change if it were submitted again. */
+  unwritten(): string[] {
+    const members = new Members(this.view, { spec: this.deployment().spec, status: { changed: [] } });
+    return members.all.filter((member) => members.isUnwritten(member)).map(({ wanted }) => wanted.name);
   }
 
   /** How long the last deployment took. */
