@@ -152,7 +152,7 @@ function serviceLimits(state: ServiceState, { sinceMs }: Watch): Limit[] {
 }
 
 /** Returns the cause for a task that has ended by itself. */
-export function causeOfEnd(state: ServiceState, task: Task): Cause {
+function causeOfEnd(state: ServiceState, task: Task): Cause {
   if (task.status.state !== TaskState.Complete) return causeOfTask(state, task, `failed: ${endOf(task)}`);
   const advice = 'if it is meant to end, set `restart: "no"`';
   return causeOfTask(

@@ -107,9 +107,11 @@ function isForBackups(view: StoreView, kind: SecretOrConfigKind, object: SecretO
 
 function afterFailure(view: StoreView, deployment: Deployment, others: readonly Deployment[]): Change[] {
   const { stack } = deployment;
-  const replaced = view.deployments.byStack(stack).filter(({ status }) => status.result === 'replaced');
+  const ended = view.deployments.byStack(stack).filter(({ status }) => status.result !== undefined);
+  // Earlier deployments without success have left the objects that this one needed.
+  const failed = ended.slice(ended.findLastIndex(({ status }) => status.result === 'succeeded') + 1);
   // Objects are created in the transaction that stores their deployment.
-  const times = new Set([deployment, ...replaced].map(({ createdAtMs }) => createdAtMs));
+  const times = new Set([deployment, ...failed].map(({ createdAtMs }) => createdAtMs));
   const isNew = ({ createdAtMs }: Stored): boolean => times.has(createdAtMs);
   const needed = idsInUse(view, others);
   const unneeded = KINDS.flatMap((kind) =>

@@ -136,11 +136,11 @@ function maybeGiveUpPorts(
   { state, wanted }: Member,
   takers: readonly ServiceSpec[],
 ): Write[] {
-  const { id, spec } = state?.service ?? {};
-  const ports = spec?.endpoint?.ports?.filter(
-    (port) => !isPublishedBy(takers, port) || isPublishedBy([wanted], port),
-  );
-  if (!state || !id || !spec || !ports || ports.length === spec.endpoint?.ports?.length) return [];
+  if (state === undefined) return [];
+  const { id, spec } = state.service;
+  const present = spec.endpoint?.ports ?? [];
+  const ports = present.filter((port) => !isPublishedBy(takers, port) || isPublishedBy([wanted], port));
+  if (ports.length === present.length) return [];
   const write = { deployment: input.deployment.number, withoutRun: true };
   const changes = specWriteChanges(id, { ...spec, endpoint: { ...spec.endpoint, ports } }, write);
   return [{ entry: { ...entryOf(input, state.service, 'update'), isPending: true }, changes }];

@@ -10,7 +10,8 @@ import { BEHIND_MS_MAX } from './kept-running.ts';
 
 /** Returns what a job's last run lacks; undefined if it has ended, or waits with a reason. */
 export function jobDifference(view: StoreView, service: Service): string | undefined {
-  const { spec, schedule, id } = service;
+  const { spec, schedule, id, withoutRun } = service;
+  if (withoutRun) return undefined;
   if (isScheduled(spec)) {
     if ((schedule?.forceUpdate ?? 0) !== (spec.task.forceUpdate ?? 0)) return 'its forced run has not begun';
     // A run that has ended does not go on when other nodes join.

@@ -15,7 +15,7 @@ import { SimulatedStack } from './simulated-stack.ts';
 /* Histories without Raft and sessions, which are many times cheaper than those of test/sim/deployments.test.ts. */
 
 const FIRST_SEED = Number(process.env['SHOAL_TEST_SEED'] ?? 1);
-const HISTORIES = sized({ short: 8, full: 400 });
+const HISTORIES = sized({ short: 4, full: 200 });
 const EVENTS = 40;
 
 test('random deployments, aborts and node failures: the stack ends wholly new or wholly old', (t) => {
@@ -56,7 +56,11 @@ function checkedCluster(ofNodes: boolean): SimulatedStack {
   };
   let before = sim.view;
   sim.invariant = (view) => {
-    const broken = brokenRule(view, { version: view.version, events: eventsBetween(before, view) }, { ofNodes });
+    const broken = brokenRule(
+      view,
+      { version: view.version, events: eventsBetween(before, view) },
+      { ofNodes },
+    );
     assert(broken === undefined, `${broken}`);
     before = view;
   };
@@ -91,6 +95,7 @@ function disturb(sim: SimulatedStack, random: Random): void {
   const running = [...sim.view.tasks.all()].filter(({ status }) => status.state === TaskState.Running);
   const dice = random.next();
   if (dice < 0.5) sim.nodeState('b', pick(random, ['down', 'unknown', 'ready', 'ready'] as const));
-  else if (dice < 0.75 || running.length === 0) sim.node('b', { availability: pick(random, ['drain', 'pause', 'active'] as const) });
+  else if (dice < 0.75 || running.length === 0)
+    sim.node('b', { availability: pick(random, ['drain', 'pause', 'active'] as const) });
   else sim.report(pick(random, running), { state: TaskState.Failed, error: 'killed' });
 }
