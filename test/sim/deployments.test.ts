@@ -8,6 +8,6 @@ test(
   {
     kind: 'deployments',
     from: 1,
-    histories: sized({ short: 3, full: 100 }),
+    histories: sized({ short: 1, full: 100 }),
   },
 );
