@@ -18,7 +18,7 @@ interface Run {
 }
 
 /** A client's request that sets the spec of one service. */
-export interface SpecRequest {
+interface SpecRequest {
   readonly id: ServiceId;
   readonly spec: ServiceSpec;
   /** The client is known to write no other service with it. */

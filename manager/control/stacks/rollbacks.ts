@@ -26,7 +26,7 @@ interface StackRollbacksModules extends Pick<ServicesModules, 'store' | 'mutex' 
 }
 
 /** A rollback that is not stored yet. */
-export interface PreparedRollback extends PreparedStack {
+interface PreparedRollback extends PreparedStack {
   readonly restores: number;
   readonly warnings: readonly string[];
   /** False while a manager runs a release without deployments. The services then get their specs as ordinary updates. */

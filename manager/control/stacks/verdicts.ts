@@ -11,7 +11,7 @@ import { revisionsOf, type ServiceRevision } from '../revisions.ts';
 
 /* Judges the kept specs of a service by the outcomes of their updates, and without an outcome by their tasks. Pure. */
 
-export interface Verdict {
+interface Verdict {
   /** Absent while the update runs. */
   readonly result?: Exclude<DeploymentResult, 'aborted'>;
   readonly failure?: string;

@@ -7,7 +7,7 @@ import type { ServiceState } from '../service-state.ts';
 import { stableVersionOf, withStableRevision } from './stable-revision.ts';
 
 /** How a deployment writes a spec. */
-export interface SpecWrite {
+interface SpecWrite {
   /** The number of the deployment, which the revision gets. */
   readonly deployment: number;
   /** A job gets the spec without running, and counts as completed. A run in progress is stopped. */
