@@ -1,4 +1,4 @@
-import { createLogUpdate } from 'log-update';
+import { createRequire } from 'node:module';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -43,6 +43,8 @@ function linesOf(rows: readonly Row[]): string[] {
 }
 
 function liveBoard(terminal: Terminal): Board {
+  // Loaded on demand: it takes 60 ms, and logs do not need it.
+  const { createLogUpdate } = createRequire(import.meta.url)('log-update') as typeof import('log-update');
   const draw = createLogUpdate(terminal.stream, { showCursor: true });
   let lines: string[] = [];
   return {

@@ -6,6 +6,8 @@ import { counted, type Terminal, withShortDigests } from './terminal.ts';
 
 /** A line names at most this many nodes and counts the rest. */
 const NODES_NAMED_MAX = 5;
+/** This label of `docker stack` only repeats the image. */
+const IMAGE_LABEL_FIELD = 'Labels.com.docker.stack.image';
 
 /** Prints what a deployment changes, and below it the dangers, where the question follows. */
 export function printStackPlan(terminal: Terminal, title: string, plan: StackPlanView): void {
@@ -32,7 +34,7 @@ export function changeLines(plan: StackPlanView): string[] {
 }
 
 function serviceLines({ Name, Action, Tasks }: ServicePlan, { Fields, Jobs }: StackPlanView): string[] {
-  const fields = (Fields[Name] ?? []).flatMap(fieldLines);
+  const fields = (Fields[Name] ?? []).filter(({ Field }) => Field !== IMAGE_LABEL_FIELD).flatMap(fieldLines);
   const waiting = Tasks.filter(({ Reason }) => Reason !== undefined).map(taskLine);
   if (Jobs.includes(Name)) return [`job ${Name}: run`, ...fields, ...waiting];
   const action = Action === 'none' ? 'same settings' : Action;

@@ -104,18 +104,23 @@ async function untilEnded(
   const onRetry = (): void => board.show(rows, 'The daemon or the leader does not answer; trying again.');
   for (;;) {
     const status = await stack.status(number, tag, { signal, onRetry });
-    rows = status.Services.filter(({ Step }) => Step !== 'unchanged').map(serviceRow);
+    rows = rowsOf(status);
     board.show(rows, footerOf(status, out));
     if (status.Result !== undefined) return { status, result: status.Result };
     tag = status.Tag;
   }
 }
 
+function rowsOf({ Stack, Stage, Result, Summary, Services }: DeploymentStatusView): Row[] {
+  if (Stage === 'waiting' && Result === undefined)
+    return [{ name: Stack, state: 'queued', detail: Summary, color: 'dim', isBrief: true }];
+  return Services.filter(({ Step }) => Step !== 'unchanged').map(serviceRow);
+}
+
 /** Returns what the rows do not say. A log gets the cause of a failure once, at the end. */
 function footerOf(status: DeploymentStatusView, out: Terminal): string | undefined {
-  const { Result, Stage, Summary, Failure } = status;
+  const { Result, Stage, Failure } = status;
   if (Result !== undefined) return undefined;
-  if (Stage === 'waiting') return `  ${Summary}`;
   if (Stage === 'observing') return 'Observing the new tasks';
   return out.isLive ? Failure?.Message : undefined;
 }
