@@ -61,8 +61,18 @@ function entrypointOf({ service, refuse }: ServiceContext): readonly string[] | 
   return [''];
 }
 
+/** Compose does not end a line of an `env_file` at a carriage return. */
+const JOINED_LINES = /\r[A-Za-z_]\w*=/;
+
 function environmentOf(context: ServiceContext): string[] {
-  return Object.entries(context.service.environment ?? {})
+  const variables = Object.entries(context.service.environment ?? {});
+  for (const [name, value] of variables)
+    if (JOINED_LINES.test(value ?? ''))
+      context.refuse(
+        `environment.${name}`,
+        'contains the next lines of its file, which end with CR alone: save the file with LF or CRLF',
+      );
+  return variables
     .map(([name, value]) => (value === null ? name : `${name}=${templateOf(context, name, value)}`))
     .sort(compareText);
 }

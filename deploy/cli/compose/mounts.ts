@@ -96,7 +96,7 @@ function mountOf(context: ServiceContext, { owner, mount }: OwnedMount): MountJs
         ...common,
         ...(source
           ? namedVolumeOf(context.project, source, mount)
-          : anonymousVolumeOf(context, { owner, mount })),
+          : anonymousVolumeOf(context.project, { owner, mount })),
       };
     case 'bind':
       return { ...common, BindOptions: bindOptionsOf(context.project, mount) };
@@ -132,17 +132,13 @@ function namedVolumeOf(project: Project, key: string, mount: ComposeMount): Json
 }
 
 /** A volume that another service shares through `volumes_from` needs a name. */
-function anonymousVolumeOf({ project, warn }: ServiceContext, { owner, mount }: OwnedMount): Json {
+function anonymousVolumeOf(project: Project, { owner, mount }: OwnedMount): Json {
   const sharers = servicesOf(project.model).flatMap(([, service]) => service.volumes_from ?? []);
   if (sharers.some((entry) => splitOnce(entry, ':')[0] === owner)) {
     const Labels = withStackLabel(project, mount.volume?.labels);
     const Source = derivedName(project, owner, `${owner}:${mount.target}`);
     return { Source, VolumeOptions: { ...volumeOptionsOf(mount), Labels } };
   }
-  warn(
-    'volumes',
-    `each new task gets a new volume at ${mount.target}: to keep its data, give the volume a name`,
-  );
   return { VolumeOptions: given(volumeOptionsOf(mount)) };
 }
 

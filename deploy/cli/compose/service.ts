@@ -74,10 +74,7 @@ export function imageOf({ project, name, service }: ServiceContext): string {
 function checkPullPolicy({ service, warn }: ServiceContext): void {
   const { pull_policy: policy, build } = service;
   if (policy === undefined || (build ? ['build', 'never'] : ['always']).includes(policy)) return;
-  warn(
-    'pull_policy',
-    `${policy} has no effect: each deployment ${build ? 'builds the image' : 'looks the tag up'}`,
-  );
+  warn('pull_policy', `has no effect: each deployment ${build ? 'builds the image' : 'looks the tag up'}`);
 }
 
 function referencesOf(field: 'SecretName' | 'ConfigName', uses: readonly DataUse[]): Json[] | undefined {

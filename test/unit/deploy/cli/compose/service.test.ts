@@ -87,6 +87,10 @@ test("environment: Swarm's templates stay, those of other programs become text, 
   t.notRegex(JSON.stringify(problems), /hunter2/);
 });
 
+test('environment: an env_file whose lines end with CR alone is refused', (t) => {
+  t.deepEqual(placesOf(translatedService({ environment: { A: '1\rB=2' } }).problems), ['web environment.A']);
+});
+
 test('devices: paths and requests for GPUs become devices, GPUs by their CDI names', (t) => {
   const pathsOf = (service: object): unknown =>
     translatedService(service).spec.task.container.devices?.map(({ pathOnHost }) => pathOnHost);
