@@ -35,8 +35,8 @@ export type LocalPath =
 
 /** Takes the problems and warnings of one service, or of the top level. */
 export interface Report {
-  refuse(key: string, message: string): void;
-  warn(key: string, message: string): void;
+  readonly refuse: (key: string, message: string) => void;
+  readonly warn: (key: string, message: string) => void;
 }
 
 /** Collects the problems and warnings of a project, each once. */

@@ -15,7 +15,7 @@ type Network = NamedJson & { readonly Id: string };
 
 const SAMPLE = ['every', 'migration', 'monitoring', 'traefik'];
 /** Keys that `docker stack deploy` drops, and `restart: "no"`, which it reads as `always`. */
-const DROPPED = /^ +(tmpfs: [[/]|shm_size:|depends_on:|container_name:|restart: "?no).*\n/gm;
+const DROPPED = /^ +(tmpfs: [[/]|shm_size:|oom_score_adj:|depends_on:|container_name:|restart: "?no).*\n/gm;
 
 test('compose: the specs equal in effect those that docker stack deploy sends', async (t) => {
   await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
