@@ -2,7 +2,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { maybeParseJson } from '#proto/base/json.ts';
 
 /** What Compose has written to its standard error. */
-export interface ComposeMessages {
+interface ComposeMessages {
   readonly unsetVariables: readonly string[];
   readonly warnings: readonly string[];
   /** The text that is no warning. */

@@ -9,7 +9,7 @@ import type { ComposeData, ComposeModel } from './model.ts';
 import { parseModel } from './parse-output.ts';
 import { Findings, type Project, servicesOf } from './project.ts';
 import { type Translation, translate } from './translate.ts';
-import { refuseUnsetVariables } from './unset-variables.ts';
+import { refuseUnsetVariables, variablesWithNestedDefaults } from './unset-variables.ts';
 
 export interface LoadedStack extends Translation {
   readonly name: string;
@@ -24,8 +24,11 @@ export async function loadStack(opts: LoadOpts): Promise<LoadedStack> {
   const { unsetVariables, warnings, error } = readMessages(stderr);
   const model = succeeded ? parseModel(stdout) : undefined;
   const findings = new Findings();
-  if (unsetVariables.length > 0)
-    refuseUnsetVariables(unsetVariables, { written: await files.uninterpolated(), model }, findings);
+  if (unsetVariables.length > 0) {
+    const written = await files.uninterpolated();
+    const values = await files.variables(variablesWithNestedDefaults(written));
+    refuseUnsetVariables(unsetVariables, { written, model, values }, findings);
+  }
   if (model === undefined) throw unreadable(explained(error, files), findings.problems);
   const notText = findValues(model, (value) => value instanceof Uint8Array);
   for (const path of notText)

@@ -112,7 +112,7 @@ export interface ComposeBuild {
   readonly sbom?: string | boolean;
 }
 
-export interface ComposeDeploy {
+interface ComposeDeploy {
   readonly mode?: string;
   readonly replicas?: string;
   readonly endpoint_mode?: string;
@@ -133,7 +133,7 @@ export interface ComposeDeploy {
   };
 }
 
-export interface ComposeUpdate {
+interface ComposeUpdate {
   readonly parallelism?: string;
   readonly delay?: string;
   readonly failure_action?: string;
@@ -238,7 +238,7 @@ export interface ComposeNetwork extends ComposeObject {
   };
 }
 
-export interface ComposeVolume extends ComposeObject {
+interface ComposeVolume extends ComposeObject {
   readonly driver?: string;
   readonly driver_opts?: Named<string>;
 }

@@ -13,7 +13,7 @@ import {
 } from './project.ts';
 import { readMode } from './values.ts';
 
-export type DataSection = 'secrets' | 'configs';
+type DataSection = 'secrets' | 'configs';
 
 /** A reference to a secret or config: the object's name, and the fields that say where the task gets it. */
 export interface DataUse {

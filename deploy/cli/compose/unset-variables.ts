@@ -2,24 +2,45 @@ import { findValues, refuseAt } from './check-keys.ts';
 import { type ComposeModel, entryOf } from './model.ts';
 import type { Findings } from './project.ts';
 
-/**
- * Refuses the variables that Compose has replaced by empty text, at the keys that use them. `written` is the model before
- * interpolation, and `model` the one after it; either is undefined if Compose could not print it.
- */
+interface Interpolation {
+  /** The model before the interpolation; undefined if Compose could not print it. */
+  readonly written: unknown;
+  /** The model after it; undefined if Compose has failed. */
+  readonly model: ComposeModel | undefined;
+  /** Those of `variablesWithNestedDefaults` that are set. */
+  readonly values: ReadonlyMap<string, string>;
+}
+
+/** Matches a variable whose default has other variables, which may have such defaults, too. */
+const NESTED_DEFAULT = /\$\{(\w+)(:?)-(?=[^{}]*\$)(?:[^{}]|\{(?:[^{}]|\{[^{}]*\})*\})*\}/g;
+
+/** Compose 2 warns of an unset variable in a default even if that default is not needed. */
+export function variablesWithNestedDefaults(written: unknown): string[] {
+  return [...JSON.stringify(written ?? '').matchAll(NESTED_DEFAULT)].flatMap(([, name]) => name ?? []);
+}
+
+/** Refuses the variables that Compose has replaced by empty text, at the keys that use them. */
 export function refuseUnsetVariables(
   names: readonly string[],
-  { written, model }: { readonly written: unknown; readonly model: ComposeModel | undefined },
+  { written, model, values }: Interpolation,
   findings: Findings,
 ): void {
   for (const name of names) {
-    const places = findValues(
-      written,
-      (value) => typeof value === 'string' && variablesIn(value).includes(name),
-    );
+    const placesIn = (part: (text: string) => string): (readonly string[])[] =>
+      findValues(written, (value) => typeof value === 'string' && variablesIn(part(value)).includes(name));
     const message = `the variable ${name} is not set: set it in the shell or in .env, or write \${${name}:-} if it may be empty`;
-    for (const path of places) if (isDeployed(path, model)) refuseAt(findings, path, message);
-    if (places.length === 0) findings.reportFor().refuse('', messageWithoutPlace(name, message));
+    for (const path of placesIn((text) => withoutUnusedDefaults(text, values)))
+      if (isDeployed(path, model)) refuseAt(findings, path, message);
+    if (placesIn((text) => text).length === 0)
+      findings.reportFor().refuse('', messageWithoutPlace(name, message));
   }
+}
+
+function withoutUnusedDefaults(text: string, values: ReadonlyMap<string, string>): string {
+  return text.replace(NESTED_DEFAULT, (whole, name: string, colon: string) => {
+    const isSet = colon === '' ? values.has(name) : Boolean(values.get(name));
+    return isSet ? '' : whole;
+  });
 }
 
 /** Returns the variables that the text uses without a default. */

@@ -9,7 +9,7 @@ const OWN_PROGRAMS = join(import.meta.dirname, '../../../../node_modules/.docker
 export const COMPOSE_ENV: NodeJS.ProcessEnv = {
   PATH: `${OWN_PROGRAMS}:${process.env.PATH}`,
   DOCKER_CONFIG: process.env['DOCKER_CONFIG'],
-  HOME: '/home/user',
+  HOME: '/srv/user',
 };
 
 /** Writes files, by their relative paths, to a new folder named `shop`. */

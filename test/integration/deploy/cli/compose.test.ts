@@ -74,7 +74,7 @@ test('compose: short forms, .env, env_file and secrets from variables are resolv
 version: "3"
 services:
   web:
-    image: web:\${TAG}
+    image: web:\${TAG:-\${NOT_NEEDED}}
     env_file: web.env
     environment: [FROM_SHELL, ABSENT]
     restart: no
@@ -144,7 +144,7 @@ services:
   t.like(configs, [{ target: { name: '/conf/sub/a.ini' } }, { target: { name: '/run.sh', mode: 0o755 } }]);
   t.deepEqual(
     mounts.flatMap(({ source }) => source ?? []),
-    [join(folder, 'run.sh'), '/home/user/a'],
+    [join(folder, 'run.sh'), '/srv/user/a'],
   );
   t.deepEqual(
     problems.map(({ Message }) => Message.split(',')[0]),
