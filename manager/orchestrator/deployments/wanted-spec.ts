@@ -1,3 +1,4 @@
+import { memoize } from '#proto/base/memoize.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { type ServiceSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { sameValue } from '../../store/same.ts';
@@ -8,14 +9,20 @@ import { normalPortsOf, normalSpecOf, normalTaskOf } from './normal-spec.ts';
 
 type Existing = Pick<Service, 'spec'>;
 
+/** Cached, because every pass during a deployment compares the same specs. */
+const comparerOf = memoize(new WeakMap<ServiceSpec, (wanted: ServiceSpec) => boolean>(), (spec) =>
+  memoize(new WeakMap<ServiceSpec, boolean>(), (wanted) => specToWrite({ spec }, wanted) === spec),
+);
+
 /** Whether a service already has the wanted spec, or one with the same effect. */
 export function isUnchanged(service: Existing, wanted: ServiceSpec): boolean {
-  return specToWrite(service, wanted) === service.spec;
+  return comparerOf(service.spec)(wanted);
 }
 
 /** Like `isUnchanged`, whatever the number of replicas. */
 export function isUnchangedButScaled(service: Existing, wanted: ServiceSpec): boolean {
   const { mode } = service.spec;
+  if (sameValue(mode, wanted.mode)) return isUnchanged(service, wanted);
   return mode.kind === wanted.mode.kind && isUnchanged(service, { ...wanted, mode });
 }
 
