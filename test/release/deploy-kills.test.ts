@@ -13,6 +13,8 @@ const KILLS = Number(process.env['SHOAL_TEST_KILLS'] ?? 6);
 const SEED = Number(process.env['SHOAL_TEST_SEED'] ?? 1);
 
 const PROJECT = join(import.meta.dirname, '../data/deploy-kills');
+/** While the manager with this tag is away, the others ask its registry. This one refuses at once. */
+const IMAGE = '127.0.0.1:5000/web:1';
 const STACK = 'shop';
 const MANAGERS = ['m1', 'm2', 'm3'];
 const PORTS = [8080, 8081];
@@ -47,7 +49,7 @@ interface TaskJson {
 test(`leader killed in ${KILLS} deployments: the stack is wholly new or wholly old as the exit status says, and no request fails`, async (t) => {
   t.timeout((KILLS + 1) * RUN_MS_MAX);
   await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
+    await cluster.docker('m1', 'tag', await buildWebImage(cluster, 'm1', '1'), IMAGE);
     const startedAtMs = performance.now();
     const first = await deploy(cluster, 'm1', { VERSION: '0', FAULT: '' });
     t.is(first.code, 0, first.out + first.err);

@@ -1,6 +1,6 @@
 # The stack of test/release/deploy-kills.test.ts. FAULT makes a bad version.
 x-server: &server
-  image: web:1
+  image: 127.0.0.1:5000/web:1
   environment:
     VERSION: ${VERSION}
     FAULT: ${FAULT}
@@ -26,10 +26,10 @@ x-update: &update
 
 services:
   db:
-    image: web:1
+    image: 127.0.0.1:5000/web:1
 
   migrate:
-    image: web:1
+    image: 127.0.0.1:5000/web:1
     command: [sh, -c, 'wget -q -O /dev/null http://db/ && sleep 0.5 && test "$$FAULT" != migration-fails']
     environment:
       VERSION: ${VERSION}
