@@ -21,6 +21,7 @@ const PORTS = [8080, 8081];
 const REPLICAS = { api: 2, web: 3, worker: 3 };
 /** Requests per second to each port of each node. */
 const LOAD = 10;
+const TASK_FORMAT = '{{.Name}} on {{.Node}}: {{.CurrentState}} {{.Error}}';
 const RUN_MS_MAX = 300_000;
 /** The values of FAULT in turn. An empty one is a good version. */
 const FAULTS = ['', 'migration-fails', '', 'web-crashes', 'worker-crashes-late', '', 'web-unhealthy'];
@@ -56,8 +57,10 @@ test(`leader killed in ${KILLS} deployments: the stack is wholly new or wholly o
     const runs = new Runs(t, cluster, performance.now() - startedAtMs);
     const urls = cluster.nodes.flatMap(({ address }) => PORTS.map((port) => `http://${address}:${port}/`));
     await using load = await LoadMeter.start(urls, LOAD);
-    for (let seed = SEED; seed < SEED + KILLS && t.passed; seed++) {
+    for (let seed = SEED; seed < SEED + KILLS; seed++) {
       await runs.run(seed);
+      if (load.counts.failed > 0)
+        t.log(await cluster.docker('m1', 'stack', 'ps', '--no-trunc', '--format', TASK_FORMAT, STACK));
       t.is(load.counts.failed, 0, `SHOAL_TEST_SEED=${seed}: ${load.counts.lastFailure}`);
     }
     const { sent, answered, lastFailure } = await load.finish();
