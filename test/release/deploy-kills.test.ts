@@ -51,10 +51,8 @@ test(`leader killed in ${KILLS} deployments: the stack is wholly new or wholly o
   t.timeout((KILLS + 1) * RUN_MS_MAX);
   await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
     await cluster.docker('m1', 'tag', await buildWebImage(cluster, 'm1', '1'), IMAGE);
-    const startedAtMs = performance.now();
-    const first = await deploy(cluster, 'm1', { VERSION: '0', FAULT: '' });
-    t.is(first.code, 0, first.out + first.err);
-    const runs = new Runs(t, cluster, performance.now() - startedAtMs);
+    await timeDeployment(t, cluster, 'first');
+    const runs = new Runs(t, cluster, await timeDeployment(t, cluster, '0'));
     const urls = cluster.nodes.flatMap(({ address }) => PORTS.map((port) => `http://${address}:${port}/`));
     await using load = await LoadMeter.start(urls, LOAD);
     for (let seed = SEED; seed < SEED + KILLS; seed++) {
@@ -73,11 +71,19 @@ function deploy(cluster: E2eCluster, node: string, version: Version): Promise<Do
   return cluster.tryShoal(node, ['deploy', '--observe', '3s', STACK], { ...version }, PROJECT);
 }
 
+/** Deploys a good version without a kill, and returns the milliseconds that it took. */
+async function timeDeployment(t: ExecutionContext, cluster: E2eCluster, VERSION: string): Promise<number> {
+  const startedAtMs = performance.now();
+  const { code, out, err } = await deploy(cluster, 'm1', { VERSION, FAULT: '' });
+  t.is(code, 0, out + err);
+  return performance.now() - startedAtMs;
+}
+
 /** Deploys one version after another, and kills the leader during each. */
 class Runs {
   readonly #t: ExecutionContext;
   readonly #cluster: E2eCluster;
-  /** How long a deployment takes without a kill. */
+  /** How long an update takes without a kill. */
   readonly #usualMs: number;
   #running = '0';
 
