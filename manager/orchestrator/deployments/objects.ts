@@ -71,7 +71,8 @@ function settleVersions(
 ): Change[] {
   const table = view[`${kind}s`];
   const own = ofStack(table.all(), stack);
-  const promoted = own.filter((each) => spec[`${kind}s`].includes(each.id) && mayTakeOver(view, kind, each));
+  const wanted = own.filter(({ id }) => spec[`${kind}s`].includes(id));
+  const promoted = newestVersions(wanted).filter((each) => mayTakeOver(view, kind, each));
   const names = new Set(promoted.map((each) => versionOf(each.spec)));
   const hasLeft = (object: SecretOrConfig): boolean =>
     !spec.keepsOthers && !uses.named.has(object.id) && !isForBackups(view, kind, object);
@@ -90,6 +91,12 @@ function settleVersions(
     ...leaving,
     ...promoted.map((each) => putSecretOrConfig(kind, each.id, asCurrentVersion(each.spec))),
   ];
+}
+
+/** Returns one version for each name. A rollback can restore several, because a rotation leaves jobs with the old one. */
+function newestVersions(objects: readonly SecretOrConfig[]): SecretOrConfig[] {
+  const oldestFirst = objects.toSorted((a, b) => a.createdAtMs - b.createdAtMs);
+  return [...new Map(oldestFirst.map((each) => [versionOf(each.spec) ?? each.spec.name, each])).values()];
 }
 
 /** Whether an object is a version whose name is free, or belongs to the current version in the same stack. */
