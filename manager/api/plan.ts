@@ -38,6 +38,8 @@ interface PlannedRequest {
   readonly path?: string;
   /** JSON. */
   readonly body?: string;
+  /** The header `User-Agent`, which decides what an update keeps. */
+  readonly userAgent?: string;
 }
 
 interface PlanRequest {
@@ -56,6 +58,7 @@ const planRequest = objectField<PlanRequest>({
         method: ['Method', textField],
         path: ['Path', textField],
         body: ['Body', textField],
+        userAgent: ['UserAgent', textField],
       }),
     ),
   ],
@@ -104,7 +107,7 @@ export function planRoutes(
       'POST /shoal/plan',
       'deploy',
       reads((_view, request, manager) => mutex.run(() => plan(request, manager, apiOf))),
-      'Forecasts the effects of `Requests` (`Method`, `Path`, `Body`) and `NodesDown`; changes nothing.',
+      'Forecasts the effects of `Requests` (`Method`, `Path`, `Body`, `UserAgent`) and `NodesDown`; changes nothing.',
     ),
   ];
 }
@@ -218,7 +221,7 @@ function managerOn(manager: ManagerApiModules, copy: StoreCopy): ManagerApiModul
 /** Runs one request of a plan with the caller's rights and returns its reply. Throws the request's error if it fails. */
 async function tryOut(
   api: Api,
-  { method = '', path = '', body = '' }: PlannedRequest,
+  { method = '', path = '', body = '', userAgent = '' }: PlannedRequest,
   { caller, signal }: ApiRequest,
 ): Promise<string> {
   const line = `${method} ${path.split('?')[0]}`;
@@ -227,7 +230,7 @@ async function tryOut(
       'NOT_IMPLEMENTED',
       `${line} cannot be planned: only services, networks, secrets, configs and updates of nodes can`,
     );
-  const headers = { 'content-type': 'application/json' };
+  const headers = { 'content-type': 'application/json', 'user-agent': userAgent };
   try {
     const reply = await dispatchCall(
       api,

@@ -2,6 +2,7 @@ import { invalid } from '#proto/base/errors.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { PinRequest } from '../control/image-pin.ts';
 import { findService } from '../control/lookup.ts';
 import type { AuthSource } from '../control/registry-auth.ts';
@@ -38,8 +39,7 @@ export function serviceRoutes({ reads, writes }: Handlers): Route[] {
 }
 
 async function create({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
-  const spec = decodeBody(serviceSpec, await bodyOf(request));
-  const { id, warnings } = await control.services.create(spec, askedBy(request));
+  const { id, warnings } = await control.services.create(await specOf(request), askedBy(request));
   return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
 }
 
@@ -52,10 +52,17 @@ async function update({ control, store }: ManagerApiModules, request: ApiRequest
     return json({ Warnings: null });
   }
   const by = { ...askedBy(request), authFrom, isAlone: isServiceUpdate(request) };
-  const body = await bodyOf(request);
-  const spec = withDroppedSettings(decodeBody(serviceSpec, body), body, findService(store.view(), id).spec);
+  const given = await specOf(request);
+  const stored = findService(store.view(), id).spec;
+  const { spec, kept } = withDroppedSettings(given, stored, request.headers['user-agent']);
   const warnings = await control.services.update(id, version, spec, by);
-  return json({ Warnings: shownWarnings(warnings) });
+  // The user of `docker stack deploy` expects the file to tell everything that the service has.
+  const ofKept = kept.length === 0 || by.isAlone ? [] : [keptWarning(spec.name, kept)];
+  return json({ Warnings: shownWarnings([...warnings, ...ofKept]) });
+}
+
+function keptWarning(service: string, fields: readonly string[]): string {
+  return `service ${service} keeps ${fields.join(', ')}, which docker's client does not know: to change that, use "shoal service update" or "shoal deploy"`;
 }
 
 async function remove({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
@@ -82,8 +89,9 @@ async function run({ control }: ManagerApiModules, request: ApiRequest): Promise
   return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
 }
 
-async function bodyOf(request: ApiRequest): Promise<unknown> {
-  return withoutLaterFields(await request.json<unknown>(), request.version.minor);
+async function specOf(request: ApiRequest): Promise<ServiceSpec> {
+  const body = withoutLaterFields(await request.json<unknown>(), request.version.minor);
+  return decodeBody(serviceSpec, body);
 }
 
 function askedBy(request: ApiRequest): ServiceRequestOpts {

@@ -14,6 +14,7 @@ interface Recorded {
   readonly Method: string;
   readonly Path: string;
   readonly Body: string;
+  readonly UserAgent: string;
 }
 
 /** Reads of these paths are answered from the plan, so that they include the effects of the recorded requests. */
@@ -78,7 +79,8 @@ class Recorder {
     const isRead = method === 'GET' || method === 'HEAD';
     if (isRead && (this.requests.length === 0 || !READ_FROM_PLAN.test(path)))
       return this.#forward(method, path, request, response);
-    const asked = { Method: method, Path: path, Body: (await buffer(request)).toString() };
+    const UserAgent = request.headers['user-agent'] ?? '';
+    const asked = { Method: method, Path: path, Body: (await buffer(request)).toString(), UserAgent };
     const body = { Requests: [...this.requests, asked], RepliesOnly: true };
     const { Replies } = await this.#client.call<Pick<PlanView, 'Replies'>>('POST', '/shoal/plan', { body });
     if (!isRead) this.requests.push(asked);

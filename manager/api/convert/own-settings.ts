@@ -1,37 +1,33 @@
-import { isJsonObject } from '#proto/base/json.ts';
-import { fieldNames } from '#proto/http/json-names.ts';
 import type { ContainerSpec, SecretOrConfigReference, ServiceSpec } from '#proto/types/specs.ts';
 import { OWN_SETTINGS } from './container-spec.ts';
 
 /*
- * Docker's client reads a spec into types that lack Shoal's own settings, and sends it back without them. An update keeps
- * these settings unless its request shows that the client knows them.
+ * Docker's client reads a spec into types that lack Shoal's own settings, and sends it back without them, so its updates keep
+ * these settings. Any other client removes a setting by leaving it out.
  */
 
 const OWN_KEYS = Object.keys(OWN_SETTINGS) as (keyof typeof OWN_SETTINGS)[];
 
-/** Returns the spec of an update with the settings of `stored` that its client has dropped. `body` is the request's JSON. */
-export function withDroppedSettings(spec: ServiceSpec, body: unknown, stored: ServiceSpec): ServiceSpec {
+interface CompletedSpec {
+  readonly spec: ServiceSpec;
+  /** The fields of the Engine API that the request lacked, and that stay. */
+  readonly kept: readonly string[];
+}
+
+/** Returns the spec of an update with the settings of `stored` that its client has dropped. */
+export function withDroppedSettings(spec: ServiceSpec, stored: ServiceSpec, userAgent = ''): CompletedSpec {
   const [given, before] = [spec.task.container, stored.task.container];
-  const container = {
+  const isDocker = userAgent.startsWith('Docker-Client/');
+  const dropped = isDocker ? OWN_KEYS.filter((key) => key in before && !(key in given)) : [];
+  const container: ContainerSpec = {
     ...given,
-    ...(namesOwnSetting(body) ? {} : ownSettingsOf(before)),
+    ...Object.fromEntries(dropped.map((key) => [key, before[key]])),
     ...(given.secrets && { secrets: withVariables(given.secrets, before.secrets ?? []) }),
   };
-  return { ...spec, task: { ...spec.task, container } };
-}
-
-function namesOwnSetting(body: unknown): boolean {
-  const container = fieldOf(fieldOf(body, 'TaskTemplate'), 'ContainerSpec');
-  return Object.values(OWN_SETTINGS).some(([name]) => fieldOf(container, name) !== undefined);
-}
-
-function fieldOf(json: unknown, name: string): unknown {
-  return isJsonObject(json) ? fieldNames([name])(json)[name] : undefined;
-}
-
-function ownSettingsOf(container: ContainerSpec): Partial<ContainerSpec> {
-  return Object.fromEntries(OWN_KEYS.filter((key) => key in container).map((key) => [key, container[key]]));
+  return {
+    spec: { ...spec, task: { ...spec.task, container } },
+    kept: dropped.map((key) => OWN_SETTINGS[key][0]),
+  };
 }
 
 /** Gives each reference without a target the next variable that its secret had. */

@@ -62,6 +62,15 @@ test('follower: forwards a change to the leader and returns its reply', async (t
   t.deepEqual(calls.at(-1), { addr: 'leader:2377', target: '/services/web?x=1' });
 });
 
+test('follower: tells the leader that an update comes from docker’s client', async (t) => {
+  await using leader = await ApiLab.open();
+  await using lab = await follower(dialerTo({ 'leader:2377': leader }));
+  await leader.create(web({ TaskTemplate: { ContainerSpec: { Image: 'nginx:1', ShmSize: 1024 } } }));
+  const target = `/services/web/update?version=${leader.view.services.byName('web')?.version}`;
+  t.is((await lab.call('POST', target, web(), { 'user-agent': 'Docker-Client/28.5.1 (linux)' })).status, 200);
+  t.is(leader.view.services.byName('web')?.spec.task.container.shmSize, 1024);
+});
+
 test('follower: forwards a request of API 1.54 with a version that a leader of release 0.3.0 accepts', async (t) => {
   const calls: Calls = [];
   await using leader = await ApiLab.open();

@@ -16,9 +16,13 @@ async function secretOf(lab: ApiLab, data: string | Uint8Array): Promise<object>
   return { SecretID: (body as { ID: string }).ID, SecretName: 'key' };
 }
 
-function update(lab: ApiLab, container: object): Promise<Answer> {
+const DOCKER = 'Docker-Client/28.5.1 (linux)';
+
+function update(lab: ApiLab, container: object, userAgent: string, query = ''): Promise<Answer> {
   const version = lab.view.services.byName('web')?.version;
-  return lab.call('POST', `/services/web/update?version=${version}`, specWith(container));
+  return lab.call('POST', `/services/web/update?version=${version}${query}`, specWith(container), {
+    'user-agent': userAgent,
+  });
 }
 
 const storedIn = (lab: ApiLab): object | undefined => lab.view.services.byName('web')?.spec.task.container;
@@ -32,15 +36,35 @@ test('update: keeps the settings and variables that docker’s client drops', as
     specWith({ Secrets, ShmSize: 1024, Privileged: true, Devices: [{ PathOnHost: '/dev/a' }] }),
   );
   const before = storedIn(lab);
-  t.is((await update(lab, { Secrets: [{ ...key, File: NO_FILE }, key] })).status, 200);
+  t.is((await update(lab, { Secrets: [{ ...key, File: NO_FILE }, key] }, DOCKER)).status, 200);
   t.deepEqual(storedIn(lab), before);
 });
 
-test('update: a request that names one of Shoal’s own settings replaces them all', async (t) => {
+test('update: any other client removes a setting by leaving it out', async (t) => {
+  await using lab = await ApiLab.open();
+  await lab.create(specWith({ Privileged: true }));
+  await update(lab, {}, 'python-requests/2.32');
+  t.deepEqual(storedIn(lab), { image: 'nginx:1' });
+});
+
+test('update: `docker stack deploy` is told what stays although its file may lack it', async (t) => {
   await using lab = await ApiLab.open();
   await lab.create(specWith({ ShmSize: 1024, Privileged: true }));
-  await update(lab, { privileged: false });
-  t.deepEqual(storedIn(lab), { image: 'nginx:1' });
+  t.regex(JSON.stringify((await update(lab, {}, DOCKER)).body), /service web keeps Privileged, ShmSize/);
+  t.notRegex(JSON.stringify((await update(lab, {}, DOCKER, '&registryAuthFrom=spec')).body), /keeps/);
+});
+
+test('plan: keeps the settings for the requests of docker’s client, too', async (t) => {
+  await using lab = await ApiLab.open();
+  await lab.create(specWith({ Privileged: true }));
+  const Path = `/services/web/update?version=${lab.view.services.byName('web')?.version}`;
+  const Requests = [
+    { Method: 'POST', Path, Body: JSON.stringify(specWith({})), UserAgent: DOCKER },
+    { Method: 'GET', Path: '/services/web' },
+  ];
+  const { body } = await lab.call('POST', '/shoal/plan', { Requests, RepliesOnly: true });
+  const [, inspected = ''] = (body as { Replies: string[] }).Replies;
+  t.like(JSON.parse(inspected), { Spec: { TaskTemplate: { ContainerSpec: { Privileged: true } } } });
 });
 
 const values: readonly (readonly [string, string | Uint8Array, RegExp])[] = [
