@@ -19,8 +19,8 @@ import {
 } from '#proto/types/specs.ts';
 import { expandTemplates } from '#proto/types/task-template.ts';
 import { parseConstraints, unknownKeyWarnings } from '#scheduler/constraints.ts';
+import { parseImageName } from '../orchestrator/images/image-name.ts';
 import { checkHostSettings, checkMountOptions, checkSwap } from './container-checks.ts';
-import { parseImageName } from './image-name.ts';
 import { checkName } from './names.ts';
 import { checkSecretAndConfigReferences } from './secrets-and-configs.ts';
 import { checkServiceLabels } from './service-labels.ts';

@@ -1,9 +1,9 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
+import { parseImageName, pinnedName, registryOf } from '../../orchestrator/images/image-name.ts';
 import { sameValue } from '../../store/same.ts';
 import type { StoreView } from '../../store/view.ts';
-import { parseImageName, pinnedName } from '../image-name.ts';
 import { type ImageResolver, type PinModules, pinExistingImage } from '../image-pin.ts';
 import { withAuth } from '../registry-auth.ts';
 import { Findings } from './problems.ts';
@@ -69,10 +69,9 @@ function notFound({ task }: ServiceSpec, error: unknown): string {
 
 /** Returns the credentials that a service has, unless its new image is from another registry. */
 function keptAuth(before: Service | undefined, spec: ServiceSpec): RegistryAuth | undefined {
-  const firstPart = ({ task }: ServiceSpec): string | undefined =>
-    parseImageName(task.container.image)?.name.split('/')[0];
-  return before && firstPart(before.spec) === firstPart(spec)
-    ? before.spec.task.container.registryAuth
+  const was = before?.spec.task.container;
+  return was && registryOf(was.image) === registryOf(spec.task.container.image)
+    ? was.registryAuth
     : undefined;
 }
 

@@ -3,6 +3,7 @@ import type { Service } from '#proto/types/objects.ts';
 import { type ServiceSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { sameValue } from '../../store/same.ts';
 import { withAllowedScale } from '../autoscale/allowed-scale.ts';
+import { registryOf } from '../images/image-name.ts';
 import { normalPortsOf, normalSpecOf, normalTaskOf } from './normal-spec.ts';
 
 /* Compares the spec that a deployment wants with the spec that a service has. */
@@ -54,7 +55,7 @@ export function specToWrite(service: Existing | undefined, wanted: ServiceSpec):
 function taskToWrite(present: TaskSpec, { forceUpdate: _, ...wanted }: TaskSpec): TaskSpec {
   const { forceUpdate } = present;
   const task = haveSameContainers(present, wanted) ? withPlacementOf(present, wanted) : wanted;
-  const registryAuth = wanted.container.registryAuth ?? present.container.registryAuth;
+  const { registryAuth } = wanted.container;
   return {
     ...task,
     container: { ...task.container, ...(registryAuth && { registryAuth }) },
@@ -73,10 +74,14 @@ function haveSameContainers(a: TaskSpec, b: TaskSpec): boolean {
   return sameValue(containersOf(a), containersOf(b));
 }
 
-/** Returns the normal form without the placement. A digest identifies an image, whatever its name. */
+/**
+ * Returns the normal form without the placement. A digest identifies an image, whatever its name. Only the registry counts, too:
+ * nodes fetch the image from there, and send it the credentials.
+ */
 function containersOf(task: TaskSpec): TaskSpec {
   const { placement: _, container, ...rest } = normalTaskOf(task);
-  return { ...rest, container: { ...container, image: container.image.replace(/^.*@/, '@') } };
+  const image = container.image.replace(/^.*@/, (name) => `${registryOf(name)}@`);
+  return { ...rest, container: { ...container, image } };
 }
 
 function haveSamePorts(a: ServiceSpec, b: ServiceSpec): boolean {

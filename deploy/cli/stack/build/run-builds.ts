@@ -1,5 +1,5 @@
 import type { NamedJson, StackJson } from '#manager/api/deployments/json.ts';
-import { parseImageName, pinnedName } from '#manager/control/image-name.ts';
+import { parseImageName, pinnedName } from '#manager/orchestrator/images/image-name.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { Board, Row } from '../board.ts';

@@ -54,6 +54,10 @@ const EQUAL: Readonly<Record<string, readonly [ServiceSpec, ServiceSpec]>> = {
     web({ image: `web:1@${DIGEST}` }, { placement: { platforms: LINUX } }),
     web({}, { pinned: { image: `web:1@${DIGEST}`, platforms: LINUX } }),
   ],
+  'the name of a digest within its registry': [
+    web({ image: `web:1@${DIGEST}` }),
+    web({ image: `docker.io/shop/web:2@${DIGEST}` }),
+  ],
   'an earlier forced update': [web({}, { forceUpdate: 3 }), web()],
 };
 
@@ -71,6 +75,10 @@ const DIFFERENT: Readonly<Record<string, readonly [ServiceSpec, ServiceSpec]>> =
   'a restart delay of 0': [web({}, { restart: { delayNs: 0 } }), web()],
   'a swappiness of 0': [web({}, { resources: { memorySwappiness: 0 } }), web()],
   'the version of a secret': [web(secret('1', 'key', 'key')), web(secret('2', 'key', 'key'))],
+  'the registry of a digest': [
+    web({ image: `localhost:5000/web@${DIGEST}` }),
+    web({ image: `localhost:5001/web@${DIGEST}` }),
+  ],
   'the digest of a tag': [
     web({}, { pinned: { image: `web:1@${DIGEST}` } }),
     web({}, { pinned: { image: 'web:1@sha256:b' } }),
@@ -91,6 +99,15 @@ test('another label or placement is written with the containers as they are stor
     { ...web({ env: ['A=1', 'B=2'] }, { placement }), labels: { a: '1' } },
   );
   t.deepEqual(written, { ...stored, labels: { a: '1' }, task: { ...stored.task, placement } });
+});
+
+test('credentials stay with their image, and do not pass to the image of another registry', (t) => {
+  const registryAuth = { username: 'user', password: 'password' };
+  const spec = web({ image: 'localhost:5000/web', registryAuth });
+  t.true(isUnchanged({ spec }, web({ image: 'localhost:5000/web' })));
+  t.deepEqual(specToWrite({ spec }, web({ image: 'localhost:5001/web' })).task.container, {
+    image: 'localhost:5001/web',
+  });
 });
 
 test('whatever a service had, it is unchanged after a deployment has written its spec', (t) => {

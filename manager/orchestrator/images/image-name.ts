@@ -46,6 +46,12 @@ function isHost(part: string): boolean {
   return part.includes('.') || part.includes(':') || part === 'localhost' || part.toLowerCase() !== part;
 }
 
+/** Returns the host of an image's registry; empty for Docker Hub. */
+export function registryOf(image: string): string {
+  const [first = '', ...rest] = image.replace(HUB, '').split('/');
+  return rest.length > 0 && isHost(first) ? first : '';
+}
+
 /** Returns `name:tag@digest` in Docker's short form: with the tag, without docker.io/library. */
 export function pinnedName({ name, tag = TAG_DEFAULT }: ImageName, digest: string): string {
   const familiar = HUB.test(name) ? name.replace(HUB, '').replace(/^library\/(?=[^/]+$)/, '') : name;

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { parseImageName, pinnedName } from '#manager/control/image-name.ts';
+import { parseImageName, pinnedName } from '#manager/orchestrator/images/image-name.ts';
 
 const DIGEST = `sha256:${'0'.repeat(64)}`;
 
