@@ -27,6 +27,10 @@ x-update: &update
 services:
   db:
     image: 127.0.0.1:5000/web:1
+    healthcheck:
+      test: wget -q -O /dev/null http://127.0.0.1/
+      start_period: 30s
+      start_interval: 200ms
 
   migrate:
     image: 127.0.0.1:5000/web:1
@@ -34,7 +38,8 @@ services:
     environment:
       VERSION: ${VERSION}
       FAULT: ${FAULT}
-    depends_on: [db]
+    depends_on:
+      db: {condition: service_healthy}
 
   api:
     <<: *server
