@@ -189,7 +189,10 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   'networks.*': [
     OBJECT_KEYS,
     translated('driver', '`bridge` becomes `overlay`, which spans the nodes'),
-    translated('driver_opts', 'those of the driver `bridge` are warned of'),
+    translated(
+      'driver_opts',
+      'those of the driver `bridge` are warned of; its `host_binding_ipv4` is the default `host_ip`',
+    ),
     translated('internal attachable enable_ipv6'),
     translated('enable_ipv4', '`false` is refused'),
   ],

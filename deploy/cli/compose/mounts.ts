@@ -27,6 +27,7 @@ export function mountsOf(context: ServiceContext): { mounts: MountJson[]; files:
   const targets = owned.map(({ mount }) => mount.target ?? '');
   for (const { owner, mount } of owned) {
     const { source = '', target = '' } = mount;
+    checkTarget(context, 'volumes', target);
     if (!project.relativeBinds.get(owner)?.has(target)) mounts.push(mountOf(context, { owner, mount }));
     else {
       const inner = targets.filter((other) => other !== target && isWithin(other, target));
@@ -42,6 +43,15 @@ export function mountsOf(context: ServiceContext): { mounts: MountJson[]; files:
   }
   const tmpfs = (service.tmpfs ?? []).map((entry) => tmpfsOf(context, entry));
   return { mounts: [...mounts, ...tmpfs], files };
+}
+
+/** Managers accept any target, as in Swarm, and each task would then fail. A template may yield an absolute path. */
+function checkTarget({ refuse }: ServiceContext, key: string, target: string): void {
+  if (target.startsWith('{{') || (target.startsWith('/') && posix.normalize(target) !== '/')) return;
+  const hint = /^[a-z]:/i.test(target)
+    ? ': Compose reads a single letter as a drive of Windows, so give the volume a longer name'
+    : '';
+  refuse(key, `expected an absolute path below / as the target, found ${JSON.stringify(target)}${hint}`);
 }
 
 function isWithin(path: string, folder: string): boolean {
@@ -158,6 +168,7 @@ const TMPFS_OPTIONS = ['size', 'mode', 'ro', 'exec', 'noexec', 'rw', 'nosuid', '
 /** Converts an item of `tmpfs`, such as `/run:size=64m,exec`. */
 function tmpfsOf(context: ServiceContext, entry: string): MountJson {
   const [Target, list = ''] = splitOnce(entry, ':');
+  checkTarget(context, 'tmpfs', Target);
   const options = new Map(list.split(',').flatMap((option) => (option ? [splitOnce(option, '=')] : [])));
   for (const [name, value] of options)
     if (!TMPFS_OPTIONS.includes(name) || value?.endsWith('%')) {

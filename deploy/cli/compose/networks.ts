@@ -22,6 +22,7 @@ export interface AttachmentJson {
 /** The networks that every node has. They have no DNS names. */
 const PREDEFINED = ['bridge', 'host', 'none'];
 const BRIDGE_OPTION = 'com.docker.network.bridge.';
+const BINDING_OPTION = `${BRIDGE_OPTION}host_binding_ipv4`;
 
 /** Returns the networks that the stack owns and its services use. */
 export function networksOf(project: Project, report: Report): NamedJson[] {
@@ -51,6 +52,22 @@ function networkKeysOf({ network_mode, networks }: ComposeService): string[] {
   return network_mode === undefined ? Object.keys(filled(networks) ?? { default: null }) : [];
 }
 
+/** Returns the addresses to which the networks of a service limit the ports that name none. */
+export function defaultAddressesOf({ project, service }: ServiceContext): string[] {
+  return networkKeysOf(service).flatMap(
+    (key) => entryOf(project.model.networks, key)?.driver_opts?.[BINDING_OPTION] ?? [],
+  );
+}
+
+/** Whether all networks of a service are internal bridges, from which Docker publishes no port. */
+export function isIsolated({ project, service }: ServiceContext): boolean {
+  const networks = networkKeysOf(service).map((key) => entryOf(project.model.networks, key) ?? {});
+  return (
+    networks.length > 0 &&
+    networks.every(({ internal, driver = 'bridge' }) => internal && driver === 'bridge')
+  );
+}
+
 function networkNameOf(project: Project, key: string): string {
   const network = entryOf(project.model.networks, key);
   const name = objectNameOf(project, key, network);
@@ -59,8 +76,9 @@ function networkNameOf(project: Project, key: string): string {
 
 function optionsOf(key: string, { driver_opts = {} }: ComposeNetwork, report: Report): Json | undefined {
   const options = Object.entries(driver_opts);
-  for (const [name] of options.filter(([each]) => each.startsWith(BRIDGE_OPTION)))
-    report.warn(`networks.${key}.driver_opts`, `${name} has no effect: the network is an overlay network`);
+  for (const [name] of options)
+    if (name.startsWith(BRIDGE_OPTION) && name !== BINDING_OPTION)
+      report.warn(`networks.${key}.driver_opts`, `${name} has no effect: the network is an overlay network`);
   return given(Object.fromEntries(options.filter(([name]) => !name.startsWith(BRIDGE_OPTION))));
 }
 

@@ -1,4 +1,5 @@
 import type { ComposePort } from './model.ts';
+import { defaultAddressesOf, isIsolated } from './networks.ts';
 import type { ServiceContext } from './project.ts';
 import { readInteger } from './values.ts';
 
@@ -24,18 +25,26 @@ export function portsOf(context: ServiceContext): PortJson[] {
   const published = ports
     .filter((port) => isForAllAddresses(context, port))
     .flatMap((port) => portsFor(context, port));
+  if (published.length > 0 && isIsolated(context))
+    context.warn(
+      'ports',
+      'are open on all nodes, although the networks of the service are internal: remove the key to keep them closed',
+    );
   // A file may publish one port twice, for IPv4 and for IPv6.
   const distinct = new Map(published.map((port) => [JSON.stringify(port), port]));
   return [...distinct.values()].sort((a, b) => (a.PublishedPort ?? 0) - (b.PublishedPort ?? 0));
 }
 
 /** A service's port is open on all addresses of the nodes, so one that the file limits to an address is never published. */
-function isForAllAddresses({ name, warn, refuse }: ServiceContext, port: ComposePort): boolean {
-  const { host_ip: address = '', published, target, protocol = 'tcp' } = port;
+function isForAllAddresses(context: ServiceContext, port: ComposePort): boolean {
+  const { name, warn, refuse } = context;
+  const ofNetwork = defaultAddressesOf(context).find((each) => !ALL_ADDRESSES.includes(each));
+  const { host_ip: address = ofNetwork ?? '', published, target, protocol = 'tcp' } = port;
   if (ALL_ADDRESSES.includes(address)) return true;
   const open = `${published ? `${published}:` : ''}${target}${protocol === 'tcp' ? '' : `/${protocol}`}`;
   const reason = `a service cannot publish a port on ${address} alone`;
-  const wayOut = `To open it on all addresses of the nodes, write "${open}"`;
+  const prefix = ofNetwork === undefined ? '' : `0.0.0.0:${published ? '' : ':'}`;
+  const wayOut = `To open it on all addresses of the nodes, write "${prefix}${open}"`;
   if (LOOPBACK.test(address))
     warn(
       'ports',

@@ -131,6 +131,44 @@ test('ports: one that is limited to an address is never published', (t) => {
   }
 });
 
+test('ports: the default address of a network limits those that name none', (t) => {
+  const networks = {
+    default: { driver_opts: { 'com.docker.network.bridge.host_binding_ipv4': '127.0.0.1' } },
+  };
+  const ports = [
+    { target: 5432, published: '5432' },
+    { host_ip: '0.0.0.0', target: 80, published: '80' },
+  ];
+  const { spec, warnings } = translatedService({ ports }, { networks });
+  t.deepEqual(
+    spec.endpoint?.ports?.map(({ publishedPort }) => publishedPort),
+    [80],
+  );
+  t.deepEqual(placesOf(warnings), ['web ports']);
+  t.regex(warnings[0]?.Message ?? '', /5432 is not published.*write "0\.0\.0\.0:5432:5432"/);
+});
+
+test('ports: those that internal networks keep closed on one machine are warned of', (t) => {
+  const warningsIn = (networks: Record<string, object>): string[] => {
+    const attached = Object.fromEntries(Object.keys(networks).map((key) => [key, null]));
+    const service = { ports: [{ target: 80, published: '80' }], networks: attached };
+    return placesOf(translatedService(service, { networks }).warnings);
+  };
+  t.deepEqual(warningsIn({ back: { internal: true } }), ['web ports']);
+  t.deepEqual(warningsIn({ back: { internal: true }, front: {} }), []);
+  t.deepEqual(warningsIn({ back: { internal: true, driver: 'overlay' } }), []);
+});
+
+test('mounts: a target that no node would accept is refused', (t) => {
+  for (const target of ['data', '/', '/a/..']) {
+    const { problems } = translatedService({ volumes: [{ type: 'volume', target }], tmpfs: [target] });
+    t.deepEqual(placesOf(problems), ['web volumes', 'web tmpfs'], target);
+  }
+  const [problem] = translatedService({ volumes: [{ type: 'volume', target: 'z:/a' }] }).problems;
+  t.regex(problem?.Message ?? '', /drive of Windows/);
+  t.deepEqual(translatedService({ tmpfs: ['/{{.Task.Slot}}', '{{.Service.Labels.path}}'] }).problems, []);
+});
+
 test('ports: a range is published whole, and a port of both address families once', (t) => {
   const both = ['0.0.0.0', '::'].map((host_ip) => ({ host_ip, target: 80, published: '80' }));
   const { spec } = translatedService({
