@@ -18,6 +18,8 @@ export type FindImageUses = (digests: readonly Digest[]) => Promise<readonly Ima
 
 /** The users of a new copy, until the managers have named them. */
 const UNKNOWN_USERS = 'a service of the swarm';
+/** Pause after the managers gave no answer. `docker rmi` sends a request for each image, and each would wait for them. */
+const PAUSE_MS = 10_000;
 
 /**
  * Protects the images on this node that the cluster uses and no registry has: those that were built or loaded here, and the
@@ -28,6 +30,8 @@ export class KeptImages {
   readonly #store: ImageStore;
   readonly #refreshes = new Coalescer(() => this.#refresh());
   #findUses: FindImageUses | undefined;
+  /** Monotonic. */
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: ImageStore) {
     this.#store = store;
@@ -57,15 +61,16 @@ export class KeptImages {
     return this.#refreshes.run();
   }
 
-  /** Like `refresh`, but returns false instead of rejecting. */
+  /** Like `refresh`, but returns false instead of rejecting, and for a while after that without asking. */
   async tryRefresh(): Promise<boolean> {
+    const { clock, log } = this.#store.modules;
+    if (clock.monotonicMs() < this.#pausedUntilMs) return false;
     try {
       await this.refresh();
       return true;
     } catch (err) {
-      this.#store.modules.log.warn('cannot find out which images services use: the last answer holds', {
-        err,
-      });
+      log.warn('cannot find out which images services use: the last answer holds', { err });
+      this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS;
       return false;
     }
   }
@@ -90,6 +95,7 @@ export class KeptImages {
     ];
     if (asked.length === 0 || this.#findUses === undefined) return;
     const uses = new Map((await this.#findUses(asked)).map((use) => [use.digest, use]));
+    this.#pausedUntilMs = Number.NEGATIVE_INFINITY;
     const kept = new Map(table.kept().map((each) => [each.name, each]));
     for (const digest of asked) {
       const [use, before] = [uses.get(digest), kept.get(digest)];

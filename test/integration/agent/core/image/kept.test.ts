@@ -89,6 +89,24 @@ test('kept images: an image that was pushed under the name in use is not kept', 
   t.deepEqual(await prune(store, kept), []);
 });
 
+test('kept images: after managers gave no answer, the next removals do not wait for them again', async (t) => {
+  const clock = new VirtualClock();
+  const store = await openStore(t, undefined, { clock });
+  const kept = new KeptImages(store);
+  await build(store, { name: 'app' });
+  const managers = connect(kept);
+  const tryAfterOutage = async (meanwhile: () => Promise<unknown>): Promise<boolean> => {
+    managers.isReachable = false;
+    t.false(await kept.tryRefresh());
+    managers.isReachable = true;
+    await meanwhile();
+    return await kept.tryRefresh();
+  };
+  t.true(await tryAfterOutage(() => clock.advance(10_000)));
+  t.true(await tryAfterOutage(() => kept.refresh()), 'the leader has called');
+  t.false(await tryAfterOutage(() => clock.advance(1_000)));
+});
+
 test('kept images: a copy has all platforms, and stays without its name, managers and across a restart', async (t) => {
   const cluster = new ContentCluster();
   const [a, b] = [await cluster.add(t, 'a:1'), await cluster.add(t, 'b:1')];
