@@ -35,12 +35,21 @@ export function runCommand(): Command {
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : NOT_RUN))
     .action(async (service: string, args: string[], opts: RunOpts, command: Command) => {
       try {
+        checkWhole(args, command.parent?.args ?? []);
         process.exitCode = await run(clientFor(command), service, bodyOf(args, opts));
       } catch (error) {
         console.error(errorText(error));
         process.exitCode = NOT_RUN;
       }
     });
+}
+
+/** Throws unless the command is the end of the command line. Without `--`, commander takes the `-e` of `grep -e` as its own. */
+function checkWhole(args: readonly string[], words: readonly string[]): void {
+  if (args.some((arg, at) => arg !== words.at(at - args.length)))
+    throw new Error(
+      `put -- before the command, and shoal's options before that: shoal run SERVICE -- ${args[0]} …`,
+    );
 }
 
 function bodyOf(args: readonly string[], opts: RunOpts): object {

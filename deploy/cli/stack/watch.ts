@@ -168,6 +168,8 @@ export async function submitChange<T>(
 
 /** Runs a command and sets its exit status. If the process ends before, as when its output is closed, that is not 0. */
 export async function exitWith(work: () => Promise<number>): Promise<void> {
+  // An unhandled error would end the process with status 1, which means that nothing was deployed.
+  process.stderr.on('error', () => undefined);
   process.exitCode = EXIT.unknown;
   process.exitCode = await work();
 }

@@ -1,3 +1,4 @@
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempDisposableSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -7,6 +8,8 @@ import test from 'ava';
 import { changeLines } from '#deploy/cli/stack/plan-text.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 
+const SHOAL = join(import.meta.dirname, '../../../../../deploy/bin/shoal');
+
 const REPLIES_OF_0_3: Readonly<Record<string, unknown>> = {
   'GET /shoal/stacks/shop/deployments': [
     { Deployment: 1, EndedAt: '2020-01-01T00:00:00Z', Changed: [{ Service: 'shop_web', Revision: 1 }] },
@@ -14,7 +17,7 @@ const REPLIES_OF_0_3: Readonly<Record<string, unknown>> = {
   'POST /shoal/stacks/shop/rollback': { Services: ['id'] },
 };
 
-/** Runs `shoal stack ARGS…` against a server with the routes of release 0.3.0. Also returns the changes that it was sent. */
+/** Runs `shoal ARGS…` against a server with the routes of release 0.3.0. Also returns the changes that it was sent. */
 async function withOldDaemon(...args: string[]): Promise<DockerAnswer & { readonly changes: string[] }> {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-old-'));
   using cli = new DockerCli('old');
@@ -27,18 +30,46 @@ async function withOldDaemon(...args: string[]): Promise<DockerAnswer & { readon
   });
   const socket = join(folder.path, 'docker.sock');
   await once(server.listen(socket), 'listening');
-  return { ...(await cli.runShoal(socket, ['stack', ...args])), changes };
+  return { ...(await cli.runShoal(socket, args)), changes };
 }
 
 test('release 0.3.0: history and rollback work, and a dry run sends no rollback', async (t) => {
-  t.regex((await withOldDaemon('history', 'shop')).out, /\n1 .* ago +shop_web \(revision 1\)\n$/);
-  t.like(await withOldDaemon('rollback', 'shop', '1', '-d'), {
+  t.regex((await withOldDaemon('stack', 'history', 'shop')).out, /\n1 .* ago +shop_web \(revision 1\)\n$/);
+  t.like(await withOldDaemon('stack', 'rollback', 'shop', '1', '-d'), {
     code: 0,
     changes: ['/shoal/stacks/shop/rollback?deployment=1'],
   });
-  const { code, err, changes } = await withOldDaemon('rollback', 'shop', '--dry-run');
+  const { code, err, changes } = await withOldDaemon('stack', 'rollback', 'shop', '--dry-run');
   t.deepEqual([code, changes], [1, []]);
   t.regex(err, /needs Shoal 0\.4\.0/);
+});
+
+test('wait: the exit status stays true if nothing reads the standard error', async (t) => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-closed-'));
+  const status = { Stack: 'shop', Deployment: 1, Stage: 'observing', Services: [] };
+  const replies = [{ Swarm: { LocalNodeState: 'active', ControlAvailable: true } }, status, status];
+  await using server = createServer((_request, response) => {
+    response.end(JSON.stringify(replies.shift() ?? { ...status, Result: 'succeeded' }));
+  });
+  const socket = join(folder.path, 'docker.sock');
+  await once(server.listen(socket), 'listening');
+  const args = ['-H', `unix://${socket}`, 'stack', 'wait', 'shop', '--json'];
+  const child = spawn(SHOAL, args, { stdio: ['ignore', 'ignore', 'pipe'], timeout: 60_000 });
+  child.stderr.destroy();
+  t.deepEqual(await once(child, 'exit'), [0, null]);
+});
+
+test('run: an option among the words of the command is refused, not taken out of it', async (t) => {
+  for (const words of [
+    ['grep', '-e', 'word', 'file'],
+    ['npm', 'test', '--', 'file'],
+  ]) {
+    const { code, err, changes } = await withOldDaemon('run', 'web', ...words);
+    t.deepEqual([code, changes], [125, []]);
+    t.regex(err, /put -- before the command/);
+  }
+  const { changes } = await withOldDaemon('run', 'web', '-e', 'A=1', '--', 'grep', '-e', '--', 'file');
+  t.deepEqual(changes, ['/shoal/services/web/run']);
 });
 
 test('plan: a line for each service and field, and for each task that finds no node', (t) => {
