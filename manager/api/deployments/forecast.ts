@@ -99,9 +99,10 @@ async function placementProblems(
   nowMs: number,
 ): Promise<Problem[]> {
   const services = writes.flatMap(({ id }) => after.services.get(id) ?? []);
-  const problems = services.flatMap(
-    (service) => unplacedProblem(new ServiceState(after, service), stack) ?? [],
-  );
+  const problems = services.flatMap((service) => {
+    const state = new ServiceState(after, service);
+    return unplacedProblem(state, stack) ?? cpuLimitProblem(state, stack) ?? [];
+  });
   const taskless = services.filter((service) => lacksTasksToJudge(after, service));
   if (taskless.length === 0) return problems;
   const usage = await countedUsage(after);
@@ -113,7 +114,7 @@ async function placementProblems(
         problemAt(
           stack,
           { service: service.spec.name, key: keyOf(reasons) },
-          `no node can run it: ${reasons}`,
+          `no node can run it: ${withoutOptions(reasons)}`,
         ),
       );
   }
@@ -136,14 +137,32 @@ function unplacedProblem(state: ServiceState, stack: string): Problem | undefine
     const reason = waiting?.status.error;
     if (reason === undefined) continue;
     if (!lacksRoomBeside(state, slot, reason))
-      return problemAt(stack, { service, key: keyOf(reason) }, reason);
+      return problemAt(stack, { service, key: keyOf(reason) }, withoutOptions(reason));
     return problemAt(
       stack,
       { service, key: 'deploy.update_config.order' },
-      `a new task has no room beside the old one, which keeps running until then: set the order to stop-first, or make room. The scheduler says: ${reason}`,
+      `a new task has no room beside the old one, which keeps running until then: set the order to stop-first, or make room. The scheduler says: ${withoutOptions(reason)}`,
     );
   }
   return undefined;
+}
+
+/** The scheduler ignores limits, but a node does not start a task whose limit exceeds its processors. */
+function cpuLimitProblem(state: ServiceState, stack: string): Problem | undefined {
+  const { name, task, mode } = state.service.spec;
+  const limit = task.resources?.limits?.nanoCpus;
+  if (!limit || (mode.kind === 'replicated' && mode.replicas === 0)) return undefined;
+  const most = [...state.view.nodes.all()]
+    .filter((node) => state.suits(node))
+    .reduce((max, { description }) => Math.max(max, description?.resources.nanoCpus ?? 0), 0);
+  if (most === 0 || limit <= most) return undefined;
+  const message = `the limit is ${limit / 1e9} CPUs, but no suitable node has more than ${most / 1e9}: lower or remove it`;
+  return problemAt(stack, { service: name, key: 'cpus' }, message);
+}
+
+/** The scheduler's remedies name options of `docker service`, which a Compose file does not have. */
+function withoutOptions(reason: string): string {
+  return reason.replace(/--reserve-(cpu|memory)/g, 'the $1 reservation');
 }
 
 function lacksRoomBeside({ service }: ServiceState, { tasks }: Slot, reason: string): boolean {
