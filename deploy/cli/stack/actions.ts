@@ -48,14 +48,17 @@ export async function showHistory(name: string, { json }: Opts, command: Command
 }
 
 function historyRow(view: DeploymentView): string[] {
-  const { Deployment, EndedAt, Result, Stage, Restores, Changed } = view;
+  const { Deployment, EndedAt, Result, Stage, Restores, Changed, Removed = [] } = view;
   const restores = Restores === undefined ? '' : `rollback to ${Restores}`;
   return [
     String(Deployment),
     Result === undefined && Stage !== undefined ? '' : ago(EndedAt),
     Result ?? Stage ?? '',
     [restores, noteOf(view)].filter(Boolean).join(' '),
-    Changed.map(({ Service, Revision }) => `${Service} (revision ${Revision})`).join(', '),
+    [
+      ...Changed.map(({ Service, Revision }) => `${Service} (revision ${Revision})`),
+      ...Removed.map((name) => `${name} (removed)`),
+    ].join(', '),
   ];
 }
 

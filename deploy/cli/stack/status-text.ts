@@ -42,7 +42,7 @@ export function serviceRow({ Name, Step, Ready, Desired, Detail }: ServiceProgre
 
 /** Returns how a deployment has ended. After a failure: its cause, the task's last lines, and what went back. */
 export function outcomeLines(status: StatusReport): string[] {
-  const { Stack, Deployment, Result, Summary, Failure, WentBack, JobsRun, CreatedAt, EndedAt } = status;
+  const { Stack, Deployment, Result, Summary, Failure, CreatedAt, EndedAt } = status;
   const name = `Deployment ${Deployment} of ${Stack}`;
   if (Result === undefined) return [`${name} has not ended: ${Summary}`];
   const tookMs = Date.parse(EndedAt ?? CreatedAt) - Date.parse(CreatedAt);
@@ -51,10 +51,20 @@ export function outcomeLines(status: StatusReport): string[] {
   return [
     hasFailed ? `${name} failed: ${Failure?.Message ?? Summary}` : `${name} was ${Result}.`,
     ...(Failure === undefined ? [] : taskLines(Failure, status.Log ?? [])),
-    ...(WentBack.length > 0 ? [`Went back: ${WentBack.join(', ')}`] : []),
-    ...(JobsRun.length > 0 ? [`Jobs that ran, and are not undone: ${JobsRun.join(', ')}`] : []),
+    ...undoneLines(status),
     stateSentence(Result, Stack),
   ];
+}
+
+function undoneLines({ WentBack, RemovedAgain = [], JobsRun }: StatusReport): string[] {
+  const lists = {
+    'Went back': WentBack.filter((name) => !RemovedAgain.includes(name)),
+    'New, and removed again': RemovedAgain,
+    'Jobs that ran, and are not undone': JobsRun,
+  };
+  return Object.entries(lists)
+    .filter(([, names]) => names.length > 0)
+    .map(([title, names]) => `${title}: ${names.join(', ')}`);
 }
 
 function taskLines({ Task, Node, ExitCode }: FailureView, log: readonly string[]): string[] {

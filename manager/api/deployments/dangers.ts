@@ -34,7 +34,7 @@ function removalText(spec: ServiceSpec): string {
     .slice(0, PORTS_NAMED_MAX)
     .map((port) => `port ${portName(port)}`);
   const parts = [
-    'the service is removed, because it has left the file',
+    'the service is removed',
     ...(ports.length > 0 ? [`it no longer answers on ${ports.join(', ')}`] : []),
     ...(volumes.length > 0 ? [`it no longer uses ${volumes.join(', ')}, whose data stays`] : []),
   ];

@@ -99,6 +99,8 @@ export interface DeploymentStatusView {
   /** Full names. */
   readonly JobsRun: readonly string[];
   readonly WentBack: readonly string[];
+  /** Those of `WentBack` that were new, if there are any. */
+  readonly RemovedAgain?: readonly string[];
 }
 
 export interface ServiceProgressView {

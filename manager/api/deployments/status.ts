@@ -31,7 +31,7 @@ export function findDeployment({ deployments }: StoreView, stack: string, ref: s
 
 function statusView(view: StoreView, deployment: Deployment): DeploymentStatusView {
   const { stack, number, spec, status, createdAtMs } = deployment;
-  const { summary, services, jobsRun, wentBack } = progressOf(view, deployment);
+  const { summary, services, jobsRun, wentBack, removedAgain } = progressOf(view, deployment);
   const shown = {
     Stack: stack,
     Deployment: number,
@@ -52,6 +52,7 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     ...(status.failure && { Failure: failureView(status.failure) }),
     JobsRun: jobsRun,
     WentBack: wentBack,
+    ...(removedAgain.length > 0 && { RemovedAgain: removedAgain }),
   };
   return { ...shown, Tag: deriveId(JSON.stringify(shown)) };
 }

@@ -19,6 +19,8 @@ export interface DeploymentView {
   /** The time of its last change, unless `shoal deploy` or a rollback has stored it and it has ended. */
   readonly EndedAt: string;
   readonly Changed: readonly { readonly Service: string; readonly Revision: number }[];
+  /** The services that it has removed, if it has succeeded. */
+  readonly Removed?: readonly string[];
   /** Present until it has a result. */
   readonly Stage?: DeploymentStage;
   readonly Result?: DeploymentResult;
@@ -72,6 +74,7 @@ export function stackHistoryRoutes(
 function deploymentView(entry: HistoryEntry): DeploymentView {
   const { number, createdAtMs, endedAtMs, changed, result, failure, stored } = entry;
   const { message, gitCommit, restores } = stored?.spec ?? {};
+  const removed = stored?.status.changed.filter(({ action }) => action === 'remove') ?? [];
   return {
     Deployment: number,
     CreatedAt: timestamp(createdAtMs),
@@ -80,6 +83,7 @@ function deploymentView(entry: HistoryEntry): DeploymentView {
       Service: service.spec.name,
       Revision: revision.number,
     })),
+    ...(result === 'succeeded' && removed.length > 0 && { Removed: removed.map(({ name }) => name) }),
     ...(result === undefined ? { Stage: stored?.status.stage ?? 'updating' } : { Result: result }),
     ...(failure !== undefined && { Failure: failure }),
     ...(message !== undefined && { Message: message }),

@@ -37,7 +37,7 @@ function anonymousWarnings({ name, mode }: ServiceSpec, { source, target, volume
   if (source || !volumeSettingsOf(volume).follows) return [];
   const example = mode.kind === 'replicated' && mode.replicas > 1 ? 'data-{{.Task.Slot}}' : 'data';
   return [
-    `service ${name}: the volume at ${target} has no name, so every update or restart replaces it by an empty one. To keep its data, name it, such as source=${example}; for scratch files, give it the label ${NOT_FOLLOWED}`,
+    `service ${name}: the volume at ${target} has no name, so every update or restart replaces it by an empty one. To keep its data, give it a name, such as ${example}; for scratch files, give it the label ${NOT_FOLLOWED}`,
   ];
 }
 

@@ -153,13 +153,21 @@ function serviceLimits(state: ServiceState, { sinceMs }: Watch): Limit[] {
 
 /** Returns the cause for a task that has ended by itself. */
 function causeOfEnd(state: ServiceState, task: Task): Cause {
-  if (task.status.state !== TaskState.Complete) return causeOfTask(state, task, `failed: ${endOf(task)}`);
+  if (task.status.state !== TaskState.Complete) return causeOfTask(state, task, failureOf(task));
   const advice = 'if it is meant to end, set `restart: "no"`';
   return causeOfTask(
     state,
     task,
     `exited with code 0, but its restart policy expects it to keep running: ${advice}`,
   );
+}
+
+/** Puts Swarm's text for a failed task in plain words. An unhealthy task was stopped, so its exit code is no cause. */
+function failureOf(task: Task): string {
+  const error = endOf(task);
+  const unhealthyAt = error.indexOf(UNHEALTHY_ERROR);
+  if (unhealthyAt >= 0) return `is unhealthy${error.slice(unhealthyAt + UNHEALTHY_ERROR.length)}`;
+  return `failed: ${error.replace(/^task: non-zero exit \((\d+)\)/, 'exit code $1')}`;
 }
 
 function causeOfTask({ service, view }: ServiceState, task: Task, what: string): Cause {

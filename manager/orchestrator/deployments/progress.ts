@@ -25,6 +25,8 @@ export interface DeploymentProgress {
   readonly jobsRun: readonly string[];
   /** The services that have got their earlier spec again, or were removed because they were new. */
   readonly wentBack: readonly string[];
+  /** Those of `wentBack` that were new. */
+  readonly removedAgain: readonly string[];
 }
 
 const CONDITIONS = { started: 'to start', healthy: 'to be healthy', completed: 'to complete' } as const;
@@ -39,11 +41,13 @@ export function progressOf(view: StoreView, deployment: Deployment): DeploymentP
     ...others.map((entry) => progressOfOther(view, deployment, entry)),
   ];
   const namesOf = (entries: readonly ChangedService[]): string[] => entries.map(({ name }) => name);
+  const undone = isUndone(deployment) ? changed.filter(goesBack) : [];
   return {
     summary: summaryOf(view, deployment, services),
     services,
     jobsRun: namesOf(changed.filter(({ action }) => action === 'run')),
-    wentBack: isUndone(deployment) ? namesOf(changed.filter(goesBack)) : [],
+    wentBack: namesOf(undone),
+    removedAgain: namesOf(undone.filter(({ action }) => action === 'create')),
   };
 }
 

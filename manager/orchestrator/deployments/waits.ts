@@ -44,7 +44,7 @@ function describeOpenTask(state: ServiceState, slot: Slot): string | undefined {
   const unconfirmed = unconfirmedStateMessage(task, view.nodes);
   if (unconfirmed !== undefined) return `${name}: ${unconfirmed}`;
   if (task.status.state === TaskState.Running && !isJob(service.spec.mode)) return undefined;
-  const failed = task.attempt ? tasks.findLast(endedByItself) : undefined;
+  const failed = task.attempt && !isTerminal(task.status.state) ? tasks.findLast(endedByItself) : undefined;
   const again = failed === undefined ? '' : `; the task before it ended with: ${endOf(failed)}`;
   return `${name} ${activityOf(state, task)}${again}`;
 }
@@ -53,7 +53,9 @@ function describeOpenTask(state: ServiceState, slot: Slot): string | undefined {
 export function activityOf({ view }: ServiceState, task: Task): string {
   const { status, nodeId, desired } = task;
   if (isTerminal(status.state)) return `has ended: ${endOf(task)}`;
-  if (status.error !== undefined) return `cannot start: ${status.error}`;
+  // A starting task runs already: its error names what it lacks so far, such as a listener on its port.
+  if (status.error !== undefined)
+    return `${status.state === TaskState.Starting ? 'is not ready' : 'cannot start'}: ${status.error}`;
   if (nodeId === undefined) return 'waits for a node';
   const where = `on ${nodeNameOf(view.nodes, nodeId)}`;
   if (status.state === TaskState.Ready && desired === TaskState.Ready)

@@ -62,7 +62,8 @@ test('watch: a failure shows the task, its lines, what went back and the jobs th
   const failed = statusOf('went-back', {
     Result: 'rolled-back',
     Failure: { Message: 'task shop_web.1 has ended', Task: 'shop_web.1', Node: 'w1', ExitCode: 3 },
-    WentBack: ['shop_web'],
+    WentBack: ['shop_web', 'shop_cache'],
+    RemovedAgain: ['shop_cache'],
     JobsRun: ['shop_migrate'],
   });
   const daemon = scriptedDaemon([failed, { Lines: ['\u001b[2Jno\u0007 database', 'a\nb'] }]);
@@ -73,6 +74,7 @@ test('watch: a failure shows the task, its lines, what went back and the jobs th
     '  | no database',
     '  | a b',
     'Went back: shop_web',
+    'New, and removed again: shop_cache',
     'Jobs that ran, and are not undone: shop_migrate',
     'The services of shop are as they were before.',
   ]);

@@ -90,7 +90,7 @@ test('plan: dangers are lost volumes, constraints, ports and services', async (t
     'service files: volumes: volume shop_files is no longer used at /data; its data stays',
     'service web: ports: port 80/tcp is no longer published',
     'service admin: ports: port 81/tcp leads to 90 instead of 80',
-    'service old: the service is removed, because it has left the file; it no longer uses volume shop_old, whose data stays',
+    'service old: the service is removed; it no longer uses volume shop_old, whose data stays',
   ]);
   t.false((await lab.plan({ Services, KeepOthers: true })).Dangers.some(({ Service }) => Service === 'old'));
 });

@@ -142,3 +142,11 @@ test('status: a request with the present tag waits for a change; log lines have 
   t.deepEqual((await lab.api.get(`${path}/log`)).body, { Lines: ['no database'] });
   t.is((await lab.api.get('/shoal/stacks/shop/deployments/x')).status, 400);
 });
+
+test('history: a deployment names the services that it has removed', async (t) => {
+  await using lab = await StackLab.open();
+  await lab.deploy({ Services: [service('web'), service('old')] });
+  await lab.deploy({ Services: [service('web')] });
+  const { body } = await lab.api.get('/shoal/stacks/shop/deployments');
+  t.like(body, [{ Removed: undefined }, { Changed: [], Removed: ['shop_old'] }]);
+});

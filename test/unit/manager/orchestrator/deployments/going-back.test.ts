@@ -16,6 +16,7 @@ for (const failureAction of ['pause', 'continue', 'rollback'] as const)
     t.is(sim.specs(), 'old:1 web:1 worker:1');
     t.like(sim.status().failure, { stage: 'updating', service: 'shop_web', task: { name: 'shop_web.1' } });
     t.deepEqual(sim.progress().wentBack, ['shop_web', 'shop_worker', 'shop_cache']);
+    t.deepEqual(sim.progress().removedAgain, ['shop_cache']);
     t.true(sim.status().changed.every(({ before }) => before === undefined));
   });
 
@@ -81,21 +82,22 @@ test('a new service that keeps failing is reported within 15 seconds, also witho
     ]);
     t.is(sim.deploy([spec('web:crash'), spec('db:1')]), 'rolled-back');
     t.true(sim.seconds() <= 15);
-    t.is(sim.status().failure?.message, 'task shop_web.1 failed: task: non-zero exit (1)');
+    t.is(sim.status().failure?.message, 'task shop_web.1 failed: exit code 1');
     t.is(sim.view.tasks.size + sim.view.services.size, 0);
   }
 });
 
 test('a new service fails with its first task that is unhealthy or may not be restarted', (t) => {
-  for (const [condition, error] of [
-    ['any', `${UNHEALTHY_ERROR}: 503`],
-    ['none', 'exit 3'],
+  for (const [condition, error, message] of [
+    ['any', `task: non-zero exit (143): ${UNHEALTHY_ERROR}: 503`, 'is unhealthy: 503'],
+    ['none', 'exit 3', 'failed: exit 3'],
   ] as const) {
     const sim = new SimulatedStack();
     sim.submit([spec('web:1', { task: { restart: { condition } } })]);
     sim.settle();
     sim.crash('web', error);
     t.is(sim.finish(), 'rolled-back');
+    t.is(sim.status().failure?.message, `task shop_web.1 ${message}`);
     t.is(sim.seconds(), 0);
   }
 });
