@@ -1,6 +1,6 @@
 import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { isAwaitedToComplete } from './dependencies.ts';
-import type { ServiceContext } from './project.ts';
+import { type ServiceContext, servicesOf } from './project.ts';
 import { readFraction, readInteger, readNanoseconds } from './values.ts';
 
 /*
@@ -83,7 +83,7 @@ export function restartPolicyOf(context: ServiceContext): Json | undefined {
   const { restart, deploy } = context.service;
   const policy = deploy?.restart_policy;
   if (policy === undefined) {
-    if (restart === undefined) return undefined;
+    if (restart === undefined) return isMeantToEnd(context) ? { Condition: 'on-failure' } : undefined;
     const attempts = /^on-failure:(\d+)$/.exec(restart)?.[1];
     if (attempts !== undefined) return { Condition: 'on-failure', MaxAttempts: Number(attempts) };
     return { Condition: conditionOf(context, 'restart', restart) };
@@ -95,6 +95,21 @@ export function restartPolicyOf(context: ServiceContext): Json | undefined {
     MaxAttempts: readInteger(context, `${key}.max_attempts`, policy.max_attempts),
     Window: readNanoseconds(context, `${key}.window`, policy.window),
   };
+}
+
+/**
+ * Recognises a setup step without `restart`, which Compose runs once. Others get Swarm's default, so that a server that
+ * ends with 0 starts again, and a stack of `docker stack deploy` is taken over as it is.
+ */
+function isMeantToEnd(context: ServiceContext): boolean {
+  const { entrypoint, command, deploy, ports, expose, healthcheck } = context.service;
+  const words = [...(entrypoint ?? []), ...(command ?? [])];
+  if (words.length === 0 || modeNameOf(context).endsWith('-job')) return false;
+  if (deploy ?? ports ?? expose ?? healthcheck) return false;
+  const othersRestart = servicesOf(context.project.model).some(
+    ([, { restart = 'no' }]) => CONDITIONS.get(restart) === 'any',
+  );
+  return othersRestart || /\bexit 0[\s;]*$/.test(words.join(' '));
 }
 
 function conditionOf({ refuse }: ServiceContext, key: string, word: string): string | undefined {

@@ -109,6 +109,7 @@ function mountOf(context: ServiceContext, { owner, mount }: OwnedMount): MountJs
           : anonymousVolumeOf(context.project, { owner, mount })),
       };
     case 'bind':
+      checkSocket(context, mount);
       return { ...common, BindOptions: bindOptionsOf(context.project, mount) };
     case 'tmpfs': {
       const SizeBytes = readBytes(context, 'volumes.tmpfs.size', tmpfs?.size);
@@ -123,6 +124,14 @@ function mountOf(context: ServiceContext, { owner, mount }: OwnedMount): MountJs
       context.refuse('volumes.type', `expected volume, bind, tmpfs or image, found ${type}`);
       return { Type: 'tmpfs', Target: target };
   }
+}
+
+function checkSocket({ warn }: ServiceContext, { source = '', target }: ComposeMount): void {
+  if (/^(\/var)?\/run\/docker\.sock$/.test(source))
+    warn(
+      'volumes',
+      `${source} is Docker's socket, where Shoal does not listen by default. To reach Shoal, write "/run/shoal/docker.sock:${target}"`,
+    );
 }
 
 function volumeOptionsOf({ volume }: ComposeMount): Json {

@@ -312,3 +312,26 @@ test('problems: all are reported at once, each with service and key', (t) => {
   ]);
   t.deepEqual(placesOf(translated({ services: {} }).problems), ['services']);
 });
+
+test('restart: a setup step without the key may end, and a server may not', (t) => {
+  const conditionOf = (web: object, restart?: string): unknown => {
+    const services = { web: { image: 'web:1', ...web }, db: { image: 'db:1', restart } };
+    return translatedService({}, { services }).spec.task.restart?.condition;
+  };
+  const command = ['mc', 'mb', 'uploads'];
+  t.is(conditionOf({ command }, 'unless-stopped'), 'on-failure');
+  t.is(conditionOf({ entrypoint: ['sh', '-c', 'mc mb uploads; exit 0; '] }), 'on-failure');
+  t.is(conditionOf({ command }), undefined);
+  t.is(conditionOf({}, 'always'), undefined);
+  t.is(conditionOf({ command, ports: [{ target: 80 }] }, 'always'), undefined);
+  t.is(conditionOf({ command, deploy: { replicas: 2 } }, 'always'), undefined);
+});
+
+test("volumes: a bind of Docker's socket names that of Shoal", (t) => {
+  const warningsOf = (source: string): string[] =>
+    translatedService({ volumes: [{ type: 'bind', source, target: '/s' }] }).warnings.map(
+      ({ Message }) => Message,
+    );
+  t.regex(warningsOf('/var/run/docker.sock').join(), /write "\/run\/shoal\/docker.sock:\/s"/);
+  t.deepEqual(warningsOf('/run/shoal/docker.sock'), []);
+});
