@@ -5,7 +5,7 @@ import type { Log } from '#proto/base/log.ts';
 import type { AssignedTask } from '#proto/types/assignments.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { type TaskController, TemporaryError } from '../exec/executor.ts';
+import { type TaskController, type TaskExit, TemporaryError } from '../exec/executor.ts';
 import { exitError, failedStatus, statusInState, waitingStatus } from '../task/status.ts';
 import { nextStep, type Step, type TaskAction } from '../task/step.ts';
 
@@ -144,9 +144,9 @@ export class TaskManager implements AsyncDisposable {
 
   async #call(action: TaskAction, to: TaskState, signal: AbortSignal): Promise<TaskStatus> {
     const { controller, clock } = this.#modules;
-    if (action === 'wait') return this.#ended(await controller.wait(signal));
+    if (action === 'wait') return this.#ended(this.#status, await controller.wait(signal));
     if (action === 'prepare') await controller.prepare(signal, this.#explain);
-    if (action === 'start') return this.#started(to, await controller.start(signal, this.#explain));
+    if (action === 'start') return await this.#start(to, signal);
     if (action === 'leave') await controller.drain(signal, () => this.#task.drainMs);
     if (action === 'leave' || action === 'shutdown') await controller.shutdown(signal);
     return statusInState(this.#status, to, clock.wallMs(), controller.info());
@@ -159,19 +159,24 @@ export class TaskManager implements AsyncDisposable {
     this.#modules.saved(this.#status);
   };
 
-  /** Returns the status of a started task. `reason`, if any, says why it may not be able to serve requests yet. */
-  #started(to: TaskState, reason: string | undefined): TaskStatus {
+  /**
+   * Starts the task and returns its status. A task that has already ended is not reported as running: it would get
+   * requests, and an update would stop the task that it replaces.
+   */
+  async #start(to: TaskState, signal: AbortSignal): Promise<TaskStatus> {
     const { controller, clock } = this.#modules;
+    const reason = await controller.start(signal, this.#explain);
     const status = statusInState(this.#status, to, clock.wallMs(), controller.info());
+    if (status.container?.exitCode !== undefined) return this.#ended(status, await controller.wait(signal));
     return reason === undefined ? status : { ...status, message: `${status.message}, but ${reason}` };
   }
 
-  #ended(exit: { readonly code: number; readonly error?: string }): TaskStatus {
+  #ended(running: TaskStatus, exit: TaskExit): TaskStatus {
     const info = this.#modules.controller.info();
     const error = exitError(exit.code, exit.error);
     const nowMs = this.#modules.clock.wallMs();
-    if (error === undefined) return statusInState(this.#status, TaskState.Complete, nowMs, info);
-    return failedStatus(this.#status, error, nowMs, info);
+    if (error === undefined) return statusInState(running, TaskState.Complete, nowMs, info);
+    return failedStatus(running, error, nowMs, info);
   }
 
   async #failed(action: TaskAction, error: unknown): Promise<void> {

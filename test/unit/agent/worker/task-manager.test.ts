@@ -75,3 +75,20 @@ test('task manager: a step of the clock does not change how long a task ran', as
   const { atMs, startedAtMs = 0 } = await ended.promise;
   t.is(atMs - startedAtMs, 3_000);
 });
+
+for (const [error, state] of [
+  [undefined, TaskState.Complete],
+  ['unhealthy container', TaskState.Failed],
+] as const)
+  test(`task manager: a task that exits with 0 before it is ready is never reported as running (${error ?? 'by itself'})`, async (t) => {
+    const controller = {
+      start: async () => undefined,
+      wait: async () => ({ code: 0, error }),
+      info: () => ({ container: { id: 'c1', exitCode: 0 } }),
+    } as unknown as TaskController;
+    const { promise, resolve: saved } = Promise.withResolvers<TaskStatus>();
+    const clock = new VirtualClock();
+    const starting = { state: TaskState.Starting, atMs: 0, message: '' };
+    new TaskManager(ASSIGNED, starting, { clock, log: nullLog, controller, saved }).start();
+    t.like(await promise, { state, error, startedAtMs: clock.wallMs() });
+  });
