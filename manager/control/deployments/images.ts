@@ -1,6 +1,6 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
-import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
+import type { Mount, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { parseImageName, pinnedName, registryOf } from '../../orchestrator/images/image-name.ts';
 import { sameValue } from '../../store/same.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -27,7 +27,8 @@ export async function withPinnedImages(
   const pinned = async (requested: ServiceSpec): Promise<{ spec: ServiceSpec; error?: unknown }> => {
     const named = view.services.byName(requested.name);
     const before = named && ownerOf(named.spec) === request.stack ? named : undefined;
-    const spec = withAuth(requested, requested.task.container.registryAuth ?? keptAuth(before, requested));
+    const planned = request.unbuilt.length > 0 ? withLastMounts(requested, before) : requested;
+    const spec = withAuth(planned, requested.task.container.registryAuth ?? keptAuth(before, requested));
     if (request.unbuilt.includes(spec.name)) return { spec: withLastBuild(spec, before) };
     try {
       const { task, warnings } = await pinExistingImage(before, spec.task, shared, signal, pin);
@@ -57,10 +58,32 @@ function withLastBuild(spec: ServiceSpec, before: Service | undefined): ServiceS
   )
     return spec;
   const { container, pinned } = before.spec.task;
-  const [name, digest] = [parseImageName(spec.task.container.image), parseImageName(container.image)?.digest];
-  if (name === undefined || digest === undefined || pinnedName(name, digest) !== container.image) return spec;
+  if (!isBuildOf(container.image, spec.task.container.image)) return spec;
   const task = { ...spec.task, container: { ...spec.task.container, image: container.image } };
   return { ...spec, task: { ...task, ...(pinned && { pinned }) } };
+}
+
+/** Like `withLastBuild`, for the images that the tasks mount. */
+function withLastMounts(spec: ServiceSpec, before: Service | undefined): ServiceSpec {
+  const { container } = spec.task;
+  if (container.mounts === undefined) return spec;
+  const last = (before?.spec.task.container.mounts ?? []).flatMap(({ source }) => source ?? []);
+  const mounts = container.mounts.map((mount): Mount => {
+    const source = last.find((image) => mount.type === 'image' && isBuildOf(image, mount.source ?? ''));
+    return source === undefined ? mount : { ...mount, source };
+  });
+  return { ...spec, task: { ...spec.task, container: { ...container, mounts } } };
+}
+
+/** Whether `image` is `tag` with a digest added. */
+function isBuildOf(image: string, tag: string): boolean {
+  const [name, digest] = [parseImageName(tag), parseImageName(image)?.digest];
+  return (
+    name !== undefined &&
+    name.digest === undefined &&
+    digest !== undefined &&
+    pinnedName(name, digest) === image
+  );
 }
 
 function notFound({ task }: ServiceSpec, error: unknown): string {

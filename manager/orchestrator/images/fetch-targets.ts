@@ -11,8 +11,9 @@ import { type CountedNodes, NodeLoads } from '#scheduler/node-loads.ts';
 import { Spreader } from '#scheduler/spread.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isUnchanged } from '../deployments/wanted-spec.ts';
+import { registryOf } from './image-name.ts';
 import { takesImageCalls } from './reachable.ts';
-import { imageOf } from './uses.ts';
+import { imagesOf } from './uses.ts';
 
 export interface FetchTarget {
   /** Name of the first service that needs the image on this node. */
@@ -33,10 +34,14 @@ export function fetchTargets(view: StoreView, { spec }: Deployment, usage: Count
   for (const wanted of spec.services) {
     const service = view.services.byName(wanted.name);
     if (service !== undefined && isUnchanged(service, wanted)) continue;
-    const [image, auth] = [imageOf(wanted.task), wanted.task.container.registryAuth];
-    for (const node of likelyNodes(view, service, wanted, { loads, spreader }).filter(takesImageCalls)) {
-      const key = `${node.id} ${image}`;
-      if (!targets.has(key)) targets.set(key, { service: wanted.name, image, auth, node });
+    const { container } = wanted.task;
+    const nodes = likelyNodes(view, service, wanted, { loads, spreader }).filter(takesImageCalls);
+    for (const image of imagesOf(wanted.task)) {
+      const auth = registryOf(image) === registryOf(container.image) ? container.registryAuth : undefined;
+      for (const node of nodes) {
+        const key = `${node.id} ${image}`;
+        if (!targets.has(key)) targets.set(key, { service: wanted.name, image, auth, node });
+      }
     }
   }
   return [...targets.values()];

@@ -15,11 +15,14 @@ export interface UsedImage {
   readonly users: ReadonlySet<string>;
 }
 
-type Use = readonly [task: TaskSpec | undefined, user: string];
+type Use = readonly [reference: string, user: string];
 
-/** Returns the image that the tasks of a spec run. */
-export function imageOf({ pinned, container }: TaskSpec): string {
-  return pinned?.image ?? container.image;
+/** Returns the image that the tasks of a spec run, and those that they mount. A template differs for each task, and is left out. */
+export function imagesOf({ pinned, container }: TaskSpec): string[] {
+  const mounted = (container.mounts ?? []).flatMap(({ type, source }) =>
+    type === 'image' && source && !source.includes('{{') ? source : [],
+  );
+  return [pinned?.image ?? container.image, ...mounted];
 }
 
 /** Returns the images in use by their digests. An image whose tag could not be resolved has no digest, and is left out. */
@@ -30,8 +33,7 @@ export function usedImages(view: StoreView): Map<string, UsedImage> {
     ...[...stacks].flatMap((stack) => keptDeployments(view, stack)).flatMap(usesOfDeployment),
   ];
   const images = new Map<string, { references: Set<string>; users: Set<string> }>();
-  for (const [task, user] of uses) {
-    const reference = task === undefined ? '' : imageOf(task);
+  for (const [reference, user] of uses) {
     const [, digest] = reference.split('@');
     if (digest === undefined) continue;
     const image = images.get(digest) ?? { references: new Set(), users: new Set() };
@@ -49,10 +51,13 @@ function usesOfService(view: StoreView, service: Service): Use[] {
     previousSpec?.task,
     ...earlierVersionsOf(view, service).map((each) => view.revision(id, each)?.task),
   ];
-  const others = earlier.filter((task) => task !== undefined && imageOf(task) !== imageOf(spec.task));
+  const current = imagesOf(spec.task);
+  const others = earlier
+    .flatMap((task) => (task ? imagesOf(task) : []))
+    .filter((image) => !current.includes(image));
   return [
-    [spec.task, `service ${spec.name}`],
-    ...others.map((task): Use => [task, `a rollback of service ${spec.name}`]),
+    ...current.map((image): Use => [image, `service ${spec.name}`]),
+    ...others.map((image): Use => [image, `a rollback of service ${spec.name}`]),
   ];
 }
 
@@ -72,5 +77,7 @@ function usesOfDeployment({ stack, number, spec, status }: Deployment): Use[] {
     ...spec.services,
     ...status.changed.map(({ before }) => before),
   ];
-  return specs.map((each) => [each?.task, `deployment ${number} of stack ${stack}`]);
+  return specs
+    .flatMap((each) => (each ? imagesOf(each.task) : []))
+    .map((image) => [image, `deployment ${number} of stack ${stack}`]);
 }

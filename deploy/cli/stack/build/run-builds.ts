@@ -2,6 +2,7 @@ import type { NamedJson, StackJson } from '#manager/api/deployments/json.ts';
 import { parseImageName, pinnedName } from '#manager/orchestrator/images/image-name.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { StackBuild } from '../../compose/builds.ts';
+import type { MountJson } from '../../compose/mounts.ts';
 import type { Board, Row } from '../board.ts';
 import { elapsed, withShortDigests } from '../terminal.ts';
 import { type BuildOrder, canonicalName } from './build-order.ts';
@@ -98,7 +99,12 @@ function withDigest(image: string, digest: string): string {
 }
 
 interface ServiceJson extends NamedJson {
-  readonly TaskTemplate?: { readonly ContainerSpec?: { readonly Image?: string } };
+  readonly TaskTemplate?: { readonly ContainerSpec?: ContainerJson };
+}
+
+interface ContainerJson {
+  readonly Image?: string;
+  readonly Mounts?: readonly MountJson[];
 }
 
 export function imageOf(service: ServiceJson): string {
@@ -107,27 +113,33 @@ export function imageOf(service: ServiceJson): string {
 
 /** Returns the build that makes a service's image: its own, or that of another service with the same image. */
 export function buildFor(service: NamedJson, builds: readonly StackBuild[]): StackBuild | undefined {
-  const wanted = canonicalName(imageOf(service));
-  return (
-    builds.find(({ fullName }) => fullName === service.Name) ??
-    builds.find(({ image }) => canonicalName(image) === wanted)
-  );
+  return builds.find(({ fullName }) => fullName === service.Name) ?? buildNamed(imageOf(service), builds);
 }
 
-/** Returns the stack with the results of `runBuilds` as the images of its services. */
+function buildNamed(name: string, builds: readonly StackBuild[]): StackBuild | undefined {
+  const wanted = canonicalName(name);
+  return builds.find(({ image }) => canonicalName(image) === wanted);
+}
+
+/** Returns the stack with the results of `runBuilds` as the images that its services run or mount. */
 export function withBuiltImages(
   stack: StackJson,
   builds: readonly StackBuild[],
   images: ReadonlyMap<string, string>,
 ): StackJson {
+  const resultOf = (build: StackBuild | undefined): string | undefined => build && images.get(build.service);
+  const mountOf = (mount: MountJson): MountJson => {
+    const Source = mount.Type === 'image' && resultOf(buildNamed(mount.Source ?? '', builds));
+    return Source ? { ...mount, Source } : mount;
+  };
   const Services = stack.Services.map((service: ServiceJson) => {
-    const Image = images.get(buildFor(service, builds)?.service ?? '');
-    if (Image === undefined) return service;
-    const { TaskTemplate } = service;
-    return {
-      ...service,
-      TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...TaskTemplate?.ContainerSpec, Image } },
+    const container = service.TaskTemplate?.ContainerSpec;
+    const ContainerSpec = {
+      ...container,
+      Image: resultOf(buildFor(service, builds)) ?? imageOf(service),
+      ...(container?.Mounts && { Mounts: container.Mounts.map(mountOf) }),
     };
+    return { ...service, TaskTemplate: { ...service.TaskTemplate, ContainerSpec } };
   });
   return { ...stack, Services };
 }

@@ -162,6 +162,22 @@ test('run: independent builds run side by side, and services get their digests',
   ]);
 });
 
+test('run: a mount of a built image gets its digest, so that a new build updates the service', (t) => {
+  const built = `shop-assets:latest@${DIGEST}`;
+  const stackWith = (Source: string) => {
+    const Mounts = [
+      { Type: 'image', Source },
+      { Type: 'image', Source: 'fonts' },
+      { Type: 'volume', Source: 'shop-assets' },
+    ];
+    return { Services: [{ Name: 'shop_web', TaskTemplate: { ContainerSpec: { Image: 'web', Mounts } } }] };
+  };
+  t.deepEqual(
+    withBuiltImages(stackWith('shop-assets'), [buildOf('assets', '')], new Map([['assets', built]])),
+    stackWith(built),
+  );
+});
+
 test('run: the first failure cancels the other builds, and is reported with its output', async (t) => {
   const builds = [buildOf('slow', 'slow'), buildOf('bad', 'bad'), buildOf('later', 'FROM shop-bad')];
   const started: string[] = [];

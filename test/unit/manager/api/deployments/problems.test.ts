@@ -232,6 +232,19 @@ test('images: a digest is checked until the service has it; an unbuilt image is 
   t.is(lab.api.images.asked.length, length);
 });
 
+test('images: a mount of an unbuilt image is planned with its last build', async (t) => {
+  await using lab = await StackLab.open();
+  const stackWith = (Image: string) => ({
+    Services: [
+      service('assets', { container: { Image } }),
+      service('web', { container: { Mounts: [{ Type: 'image', Source: Image, Target: '/www' }] } }),
+    ],
+  });
+  lab.api.images.known.set(`assets:latest@${DIGEST}`, DIGEST);
+  await lab.deploy(stackWith(`assets:latest@${DIGEST}`));
+  t.like(await lab.plan({ ...stackWith('assets'), Unbuilt: ['shop_assets'] }), { Unchanged: true });
+});
+
 test('upgrade: a manager of 0.3.0 is named as a problem', async (t) => {
   await using lab = await StackLab.open();
   lab.store.write([node('m2', { role: 'manager' })]);

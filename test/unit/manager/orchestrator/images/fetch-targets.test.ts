@@ -61,3 +61,21 @@ test('a job fetches for its concurrent tasks, and a service without replicas not
   const idle = specOf('idle', 'idle:1', { mode: { kind: 'replicated', replicas: 0 } });
   t.deepEqual(await targetsOf(clusterOf(5), job, idle), ['job:1@n0', 'job:1@n1']);
 });
+
+test("mounted images are fetched too, with the service's login only from the same registry", async (t) => {
+  const { view } = clusterOf(1);
+  const sources = ['localhost:5000/assets', 'localhost:5001/fonts', 'icons', 'slot:{{.Task.Slot}}'];
+  const mounts = sources.map((source, at) => ({ type: 'image', source, target: `/${at}` }) as const);
+  const container = { image: 'localhost:5000/a:1', registryAuth: { username: 'user' }, mounts };
+  const deployment = deploymentOf([specOf('a', '', { task: { container } })]);
+  const stored = { ...deployment, version: 1, createdAtMs: 0, updatedAtMs: 0 };
+  t.deepEqual(
+    fetchTargets(view, stored, await countedUsage(view)).map(({ image, auth }) => [image, auth?.username]),
+    [
+      ['localhost:5000/a:1', 'user'],
+      ['localhost:5000/assets', 'user'],
+      ['localhost:5001/fonts', undefined],
+      ['icons', undefined],
+    ],
+  );
+});

@@ -48,3 +48,13 @@ test('a stack uses the images of its last three good deployments while it has se
   cluster.removeService(id);
   t.deepEqual(usesIn(cluster), {});
 });
+
+test('an image that tasks mount by its digest is in use, also for a rollback', (t) => {
+  const cluster = new SimulatedCluster();
+  const id = cluster.service('web');
+  for (const source of ['assets@v1', 'assets@v2'])
+    cluster.template(id, {
+      container: { image: 'web@w', mounts: [{ type: 'image', source, target: '/a' }] },
+    });
+  t.deepEqual(usesIn(cluster), { w: 'service web', v2: 'service web', v1: 'a rollback of service web' });
+});
