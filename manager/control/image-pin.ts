@@ -97,8 +97,10 @@ export async function repinImage(
 ): Promise<PinnedTask> {
   const [was, { task }, context] = [before.spec.task, after, { ...modules, ...request, signal }];
   const name = parseImageName(task.container.image);
-  if (name === undefined || (name.digest !== undefined && was.container.image === task.container.image))
-    return { task, warnings: [] };
+  if (name === undefined) return { task, warnings: [] };
+  // A deployment also pins an image with a digest, to learn its platforms.
+  if (name.digest !== undefined && was.container.image === task.container.image)
+    return { task: { ...task, ...(was.pinned && { pinned: was.pinned }) }, warnings: [] };
   if (name.digest !== undefined || request.image === 'unpinned')
     return await pinImage(task, modules, signal, request);
   const current = currentPin(was, name);

@@ -4,6 +4,8 @@ import type { Node, Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { nextDeploymentNumber } from '../../control/revisions.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
+import { stateOf } from '../../orchestrator/in-scope.ts';
+import { hasSucceeded, newestOf } from '../../orchestrator/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
 import { taskCounts } from '../service-reads.ts';
@@ -34,7 +36,10 @@ function stackView(
 ): StackView {
   const counts = services
     .filter(({ spec }) => !isJob(spec.mode))
-    .map((service) => taskCounts(view, nodes, service));
+    .map((service) => {
+      const { running, desired } = taskCounts(view, nodes, service);
+      return { running, desired: running < desired ? desired - succeededSlots(view, service) : desired };
+    });
   const number = nextDeploymentNumber(view, name) - 1;
   // The newest deployment has no row if `docker stack deploy` has made it.
   const newest = view.deployments.byStack(name).find((each) => each.number === number);
@@ -51,4 +56,11 @@ function stackView(
       Math.max(newest?.updatedAtMs ?? 0, ...services.map(({ updatedAtMs }) => updatedAtMs)),
     ),
   };
+}
+
+/** Counts the slots whose task has ended as it should, such as that of a setup step. They lack no task. */
+function succeededSlots(view: StoreView, service: Service): number {
+  const { mode, task } = service.spec;
+  if (mode.kind !== 'replicated' || task.restart === undefined) return 0;
+  return stateOf(view, service).slots.filter((slot) => hasSucceeded(service, newestOf(slot))).length;
 }

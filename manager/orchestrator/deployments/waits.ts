@@ -61,7 +61,8 @@ export function activityOf({ view }: ServiceState, task: Task): string {
   if (status.state === TaskState.Ready && desired === TaskState.Ready)
     return `waits ${where} for ${task.attempt ? 'its restart delay' : 'the task before it to stop'}`;
   const name = taskStateName(status.state);
-  return status.message === name || status.state === TaskState.Running
+  // In other states the message only repeats the state.
+  return status.message === name || status.state !== TaskState.Preparing
     ? `is ${name} ${where}`
     : `is ${name} ${where}: ${status.message}`;
 }

@@ -1,7 +1,7 @@
 import test from 'ava';
-import { type ImageResolver, pinImage } from '#manager/control/image-pin.ts';
+import { type ImageResolver, pinImage, repinImage } from '#manager/control/image-pin.ts';
 import { nullLog } from '#proto/base/log.ts';
-import { type Placement, withPinnedImage } from '#proto/types/specs.ts';
+import { type Placement, type ServiceSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 const DIGEST = `sha256:${'1'.repeat(64)}`;
@@ -32,6 +32,19 @@ test('platforms: those of the spec replace those of the image; unknown ones are 
   t.deepEqual(await placementOf({ platforms: [] }), {
     platforms: [{ architecture: 'arm64', os: 'linux' }],
   });
+});
+
+test('platforms: an update keeps those of an unchanged image with a digest', async (t) => {
+  const container = { image: `app:1@${DIGEST}` };
+  const pinned = { ...container, platforms: [{ architecture: 'arm64', os: 'linux' }] };
+  const spec: ServiceSpec = { name: 'web', mode: { kind: 'global' }, task: { container } };
+  const before = { spec: { ...spec, task: { container, pinned } }, updatedAtMs: 0 };
+  const { task } = await repinImage(
+    before,
+    spec,
+    modules(() => Promise.reject(new Error('not asked'))),
+  );
+  t.deepEqual(task.pinned, pinned);
 });
 
 test('pinning: a registry that does not answer in time leaves the image unpinned', async (t) => {

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { listStacks } from '#manager/api/deployments/stacks.ts';
 import type { ImageFetch } from '#manager/orchestrator/controller.ts';
 import { keptDeployments } from '#manager/orchestrator/deployments/stack.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -110,12 +111,13 @@ test('jobs: another label starts no run', (t) => {
   t.deepEqual(sim.unwritten(), []);
 });
 
-test('a task that exits with 0 has succeeded, unless its policy restarts it', (t) => {
+test('a task that exits with 0 has succeeded, unless its policy restarts it', async (t) => {
   const once = { replicas: 2, task: { restart: { condition: 'none' } } } as const;
   const sim = deployed(spec('init:ends', once));
   sim.actsAs.set('init:2', 'ends');
   t.is(sim.deploy([spec('init:2', once)]), 'succeeded');
   t.deepEqual(sim.unwritten(), []);
+  t.like(await listStacks(sim.view), [{ RunningTasks: 0, DesiredTasks: 0 }]);
   t.is(sim.deploy([spec('other:ends')]), 'rolled-back');
   t.regex(sim.progress().summary, /exited with code 0.*restart: "no"/);
 });
