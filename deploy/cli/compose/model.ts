@@ -35,6 +35,7 @@ export interface ComposeService {
   readonly dns_opt?: Texts;
   readonly dns_search?: Texts;
   readonly entrypoint?: Texts | null;
+  readonly expose?: Texts;
   /** Null for a variable without a value that the shell does not have either. */
   readonly environment?: Named<string | null>;
   readonly extra_hosts?: Texts;
