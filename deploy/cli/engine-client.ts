@@ -17,6 +17,11 @@ export class ApiError extends Error {
   }
 }
 
+/** Whether the daemon lacks the route, as an older release does. */
+export function isUnknownRoute(error: unknown): boolean {
+  return error instanceof ApiError && error.status === 404 && error.message === 'page not found';
+}
+
 export interface CallOpts {
   readonly query?: Readonly<Record<string, string>>;
   /** Body to send as JSON. */

@@ -2,10 +2,9 @@ import { constants } from 'node:os';
 import { Command, Option } from 'commander';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { clientFor, collectValues, errorText, pathOf } from '../context.ts';
-import { ApiError, type EngineClient } from '../engine-client.ts';
+import { ApiError, type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { parseVariable } from '../option-values.ts';
 import type { ApiService } from '../service-spec.ts';
-import { isUnknownRoute } from '../stack/stack-client.ts';
 import { NOT_RUN, OneOffTask } from './one-off-task.ts';
 
 interface RunOpts {

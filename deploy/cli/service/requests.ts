@@ -1,6 +1,5 @@
 import { followProgress } from '../progress.ts';
 import type { ApiService } from '../service-spec.ts';
-import { credentialsFor } from '../stack/registry-credentials.ts';
 import { CONTAINER, type EditContext, type Json, valueAt } from './options/edits.ts';
 import { switchFlag } from './options/flags.ts';
 
@@ -39,6 +38,7 @@ export async function sendSpec<Reply extends object>(
 }
 
 async function authHeaders(image: string): Promise<Record<string, string>> {
+  const { credentialsFor } = await import('../stack/registry-credentials.ts');
   const { byImage, warnings } = await credentialsFor([image]);
   for (const warning of warnings) console.error(warning);
   const auth = byImage.get(image);

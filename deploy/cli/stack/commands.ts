@@ -1,9 +1,9 @@
 import { existsSync, statSync } from 'node:fs';
-import { Command, InvalidArgumentError } from 'commander';
-import { NS_PER_MS, parseDuration } from '#proto/base/duration.ts';
+import { Command } from 'commander';
 import { collectValues } from '../context.ts';
 import { parseWhole } from '../option-values.ts';
 import { planStackDeploy } from '../plan/plan.ts';
+import { parseNanoseconds } from '../service/options/values.ts';
 import type { DeployOpts } from './deploy.ts';
 
 /* The actions are loaded on demand, so that other commands do not wait for the translation of Compose files. */
@@ -27,7 +27,7 @@ export function deployCommand(): Command {
     .option(
       '--observe <duration>',
       'how long changed services must run without a failure (default: 5s)',
-      parseObserve,
+      parseNanoseconds,
     )
     .addHelpText('after', EXIT_HELP)
     .action(async (name: string | undefined, opts: DeployOpts) => {
@@ -42,14 +42,6 @@ function withFileOptions(command: Command): Command {
     .option('--env-file <file>', 'variables for the Compose files, instead of .env', collectValues)
     .option('--project-directory <folder>', 'where relative paths start; by default at the first file')
     .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false);
-}
-
-/** Returns nanoseconds. */
-function parseObserve(text: string): number {
-  const ms = parseDuration(text);
-  if (ms === undefined || ms < 0)
-    throw new InvalidArgumentError('a duration is expected, such as 0s, 30s or 5m.');
-  return Math.round(ms) * NS_PER_MS;
 }
 
 /** `shoal stack …`. */

@@ -3,11 +3,11 @@ import type { Command } from 'commander';
 import type { RollbackPlanView, StackRollbackView } from '#manager/api/revisions/stack-history.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import { clientFor } from '../context.ts';
-import type { EngineClient } from '../engine-client.ts';
+import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { followProgress } from '../progress.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { printStackPlan } from './plan-text.ts';
-import { isUnknownRoute, StackClient, tooOld } from './stack-client.ts';
+import { StackClient, tooOld } from './stack-client.ts';
 import {
   EXIT,
   exitWith,

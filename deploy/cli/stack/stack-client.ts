@@ -4,7 +4,7 @@ import type {
   StackPlanView,
 } from '#manager/api/deployments/json.ts';
 import { systemClock } from '#proto/base/clock.ts';
-import { ApiError, type CallOpts, type EngineClient } from '../engine-client.ts';
+import { ApiError, type CallOpts, type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { isRefusal, type RetryClock, withRetries } from './retry.ts';
 
 /** A change was sent, and no answer tells whether the managers have stored it. */
@@ -103,10 +103,6 @@ export class StackClient {
 
 function isUnsent(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).syscall === 'connect';
-}
-
-export function isUnknownRoute(error: unknown): boolean {
-  return error instanceof ApiError && error.status === 404 && error.message === 'page not found';
 }
 
 export function tooOld(): ApiError {
