@@ -4,6 +4,7 @@ import { isActive } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { type Wait, waitOfUpdate } from './dependencies/waiting.ts';
+import { isBeingDeployed } from './deployments/stack.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { isRollback, openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
@@ -92,14 +93,16 @@ function continueUpdate(state: ServiceState, status: UpdateStatus, context: Reco
   if (first !== undefined && areTooMany(progress, failures) && progress.config.failureAction !== 'continue')
     return { changes: [stop(progress, status, reasonOf(state, first))] };
   const move = awaitedMoveOf(state, status, context);
-  const failsAtMs =
-    move === undefined || progress.config.failureAction === 'continue'
-      ? Number.POSITIVE_INFINITY
-      : move.failsAtMs;
+  const failsAtMs = move === undefined || retriesMoves(progress) ? Number.POSITIVE_INFINITY : move.failsAtMs;
   if (failsAtMs <= context.nowMs) return { changes: [stop(progress, status, `because ${move?.message}`)] };
   const errors = canaryErrorsOf(progress, status, context.loads);
   if (errors?.tooMany !== undefined) return { changes: [stop(progress, status, errors.tooMany)] };
   return joinPlans([maybeComplete(progress, status, errors, move), waitUntil(failsAtMs)]);
+}
+
+/** Whether the update waits for a move of a volume without a limit. A deployment must end, so its updates do not. */
+function retriesMoves({ state, config }: Progress): boolean {
+  return config.failureAction === 'continue' && !isBeingDeployed(state.view, state.service);
 }
 
 /**

@@ -1,7 +1,9 @@
 import test from 'ava';
+import { newDeployment } from '#manager/control/deployments/deployments.ts';
 import { beginMove } from '#manager/orchestrator/volumes/operations/requests.ts';
-import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { deriveId, type NodeId, type ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { mount } from '../reporting-cluster.ts';
 import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 
@@ -77,6 +79,25 @@ test('with the failure action continue, the move is retried until the update com
   cluster.advance(MINUTE_MS);
   t.is(statusOf(cluster, db), 'completed: update completed');
   t.is(cluster.describeTasks(db), '1:db:2@b');
+});
+
+test('a failed move fails a deployment, also with the failure action continue', (t) => {
+  const cluster = new OperatedCluster();
+  const settings = { labels: { [STACK_LABEL]: 'shop' }, update: { failureAction: 'continue' } } as const;
+  const db = cluster.deploy('shop_db', [mount('data')], { ...settings, on: 'a' });
+  cluster.advance(MINUTE_MS);
+  cluster.stall('copy');
+  const { spec: present } = cluster.get(db);
+  const task = { ...present.task, placement: { constraints: ['node.hostname==b'] } };
+  const objects = { services: [{ ...present, task }], networks: [], secrets: [], configs: [] };
+  const spec = { ...objects, keepsOthers: false, replaces: false, observeMs: 0 };
+  cluster.commit([newDeployment(cluster.view, { stack: 'shop', spec }, deriveId('1'), cluster.nowMs)]);
+  cluster.settle();
+  cluster.answer('data', { error: 'no room' });
+  cluster.advance(MINUTE_MS);
+  const status = cluster.view.deployments.byStack('shop')[0]?.status;
+  t.is(status?.result, 'rolled-back');
+  t.regex(status?.failure?.message ?? '', /the move of volume data failed: no room/);
 });
 
 test('a constraint that no node meets pauses the update at its deadline, and stops no task', (t) => {
