@@ -122,7 +122,8 @@ function rollbackStatus(
   return {
     state: 'rollback_started',
     startedAtMs: nowMs,
-    message: `update rolled back because deployment ${number} ${status.failure ? 'failed' : 'was aborted'}`,
+    // It must not begin with ROLLED_BACK, or the next spec of the service would count as an automatic rollback.
+    message: `earlier spec restored because deployment ${number} ${status.failure ? 'failed' : 'was aborted'}`,
     targetVersion: service.specVersion,
     ...(startsFirst && { startsFirst }),
   };

@@ -187,6 +187,17 @@ for (const steps of ['docker web:bad', 'shoal web:bad'])
     t.is(stack.images, 'web:1');
   });
 
+test('history: a spec that replaces one that is going back counts as no rollback', async (t) => {
+  const stack = shop(true);
+  await play(stack, 'shoal web:1 worker:1, shoal-unfinished web:bad worker:2');
+  t.is(stack.service('worker').update?.state, 'rollback_started');
+  await stack.updateByHand('worker:3');
+  t.is(stack.history.at(-1), '3 succeeded worker');
+  const { id, version } = stack.service('worker');
+  await stack.rollouts.rollBack(id, version);
+  t.is(stack.images, 'web:1 worker:1');
+});
+
 test('service rollback: a revision is restored without waiting for a job that has failed', async (t) => {
   const stack = shop();
   stack.fields.migrate = ONCE;
