@@ -8,6 +8,7 @@ import type { PreparedStack } from '../../control/deployments/prepare.ts';
 import { type Problem, problemAt, shortName } from '../../control/deployments/problems.ts';
 import { forecast } from '../../leader/forecast.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
+import { desiredOf } from '../../orchestrator/deployments/readiness.ts';
 import { explainService } from '../../orchestrator/explain/service.ts';
 import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
 import type { Slot } from '../../orchestrator/slots.ts';
@@ -121,11 +122,11 @@ async function placementProblems(
   return problems;
 }
 
-/** A scheduled job gets its tasks later, and a global service gets none for nodes that its placement excludes. */
+/** A scheduled job gets its tasks later, and a global service gets none for nodes that are excluded or take no tasks. */
 function lacksTasksToJudge(view: StoreView, service: Service): boolean {
   const state = new ServiceState(view, service);
   if (isScheduled(service.spec)) return !state.slots.some(({ tasks }) => tasks.some(isActive));
-  return state.isGlobal && !service.withoutRun && ![...view.nodes.all()].some((node) => state.suits(node));
+  return state.isGlobal && !service.withoutRun && desiredOf(service.spec, state) === 0;
 }
 
 function unplacedProblem(state: ServiceState, stack: string): Problem | undefined {

@@ -180,6 +180,14 @@ test('placement: services, global services, jobs and scheduled jobs that no node
   ]);
 });
 
+test('placement: a global service whose only node is down is refused, instead of succeeding without a task', async (t) => {
+  await using lab = await StackLab.open();
+  lab.store.write([node('worker', { status: { state: 'down' } })]);
+  const task = { Placement: { Constraints: ['node.role==worker'] } };
+  const problems = await lab.problems({ Services: [service('agent', { task, Mode: { Global: {} } })] });
+  t.regex(problems.join(), /^service agent: .*no node can run it/);
+});
+
 test('placement: a start-first update without room is refused; stop-first passes, and so does a job before it', async (t) => {
   await using lab = await StackLab.open();
   const task = { Resources: { Reservations: { MemoryBytes: 1.5 * GIB } } };
