@@ -1,14 +1,14 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { REVISIONS } from '#proto/convert/cluster.ts';
-import { DEPLOYMENTS, deploymentStatus } from '#proto/convert/deployment.ts';
+import { deploymentStatus } from '#proto/convert/deployment.ts';
 import { ipamConfigs } from '#proto/convert/network.ts';
 import { managerStatus, nodeDescription, nodeRole, nodeSpec, nodeStatus } from '#proto/convert/node.ts';
 import {
+  DEPLOYMENTS,
   endpoint,
   jobSchedule,
   REBALANCING,
   SCALING,
-  SPEC_ANNOTATIONS,
   serviceSpec,
   updateStatus,
 } from '#proto/convert/service.ts';
@@ -126,7 +126,7 @@ const bodies: Bodies<Kind> = {
     specVersion: optional(since(REVISIONS, uint64)),
   }),
   annotateSpec: since(
-    SPEC_ANNOTATIONS,
+    DEPLOYMENTS,
     messageConverter('annotate spec', {
       serviceId,
       deployment: optional(uint64),

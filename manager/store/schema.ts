@@ -1,10 +1,10 @@
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { cluster } from '#proto/convert/cluster.ts';
-import { DEPLOYMENTS, deployment } from '#proto/convert/deployment.ts';
+import { deployment } from '#proto/convert/deployment.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
 import { SECRETS_AND_CONFIGS, secretOrConfig } from '#proto/convert/secret-or-config.ts';
-import { revision, service } from '#proto/convert/service.ts';
+import { DEPLOYMENTS, revision, service } from '#proto/convert/service.ts';
 import { type Converter, since } from '#proto/convert/shape.ts';
 import { task } from '#proto/convert/task.ts';
 import { volume } from '#proto/convert/volume.ts';

@@ -1,7 +1,6 @@
 import type * as wire from '../gen/shoal.ts';
 import type * as types from '../types/deployment.ts';
 import type { NetworkId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
-import type { Need } from '../types/version.ts';
 import { rowConverter } from './common.ts';
 import { networkSpec } from './network.ts';
 import { serviceSpec } from './service.ts';
@@ -18,8 +17,6 @@ import {
   uint64,
   word,
 } from './shape.ts';
-
-export const DEPLOYMENTS: Need = { release: '0.4.0', what: 'deployments of stacks' };
 
 const stage = word<types.DeploymentStage>('stage of a deployment', {
   waiting: true,

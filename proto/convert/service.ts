@@ -190,7 +190,7 @@ const serviceScaling = messageConverter<ServiceScaling, wire.ServiceScaling>('se
   reason: text,
 });
 
-export const SPEC_ANNOTATIONS: Need = { release: '0.4.0', what: 'deployments of stacks' };
+export const DEPLOYMENTS: Need = { release: '0.4.0', what: 'deployments of stacks' };
 
 export const service = rowConverter<Service, wire.Service>('service', {
   id: id<ServiceId>(),
@@ -205,7 +205,7 @@ export const service = rowConverter<Service, wire.Service>('service', {
   rebalancing: optional(since(REBALANCING, flag)),
   scaling: optional(since(SCALING, serviceScaling)),
   schedule: optional(jobSchedule),
-  withoutRun: optional(since(SPEC_ANNOTATIONS, flag)),
+  withoutRun: optional(since(DEPLOYMENTS, flag)),
 });
 
 export const revision = rowConverter<Revision, wire.Revision>('revision', {

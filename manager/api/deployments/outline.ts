@@ -6,7 +6,7 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
 import { Members } from '../../orchestrator/deployments/members.ts';
 import { settleObjects } from '../../orchestrator/deployments/objects.ts';
-import { keptDeployments, servicesOfStack } from '../../orchestrator/deployments/stack.ts';
+import { keptDeployments, leavingServices } from '../../orchestrator/deployments/stack.ts';
 import { versionOf } from '../../orchestrator/deployments/versions.ts';
 import { specToWrite } from '../../orchestrator/deployments/wanted-spec.ts';
 import { type ObjectPlan, objectDifferences } from '../../orchestrator/plan-difference.ts';
@@ -56,9 +56,7 @@ export function outlineOf(copy: StoreCopy, prepared: PreparedStack): Outline {
     });
   const writes = open.filter((write) => write.runsJob || write.spec !== write.before?.spec);
   const down = open.filter((write) => !writes.includes(write)).map((write) => write.spec.name);
-  const hasLeft = (service: Service): boolean =>
-    !spec.keepsOthers && members.byName(service.spec.name) === undefined;
-  const services = { writes, removed: servicesOfStack(view, stack).filter(hasLeft) };
+  const services = { writes, removed: leavingServices(view, deployment) };
   return { ...services, down, deployment, objects: objectPlans(copy, prepared, deployment, services) };
 }
 

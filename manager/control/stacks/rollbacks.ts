@@ -5,8 +5,8 @@ import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { changesToBegin } from '../../orchestrator/deployments/controller.ts';
-import { effectsOf } from '../../orchestrator/deployments/members.ts';
-import { servicesOfStack, stackOf } from '../../orchestrator/deployments/stack.ts';
+import { writesServices } from '../../orchestrator/deployments/members.ts';
+import { leavingServices, servicesOfStack, stackOf } from '../../orchestrator/deployments/stack.ts';
 import { secretAndConfigIdsOf } from '../../orchestrator/deployments/versions.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
 import { mayWriteTable } from '../../store/releases.ts';
@@ -171,7 +171,7 @@ function checkRestorable(draft: Draft, prepared: Restoring): Expectation[] {
     }
   };
   for (const each of spec.services) refusing(each, () => checkSameService(draft, stack, each));
-  const leaving = spec.keepsOthers ? [] : laterServices(draft, prepared);
+  const leaving = leavingServices(draft, prepared);
   draft.apply(
     ...changes,
     ...leaving.map(
@@ -211,10 +211,8 @@ function warningsOf(view: StoreView, prepared: Restoring): string[] {
 /** Whether every service has its restored spec and runs it, and no deployment is about to change that. */
 function runsAlready(view: StoreView, prepared: PreparedStack): boolean {
   const { stack, spec, changes } = prepared;
-  const leaving = spec.keepsOthers ? [] : laterServices(view, prepared);
-  return [changes, leaving, view.deployments.unfinishedOf(stack), effectsOf(view, spec).services].every(
-    ({ length }) => length === 0,
-  );
+  const pending = [...changes, ...leavingServices(view, prepared), ...view.deployments.unfinishedOf(stack)];
+  return pending.length === 0 && !writesServices(view, spec);
 }
 
 function expectationsOf(view: StoreView, stack: string): Expectation[] {

@@ -9,6 +9,13 @@ import { isLost, isUnconfirmed, taskNameOf } from '../slots.ts';
 
 type Condition = Dependency['condition'];
 
+/** The end of a sentence such as `waits for service db to be healthy`. */
+export const AWAITED: Readonly<Record<Condition, string>> = {
+  started: 'to start',
+  healthy: 'to be healthy',
+  completed: 'to complete',
+};
+
 /**
  * Whether a service meets a condition: all its replicas must. For a job one task is enough, except for `completed`. With
  * `anySpec`, tasks that an update has yet to replace count, too.

@@ -13,7 +13,7 @@ import { currentUpdateOf, ServiceState } from '../service-state.ts';
 import { isUnplaced } from '../slots.ts';
 import { outdatedSlots } from '../update-progress.ts';
 import { isAutomaticRollback } from '../updates/rollbacks.ts';
-import { failureOf, isMet } from './conditions.ts';
+import { AWAITED, failureOf, isMet } from './conditions.ts';
 import { isWrittenInOrder } from './origin.ts';
 import { awaitsWriteUntilMs } from './stack-writes.ts';
 
@@ -46,12 +46,6 @@ interface Waiter extends Moment {
   /** The services that wait for this one. Older releases may have stored a cycle. */
   readonly chain: readonly ServiceId[];
 }
-
-const REASONS: Readonly<Record<Dependency['condition'], string>> = {
-  started: 'to start',
-  healthy: 'to be healthy',
-  completed: 'to complete',
-};
 
 /** Returns why the first tasks of a service, or of a job's run, must wait; undefined if they need not. */
 export function waitOfFirstTasks(
@@ -118,7 +112,7 @@ function waitFor(waiter: Waiter, { service: name, fullNames, condition }: Depend
   const state = new ServiceState(view, other);
   // A backup must not be left out because the update of its database is paused.
   const isReady = isMet(state, condition, isScheduled(service.spec));
-  const reason = `waits for service ${name} ${REASONS[condition]}`;
+  const reason = `waits for service ${name} ${AWAITED[condition]}`;
   const untilMs =
     sinceMs === undefined || sinceMs > nowMs ? 0 : awaitsWriteUntilMs(view, service, other, sinceMs);
   if (untilMs > nowMs) {

@@ -133,17 +133,8 @@ function hasLastRunCompleted(state: ServiceState): boolean {
   });
 }
 
-/** What a deployment with this spec would do if it began now. */
-export interface DeploymentEffects {
-  /** Names of the services that it would create, change, run or restart. */
-  readonly services: readonly string[];
-  /** Names of the jobs that would run. */
-  readonly jobs: readonly string[];
-}
-
-export function effectsOf(view: StoreView, spec: DeploymentSpec): DeploymentEffects {
+/** Whether a deployment with this spec, if it began now, would create, change, run or restart a service. */
+export function writesServices(view: StoreView, spec: DeploymentSpec): boolean {
   const members = new Members(view, { spec, status: { changed: [] } });
-  const written = members.all.filter((member) => members.isUnwritten(member));
-  const namesOf = (some: readonly Member[]): string[] => some.map(({ wanted }) => wanted.name);
-  return { services: namesOf(written), jobs: namesOf(written.filter((member) => members.runsJob(member))) };
+  return members.all.some((member) => members.isUnwritten(member));
 }

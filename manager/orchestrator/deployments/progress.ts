@@ -1,6 +1,7 @@
 import type { ChangedService, Deployment, ServiceStep } from '#proto/types/deployment.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../../store/view.ts';
+import { AWAITED } from '../dependencies/conditions.ts';
 import { stateOf } from '../in-scope.ts';
 import { isWritten, type Member, Members } from './members.ts';
 import { desiredOf, readinessOf } from './readiness.ts';
@@ -28,8 +29,6 @@ export interface DeploymentProgress {
   /** Those of `wentBack` that were new. */
   readonly removedAgain: readonly string[];
 }
-
-const CONDITIONS = { started: 'to start', healthy: 'to be healthy', completed: 'to complete' } as const;
 
 /** Returns how far a deployment has come. Every manager can answer this from its store. */
 export function progressOf(view: StoreView, deployment: Deployment): DeploymentProgress {
@@ -80,7 +79,7 @@ function progressOfMember(
   if (!members.isUnwritten(member)) return { ...counts, step: 'unchanged' };
   if (stage === 'fetching') return { ...counts, step: 'fetching' };
   const awaited = stage === 'updating' ? members.awaitedBy(member) : undefined;
-  const detail = awaited && `waits for ${awaited.member.wanted.name} ${CONDITIONS[awaited.condition]}`;
+  const detail = awaited && `waits for ${awaited.member.wanted.name} ${AWAITED[awaited.condition]}`;
   return { ...counts, step: 'waiting', ...(detail && { detail }) };
 }
 
