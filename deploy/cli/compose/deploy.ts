@@ -1,5 +1,6 @@
 import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { isAwaitedToComplete } from './dependencies.ts';
+import type { ComposeService } from './model.ts';
 import { type ServiceContext, servicesOf } from './project.ts';
 import { readFraction, readInteger, readNanoseconds } from './values.ts';
 
@@ -102,14 +103,27 @@ export function restartPolicyOf(context: ServiceContext): Json | undefined {
  * ends with 0 starts again, and a stack of `docker stack deploy` is taken over as it is.
  */
 function isMeantToEnd(context: ServiceContext): boolean {
-  const { entrypoint, command, deploy, ports, expose, healthcheck } = context.service;
-  const words = [...(entrypoint ?? []), ...(command ?? [])];
-  if (words.length === 0 || modeNameOf(context).endsWith('-job')) return false;
-  if (deploy ?? ports ?? expose ?? healthcheck) return false;
-  const othersRestart = servicesOf(context.project.model).some(
-    ([, { restart = 'no' }]) => CONDITIONS.get(restart) === 'any',
+  const { project, service } = context;
+  if (!maySetUp(service) || modeNameOf(context).endsWith('-job')) return false;
+  if (/\bexit 0[\s;]*$/.test(commandOf(service))) return true;
+  // Where each server has the key, the author has left it out on purpose.
+  const servers = servicesOf(project.model).filter(
+    ([name, other]) => !maySetUp(other) && !isAwaitedToComplete(project.model, name),
   );
-  return othersRestart || /\bexit 0[\s;]*$/.test(words.join(' '));
+  return (
+    service.depends_on !== undefined &&
+    servers.length > 0 &&
+    servers.every(([, { restart }]) => restart !== undefined)
+  );
+}
+
+function maySetUp(service: ComposeService): boolean {
+  const { restart, deploy, ports, expose, healthcheck } = service;
+  return commandOf(service) !== '' && !(restart ?? deploy ?? ports ?? expose ?? healthcheck);
+}
+
+function commandOf({ entrypoint, command }: ComposeService): string {
+  return [...(entrypoint ?? []), ...(command ?? [])].join(' ');
 }
 
 function conditionOf({ refuse }: ServiceContext, key: string, word: string): string | undefined {

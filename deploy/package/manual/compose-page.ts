@@ -55,7 +55,7 @@ published port to reach each other.
 
 - A service without \`restart\` is restarted whenever it ends, as in Docker Swarm. Give one that is meant to end \`restart: "no"\`.
   A setup step needs no such key and is restarted only if it fails: a service with a command of its own and no \`ports\`, \`expose\`, \`healthcheck\` or
-  \`deploy\`, if the command ends with \`exit 0\` or other services have \`restart: always\` or \`unless-stopped\`.
+  \`deploy\`, if the command ends with \`exit 0\`, or if it has \`depends_on\` and all services of other kinds have \`restart\`.
 - A service that another one needs \`service_completed_successfully\` is a [job](services.md#jobs).
 - In an update, the new task starts before the old one stops, so that no request fails. The old one stops first if the service has a writable named
   volume or bind, a port with \`mode: host\`, a namespace of the host, devices, \`privileged\`, reservations or \`max_replicas_per_node\`. Set

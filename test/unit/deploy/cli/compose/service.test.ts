@@ -315,7 +315,10 @@ test('problems: all are reported at once, each with service and key', (t) => {
 
 test('restart: a setup step without the key may end, and a server may not', (t) => {
   const conditionOf = (web: object, restart?: string): unknown => {
-    const services = { web: { image: 'web:1', ...web }, db: { image: 'db:1', restart } };
+    const services = {
+      web: { image: 'web:1', depends_on: { db: {} }, ...web },
+      db: { image: 'db:1', restart },
+    };
     return translatedService({}, { services }).spec.task.restart?.condition;
   };
   const command = ['mc', 'mb', 'uploads'];
@@ -323,6 +326,7 @@ test('restart: a setup step without the key may end, and a server may not', (t) 
   t.is(conditionOf({ entrypoint: ['sh', '-c', 'mc mb uploads; exit 0; '] }), 'on-failure');
   t.is(conditionOf({ command }), undefined);
   t.is(conditionOf({}, 'always'), undefined);
+  t.is(conditionOf({ command, depends_on: undefined }, 'always'), undefined);
   t.is(conditionOf({ command, ports: [{ target: 80 }] }, 'always'), undefined);
   t.is(conditionOf({ command, deploy: { replicas: 2 } }, 'always'), undefined);
 });
