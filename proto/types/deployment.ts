@@ -24,6 +24,7 @@ export type ServiceStep =
   | 'failed'
   | 'going-back'
   | 'went-back'
+  | 'replaced'
   | 'removed';
 
 /** The time of observation of a deployment that names none. */

@@ -24,11 +24,12 @@ const STEPS: Readonly<Record<Step, Pick<Row, 'state' | 'color' | 'isBrief'>>> = 
   failed: { state: 'failed', color: 'red' },
   'going-back': { state: 'going back', color: 'yellow' },
   'went-back': { state: 'went back', color: 'yellow' },
+  replaced: { state: 'handed over', color: 'yellow' },
   removed: { state: 'removed', color: 'green' },
 };
 
 /** In these steps the numbers of tasks say nothing. */
-const UNCOUNTED: readonly Step[] = ['waiting', 'fetching', 'failed', 'removed'];
+const UNCOUNTED: readonly Step[] = ['waiting', 'fetching', 'failed', 'replaced', 'removed'];
 
 /** In these steps the detail changes with every state of a task. */
 const PASSING: readonly Step[] = ['fetching', 'updating', 'running-job', 'going-back'];

@@ -74,6 +74,7 @@ function progressOfMember(
   };
   if (isUndone(deployment) && entry !== undefined) return progressBack(view, deployment, entry);
   if (failure?.service === wanted.name) return { ...counts, step: 'failed' };
+  if (result === 'replaced' && entry) return { ...counts, step: 'replaced' };
   if (result !== undefined || isUndone(deployment)) return { ...counts, step: entry ? 'done' : 'unchanged' };
   if (isWritten(member)) return { ...counts, ...stepOfWritten(member) };
   if (!members.isUnwritten(member)) return { ...counts, step: 'unchanged' };

@@ -276,3 +276,12 @@ test('upgrade: a manager of 0.3.0 is named as a problem', async (t) => {
     /m2 cannot read deployments of stacks/,
   );
 });
+
+test('placement: a limit above the processors of every node is refused, and no remedy names an option', async (t) => {
+  await using lab = await StackLab.open();
+  const limited = (name: string, NanoCPUs: number) =>
+    service(name, { task: { Resources: { Limits: { NanoCPUs } } } });
+  t.deepEqual(await places(lab, { Services: [limited('a', 64e9), limited('b', 1e9)] }), ['a cpus']);
+  const large = service('c', { task: { Resources: { Reservations: { MemoryBytes: 64 * GIB } } } });
+  t.regex(JSON.stringify(await lab.problems({ Services: [large] })), /lower the memory reservation/);
+});

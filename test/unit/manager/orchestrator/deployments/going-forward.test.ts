@@ -272,6 +272,7 @@ test('queue: a replacing deployment keeps the tasks that its predecessor has sta
   const tasks = sim.running(sim.idOf('api'));
   t.is(sim.deploy([spec('web:3', START_FIRST), spec('api:2')], { replaces: true }), 'succeeded');
   t.is(sim.status(first).result, 'replaced');
+  t.like(sim.progress(first).services[0], { name: 'shop_web', step: 'replaced' });
   t.is(sim.images(), 'api:2 web:3');
   t.deepEqual(sim.running(sim.idOf('api')), tasks);
 });
