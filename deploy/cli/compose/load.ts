@@ -55,6 +55,8 @@ function unreadable(reason: string, problems: readonly Problem[]): Error {
 function explained(error: string, { version, directory }: ComposeFiles): string {
   if (error.includes('no configuration file provided'))
     return `there is no compose.yaml in ${directory} or above it: name a file with -f`;
+  if (/invalid project name ".*\.ya?ml"/.test(error))
+    return 'the argument is the name of the stack: name a file with -f';
   const isUnknownKey = /additional propert.* not allowed/i.test(error);
   return isUnknownKey
     ? `${error}. If the key is spelled correctly, it needs a newer Compose than ${version}`

@@ -179,6 +179,9 @@ test('compose: if it cannot read the files, the error has its reason and the uns
     'compose.yaml': `services: {web: {image: web, ${keys}}}`,
   });
   await t.throwsAsync(load({}), { message: /there is no compose\.yaml in .*shop/ });
+  await t.throwsAsync(loadStack({ cwd: writeProject(t, web('init: true')), env, name: 'compose.yaml' }), {
+    message: /name of the stack: name a file with -f/,
+  });
   await t.throwsAsync(load(web('volumes: ["$DATA:/data"]')), { message: /the variable DATA is not set/ });
   await t.throwsAsync(load({ ...web('env_file: e'), e: Buffer.from('A=ä\n', 'latin1') }), {
     message: /not UTF-8/,
