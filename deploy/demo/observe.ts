@@ -22,7 +22,7 @@ export interface ApiNode {
   readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string };
 }
 
-export interface ApiService {
+interface ApiService {
   readonly ID: string;
   readonly Version: { readonly Index: number };
   readonly Spec: { readonly Name: string; readonly TaskTemplate: object; readonly Mode: object };

@@ -8,7 +8,7 @@ import { desiredOf, readinessOf } from './readiness.ts';
 import { whatIsAwaited } from './waits.ts';
 import { isUnchangedButScaled } from './wanted-spec.ts';
 
-export interface ServiceProgress {
+interface ServiceProgress {
   readonly name: string;
   readonly step: ServiceStep;
   /** Tasks of the wanted spec that are healthy or have succeeded; while going back, those of the old spec. */
