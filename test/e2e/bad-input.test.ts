@@ -27,9 +27,13 @@ test('invalid requests: refused with Docker’s message and status, and nothing 
     await buildWebImage(cluster, 'm1', '1');
     await cluster.docker('m1', 'network', 'create', '-d', 'overlay', 'net');
     const opts = ['--network', 'net', '--publish', `${PORT}:80`, '--constraint', 'node.hostname==m1'];
-    await createWeb(cluster, 1, opts);
     await cluster.docker('w2', 'swarm', 'leave');
     await waitFor('w2 is down', () => isDown(cluster, 'w2'));
+    await createWeb(cluster, 1, opts);
+    await waitFor(
+      'w1 keeps the second copy of the image',
+      async () => (await cluster.get<Row[]>('w1', '/images/json')).length === 1,
+    );
     await using _foreign = await foreignListener(cluster.namespace('m1'), FOREIGN_PORT);
     const before = await everything(cluster);
     for (const mistake of [...clusterMistakes(cluster), ...portMistakes(), ...buildMistakes(cluster)]) {

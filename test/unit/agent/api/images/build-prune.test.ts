@@ -17,7 +17,8 @@ async function ruleFor(
     },
   };
   const query = new URLSearchParams({ filters: JSON.stringify(filters), ...more });
-  await pruneBuildCache({ query } as ApiRequest, { cache, clock: new VirtualClock() } as never);
+  const images = { kept: { tryRefresh: async () => undefined } };
+  await pruneBuildCache({ query } as ApiRequest, { cache, images, clock: new VirtualClock() } as never);
   return rules[0] as CacheRule;
 }
 
