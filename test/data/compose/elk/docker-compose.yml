@@ -7,7 +7,7 @@ x-logging: &logging
 
 services:
   setup:
-    image: docker.elastic.co/elasticsearch/elasticsearch:${STACK_VERSION}
+    image: registry.example.test/elasticsearch/elasticsearch:${STACK_VERSION}
     user: "0"
     init: true
     volumes:
@@ -23,7 +23,7 @@ services:
 
   elasticsearch:
     <<: *logging
-    image: docker.elastic.co/elasticsearch/elasticsearch:${STACK_VERSION}
+    image: registry.example.test/elasticsearch/elasticsearch:${STACK_VERSION}
     depends_on:
       setup:
         condition: service_completed_successfully
@@ -55,7 +55,7 @@ services:
 
   logstash:
     <<: *logging
-    image: docker.elastic.co/logstash/logstash:${STACK_VERSION}
+    image: registry.example.test/logstash/logstash:${STACK_VERSION}
     volumes:
       - ./logstash.conf:/usr/share/logstash/pipeline/logstash.conf:ro,Z
     depends_on:
@@ -63,7 +63,7 @@ services:
 
   kibana:
     <<: *logging
-    image: docker.elastic.co/kibana/kibana:${STACK_VERSION}
+    image: registry.example.test/kibana/kibana:${STACK_VERSION}
     ports:
       - 5601:5601
     mem_limit: ${MEM_LIMIT}

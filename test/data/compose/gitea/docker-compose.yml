@@ -12,7 +12,7 @@ volumes:
 
 services:
   server:
-    image: docker.gitea.com/gitea:1.23
+    image: registry.example.test/gitea:1.23
     container_name: gitea
     environment:
       - USER_UID=1000

@@ -1,7 +1,7 @@
 services:
   homeassistant:
     container_name: homeassistant
-    image: "ghcr.io/home-assistant/home-assistant:stable"
+    image: "registry.example.test/home-assistant/home-assistant:stable"
     volumes:
       - ${DATA_ROOT:-/opt}/homeassistant:/config
       - /etc/localtime:/etc/localtime:ro

@@ -17,7 +17,7 @@ services:
     restart: always
 
   wg-easy:
-    image: ghcr.io/wg-easy/wg-easy:14
+    image: registry.example.test/wg-easy/wg-easy:14
     container_name: wg-easy
     env_file: wg.env
     volumes:

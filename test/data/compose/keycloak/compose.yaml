@@ -1,6 +1,6 @@
 services:
   keycloak:
-    image: quay.io/keycloak/keycloak:${KC_VERSION-26.0}
+    image: registry.example.test/keycloak/keycloak:${KC_VERSION-26.0}
     command: ["start", "--import-realm"]
     hostname: auth
     domainname: example.test

@@ -21,7 +21,7 @@ services:
 
   web:
     # build: .
-    image: ghcr.io/mastodon/mastodon:v4.3
+    image: registry.example.test/mastodon/mastodon:v4.3
     restart: always
     env_file: .env.production
     command: bundle exec puma -C config/puma.rb
@@ -37,7 +37,7 @@ services:
       - system:/mastodon/public/system
 
   streaming:
-    image: ghcr.io/mastodon/mastodon-streaming:v4.3
+    image: registry.example.test/mastodon/mastodon-streaming:v4.3
     restart: always
     env_file: .env.production
     command: node ./streaming/index.js
@@ -49,7 +49,7 @@ services:
       - redis
 
   sidekiq:
-    image: ghcr.io/mastodon/mastodon:v4.3
+    image: registry.example.test/mastodon/mastodon:v4.3
     restart: always
     env_file: .env.production
     command: bundle exec sidekiq

@@ -33,7 +33,7 @@ services:
       - 'host.docker.internal:host-gateway'
   sonarr:
     <<: *arr
-    image: lscr.io/linuxserver/sonarr:latest
+    image: registry.example.test/linuxserver/sonarr:latest
     container_name: sonarr
     volumes:
       - sonarr-config:/config
@@ -42,7 +42,7 @@ services:
       - 8989:8989
   radarr:
     <<: *arr
-    image: lscr.io/linuxserver/radarr:latest
+    image: registry.example.test/linuxserver/radarr:latest
     container_name: radarr
     volumes:
       - radarr-config:/config

@@ -13,7 +13,7 @@ services:
     environment:
       POSTGRES_DB: paperless
   webserver:
-    image: ghcr.io/paperless-ngx/paperless-ngx:latest
+    image: registry.example.test/paperless-ngx/paperless-ngx:latest
     restart: unless-stopped
     depends_on:
       - db

@@ -24,7 +24,7 @@ services:
       start_period: 1m
 
   plausible:
-    image: ghcr.io/plausible/community-edition:v3
+    image: registry.example.test/plausible/community-edition:v3
     restart: always
     command: sh -c "node db migrate && exec node run"
     depends_on:
