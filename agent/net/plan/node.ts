@@ -264,7 +264,7 @@ ${SETS}  ${timeouts.object}
 /** Returns the rules for packets to containers' own addresses, which the gateway modes other than `nat` permit. */
 function directAccess(family: Family): string {
   return `oifname @unprotected accept
-    oifname @pingable meta l4proto ${family === 'ip' ? 'icmp' : 'ipv6-icmp'} accept
+    oifname @pingable meta l4proto ${family === 'ip' ? 'icmp' : 'icmpv6'} accept
     ${family} daddr . meta l4proto . th dport @direct accept`;
 }
 
