@@ -28,11 +28,11 @@ function own(key: string, of: Flag<unknown>): Edit {
 function texts(
   key: string,
   name: string,
-  placeholder: string,
+  valueName: string,
   what: string,
   parse: (text: string) => string = String,
 ): Edit {
-  const syntax = { name, what, add: [placeholder, parse], remove: [placeholder, String] } as const;
+  const syntax = { name, what, add: [valueName, parse], remove: [valueName, String] } as const;
   return list(`${CONTAINER}.${key}`, syntax, { sortBy: String });
 }
 

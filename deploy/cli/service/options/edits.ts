@@ -56,8 +56,8 @@ export interface ListSyntax<Added, Removed> {
   readonly create?: string;
   /** What an item is, for the help: `a label`. */
   readonly what: string;
-  readonly add: readonly [placeholder: string, parse: Flag<Added>['parse']];
-  readonly remove: readonly [placeholder: string, parse: Flag<Removed>['parse']];
+  readonly add: readonly [valueName: string, parse: Flag<Added>['parse']];
+  readonly remove: readonly [valueName: string, parse: Flag<Removed>['parse']];
 }
 
 export interface ListChange<Added, Removed> {
