@@ -75,7 +75,7 @@ function specOf(name = 'web'): ServiceSpec {
 function comparable(spec: ServiceSpec): unknown {
   const plain = (key: string, value: unknown): unknown => {
     if (typeof value === 'object' && isEmptyJson(value)) return undefined;
-    const isUnordered = key === 'env' || key === 'generic';
+    const isUnordered = ['env', 'generic', 'secrets', 'configs'].includes(key);
     return isUnordered ? (value as unknown[]).map((item) => JSON.stringify(item)).sort() : value;
   };
   return JSON.parse(JSON.stringify(spec, plain));
