@@ -115,11 +115,20 @@ const MODULES: Readonly<Record<string, Module>> = {
   },
   'agent/session/assigned.ts': { sees: ['proto/types', 'proto/base'], packages: [], pure: true },
   'manager/ca': { sees: ['proto', 'manager'], packages: ['@peculiar/x509', 'reflect-metadata'] },
+  'manager/certificates': {
+    sees: ['proto', 'manager'],
+    packages: ['acme-client', '@peculiar/x509', 'reflect-metadata'],
+  },
   'manager/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'htm', 'preact/hooks'] },
   manager: { sees: ['proto', 'scheduler', 'manager'], packages: [] },
   'agent/task': { sees: ['agent/task', 'proto/types', 'proto/base'], packages: [], pure: true },
   'agent/volumes/plan': {
     sees: ['agent/volumes/plan', 'agent/volumes/disk.ts', 'agent/core/files/volume-claims.ts', 'proto/types'],
+    packages: [],
+    pure: true,
+  },
+  'agent/ingress/plan': {
+    sees: ['agent/ingress/plan', 'proto/types', 'proto/base'],
     packages: [],
     pure: true,
   },
