@@ -4,6 +4,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { WakeSignal } from '#proto/base/wake.ts';
 import { assignments } from '#proto/convert/assignments.ts';
 import { encodeLoads } from '#proto/convert/load.ts';
+import { encodeRequests } from '#proto/convert/measured-requests.ts';
 import { nodeDescription, nodeRole } from '#proto/convert/node.ts';
 import { taskStatus } from '#proto/convert/task.ts';
 import type {
@@ -15,7 +16,8 @@ import type {
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { Client } from '#proto/rpc/types.ts';
 import { type AssignmentDiff, changesDataPlane, type NodeAssignments } from '#proto/types/assignments.ts';
-import type { NodeId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { MeasuredRequests } from '#proto/types/ingress/measured-requests.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import { applyDiff, networksOf } from './assigned.ts';
@@ -31,6 +33,10 @@ export interface OutgoingMessages {
   loads?: readonly TaskLoad[] | undefined;
   /** True if the previous measurement was still unsent when `loads` was set. A heartbeat is then sent at once. */
   areLoadsOverdue?: boolean;
+  /** The newest measurement of requests. A heartbeat is sent for it at once. */
+  requests?: MeasuredRequests | undefined;
+  /** The services for which requests wait, until they are sent. */
+  wakes?: Set<ServiceId> | undefined;
   /** Version of the assignments that the data plane reflects. */
   appliedVersion: number;
   /** Set when the node leaves and its tasks should move at once. */
@@ -130,13 +136,12 @@ export class ManagerStream {
           },
         };
       }
-      if (this.#beatDue || out.areLoadsOverdue) {
-        const { loads } = out;
-        this.#beatDue = false;
-        out.loads = undefined;
-        out.areLoadsOverdue = false;
-        yield { heartbeat: { load: loads && encodeLoads(loads) } };
+      if (out.wakes !== undefined) {
+        const serviceIds = [...out.wakes];
+        out.wakes = undefined;
+        yield { wake: { serviceIds } };
       }
+      if (this.#beatDue || out.areLoadsOverdue || out.requests) yield this.#takeHeartbeat();
       if (appliedVersion < Math.min(out.appliedVersion, this.#awaitedVersion)) {
         appliedVersion = out.appliedVersion;
         yield { networkReady: { version: appliedVersion } };
@@ -155,6 +160,18 @@ export class ManagerStream {
         await out.changed.wait(signal);
       }
     }
+  }
+
+  #takeHeartbeat(): EncodableMessage<AgentMessage> {
+    const out = this.#out;
+    const { loads, requests } = out;
+    this.#beatDue = false;
+    out.loads = undefined;
+    out.requests = undefined;
+    out.areLoadsOverdue = false;
+    return {
+      heartbeat: { load: loads && encodeLoads(loads), requests: requests && encodeRequests(requests) },
+    };
   }
 
   /** The state that this node already has, so that the manager sends only changes. */

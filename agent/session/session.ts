@@ -7,7 +7,8 @@ import type { Random } from '#proto/base/random.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
-import type { TaskId } from '#proto/types/ids.ts';
+import type { ServiceId, TaskId } from '#proto/types/ids.ts';
+import type { MeasuredRequests } from '#proto/types/ingress/measured-requests.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import { appliedVersionAfter } from './applied-version.ts';
@@ -123,6 +124,19 @@ export class Session implements AsyncDisposable {
     this.#out.areLoadsOverdue = this.#out.loads !== undefined;
     this.#out.loads = loads;
     if (this.#out.areLoadsOverdue) this.#out.changed.up();
+  }
+
+  /** Sends the requests of an ingress node with a heartbeat, at once. Replaces a measurement that is still unsent. */
+  reportRequests(requests: MeasuredRequests): void {
+    this.#out.requests = requests;
+    this.#out.changed.up();
+  }
+
+  /** Tells the leader at once that a request waits for a service. The message can be lost: repeat it while the request waits. */
+  wakeService(serviceId: ServiceId): void {
+    this.#out.wakes ??= new Set();
+    this.#out.wakes.add(serviceId);
+    this.#out.changed.up();
   }
 
   /** The data plane reflects the assignments of this version: tells the manager. */

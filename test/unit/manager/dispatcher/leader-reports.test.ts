@@ -211,7 +211,18 @@ test('managers: a report in the name of another manager is refused', async (t) =
   await using at = await leader();
   const call = { peer: { nodeId: id('m2'), role: 'manager' } } as CallInfo;
   const error = await t.throwsAsync<ShoalError>(
-    at.reports.report({ managerId: 'm1', process: 1, settledVersion: 0, nodes: [], loads: [] }, call),
+    at.reports.report(
+      {
+        managerId: 'm1',
+        process: 1,
+        settledVersion: 0,
+        nodes: [],
+        loads: [],
+        requests: [],
+        wakeServiceIds: [],
+      },
+      call,
+    ),
   );
   t.is(error?.code, 'FORBIDDEN');
 });
