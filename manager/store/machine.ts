@@ -97,13 +97,15 @@ export class StoreMachine implements StateMachine {
   }
 
   /**
-   * Like snapshot(), but with empty secrets. Leaves out the parts of an unfinished transaction, which may contain a secret;
-   * a new cluster would drop them anyway.
+   * Like snapshot(), but with empty secrets, and without the certificates of routes and the keys that issue them. Leaves out
+   * the parts of an unfinished transaction, which may contain a secret; a new cluster would drop them anyway.
    */
   async *snapshotWithoutSecrets(): AsyncGenerator<Uint8Array> {
     const tables = this.#tables.copy();
     for (const secret of [...tables.all('secret')])
       tables.put('secret', { ...secret, spec: { ...secret.spec, data: new Uint8Array() } });
+    for (const table of ['certificate', 'issuer'] as const)
+      for (const { id } of [...tables.all(table)]) tables.remove(table, id);
     yield* writeSnapshot(tables, this.#version);
   }
 

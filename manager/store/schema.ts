@@ -1,4 +1,5 @@
 import { containerAttachment } from '#proto/convert/attachment.ts';
+import { CERTIFICATES, certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
 import { cluster } from '#proto/convert/cluster.ts';
 import { deployment } from '#proto/convert/deployment.ts';
 import { network } from '#proto/convert/network.ts';
@@ -9,6 +10,7 @@ import { type Converter, since } from '#proto/convert/shape.ts';
 import { task } from '#proto/convert/task.ts';
 import { volume } from '#proto/convert/volume.ts';
 import type { SnapshotRecord } from '#proto/gen/shoal.ts';
+import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
 import {
@@ -111,6 +113,20 @@ export const SCHEMA = {
     converter: deployment,
     rows: DeploymentRows,
     since: DEPLOYMENTS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  certificate: {
+    converter: hostCertificate,
+    rows: RowTable<HostCertificate>,
+    since: CERTIFICATES,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  issuer: {
+    converter: certificateIssuer,
+    rows: RowTable<CertificateIssuer>,
+    since: CERTIFICATES,
     waitsFor: 'managers',
     notifies: [],
   },

@@ -13,6 +13,7 @@ import type { JobSchedule } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import fc from '#test/support/fast-check.ts';
+import { anyCertificate, anyIssuer } from './certificates.ts';
 import { anyDeployment, anyDeploymentStatus } from './deployments.ts';
 import {
   anyAttachment,
@@ -119,6 +120,10 @@ const puts: fc.Arbitrary<Change>[] = [
   fc
     .tuple(anyDeployment, deploymentId)
     .map(([row, id]) => ({ kind: 'putDeployment', deployment: { ...unstored(row), id } })),
+  fc
+    .tuple(anyCertificate, name)
+    .map(([row, id]) => ({ kind: 'putCertificate', certificate: { ...unstored(row), id } })),
+  anyIssuer.map((row) => ({ kind: 'putIssuer', issuer: unstored(row) })),
 ];
 
 const taskChanges: fc.Arbitrary<Change>[] = [
@@ -215,7 +220,7 @@ const otherChanges: fc.Arbitrary<Change>[] = [
       fc.tuple(fc.constant('network'), networkId as fc.Arbitrary<NetworkId>),
       fc.tuple(fc.constantFrom('secret', 'config'), fileId as fc.Arbitrary<SecretOrConfigId>),
       fc.tuple(fc.constant('attachment'), attachmentId as fc.Arbitrary<AttachmentId>),
-      fc.tuple(fc.constant('volume'), name),
+      fc.tuple(fc.constantFrom('volume', 'certificate'), name),
       fc.tuple(fc.constant('deployment'), deploymentId),
     )
     .map(([table, id]) => ({ kind: 'delete', table: table as 'task', id })),
@@ -240,6 +245,7 @@ const anyExpectation: fc.Arbitrary<Expectation> = fc.record(
       'attachment',
       'volume',
       'deployment',
+      'certificate',
     ),
     id: fc.oneof(serviceId, nodeId, networkId, taskId, fileId, attachmentId, name, deploymentId),
     version: fc.constantFrom(0, 0, 0, 1, 2, 3),

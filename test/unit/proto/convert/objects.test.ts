@@ -1,6 +1,7 @@
 import test from 'ava';
 import { assignments } from '#proto/convert/assignments.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
+import { certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
 import { cluster } from '#proto/convert/cluster.ts';
 import { deployment } from '#proto/convert/deployment.ts';
 import { network } from '#proto/convert/network.ts';
@@ -9,6 +10,7 @@ import { secretOrConfig } from '#proto/convert/secret-or-config.ts';
 import { revision, service } from '#proto/convert/service.ts';
 import { task } from '#proto/convert/task.ts';
 import { reportedVolume, volume } from '#proto/convert/volume.ts';
+import { anyCertificate, anyIssuer } from '#test/support/arbitrary/certificates.ts';
 import { anyDeployment } from '../../../support/arbitrary/deployments.ts';
 import {
   anyAssignmentDiff,
@@ -46,6 +48,11 @@ test('secret and config: unchanged after encoding and decoding', (t) => {
 
 test('attachment: unchanged after encoding and decoding', (t) => {
   t.notThrows(() => assertRoundTrips('ContainerAttachment', containerAttachment, anyAttachment));
+});
+
+test('certificate and issuer: unchanged after encoding and decoding', (t) => {
+  t.notThrows(() => assertRoundTrips('HostCertificate', hostCertificate, anyCertificate));
+  t.notThrows(() => assertRoundTrips('CertificateIssuer', certificateIssuer, anyIssuer));
 });
 
 test('deployment: unchanged after encoding and decoding', (t) => {
