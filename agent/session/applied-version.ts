@@ -85,6 +85,7 @@ export function appliedVersionAfter(
     known.peers === next.peers &&
     known.networks === next.networks &&
     known.services === next.services &&
-    known.endpoints === next.endpoints;
+    known.endpoints === next.endpoints &&
+    known.ingressFiles === next.ingressFiles;
   return same && appliedVersion === known.version ? next.version : Math.min(appliedVersion, next.version);
 }

@@ -25,15 +25,17 @@ export const NOTHING_ASSIGNED: NodeAssignments = {
   services: new Map(),
   endpoints: new Map(),
   volumes: new Map(),
+  ingressFiles: new Map(),
 };
 
 /** Returns the state after `diff`; undefined if the diff is based on another version, because an earlier diff was missed. */
 export function applyDiff(known: NodeAssignments, diff: AssignmentDiff): NodeAssignments | undefined {
   if (!diff.complete && diff.appliesTo !== known.version) return undefined;
   const from = diff.complete ? NOTHING_ASSIGNED : known;
+  const self = diff.self ?? from.self;
   return {
     version: diff.version,
-    self: diff.self ?? from.self,
+    self,
     tasks: changed(from.tasks, diff.putTasks, ({ id }) => id, diff.removeTasks),
     revisions: changed(
       from.revisions,
@@ -47,6 +49,10 @@ export function applyDiff(known: NodeAssignments, diff: AssignmentDiff): NodeAss
     services: changed(from.services, diff.putServices, ({ id }) => id, diff.removeServices),
     endpoints: changed(from.endpoints, diff.putEndpoints, ({ taskId }) => taskId, diff.removeEndpoints),
     volumes: changed(from.volumes, diff.putVolumes, ({ id }) => id, diff.removeVolumes),
+    ingressFiles:
+      self.ingress === undefined
+        ? NOTHING_ASSIGNED.ingressFiles
+        : changed(from.ingressFiles, diff.putIngressFiles, ({ key }) => key, diff.removeIngressFiles),
   };
 }
 

@@ -185,6 +185,7 @@ export class ManagerStream {
       networks: networksOf(known),
       revisions: [...revisions.values()].map(({ serviceId, specVersion }) => ({ serviceId, specVersion })),
       files: [...secretsAndConfigs.keys()],
+      isIngressNode: known.self.ingress !== undefined,
     };
   }
 

@@ -113,6 +113,8 @@ export function changedAssignments(
     removeTasks,
     putVolumes,
     removeVolumes,
+    putIngressFiles: [],
+    removeIngressFiles: [],
     ...(self && { self: nodeSelfOf(self, view.cluster) }),
     ...specDiff(view, sent, needs),
     ...dataPlaneDiff(source, nodeId, sent.networks, needs.networks, dirty),

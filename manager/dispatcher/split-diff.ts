@@ -1,5 +1,10 @@
 import { inBatches } from '#proto/base/batches.ts';
-import { type AssignedSecretOrConfig, type AssignmentDiff, NO_CHANGES } from '#proto/types/assignments.ts';
+import {
+  type AssignedSecretOrConfig,
+  type AssignmentDiff,
+  type IngressFile,
+  NO_CHANGES,
+} from '#proto/types/assignments.ts';
 
 /** Rows in one message. Far below the size limit of a message, so that large assignments do not delay other streams. */
 const ROWS_MAX = 2_000;
@@ -25,6 +30,8 @@ const LISTS = [
   'removeEndpoints',
   'putVolumes',
   'removeVolumes',
+  'putIngressFiles',
+  'removeIngressFiles',
 ] as const satisfies (keyof AssignmentDiff)[];
 
 type List = (typeof LISTS)[number];
@@ -56,5 +63,10 @@ function totalWeight(diff: AssignmentDiff): number {
 
 function weightOf(name: List, row: unknown): number {
   if (name === 'putRevisions') return REVISION_ROWS;
-  return name === 'putFiles' ? 1 + Math.ceil((row as AssignedSecretOrConfig).data.length / BYTES_PER_ROW) : 1;
+  if (name === 'putFiles') return weightOfBytes((row as AssignedSecretOrConfig).data.length);
+  return name === 'putIngressFiles' ? weightOfBytes((row as IngressFile).text.length) : 1;
+}
+
+function weightOfBytes(bytes: number): number {
+  return 1 + Math.ceil(bytes / BYTES_PER_ROW);
 }

@@ -5,14 +5,18 @@ import type {
   AssignmentDiff,
   EndpointId,
   EndpointInfo,
+  IngressFile,
   NetworkInfo,
   NetworkPeer,
   NodeSelf,
   ProxyVersion,
   RevisionKey,
+  RoutePort,
+  RouteTarget,
   ServiceInfo,
 } from '../types/assignments.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
+import type { IngressSettings } from '../types/ingress/state.ts';
 import { networkEncryption, networkSpec } from './network.ts';
 import { assignedSecretOrConfig } from './secret-or-config.ts';
 import { revision, endpoint as serviceEndpoint } from './service.ts';
@@ -33,12 +37,23 @@ import {
 import { desiredState, networkAttachments, taskState } from './task.ts';
 import { assignedVolume } from './volume.ts';
 
+const ingressSettings = messageConverter<IngressSettings, wire.IngressSettings>('ingress settings', {
+  httpPort: uint32,
+  httpsPort: uint32,
+  trustedProxies: list(text),
+  accessLog: flag,
+  acmeThumbprint: optional(text),
+});
+
+const ingressFile = messageConverter<IngressFile, wire.IngressFile>('ingress file', { key: text, text });
+
 const self = messageConverter<NodeSelf, wire.NodeSelf>('self', {
   nodeId: id<NodeId>(),
   meshPool: text,
   meshIndex: uint32,
   dataPathPort: uint32,
   labels: optional(textMap),
+  ingress: optional(ingressSettings),
 });
 
 const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', {
@@ -92,6 +107,13 @@ const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {
   clientAffinity: optional(flag),
   preferLocal: optional(flag),
   proxyProtocol: optional(word<ProxyVersion>('version of the PROXY protocol', { v1: true, v2: true })),
+  routeLabels: optional(textMap),
+});
+
+const routeTarget = messageConverter<RouteTarget, wire.RouteTarget>('route target', {
+  address: text,
+  ports: list(messageConverter<RoutePort, wire.RouteTargetPort>('route port', { route: text, port: uint32 })),
+  isCanary: flag,
 });
 
 const endpoint = messageConverter<EndpointInfo, wire.EndpointInfo>('endpoint', {
@@ -104,6 +126,7 @@ const endpoint = messageConverter<EndpointInfo, wire.EndpointInfo>('endpoint', {
   names: list(text),
   slot: optional(uint64),
   standby: optional(flag),
+  routeTarget: optional(routeTarget),
 });
 
 /** Caches the encoding of each row, for immutable rows that are sent to many nodes. */
@@ -141,4 +164,6 @@ export const assignments: Converter<AssignmentDiff, wire.Assignments> = messageC
   removeEndpoints: list(id<EndpointId>()),
   putVolumes: list(assignedVolume),
   removeVolumes: list(text),
+  putIngressFiles: list(ingressFile),
+  removeIngressFiles: list(text),
 });

@@ -1,5 +1,6 @@
 import type { NetworkEncryption } from './encryption.ts';
 import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
+import type { IngressSettings } from './ingress/state.ts';
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
 import type { LabelMap, NetworkSpec } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
@@ -18,6 +19,8 @@ export interface NodeSelf {
   readonly meshIndex: number;
   readonly dataPathPort: number;
   readonly labels?: LabelMap;
+  /** Present while the cluster has HTTP routes and this node serves them. */
+  readonly ingress?: IngressSettings;
 }
 
 export interface AssignedTask {
@@ -85,6 +88,8 @@ export interface ServiceInfo {
   readonly clientAffinity?: boolean;
   readonly preferLocal?: boolean;
   readonly proxyProtocol?: ProxyVersion;
+  /** The labels that define the service's HTTP routes and its canaries' share of requests; absent without routes. */
+  readonly routeLabels?: LabelMap;
 }
 
 /** The id of a task, or of the attachment of a container outside services. */
@@ -110,6 +115,28 @@ export interface EndpointInfo {
   readonly names: readonly string[];
   /** 0 for tasks of global services; absent for a container outside services. */
   readonly slot?: number;
+  /** Absent unless the task runs and its service has HTTP routes. */
+  readonly routeTarget?: RouteTarget;
+}
+
+/** Where ingress nodes send the requests for a task. */
+export interface RouteTarget {
+  readonly address: string;
+  /** Without the routes whose port is unknown. */
+  readonly ports: readonly RoutePort[];
+  readonly isCanary: boolean;
+}
+
+export interface RoutePort {
+  /** The name of the route. */
+  readonly route: string;
+  readonly port: number;
+}
+
+/** A certificate with its key, or the content of a secret or config of HTTP routes. See ingress/files.ts for the keys. */
+export interface IngressFile {
+  readonly key: string;
+  readonly text: string;
 }
 
 /** The content of a secret or config that tasks of the node use. Kept in memory only. */
@@ -138,6 +165,8 @@ export interface NodeAssignments extends NetworkState {
   readonly secretsAndConfigs: ReadonlyMap<SecretOrConfigId, AssignedSecretOrConfig>;
   /** Keyed by name. */
   readonly volumes: ReadonlyMap<string, AssignedVolume>;
+  /** Empty unless `self` has `ingress`. */
+  readonly ingressFiles: ReadonlyMap<string, IngressFile>;
 }
 
 /**
@@ -169,6 +198,9 @@ export interface AssignmentDiff {
   readonly removeEndpoints: readonly EndpointId[];
   readonly putVolumes: readonly AssignedVolume[];
   readonly removeVolumes: readonly string[];
+  /** A node drops all ingress files when it gets a `self` without `ingress`. */
+  readonly putIngressFiles: readonly IngressFile[];
+  readonly removeIngressFiles: readonly string[];
 }
 
 /** A diff without rows. */
@@ -192,6 +224,8 @@ export const NO_CHANGES: AssignmentDiff = {
   removeEndpoints: [],
   putVolumes: [],
   removeVolumes: [],
+  putIngressFiles: [],
+  removeIngressFiles: [],
 };
 
 export interface RevisionKey {
@@ -215,6 +249,8 @@ export function changesDataPlane(diff: AssignmentDiff): boolean {
     diff.removeServices,
     diff.putEndpoints,
     diff.removeEndpoints,
+    diff.putIngressFiles,
+    diff.removeIngressFiles,
   ];
   return diff.complete || diff.self !== undefined || rows.some(({ length }) => length > 0);
 }

@@ -62,6 +62,7 @@ export function nodeAssignments(tasks: readonly AssignedTask[], labels: LabelMap
     services: new Map(),
     endpoints: new Map(),
     volumes: new Map(),
+    ingressFiles: new Map(),
     secretsAndConfigs: new Map(),
     tasks: new Map(tasks.map((task) => [task.id, task])),
     revisions: new Map([[revisionKey(SERVICE, SPEC_VERSION), revision(labels)]]),

@@ -6,9 +6,11 @@ import type {
   NetworkInfo,
   NetworkPeer,
   NodeSelf,
+  RouteTarget,
   ServiceInfo,
 } from '#proto/types/assignments.ts';
 import type { NetworkEncryption } from '#proto/types/encryption.ts';
+import type { IngressSettings } from '#proto/types/ingress/state.ts';
 import type {
   Cluster,
   ContainerAttachment,
@@ -333,7 +335,13 @@ export const anyCluster = object<Cluster>(
 
 const nodeSelf = object<NodeSelf>(
   { nodeId: anyId<'node'>(), meshPool: text, meshIndex: uint32, dataPathPort: uint32 },
-  { labels: textMap },
+  {
+    labels: textMap,
+    ingress: object<IngressSettings>(
+      { httpPort: uint32, httpsPort: uint32, trustedProxies: texts, accessLog: flag },
+      { acmeThumbprint: text },
+    ),
+  },
 );
 
 const assignedTask = object<AssignedTask>(
@@ -403,6 +411,11 @@ export const anyAttachment = object<ContainerAttachment>(
   { requestedAddress: text, address: text },
 );
 
+const routeTarget = object<RouteTarget>(
+  { address: text, ports: shortList(object({ route: text, port: uint32 }, {})), isCanary: flag },
+  {},
+);
+
 const endpointInfo = object<EndpointInfo>(
   {
     taskId: anyId<'task'>(),
@@ -412,7 +425,7 @@ const endpointInfo = object<EndpointInfo>(
     networks: anyNetworkAttachments,
     names: texts,
   },
-  { meshAddr: text, slot: count, standby: flag },
+  { meshAddr: text, slot: count, standby: flag, routeTarget },
 );
 
 export const anyAssignmentDiff = object<AssignmentDiff>(
@@ -435,7 +448,12 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
     putServices: shortList(
       object<ServiceInfo>(
         { id: anyId<'service'>(), name: text, endpoint: anyEndpoint },
-        { clientAffinity: flag, preferLocal: flag, proxyProtocol: fc.constantFrom('v1', 'v2') },
+        {
+          clientAffinity: flag,
+          preferLocal: flag,
+          proxyProtocol: fc.constantFrom('v1', 'v2'),
+          routeLabels: textMap,
+        },
       ),
     ),
     removeServices: shortList(anyId<'service'>()),
@@ -443,6 +461,8 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
     removeEndpoints: shortList(anyId<'task'>()),
     putVolumes: shortList(anyAssignedVolume),
     removeVolumes: texts,
+    putIngressFiles: shortList(object({ key: text, text }, {})),
+    removeIngressFiles: texts,
   },
   { self: nodeSelf },
 );

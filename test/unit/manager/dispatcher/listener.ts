@@ -79,6 +79,7 @@ export class Listener {
       networks: networksOf(this.known),
       revisions: [...revisions.values()],
       files: [...secretsAndConfigs.keys()],
+      isIngressNode: this.known.self.ingress !== undefined,
     };
     const view = this.#store.view();
     const resumed = this.#resumptions.of(view, this.nodeId, known);

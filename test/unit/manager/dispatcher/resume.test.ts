@@ -43,7 +43,14 @@ test('resume: an agent that names a network without a container of its node does
   await using _ = at;
   const { cluster, version } = at.store.view();
   const networks = ['net1' as NetworkId];
-  const known = { epoch: cluster?.epoch ?? 0, version, networks, revisions: [], files: [] };
+  const known = {
+    epoch: cluster?.epoch ?? 0,
+    version,
+    networks,
+    revisions: [],
+    files: [],
+    isIngressNode: false,
+  };
   const resumptions = new Resumptions(version);
   t.truthy(resumptions.of(at.store.view(), 'n1' as NodeId, known));
   t.is(resumptions.of(at.store.view(), 'n2' as NodeId, known), undefined);

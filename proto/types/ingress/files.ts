@@ -1,0 +1,19 @@
+import type { LabelMap } from '../specs.ts';
+import { STACK_LABEL } from '../stacks.ts';
+
+/*
+ * The keys of `NodeAssignments.ingressFiles`.
+ */
+
+/** Begins the key of a chain and its private key, in PEM. The host name or wildcard follows. */
+export const CERTIFICATE_PREFIX = 'certificate/';
+
+export const DEFAULT_CERTIFICATE_KEY = 'default-certificate';
+
+/**
+ * Returns the key of the secret or config that a route calls `name`. A name means the same object to all services of a
+ * stack, and the key stays when that object gets a new version.
+ */
+export function routeFileKey(kind: 'secret' | 'config', name: string, labels: LabelMap | undefined): string {
+  return `${kind}/${JSON.stringify([labels?.[STACK_LABEL], name])}`;
+}
