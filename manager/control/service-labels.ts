@@ -1,7 +1,9 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalidRoutesOf } from '#proto/types/ingress/labels.ts';
 import { checkSettings, nameProblem } from '#proto/types/settings/check.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
-import { SERVICE_SETTINGS, SETTINGS, type Setting } from '#proto/types/settings/table.ts';
+import type { Setting } from '#proto/types/settings/setting.ts';
+import { SERVICE_SETTINGS, SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { targetsOf } from '../orchestrator/autoscale/settings.ts';
 import { parseSchedule } from '../orchestrator/schedules/settings.ts';
@@ -10,7 +12,7 @@ import { parseSchedule } from '../orchestrator/schedules/settings.ts';
  * Unknown or misplaced labels with these prefixes are refused; other labels only cause a warning. A warning is not enough
  * here: `docker stack deploy` hides it for new services, and 0.3.0 managers refuse every update of such a service.
  */
-const STRICT_NAMES = /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on)/;
+const STRICT_NAMES = /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|https?(\.|$))/;
 
 /** Throws INVALID_ARGUMENT or NOT_IMPLEMENTED for settings that are invalid, or that do not fit the rest of the spec. */
 export function checkServiceLabels(spec: ServiceSpec): void {
@@ -24,6 +26,8 @@ export function checkServiceLabels(spec: ServiceSpec): void {
     );
   checkSettings('service', labels);
   for (const setting of SETTINGS) if (setting.label in labels) checkRequirements(spec, setting);
+  const [route] = invalidRoutesOf(spec);
+  if (route !== undefined) throw invalid(route.problem);
   checkBalancing(spec);
   checkReferences(spec);
   checkAutoscaling(spec);

@@ -13,6 +13,7 @@ import type {
   UpdateStatus,
   VirtualIp,
 } from '../types/objects.ts';
+import { ROUTE_PREFIX } from '../types/settings/http-table.ts';
 import { SERVICE_SETTINGS } from '../types/settings/table.ts';
 import {
   type EndpointMode,
@@ -100,16 +101,21 @@ const SCHEDULES = { release: '0.3.0', what: 'schedules of jobs' };
 const CANARIES: Need = { release: '0.3.0', what: 'canaries of updates' };
 
 const SUSPEND_WORDS: Need = { release: '0.4.0', what: 'other words than true and false in labels' };
+const ROUTES: Need = { release: '0.4.0', what: 'HTTP routes' };
+const routeLabels = since(ROUTES, textMap, (labels) =>
+  Object.keys(labels).some((label) => label.startsWith(ROUTE_PREFIX)),
+);
 
 /**
  * Converts service labels and marks those that need a newer release. An older leader would run a scheduled job at once,
- * skip the canary phase of an update, or drop a schedule that has `suspend=no`.
+ * skip the canary phase of an update, drop a schedule that has `suspend=no`, or accept conflicting routes. An older node
+ * would neither serve a route nor make its tasks reachable.
  */
 const serviceLabels = since(
   SUSPEND_WORDS,
   since(
     SCHEDULES,
-    since(CANARIES, textMap, (labels) => SERVICE_SETTINGS.canaryTasks.label in labels),
+    since(CANARIES, routeLabels, (labels) => SERVICE_SETTINGS.canaryTasks.label in labels),
     (labels) => SERVICE_SETTINGS.schedule.label in labels,
   ),
   (labels) => !['true', 'false', undefined].includes(labels[SERVICE_SETTINGS.suspended.label]),

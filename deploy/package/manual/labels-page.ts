@@ -1,4 +1,5 @@
-import { SETTINGS, type Setting } from '#proto/types/settings/table.ts';
+import type { Setting } from '#proto/types/settings/setting.ts';
+import { SETTINGS } from '#proto/types/settings/table.ts';
 import { code, table } from './configuration.ts';
 
 const INTRODUCTION = `<!-- Generated from proto/types/settings/table.ts by \`npm run gen\`. Do not edit. -->
@@ -12,7 +13,8 @@ stack file. [Services](services.md), [updates](updates.md), [networking](network
 - An unknown \`shoal.*\` label, or one on the wrong object, causes a warning with the nearest known name. \`docker service create\` and \`update\` print it.
   \`docker info\` has it too: on a manager for services, nodes and the swarm, and on each node for its volumes.
 - On a service or its containers, such a label is refused if it starts with \`shoal.network.\`, \`shoal.placement.\`, \`shoal.update.\`,
-  \`shoal.autoscale.\`, \`shoal.schedule\` or \`shoal.depends-on\`.
+  \`shoal.autoscale.\`, \`shoal.http.\`, \`shoal.schedule\` or \`shoal.depends-on\`.
+- \`shoal.http.KEY\` describes one [route](https.md). Further routes of the service have a name, as in \`shoal.http.admin.host\`, and inherit nothing. Each needs its \`host\`.
 - Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](nodes.md)), and \`shoal.version-of\` on the other versions of a secret or config.
 `;
 

@@ -9,7 +9,7 @@ export type RouteProtocol = 'http' | 'h2c' | 'tls';
 /** `redirect`: plain HTTP is redirected to HTTPS. `optional`: both are served. `off`: only plain HTTP, and no certificate. */
 export type HttpsMode = 'redirect' | 'optional' | 'off';
 
-/** An empty value removes the header. */
+/** The value is any printable ASCII, with quotes, `%` and `\`. An empty one removes the header. */
 export interface Header {
   readonly name: string;
   readonly value: string;
@@ -73,4 +73,6 @@ export interface HttpRoute {
   readonly inMaintenance: boolean;
   /** The config with the maintenance page, in HTML. Absent for a plain one. */
   readonly maintenanceConfig?: string;
+  /** Requests may travel unencrypted between nodes, although the service is on an encrypted network. */
+  readonly allowsUnencrypted?: true;
 }

@@ -1,6 +1,7 @@
 import { ShoalError } from '../../base/errors.ts';
 import { editDistance } from '../../base/text.ts';
 import type { LabelMap, ServiceSpec } from '../specs.ts';
+import { ROUTE_PREFIX, routeLabel, splitRouteLabel } from './http-table.ts';
 import { INTERNAL_PREFIXES, type LabelledKind, SETTINGS } from './table.ts';
 
 /** Maximum number of label warnings in one reply. Each takes about a millisecond, to find the most similar known name. */
@@ -42,18 +43,24 @@ export function serviceLabelWarnings({ labels, task: { container } }: ServiceSpe
 
 /** Returns why a label is not a setting of this kind of object; undefined if it is one. */
 export function nameProblem(kind: LabelledKind, name: string): string | undefined {
-  const label = SETTINGS.some((setting) => setting.label === name) ? name : nearestSetting(name).label;
+  const { route = '', unnamed = name } = splitRouteLabel(name) ?? {};
+  const label = SETTINGS.some((setting) => setting.label === unnamed)
+    ? unnamed
+    : nearestSetting(unnamed).label;
   const named = SETTINGS.filter((setting) => setting.label === label);
   const known = named.find((setting) => setting.kind === kind) ?? (named[0] as (typeof SETTINGS)[number]);
   const how = known.kind === 'service' ? ' (--label, or deploy.labels in a stack file)' : '';
   const place = known.kind === kind ? '' : `a label of the ${known.kind}${how}`;
-  if (known.label !== name)
-    return `unknown ${kind} label ${name}: the nearest known name is ${known.label}${place && `, ${place}`}`;
+  const nearest = label.startsWith(ROUTE_PREFIX) ? routeLabel(route, label) : label;
+  if (label !== unnamed)
+    return `unknown ${kind} label ${name}: the nearest known name is ${nearest}${place && `, ${place}`}`;
   return place === '' ? undefined : `${kind} label ${name} has no effect: it must be ${place}`;
 }
 
-function valueProblem(kind: LabelledKind, name: string, value: string): string | undefined {
-  const type = SETTINGS.find((setting) => setting.kind === kind && setting.label === name)?.type;
+/** Returns why a setting's value is invalid; undefined if it is valid, or if the label is no setting. */
+export function valueProblem(kind: LabelledKind, name: string, value: string): string | undefined {
+  const label = splitRouteLabel(name)?.unnamed ?? name;
+  const type = SETTINGS.find((setting) => setting.kind === kind && setting.label === label)?.type;
   if (type === undefined || type.parse(value) !== undefined) return undefined;
   return `invalid label ${name}=${value}: expected ${type.expected}`;
 }

@@ -1,10 +1,11 @@
 import { memoize } from '../../base/memoize.ts';
 import type { LabelMap } from '../specs.ts';
+import { ROUTE_SETTINGS } from './http-table.ts';
+import type { Setting } from './setting.ts';
 import {
   INHERITED_SETTINGS,
   NODE_SETTINGS,
   SERVICE_SETTINGS,
-  type Setting,
   SWARM_SETTINGS,
   VOLUME_SETTINGS,
 } from './table.ts';
@@ -20,12 +21,15 @@ type Values<Table extends Record<string, Setting>> = {
 };
 
 export type ServiceSettings = Values<typeof SERVICE_SETTINGS>;
+export type RouteSettings = Values<typeof ROUTE_SETTINGS>;
 
 /** Returns the settings in the labels of a service. Never throws. */
 export const settingsOf = readerOf(SERVICE_SETTINGS);
 export const nodeSettingsOf = readerOf(NODE_SETTINGS);
 export const swarmSettingsOf = readerOf(SWARM_SETTINGS);
 export const volumeSettingsOf = readerOf(VOLUME_SETTINGS);
+/** Reads single labels of the unnamed route. `routesOf` returns all routes, and only valid ones. */
+export const routeSettingsOf = readerOf(ROUTE_SETTINGS);
 
 /** Whether a service is the job of a one-off task (`shoal run`). */
 export function isOneOff(spec: { readonly labels?: LabelMap | undefined } | undefined): boolean {

@@ -1,26 +1,11 @@
 import { LIMITS } from '../../base/limits.ts';
-import type { ServiceMode } from '../specs.ts';
 import { REPOSITORY, RETENTION } from './backup-types.ts';
+import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
+import { HEADER_MATCH } from './http-types.ts';
+import type { Setting } from './setting.ts';
 import * as types from './value-types.ts';
 
 /* Every `shoal.*` label that users set. Settings are labels because Docker's client drops unknown fields of a spec. */
-
-export interface Setting {
-  readonly label: string;
-  readonly type: types.ValueType<unknown>;
-  /** The default, written as a user would. */
-  readonly fallback?: string;
-  /** One sentence for the manual and for `--help`. */
-  readonly help: string;
-  /** The first release that knows the label. */
-  readonly since: string;
-  /** The option of the `shoal` command that sets the label. */
-  readonly option?: string;
-  /** The modes of services that may have the label. Default: all. */
-  readonly modes?: readonly ServiceMode['kind'][];
-  /** Another label without which this one is refused. */
-  readonly needs?: string;
-}
 
 const UPDATE = { since: '0.3.0', modes: ['replicated', 'global'] } as const;
 const CANARY = { ...UPDATE, needs: 'shoal.update.canary' } as const;
@@ -119,6 +104,35 @@ export const SERVICE_SETTINGS = {
     help: 'The update is rolled back if a canary refuses or resets more of its TCP connections.',
     ...CANARY,
   },
+  canaryPercent: {
+    label: 'shoal.update.canary.weight',
+    type: types.REQUEST_PERCENT,
+    help: "The canaries together get this share of the routes' requests, whatever the number of tasks.",
+    ...CANARY,
+    since: '0.4.0',
+  },
+  canaryHeader: {
+    label: 'shoal.update.canary.header',
+    type: HEADER_MATCH,
+    help: 'Requests with this header go to a canary.',
+    ...CANARY,
+    since: '0.4.0',
+  },
+  canaryServerErrorsMax: {
+    label: 'shoal.update.canary.5xx',
+    type: { ...types.CONNECTION_SHARE, expected: 'a share of requests from 0.1% to 99%, such as 5%' },
+    fallback: '5%',
+    help: "The update is rolled back if the canaries' share of answers with status 5xx is this much above the other tasks'.",
+    ...CANARY,
+    since: '0.4.0',
+  },
+  canaryLatencyFactorMax: {
+    label: 'shoal.update.canary.latency',
+    type: types.amount('a factor', 100, 'x'),
+    help: 'The update is rolled back if the canaries take this many times as long to answer as the other tasks.',
+    ...CANARY,
+    since: '0.4.0',
+  },
   replicasMax: {
     label: 'shoal.autoscale.max',
     type: types.amount('a number of tasks', LIMITS.replicasPerServiceMax),
@@ -149,6 +163,20 @@ export const SERVICE_SETTINGS = {
     type: types.amount('new connections per second of each task', 1_000_000, '/s'),
     help: 'Each task should get this many new TCP connections.',
     ...AUTOSCALE,
+  },
+  requestsTarget: {
+    label: 'shoal.autoscale.requests',
+    type: types.amount('requests per second of each task', 1_000_000, '/s'),
+    help: "Each task should get this many requests of the service's routes.",
+    ...AUTOSCALE,
+    since: '0.4.0',
+  },
+  idleMs: {
+    label: 'shoal.autoscale.idle',
+    type: types.duration('1s', '720h', '10m'),
+    help: 'The service stops after this time without a request to its routes, and the next request starts it.',
+    since: '0.4.0',
+    modes: ['replicated'],
   },
   stabilisationMs: {
     label: 'shoal.autoscale.stabilisation',
@@ -313,6 +341,7 @@ export const VOLUME_SETTINGS = {
 
 export const SWARM_SETTINGS = {
   ...INHERITED_SETTINGS,
+  ...INGRESS_SETTINGS,
   workerImages: {
     label: 'shoal.worker-images',
     type: types.oneOf('warn', 'refuse'),
@@ -328,6 +357,7 @@ export type LabelledKind = 'service' | 'node' | 'swarm' | 'container' | 'engine'
 
 export const SETTINGS: readonly (Setting & { readonly kind: LabelledKind })[] = [
   ...Object.values(SERVICE_SETTINGS).map((setting) => ({ ...setting, kind: 'service' as const })),
+  ...Object.values(ROUTE_SETTINGS).map((setting) => ({ ...setting, kind: 'service' as const })),
   ...Object.values(NODE_SETTINGS).map((setting) => ({ ...setting, kind: 'node' as const })),
   ...Object.values(VOLUME_SETTINGS).map((setting) => ({ ...setting, kind: 'volume' as const })),
   ...Object.values(SWARM_SETTINGS).map((setting) => ({ ...setting, kind: 'swarm' as const })),

@@ -83,6 +83,12 @@ export const CONNECTION_SHARE: ValueType<number> = {
   },
 };
 
+/** A whole number from 0 to 100. */
+export const REQUEST_PERCENT: ValueType<number> = {
+  expected: 'a share of requests from 0% to 100%, such as 10%',
+  parse: (text) => (/^(100|[1-9]?\d)%$/.test(text) ? Number.parseInt(text, 10) : undefined),
+};
+
 const SPARE_MS_DEFAULT = 300_000;
 /** Minimum delay before a lost manager is replaced: a shorter outage may be just a reboot. */
 const SPARE_MS_MIN = 30_000;

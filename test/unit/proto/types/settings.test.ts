@@ -5,7 +5,13 @@ import { scheduleOf } from '#manager/orchestrator/schedules/settings.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { serviceSpec } from '#proto/convert/service.ts';
 import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
-import { nodeSettingsOf, settingsOf, swarmSettingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import {
+  nodeSettingsOf,
+  routeSettingsOf,
+  settingsOf,
+  swarmSettingsOf,
+  volumeSettingsOf,
+} from '#proto/types/settings/read.ts';
 import { SETTINGS } from '#proto/types/settings/table.ts';
 import { duration } from '#proto/types/settings/value-types.ts';
 import type { ServiceMode, ServiceSpec } from '#proto/types/specs.ts';
@@ -131,7 +137,9 @@ test('any stored value: it is read, or has a warning and reads as the default', 
   fc.assert(
     fc.property(texts, (text) => {
       for (const { kind, label } of SETTINGS) {
-        const read = READERS[kind as keyof typeof READERS];
+        const read = label.startsWith('shoal.http.')
+          ? routeSettingsOf
+          : READERS[kind as keyof typeof READERS];
         const labels = { [label]: text };
         const values = read({ labels });
         if (labelWarnings(kind, labels).length > 0)

@@ -1,0 +1,288 @@
+import * as http from './http-types.ts';
+import type { Setting } from './setting.ts';
+import * as types from './value-types.ts';
+
+/* The labels of HTTP routes, and the labels of the swarm that apply to all routes. */
+
+export const ROUTE_PREFIX = 'shoal.http.';
+
+const ROUTE = { since: '0.4.0', modes: ['replicated', 'global'] } as const;
+
+/** The labels of a service's unnamed route. Further routes have a name before the key: `shoal.http.NAME.host`. */
+export const ROUTE_SETTINGS = {
+  hosts: {
+    label: 'shoal.http.host',
+    type: http.HOSTS,
+    help: 'The ingress nodes send the requests for these hosts to the service, and get certificates for them.',
+    option: '--http-host <hosts>',
+    ...ROUTE,
+  },
+  port: {
+    label: 'shoal.http.port',
+    type: http.PORT,
+    help: 'Tasks get the requests on this port. Default: the only TCP port that the image exposes, or 80 of several.',
+    option: '--http-port <port>',
+    ...ROUTE,
+  },
+  path: {
+    label: 'shoal.http.path',
+    type: http.PATH,
+    fallback: '/',
+    help: 'The route takes only this path and those below it.',
+    option: '--http-path <path>',
+    ...ROUTE,
+  },
+  stripsPath: {
+    label: 'shoal.http.strip-path',
+    type: types.BOOLEAN,
+    fallback: 'false',
+    help: "Tasks get requests without the route's path.",
+    ...ROUTE,
+  },
+  protocol: {
+    label: 'shoal.http.protocol',
+    type: http.PROTOCOL,
+    fallback: 'http',
+    help: 'Tasks speak HTTP/1.1, or HTTP/2 without TLS, or get the TLS connections of clients undecrypted.',
+    option: '--http-protocol <protocol>',
+    ...ROUTE,
+  },
+  https: {
+    label: 'shoal.http.https',
+    type: types.oneOf('redirect', 'optional', 'off'),
+    fallback: 'redirect',
+    help: 'Plain HTTP is redirected to HTTPS, or both are served, or only plain HTTP.',
+    ...ROUTE,
+  },
+  redirectTo: {
+    label: 'shoal.http.redirect-to',
+    type: http.REDIRECT_TARGET,
+    help: 'Requests are redirected there, with the rest of their path and their query.',
+    ...ROUTE,
+  },
+  timeoutMs: {
+    label: 'shoal.http.timeout',
+    type: types.duration('1s', '24h', '5m'),
+    fallback: '1m',
+    help: 'A request fails if its task is silent for this time.',
+    ...ROUTE,
+  },
+  holdMs: {
+    label: 'shoal.http.hold',
+    type: types.duration('0s', '10m', '1m'),
+    fallback: '30s',
+    help: 'While no task runs, a request waits this long for one.',
+    ...ROUTE,
+  },
+  certificateSecret: {
+    label: 'shoal.http.certificate',
+    type: http.nameOfA('secret'),
+    help: 'This secret has your own certificate for the hosts, with its chain and key, in PEM.',
+    option: '--http-certificate <secret>',
+    ...ROUTE,
+  },
+  keySecret: {
+    label: 'shoal.http.key',
+    type: http.nameOfA('secret'),
+    help: "This secret has the key, if the certificate's secret does not.",
+    needs: 'shoal.http.certificate',
+    ...ROUTE,
+  },
+  issuer: {
+    label: 'shoal.http.issuer',
+    type: types.oneOf('acme', 'cluster'),
+    help: "Certificates come from the ACME authority, or from the cluster's own. By default the host name decides.",
+    ...ROUTE,
+  },
+  sticky: {
+    label: 'shoal.http.sticky',
+    type: http.COOKIE,
+    fallback: 'false',
+    help: 'A cookie keeps each client with one task.',
+    ...ROUTE,
+  },
+  allow: {
+    label: 'shoal.http.allow',
+    type: http.SUBNETS,
+    help: 'Clients with other addresses are refused.',
+    option: '--http-allow <subnets>',
+    ...ROUTE,
+  },
+  basicAuthSecret: {
+    label: 'shoal.http.basic-auth',
+    type: http.nameOfA('secret'),
+    help: 'Clients need a password. This secret has lines USER:HASH, as `htpasswd -nB USER` prints them.',
+    option: '--http-basic-auth <secret>',
+    ...ROUTE,
+  },
+  forwardAuth: {
+    label: 'shoal.http.forward-auth',
+    type: http.FORWARD_AUTH,
+    help: 'This service, which has a route itself, is asked first: status 2xx admits a request, and any other answer goes to the client.',
+    ...ROUTE,
+  },
+  forwardAuthHeaders: {
+    label: 'shoal.http.forward-auth-headers',
+    type: http.HEADER_NAMES,
+    help: 'These headers are copied from the admitting answer to the request, and never taken from the client.',
+    needs: 'shoal.http.forward-auth',
+    ...ROUTE,
+  },
+  rateLimit: {
+    label: 'shoal.http.rate-limit',
+    type: http.RATE_LIMIT,
+    help: 'Further requests of one client address at one node get status 429.',
+    ...ROUTE,
+  },
+  bodyBytesMax: {
+    label: 'shoal.http.body-limit',
+    type: http.BODY_SIZE,
+    help: 'Requests with a larger body get status 413.',
+    ...ROUTE,
+  },
+  requestHeaders: {
+    label: 'shoal.http.request-headers',
+    type: http.HEADERS,
+    help: 'These headers are set in requests. One without a value is removed.',
+    ...ROUTE,
+  },
+  responseHeaders: {
+    label: 'shoal.http.response-headers',
+    type: http.HEADERS,
+    help: 'These headers are set in answers. One without a value is removed.',
+    ...ROUTE,
+  },
+  hsts: {
+    label: 'shoal.http.hsts',
+    type: http.HSTS,
+    fallback: 'false',
+    help: 'Answers tell browsers to use only HTTPS for the host, for this time.',
+    ...ROUTE,
+  },
+  compresses: {
+    label: 'shoal.http.compress',
+    type: types.BOOLEAN,
+    fallback: 'false',
+    help: 'Answers with text are compressed for clients that accept it.',
+    ...ROUTE,
+  },
+  inMaintenance: {
+    label: 'shoal.http.maintenance',
+    type: types.BOOLEAN,
+    fallback: 'false',
+    help: 'Requests get status 503 and the maintenance page.',
+    option: '--http-maintenance <boolean>',
+    ...ROUTE,
+  },
+  maintenanceConfig: {
+    label: 'shoal.http.maintenance-page',
+    type: http.nameOfA('config'),
+    help: 'This config has the maintenance page, in HTML.',
+    ...ROUTE,
+  },
+  allowsUnencrypted: {
+    label: 'shoal.http.allow-unencrypted',
+    type: types.BOOLEAN,
+    fallback: 'false',
+    help: 'Accepts that requests travel unencrypted between nodes, although the service is on an encrypted network.',
+    ...ROUTE,
+  },
+} as const satisfies Record<string, Setting>;
+
+const SWARM = { since: '0.4.0' } as const;
+
+export const INGRESS_SETTINGS = {
+  ingressNodes: {
+    label: 'shoal.ingress.nodes',
+    type: http.NODE_SELECTOR,
+    help: 'Only nodes with this label serve routes. Default: all nodes.',
+    ...SWARM,
+  },
+  httpPort: {
+    label: 'shoal.ingress.http-port',
+    type: http.PORT,
+    fallback: '80',
+    help: 'Ingress nodes take plain HTTP on this port.',
+    ...SWARM,
+  },
+  httpsPort: {
+    label: 'shoal.ingress.https-port',
+    type: http.PORT,
+    fallback: '443',
+    help: 'Ingress nodes take HTTPS on this port.',
+    ...SWARM,
+  },
+  trustedProxies: {
+    label: 'shoal.ingress.trusted-proxies',
+    type: http.SUBNETS,
+    help: 'The headers X-Forwarded-For, -Proto and -Host are believed only from these addresses.',
+    ...SWARM,
+  },
+  accessLog: {
+    label: 'shoal.ingress.access-log',
+    type: types.BOOLEAN,
+    fallback: 'true',
+    help: 'Ingress nodes keep a log of requests.',
+    ...SWARM,
+  },
+  acmeAcceptsTerms: {
+    label: 'shoal.acme.accept-terms',
+    type: types.BOOLEAN,
+    fallback: 'false',
+    help: "You accept the certificate authority's terms of service. Until then, nothing is sent to it.",
+    ...SWARM,
+  },
+  acmeEmail: {
+    label: 'shoal.acme.email',
+    type: http.EMAIL,
+    help: 'The certificate authority can reach you at this address.',
+    ...SWARM,
+  },
+  acmeDirectory: {
+    label: 'shoal.acme.directory',
+    type: http.HTTPS_URL,
+    help: "The directory of the certificate authority. Default: that of Let's Encrypt.",
+    ...SWARM,
+  },
+  acmeRootConfig: {
+    label: 'shoal.acme.root',
+    type: http.nameOfA('config'),
+    help: "This config has the root certificate of the directory's server, in PEM, if that is not a public one.",
+    ...SWARM,
+  },
+  acmeEabSecret: {
+    label: 'shoal.acme.eab',
+    type: http.nameOfA('secret'),
+    help: 'This secret has the key id and the key for external account binding.',
+    ...SWARM,
+  },
+  acmeDnsHook: {
+    label: 'shoal.acme.dns-hook',
+    type: http.nameOfA('service'),
+    help: 'A one-off task of this service sets and removes the DNS records that certificates for wildcards need.',
+    ...SWARM,
+  },
+  acmeNameServers: {
+    label: 'shoal.acme.nameservers',
+    type: http.NAME_SERVERS,
+    help: "The checks before an order ask these name servers. Default: those of the leader's machine.",
+    ...SWARM,
+  },
+} as const satisfies Record<string, Setting>;
+
+/** Returns the name of the route that a label belongs to, and the same label of the unnamed route. Undefined for others. */
+export function splitRouteLabel(
+  label: string,
+): { readonly route: string; readonly unnamed: string } | undefined {
+  if (!label.startsWith(ROUTE_PREFIX)) return undefined;
+  const rest = label.slice(ROUTE_PREFIX.length);
+  const dot = rest.lastIndexOf('.');
+  return dot <= 0
+    ? { route: '', unnamed: label }
+    : { route: rest.slice(0, dot), unnamed: ROUTE_PREFIX + rest.slice(dot + 1) };
+}
+
+/** Returns a label of the unnamed route as the route with this name has it. */
+export function routeLabel(route: string, unnamed: string): string {
+  return route === '' ? unnamed : `${ROUTE_PREFIX}${route}.${unnamed.slice(ROUTE_PREFIX.length)}`;
+}
