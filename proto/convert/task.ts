@@ -11,6 +11,7 @@ import {
   list,
   messageConverter,
   optional,
+  optionalList,
   optionalTextList,
   text,
   uint32,
@@ -44,6 +45,7 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   meshAddr: optional(text),
   ports: optional(portItems),
   startedAtMs: optional(uint64),
+  imagePorts: optional(optionalList(uint32)),
 });
 
 export const networkAttachments = list(

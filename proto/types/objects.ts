@@ -312,8 +312,10 @@ export interface TaskStatus {
   /** Time at which the task first ran, on its node's clock. Kept in all later statuses. */
   readonly startedAtMs?: number;
   readonly container?: { readonly id: string; readonly pid?: number; readonly exitCode?: number };
-  /** First of the 16 mesh addresses of the task's container, chosen by its node. Absent without published ports. */
+  /** First of the 16 mesh addresses of the task's container, chosen by its node. Absent if it has none. */
   readonly meshAddr?: string;
+  /** The TCP ports that the image exposes. Present once the task's node has prepared it for requests of HTTP routes. */
+  readonly imagePorts?: readonly number[];
   /** Ports published in host mode, as bound on the node. */
   readonly ports?: readonly PortConfig[];
 }

@@ -33,7 +33,7 @@ const ALL_PLACED: AllPlaced<
 > &
   AllPlaced<
     TaskStatus,
-    'state' | 'atMs' | 'message' | 'error' | 'startedAtMs' | 'container' | 'meshAddr' | 'ports'
+    'state' | 'atMs' | 'message' | 'error' | 'startedAtMs' | 'container' | 'meshAddr' | 'ports' | 'imagePorts'
   > &
   AllPlaced<NonNullable<TaskStatus['container']>, 'id' | 'pid' | 'exitCode'> &
   AllPlaced<NetworkAttachment, 'networkId' | 'addresses' | 'aliases'> = true;
@@ -55,6 +55,7 @@ const FLAGS = {
   released: 2048,
   /** `released` is present and false. */
   unreleased: 4096,
+  imagePorts: 8192,
 } as const;
 
 const CONTAINER_ID_BYTES = 32;
@@ -83,17 +84,19 @@ export function encodeBody(task: Task, strings: StringTable): Pick<ByteWriter, '
   if (task.startAfterMs !== undefined) writer.count(task.startAfterMs);
   if (task.leavingVersion !== undefined) writer.count(task.leavingVersion);
   writeNetworks(task.networks, strings);
+  if (status.imagePorts !== undefined) writeCounts(status.imagePorts);
   return writer;
 }
 
 function flagsOf({ status, attempt, startAfterMs, leavingVersion, released }: Task): number {
-  const { error, startedAtMs, container, meshAddr, ports } = status;
+  const { error, startedAtMs, container, meshAddr, ports, imagePorts } = status;
   return (
     (error === undefined ? 0 : FLAGS.error) +
     (startedAtMs === undefined ? 0 : FLAGS.startedAt) +
     (container === undefined ? 0 : containerFlags(container)) +
     (meshAddr === undefined ? 0 : FLAGS.meshAddr) +
     (ports === undefined ? 0 : FLAGS.ports) +
+    (imagePorts === undefined ? 0 : FLAGS.imagePorts) +
     (attempt === undefined ? 0 : FLAGS.attempt) +
     (startAfterMs === undefined ? 0 : FLAGS.startAfter) +
     (leavingVersion === undefined ? 0 : FLAGS.leavingVersion) +
@@ -148,6 +151,15 @@ function writeNetworks(networks: readonly NetworkAttachment[], strings: StringTa
   }
 }
 
+function writeCounts(counts: readonly number[]): void {
+  writer.count(counts.length);
+  for (const count of counts) writer.count(count);
+}
+
+function readCounts(): readonly number[] {
+  return Object.freeze(Array.from({ length: reader.count() }, () => reader.count()));
+}
+
 /** Writes the id of an interned string plus one, or 0 followed by the text. */
 function writeString(text: string, strings: StringTable): void {
   const number = strings.idOf(text);
@@ -187,6 +199,8 @@ export function decodeTask(head: TaskHead, bytes: Buffer, at: number, strings: S
   if (nodeId !== undefined) task.nodeId = nodeId;
   if (flags >= FLAGS.attempt) readRare(task, flags);
   task.networks = readNetworks(strings);
+  if (flags & FLAGS.imagePorts) status.imagePorts = readCounts();
+  Object.freeze(status);
   return Object.freeze(task);
 }
 
@@ -195,14 +209,14 @@ function readStatus(
   state: TaskStatus['state'],
   atMs: number,
   strings: StringTable,
-): TaskStatus {
+): Mutable<TaskStatus> {
   const status: Mutable<TaskStatus> = { state, atMs, message: readString(strings) };
   if (flags & FLAGS.error) status.error = reader.text();
   if (flags & FLAGS.startedAt) status.startedAtMs = atMs + reader.signed();
   if (flags & FLAGS.container) status.container = readContainer(flags);
   if (flags & FLAGS.meshAddr) status.meshAddr = reader.text();
   if (flags & FLAGS.ports) status.ports = readPorts();
-  return Object.freeze(status);
+  return status;
 }
 
 type Container = NonNullable<TaskStatus['container']>;

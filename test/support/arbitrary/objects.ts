@@ -146,6 +146,7 @@ export const anyTaskStatus = object<TaskStatus>(
     startedAtMs: count,
     container: object({ id: text }, { pid: uint32, exitCode: fc.integer() }),
     meshAddr: text,
+    imagePorts: shortList(uint32),
     ports: shortList(port),
   },
 );
