@@ -10,6 +10,7 @@ import {
 import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../store/view.ts';
 import type { DataPlaneRows, SharedTable } from './data-plane.ts';
+import { routePortsOf } from './ingress/task-routes.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
 import {
   assignedSecretOrConfig,
@@ -125,7 +126,7 @@ export function changedAssignments(
 function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | undefined {
   const task = view.tasks.get(id);
   return task?.nodeId === nodeId && isAssigned(task)
-    ? { ...assignedTask(task), ...drainOf(view, task) }
+    ? { ...assignedTask(task), ...drainOf(view, task), ...routePortsOf(view, task) }
     : undefined;
 }
 

@@ -4,6 +4,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { sameValue } from '../store/same.ts';
 import { type EventBatch, notifies, type RowEvent, type StoreEvent, type StoreView } from '../store/view.ts';
+import { mayChangeRoutePorts } from './ingress/task-routes.ts';
 import {
   attachedEndpoint,
   balancedAs,
@@ -155,14 +156,15 @@ function networkScopes(ids: Iterable<NetworkId>): NodeScope[] {
 }
 
 function serviceTouches(event: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
-  return [...drainTouches(event, view), ...balancingTouches(event, view)];
+  return [...ownTaskTouches(event, view), ...balancingTouches(event, view)];
 }
 
-/** If the service's drain time changed, resends its stopping tasks: the new time also applies to them. */
-function drainTouches({ id, row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
-  if (settingsOf(previous?.spec).drainMs === settingsOf(row?.spec).drainMs) return [];
-  const leaving = view.tasks.byService(id as ServiceId).filter(isAskedToStop);
-  return leaving.flatMap((task) =>
+/** Resends the tasks whose rows follow the service's current labels: all for its routes, stopping ones for its drain time. */
+function ownTaskTouches({ id, row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
+  const concernsAll = mayChangeRoutePorts(previous, row);
+  if (!concernsAll && settingsOf(previous?.spec).drainMs === settingsOf(row?.spec).drainMs) return [];
+  const tasks = view.tasks.byService(id as ServiceId).filter((task) => concernsAll || isAskedToStop(task));
+  return tasks.flatMap((task) =>
     ownScopes(undefined, task).map((scope) => ({ scope, topic: 'tasks', id: task.id }) as const),
   );
 }

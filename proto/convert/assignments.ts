@@ -28,6 +28,7 @@ import {
   memoized,
   messageConverter,
   optional,
+  optionalList,
   text,
   textMap,
   uint32,
@@ -56,6 +57,11 @@ const self = messageConverter<NodeSelf, wire.NodeSelf>('self', {
   ingress: optional(ingressSettings),
 });
 
+const routePort = messageConverter<RoutePort, wire.RouteTargetPort>('route port', {
+  route: text,
+  port: uint32,
+});
+
 const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', {
   id: id<TaskId>(),
   serviceId: id<ServiceId>(),
@@ -66,6 +72,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   networks: networkAttachments,
   leavingVersion: optional(uint64),
   drainMs: optional(uint32),
+  routePorts: optional(optionalList(routePort)),
   released: flag,
 });
 
@@ -112,7 +119,7 @@ const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {
 
 const routeTarget = messageConverter<RouteTarget, wire.RouteTarget>('route target', {
   address: text,
-  ports: list(messageConverter<RoutePort, wire.RouteTargetPort>('route port', { route: text, port: uint32 })),
+  ports: list(routePort),
   isCanary: flag,
 });
 

@@ -35,6 +35,8 @@ export interface AssignedTask {
   readonly leavingVersion?: number;
   /** How long the leaving task waits for open connections; absent for the agent's default. */
   readonly drainMs?: number;
+  /** The HTTP routes that send requests to the task; port 0 stands for the image's port. Absent without such routes. */
+  readonly routePorts?: readonly RoutePort[];
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
 }

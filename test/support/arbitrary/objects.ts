@@ -356,7 +356,11 @@ const assignedTask = object<AssignedTask>(
     networks: anyNetworkAttachments,
     released: flag,
   },
-  { leavingVersion: count, drainMs: uint32 },
+  {
+    leavingVersion: count,
+    drainMs: uint32,
+    routePorts: shortList(fc.record({ route: text, port: uint32 }, { noNullPrototype: true })),
+  },
 );
 
 const peer = object<NetworkPeer>(
