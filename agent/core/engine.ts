@@ -129,6 +129,8 @@ export interface TaskExtras {
   readonly attachments: readonly ClusterAttachment[];
   /** True if the task's service publishes ports through the routing mesh. */
   readonly mesh: boolean;
+  /** Id of the task's service, if that has HTTP routes. */
+  readonly routedService?: string;
   /** Generic resources of the node that are assigned exclusively to this task. */
   readonly resources?: readonly GenericResource[];
 }
@@ -161,6 +163,10 @@ export interface Containers {
   /** Resolves when the container becomes `unhealthy`; rejects when the signal aborts. */
   waitUntilUnhealthy(idOrName: string, signal: AbortSignal): Promise<void>;
   summary(idOrName: string): ContainerSummary;
+  /** Returns the TCP ports that the container's image exposes; see `imagePortsOf`. */
+  imagePorts(idOrName: string): Promise<readonly number[]>;
+  /** Gives a running container a mesh address for the HTTP routes of a service, if it has a network namespace of its own. */
+  admitRoutes(idOrName: string, serviceId: string): Promise<void>;
   /** Returns undefined if there is no container with this id, or if it has no process. */
   counters(id: string): ContainerCounters | undefined;
   /** Returns all containers with this label, and with this value if one is given. */

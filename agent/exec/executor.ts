@@ -4,6 +4,7 @@ import type {
   NetworkInfo,
   NetworkState,
   NodeSelf,
+  RoutePort,
 } from '#proto/types/assignments.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ConnectionCounts } from '#proto/types/load.ts';
@@ -21,7 +22,7 @@ export interface TaskContext {
 export type TaskKey = AssignedTask['id'];
 
 /** The part of a task's status that the executor provides: container, addresses, ports. */
-export type RunInfo = Pick<TaskStatus, 'container' | 'meshAddr' | 'ports' | 'error'>;
+export type RunInfo = Pick<TaskStatus, 'container' | 'meshAddr' | 'imagePorts' | 'ports' | 'error'>;
 
 export interface TaskExit {
   readonly code: number;
@@ -55,6 +56,16 @@ export interface TaskController {
   remove(signal: AbortSignal): Promise<void>;
   phase(): TaskPhase;
   info(): RunInfo;
+  /** Absent if the executor's tasks have no network. */
+  readonly routes?: TaskRoutes | undefined;
+}
+
+/** The HTTP routes of a task. They follow the labels of its service, so they can change while it runs. */
+export interface TaskRoutes {
+  /** Sets the routes for which `prepare`, `start` and `drain` check and wait, also during these calls. */
+  set(routes: readonly RoutePort[] | undefined): void;
+  /** Makes a running task with routes reachable for ingress nodes. Afterwards `info` has its address and its image's ports. */
+  admit(): Promise<void>;
 }
 
 /** The state of a task's process. */

@@ -147,6 +147,8 @@ class Application {
   }
 
   #failCommand({ namespace, cause, item, command }: Omit<Step, 'at' | 'creates'>, error: NetError): void {
+    // A policy rule that exists already is in the wanted state.
+    if (command.object.type === 'rule' && error.code === EXISTS) return;
     if (this.#isOnFailedDevice(namespace, item)) return;
     if (item.key.startsWith(LINK)) this.#failedDevices.add(deviceKey(namespace, item));
     const { object, verb } = command;
@@ -208,9 +210,7 @@ class Application {
     );
     for (const [i, change] of changes.entries()) {
       const error = errors[i];
-      // A policy rule that exists already is in the wanted state.
-      if (error === undefined || (change.command.object.type === 'rule' && error.code === EXISTS)) continue;
-      this.#failCommand(change, error);
+      if (error !== undefined) this.#failCommand(change, error);
     }
   }
 

@@ -1,7 +1,9 @@
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
+import { isMeshNodeAddress } from '#proto/types/mesh.ts';
 import type { PortConfig, PortProtocol } from '#proto/types/specs.ts';
 import {
+  bindingOf,
   type InboundConnections,
   inboundConnections,
   listeningPorts,
@@ -24,15 +26,16 @@ import type {
   Sandbox,
   SandboxRequest,
 } from './node-network.ts';
-import { type ChoiceFacts, chooseSandbox, withNetworkChange } from './plan/choose.ts';
+import { type ChoiceFacts, chooseSandbox, withNetworkChange, withRoutes } from './plan/choose.ts';
 import { conflictsWithSocket } from './plan/choose-ports.ts';
 import type { Directory } from './plan/directory.ts';
 import { checkBridge } from './plan/local.ts';
 import type { InstanceNames } from './plan/names.ts';
 import { meshAddressOf, RESOLVER_ADDRESS } from './plan/sandbox.ts';
-import type { AttachmentRecord, SandboxRecord } from './plan/sandbox-record.ts';
+import { type AttachmentRecord, isForRoutesOnly, type SandboxRecord } from './plan/sandbox-record.ts';
 import { flowsToContainer, type StaleFlows } from './plan/stale-flows.ts';
 import { NetworkReconciler, type ReconcilerModules } from './reconciler.ts';
+import { SlotHistory } from './slot-history.ts';
 import { ParentDevices } from './vlan.ts';
 import type { DesiredNetworkState } from './wanted.ts';
 
@@ -43,6 +46,7 @@ export interface LinuxNodeNetworkOpts {
   readonly dynamicPorts: readonly [number, number];
   /** `off` disables the packet filter for bridged frames; `leave` keeps the setting for other programs that need it. */
   readonly bridgeNetfilter: 'off' | 'leave';
+  readonly slotsFile?: string | undefined;
 }
 
 export interface LinuxNodeNetworkModules extends Omit<ReconcilerModules, 'flows'> {
@@ -58,9 +62,9 @@ export class LinuxNodeNetwork implements NodeNetwork {
   readonly #reconciler: NetworkReconciler;
   readonly #flows: FlowRemover;
   readonly #parents: ParentDevices;
+  readonly #slots: SlotHistory;
   #resolver: Resolver | undefined;
   #firewalls: FirewallWatch | undefined;
-  #lastSlot = 0;
   #lastPort = 0;
 
   constructor(opts: LinuxNodeNetworkOpts, modules: LinuxNodeNetworkModules) {
@@ -70,6 +74,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     this.#flows = new FlowRemover(opts, modules);
     this.#reconciler = new NetworkReconciler(opts, { ...modules, flows: this.#flows });
     this.#parents = new ParentDevices({ mark: opts.names.table }, modules.machine);
+    this.#slots = new SlotHistory(opts, modules);
   }
 
   /** The names that the resolver answers for: after a restart those of the saved state, until recover() is done. */
@@ -155,7 +160,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
 
   async openSandbox(request: SandboxRequest): Promise<Sandbox> {
     const record = chooseSandbox(request, this.#choiceFacts());
-    this.#lastSlot = record.slot ?? this.#lastSlot;
+    this.#slots.noteAssigned(record);
     this.#lastPort = lastDynamic(request.ports, record.ports) ?? this.#lastPort;
     using _offered = this.#offered(request);
     try {
@@ -177,6 +182,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     const record = this.#wanted.sandboxes.get(containerId);
     if (record === undefined) return;
     this.#wanted.removeSandbox(containerId);
+    this.#slots.noteUsed(record);
     await this.#reconciler.applyUntilDone((failure) => failure.causes.length === 0);
     // The next container may get this address, and must not receive packets that clients still send to this one.
     if (record.ports.some((port) => port.protocol === 'udp'))
@@ -185,8 +191,17 @@ export class LinuxNodeNetwork implements NodeNetwork {
 
   async attach(containerId: string, attachment: AttachmentRequest): Promise<Sandbox> {
     const before = this.#sandbox(containerId);
-    const record = withNetworkChange(before, { add: attachment }, this.#choiceFacts());
-    this.#lastSlot = record.slot ?? this.#lastSlot;
+    return await this.#extend(before, withNetworkChange(before, { add: attachment }, this.#choiceFacts()));
+  }
+
+  async admitRoutes(containerId: string, serviceId: string): Promise<Sandbox> {
+    const before = this.#sandbox(containerId);
+    return await this.#extend(before, withRoutes(before, serviceId, this.#choiceFacts()));
+  }
+
+  /** Changes the sandbox of a running container. After a failure it is as before. */
+  async #extend(before: SandboxRecord, record: SandboxRecord): Promise<Sandbox> {
+    this.#slots.noteAssigned(record);
     try {
       await this.#applySandbox(record);
     } catch (error) {
@@ -211,6 +226,30 @@ export class LinuxNodeNetwork implements NodeNetwork {
     const of = (protocol: PortProtocol): Set<number> =>
       new Set(ports.filter((port) => port.protocol === protocol).map((port) => port.targetPort));
     return inboundConnections(pid, { tcp: of('tcp'), sctp: of('sctp') });
+  }
+
+  routeConnections(containerId: string, pid: number, ports: readonly number[]): InboundConnections {
+    const pool = this.#wanted.sandboxes.has(containerId) ? this.#wanted.cluster?.self.meshPool : undefined;
+    const isNode = (address: string): boolean => pool === undefined || isMeshNodeAddress(pool, address);
+    return inboundConnections(pid, { tcp: new Set(ports), sctp: new Set() }, isNode);
+  }
+
+  whyUnreachable(containerId: string, pid: number, ports: readonly number[]): string | undefined {
+    const sockets = openSockets(pid, 'tcp');
+    // In the host's network, requests go to the node's address; otherwise to an address that the program does not know.
+    const reached = this.#wanted.sandboxes.has(containerId) ? ['all'] : ['all', 'one'];
+    for (const port of ports) {
+      const bindings = sockets.filter((one) => one.port === port).map(({ address }) => bindingOf(address));
+      if (bindings.length === 0) return `nothing listens on port ${port}/tcp`;
+      if (bindings.some((binding) => reached.includes(binding))) continue;
+      const where = bindings.includes('one') ? 'one address' : 'localhost';
+      return `port ${port}/tcp is open only at ${where}: let the program listen on 0.0.0.0`;
+    }
+    return undefined;
+  }
+
+  async openIngressPorts(ports: readonly number[]): Promise<void> {
+    if (this.#wanted.setOpenIngressPorts(ports)) await this.#reconciler.applyUntilDone(() => false);
   }
 
   listens(pid: number, ports: readonly PortConfig[]): boolean {
@@ -243,6 +282,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     await this.#reconciler[Symbol.asyncDispose]();
     await this.#flows.idle();
     await this.#wanted.compact();
+    await this.#slots[Symbol.asyncDispose]();
     await this.#modules.encryption?.[Symbol.asyncDispose]();
     await this.#modules.proxy?.[Symbol.asyncDispose]();
     await this.#modules.machine[Symbol.asyncDispose]();
@@ -290,7 +330,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
         return machine.addresses6();
       },
       dynamicPorts: this.#opts.dynamicPorts,
-      lastSlot: this.#lastSlot,
+      ...this.#slots.facts,
       lastPort: this.#lastPort,
     };
   }
@@ -315,7 +355,9 @@ export class LinuxNodeNetwork implements NodeNetwork {
       attachments: record.attachments.toSorted((a, b) => a.number - b.number).map(infoOf),
       ports: record.ports,
       ...(meshAddr === undefined ? {} : { meshAddr }),
-      ...(named || meshAddr !== undefined
+      ...(record.routedService && meshAddr && { routedService: record.routedService }),
+      ...(isForRoutesOnly(record) && { isForRoutesOnly: true }),
+      ...(named || (meshAddr !== undefined && !isForRoutesOnly(record))
         ? { nameserver: RESOLVER_ADDRESS }
         : bridged
           ? { forwarder: RESOLVER_ADDRESS }

@@ -108,6 +108,8 @@ export interface SandboxRequest {
   readonly ports: readonly PortBinding[];
   /** The container needs mesh addresses, because its service publishes ports through the mesh. */
   readonly mesh: boolean;
+  /** Id of the container's service, if that has HTTP routes. The container then needs mesh addresses, too. */
+  readonly routedService?: string;
   /** Nameservers of the container; by default those of the node. */
   readonly dns?: readonly string[];
   /** Whether the container's DNS options set `ndots`. If absent, the node's options apply. */
@@ -137,6 +139,10 @@ export interface Sandbox {
   readonly ports: readonly PortBinding[];
   /** The first of the container's 16 mesh addresses. */
   readonly meshAddr?: string;
+  /** The service whose HTTP routes may reach the container at its mesh addresses. */
+  readonly routedService?: string;
+  /** The mesh addresses serve nothing but these routes. */
+  readonly isForRoutesOnly?: true;
   /** Nameserver for the container's resolv.conf; if absent, the container gets the node's file. */
   readonly nameserver?: string;
   /**
@@ -178,6 +184,14 @@ export interface NodeNetwork extends AsyncDisposable {
   /** Connects a running container to another network (`docker network connect`). Returns the changed sandbox. */
   attach(containerId: string, attachment: AttachmentRequest): Promise<Sandbox>;
   detach(containerId: string, networkId: string): Promise<Sandbox>;
+  /** Gives a running container mesh addresses for the HTTP routes of a service. Its connections and its way out stay. */
+  admitRoutes(containerId: string, serviceId: string): Promise<Sandbox>;
+  /** Returns why ingress nodes cannot connect to these TCP ports of a container; undefined if they can. */
+  whyUnreachable(containerId: string, pid: number, ports: readonly number[]): string | undefined;
+  /** Counts the connections of ingress nodes to these TCP ports; in the host's network, those of all clients. */
+  routeConnections(containerId: string, pid: number, ports: readonly number[]): InboundConnections;
+  /** Lets clients pass the machine's other firewalls to the ports on which HAProxy listens, and closes earlier such ports. */
+  openIngressPorts(ports: readonly number[]): Promise<void>;
   /** Counts the established inbound connections on these ports; if `ports` is empty, on all listening ports. */
   inboundConnections(containerId: string, pid: number, ports: readonly PortConfig[]): InboundConnections;
   /** Returns the tasks of a service that this node knows, with their open connections. */

@@ -32,6 +32,8 @@ export interface NodeNetworkOpts {
   readonly instance: string;
   /** Directory for state that is valid until the machine restarts. Namespaces are files in its subdirectory `netns`. */
   readonly execRoot: string;
+  /** File that stores which services have used the mesh addresses; without it, a new daemon does not know them. */
+  readonly slotsFile?: string;
   /** Remove all networks when the daemon ends. By default containers keep their network while the daemon restarts. */
   readonly teardown?: boolean;
   /**
@@ -78,6 +80,7 @@ export async function openNodeNetwork(
       netnsDir: netnsDir(opts),
       dynamicPorts: dynamicPorts(),
       bridgeNetfilter: opts.bridgeNetfilter ?? 'off',
+      slotsFile: opts.slotsFile,
     },
     {
       ...modules,

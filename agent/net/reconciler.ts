@@ -20,6 +20,7 @@ import { Directory, directoryOf } from './plan/directory.ts';
 import { NODE_NAMESPACE } from './plan/fragment.ts';
 import { bridgeDevice, hasIpv6 } from './plan/local.ts';
 import { type Plan, type PlanInput, publishesPorts } from './plan/plan.ts';
+import { ingressPortProblem } from './plan/published/ingress.ts';
 import { isAddressReused, staleFlows } from './plan/stale-flows.ts';
 import { TaskAddresses } from './plan/state/task-addresses.ts';
 import type { PortProxy } from './proxy/port-proxy.ts';
@@ -190,6 +191,9 @@ export class NetworkReconciler implements AsyncDisposable {
       if (problem === undefined) conditions.clear(ConditionKind.DataPlaneNotApplied, subject);
       else conditions.set(ConditionKind.DataPlaneNotApplied, problem, subject);
     }
+    const taken = ingressPortProblem(wanted.cluster, wanted.sandboxes.values());
+    if (taken === undefined) conditions.clear(ConditionKind.IngressPortTaken);
+    else conditions.set(ConditionKind.IngressPortTaken, taken);
   }
 
   #addressProblem(): string | undefined {

@@ -12,8 +12,10 @@ export interface RecordedNetworkState {
   readonly dataPathAddr?: string;
   readonly locals: readonly LocalNetwork[];
   readonly sandboxes: readonly SandboxRecord[];
+  readonly openIngressPorts: readonly number[];
 }
 
+const INGRESS_PORTS = 'ingress-ports.json';
 const LOCALS = 'locals.json';
 const OWNER = 'owner.json';
 const SANDBOXES = 'sandboxes';
@@ -40,6 +42,7 @@ export class NetworkRecords {
       ...(cluster === undefined ? {} : { cluster: cluster.state }),
       ...(cluster?.dataPathAddr ? { dataPathAddr: cluster.dataPathAddr } : {}),
       locals: readJson<LocalNetwork[]>(join(this.#directory, LOCALS)) ?? [],
+      openIngressPorts: readJson<number[]>(join(this.#directory, INGRESS_PORTS)) ?? [],
       sandboxes: files.flatMap((file) => readJson<SandboxRecord>(join(sandboxes, file)) ?? []),
     };
   }
@@ -65,6 +68,10 @@ export class NetworkRecords {
 
   saveLocals(locals: readonly LocalNetwork[]): void {
     this.#write(LOCALS, JSON.stringify(locals));
+  }
+
+  saveOpenIngressPorts(ports: readonly number[]): void {
+    this.#write(INGRESS_PORTS, JSON.stringify(ports));
   }
 
   saveSandbox(record: SandboxRecord): void {

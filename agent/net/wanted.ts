@@ -5,6 +5,7 @@ import type { LocalNetwork, Sandbox } from './node-network.ts';
 import type { NodeFacts } from './plan/context.ts';
 import { isDeviceName } from './plan/names.ts';
 import type { PlanInput } from './plan/plan.ts';
+import { ingressPortsOf } from './plan/published/ingress.ts';
 import { type SandboxRecord, sandboxRecordOf } from './plan/sandbox-record.ts';
 import type { NetworkRecords } from './records.ts';
 
@@ -17,6 +18,7 @@ export class DesiredNetworkState {
   /** Source address of VXLAN packets when the cluster state was last saved. */
   #dataPathAddr: string | undefined;
   #saved: NetworkState | undefined;
+  #openIngressPorts: readonly number[];
 
   constructor(records: NetworkRecords) {
     this.#records = records;
@@ -24,6 +26,7 @@ export class DesiredNetworkState {
     this.cluster = recorded.cluster;
     this.#saved = recorded.cluster;
     this.#dataPathAddr = recorded.dataPathAddr;
+    this.#openIngressPorts = recorded.openIngressPorts;
     this.#locals = new Map(recorded.locals.map((network) => [network.id, network]));
     for (const sandbox of recorded.sandboxes) this.sandboxes.set(sandbox.containerId, sandbox);
   }
@@ -39,8 +42,9 @@ export class DesiredNetworkState {
 
   /** Returns a snapshot of the wanted state. */
   input(facts: NodeFacts): PlanInput {
+    const reserved = ingressPortsOf(this.cluster);
     return {
-      facts,
+      facts: { ...facts, openIngressPorts: this.#openIngressPorts.filter((port) => reserved.includes(port)) },
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
       sandboxes: new Map(this.sandboxes),
       locals: new Map(this.#locals),
@@ -76,6 +80,14 @@ export class DesiredNetworkState {
   /** Makes the records readable for older releases. Call it before the daemon ends. */
   async compact(): Promise<void> {
     await this.#records.compact();
+  }
+
+  /** Returns whether the ports have changed. */
+  setOpenIngressPorts(ports: readonly number[]): boolean {
+    if (ports.join() === this.#openIngressPorts.join()) return false;
+    this.#records.saveOpenIngressPorts(ports);
+    this.#openIngressPorts = ports;
+    return true;
   }
 
   saveSandbox(record: SandboxRecord): void {

@@ -51,6 +51,23 @@ export function waitingStatus({ error: _, ...status }: TaskStatus, reason: strin
   return reason === undefined ? status : { ...status, error: reason };
 }
 
+/** Returns the status of a running task with what changes when its service gets HTTP routes; `status` itself if nothing does. */
+export function routedStatus(
+  status: TaskStatus,
+  { meshAddr, imagePorts, error }: Pick<TaskStatus, 'meshAddr' | 'imagePorts' | 'error'>,
+): TaskStatus {
+  const next = {
+    ...waitingStatus(status, error),
+    ...(meshAddr && { meshAddr }),
+    ...(imagePorts && { imagePorts }),
+  };
+  const isSame =
+    next.error === status.error &&
+    next.meshAddr === status.meshAddr &&
+    next.imagePorts?.join() === status.imagePorts?.join();
+  return isSame ? status : next;
+}
+
 /** Returns the error for an ended process, with Docker Swarm's text: `task: non-zero exit (1)`. */
 export function exitError(code: number, reason: string | undefined): string | undefined {
   if (code === 0) return reason;

@@ -6,10 +6,11 @@ import type { AssignedTask } from '#proto/types/assignments.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { type TaskController, type TaskExit, TemporaryError } from '../exec/executor.ts';
-import { exitError, failedStatus, statusInState, waitingStatus } from '../task/status.ts';
+import { exitError, failedStatus, routedStatus, statusInState, waitingStatus } from '../task/status.ts';
 import { nextStep, type Step, type TaskAction } from '../task/step.ts';
 
 const TEMPORARY_RETRY_MS = 1_000;
+const ADMIT_RETRY_MS = 5_000;
 /**
  * After this many temporary failures in a row the task fails, so that the managers can react and a service update does not
  * wait forever.
@@ -46,7 +47,7 @@ export class TaskManager implements AsyncDisposable {
     this.#task = task;
     this.#status = status;
     this.#originMs = monotonicOriginMs(modules.clock);
-    this.#noteLeaving();
+    this.#noteTask();
   }
 
   start(): void {
@@ -60,7 +61,7 @@ export class TaskManager implements AsyncDisposable {
   /** Applies a changed assignment of this task. */
   update(task: AssignedTask): void {
     this.#task = task;
-    this.#noteLeaving();
+    this.#noteTask();
     this.#changed.resolve();
     this.#changed = Promise.withResolvers();
   }
@@ -78,7 +79,8 @@ export class TaskManager implements AsyncDisposable {
     await this.#modules.controller.remove(signal);
   }
 
-  #noteLeaving(): void {
+  #noteTask(): void {
+    this.#modules.controller.routes?.set(this.#task.routePorts);
     if (this.#task.desired >= TaskState.Shutdown) this.#leavingSinceMs ??= this.#modules.clock.monotonicMs();
   }
 
@@ -118,6 +120,7 @@ export class TaskManager implements AsyncDisposable {
     const overtaken = new AbortController();
     const signal = AbortSignal.any([this.#closing.signal, overtaken.signal]);
     const watching = this.#watchOvertaken(action, overtaken);
+    const following = action === 'wait' ? this.#followRoutes(signal) : undefined;
     try {
       const status = await this.#call(action, to, signal);
       if (!this.#closing.signal.aborted) this.#move(status);
@@ -126,6 +129,7 @@ export class TaskManager implements AsyncDisposable {
     } finally {
       overtaken.abort();
       await watching;
+      if (following !== undefined) await following;
     }
   }
 
@@ -142,9 +146,38 @@ export class TaskManager implements AsyncDisposable {
     }
   }
 
+  /** Keeps a running task reachable for the HTTP routes that its service gets, until the signal aborts. */
+  async #followRoutes(signal: AbortSignal): Promise<void> {
+    const ended = onceAborted(signal);
+    while (!signal.aborted) {
+      const changed = this.#changed.promise;
+      const hasEverHadRoutes = this.#task.routePorts !== undefined || this.#status.imagePorts !== undefined;
+      const isDone = !hasEverHadRoutes || (await this.#admitRoutes());
+      const retry = isDone ? [] : [this.#modules.clock.sleep(ADMIT_RETRY_MS, signal).catch(() => undefined)];
+      await Promise.race([changed, ended, ...retry]);
+    }
+  }
+
+  /** Reports the task's address, or why routes cannot reach it. Returns false after a failure; the task keeps running. */
+  async #admitRoutes(): Promise<boolean> {
+    const { controller, saved } = this.#modules;
+    const failure = await controller.routes?.admit().then(
+      () => undefined,
+      (error: unknown) => ({ error: `WARNING: HTTP routes cannot reach the task: ${messageOf(error)}` }),
+    );
+    if (this.#status.state !== TaskState.Running || controller.phase() !== 'running') return true;
+    const status = routedStatus(this.#status, { ...controller.info(), ...failure });
+    if (status !== this.#status) {
+      this.#status = status;
+      saved(status);
+    }
+    return failure === undefined;
+  }
+
   async #call(action: TaskAction, to: TaskState, signal: AbortSignal): Promise<TaskStatus> {
     const { controller, clock } = this.#modules;
-    if (action === 'wait') return this.#ended(this.#status, await controller.wait(signal));
+    if (action === 'wait')
+      return await controller.wait(signal).then((exit) => this.#ended(this.#status, exit));
     if (action === 'prepare') await controller.prepare(signal, this.#explain);
     if (action === 'start') return await this.#start(to, signal);
     if (action === 'leave') await controller.drain(signal, () => this.#task.drainMs);

@@ -54,6 +54,7 @@ export class VolumeGate {
       remove: (signal) => controller.remove(signal).then(() => void this.#tasks.delete(task.id)),
       phase: () => controller.phase(),
       info: () => controller.info(),
+      routes: controller.routes,
     };
   }
 

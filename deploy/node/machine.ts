@@ -81,7 +81,7 @@ export async function openContainerCore(
   const conditions = new Conditions({ log });
   const network = stack.use(
     await openNodeNetwork(
-      { instance, execRoot: opts.execRoot },
+      { instance, execRoot: opts.execRoot, slotsFile: join(opts.dataRoot, 'mesh-slots.json') },
       { ...modules, ...{ conditions }, log: log.child('network'), socketStore: serviceSocketStore(log) },
     ),
   );

@@ -6,6 +6,7 @@ export const ConditionKind = {
   DiskFull: 'DiskFull',
   DiskReadOnly: 'DiskReadOnly',
   DataPlaneNotApplied: 'DataPlaneNotApplied',
+  IngressPortTaken: 'IngressPortTaken',
   ClockOff: 'ClockOff',
   FileDamaged: 'FileDamaged',
   ShuttingDown: 'ShuttingDown',

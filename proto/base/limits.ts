@@ -107,6 +107,10 @@ export const LIMITS = {
    * program on a busy machine.
    */
   listenBusyWaitMsMax: 60_000,
+  /** How long a starting task may take to listen on the ports of its HTTP routes before it fails. */
+  routeListenWaitMsMax: 300_000,
+  /** How long a leaving task waits for the requests of HTTP routes, unless its service sets a drain time. */
+  routeDrainMs: 30_000,
   /** Events kept for `GET /events?since` (Docker keeps 256). */
   eventsKept: 256,
   /** Smaller changes of a clock, or differences between the managers' clocks, are not compensated. */

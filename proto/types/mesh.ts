@@ -2,7 +2,7 @@
  * Mesh addresses, through which published ports reach a task on another node. Managers assign a small index to each
  * node; every node derives the addresses from it.
  */
-import { addressNumber, formatAddress, macOf, subnetOf } from '../base/ip.ts';
+import { addressNumber, containsAddress, formatAddress, macOf, parseAddress, subnetOf } from '../base/ip.ts';
 
 /** Each node has 2^12 mesh addresses: 16 for itself, and 16 for each of up to 255 containers. */
 const NODE_BITS = 12;
@@ -27,6 +27,12 @@ export function meshSubnet(pool: string, index: number): string {
 /** Returns the mesh address of the node itself. */
 export function meshNodeAddress(pool: string, index: number): string {
   return formatAddress(meshBase(pool, index) + 1);
+}
+
+/** Whether an IPv4 address is the mesh address of some node itself. */
+export function isMeshNodeAddress(pool: string, address: string): boolean {
+  const number = parseAddress(address);
+  return number !== undefined && number % 2 ** NODE_BITS === 1 && containsAddress(subnetOf(pool), number);
 }
 
 /** Returns the first of the 16 addresses of the container in `slot` (1 to MESH_SLOTS_MAX). */

@@ -1,4 +1,5 @@
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { imagePortsOf } from '#proto/types/ingress/task-target.ts';
 import type { CoreModules } from '../core-modules.ts';
 import type {
   ContainerCounters,
@@ -311,6 +312,20 @@ export class ContainerEngine implements Containers {
 
   summary(idOrName: string): ContainerSummary {
     return this.find(idOrName).summary();
+  }
+
+  async imagePorts(idOrName: string): Promise<readonly number[]> {
+    const { config } = await this.#core.images.resolve(this.find(idOrName).spec.imageId);
+    return imagePortsOf(config.ExposedPorts);
+  }
+
+  async admitRoutes(idOrName: string, serviceId: string): Promise<void> {
+    const container = this.find(idOrName);
+    await container.lock.run(async () => {
+      const { sandbox } = container.run;
+      if (!container.hasProcess || sandbox === undefined || sandbox.routedService === serviceId) return;
+      container.updateRun({ sandbox: await this.#core.net.admitRoutes(container.id, serviceId) });
+    });
   }
 
   counters(id: string): ContainerCounters | undefined {

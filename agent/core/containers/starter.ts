@@ -340,6 +340,7 @@ function sandboxRequest(
     ],
     ports: publishedPorts(config, hostConfig),
     mesh: extras?.mesh ?? false,
+    ...(extras?.routedService && { routedService: extras.routedService }),
     ...(dns?.length ? { dns } : {}),
     ...(dnsOptions?.length ? { setsNdots: setsNdots(dnsOptions) } : {}),
     ...(requestedCapabilities(hostConfig).includes('CAP_NET_ADMIN') ? {} : { fixedNetwork: true }),

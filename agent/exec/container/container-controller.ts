@@ -16,6 +16,7 @@ import {
   type TaskPhase,
   TemporaryError,
 } from '../executor.ts';
+import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
 import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import type { PortWaits } from './port-waits.ts';
@@ -30,7 +31,8 @@ export interface ContainerControllerModules {
   readonly clock: Clock;
   readonly containers: Containers;
   readonly images: Images;
-  readonly network: Pick<NodeNetwork, 'inboundConnections' | 'forgetFlows'>;
+  readonly network: Pick<NodeNetwork, 'inboundConnections' | 'forgetFlows'> &
+    ContainerRoutesModules['network'];
   readonly instances: Pick<NodeInstances, 'createOn' | 'removeUnused'>;
   readonly portWaits: Pick<PortWaits, 'listening'>;
   readonly files: Pick<TaskFiles, 'of' | 'variablesOf'>;
@@ -42,12 +44,14 @@ export interface ContainerControllerModules {
  * daemon.
  */
 export class ContainerController implements TaskController {
+  readonly routes: ContainerRoutes;
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
 
   constructor(context: TaskContext, modules: ContainerControllerModules) {
     this.#context = context;
     this.#modules = modules;
+    this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
   }
 
   async prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void> {
@@ -65,9 +69,21 @@ export class ContainerController implements TaskController {
         resources,
         devices: resources.flatMap((each) => ('named' in each && isDevice(each.named) ? [each.named] : [])),
       });
-      const create = (): Promise<unknown> => containers.create(name, request, extras);
+      const routed = this.routes.hasRoutes && { routedService: this.#context.task.serviceId };
+      const create = (): Promise<unknown> => containers.create(name, request, { ...extras, ...routed });
       await (this.#needsInstances() ? instances.createOn(this.#context.networks, create) : create());
     });
+    if (this.routes.hasRoutes) await this.#checkRoutes(signal);
+  }
+
+  async #checkRoutes(signal: AbortSignal): Promise<void> {
+    try {
+      await this.routes.check(this.#mustHave().id);
+    } catch (error) {
+      // The container will never start, so another task may claim its generic resources.
+      await this.remove(signal);
+      throw error;
+    }
   }
 
   async start(signal: AbortSignal, explain?: (reason: string) => void): Promise<string | undefined> {
@@ -81,6 +97,14 @@ export class ContainerController implements TaskController {
     const { task, revision } = this.#context;
     const wait = { taskId: task.id, containerId: id, revision, explain: explain ?? (() => undefined) };
     const reason = await portWaits.listening(wait, signal);
+    const unreachable = await this.routes.listening(wait.explain, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      return `HTTP routes cannot reach the task: ${messageOf(error)}`;
+    });
+    if (unreachable !== undefined) {
+      await this.shutdown(signal);
+      throw new Error(unreachable);
+    }
     const { Running, ExitCode } = containers.summary(id).state;
     if (!Running && ExitCode !== 0) throw failure(await this.#exit(id, signal));
     return reason;
@@ -133,6 +157,18 @@ export class ContainerController implements TaskController {
   async drain(signal: AbortSignal, drainMs: () => number | undefined = () => undefined): Promise<void> {
     const container = this.#container();
     if (container === undefined || !container.state.Running) return;
+    await Promise.all([
+      this.routes.drained(container, drainMs, signal),
+      this.#drainBalanced(container, drainMs, signal),
+    ]);
+  }
+
+  /** Waits for the clients of published ports and virtual IPs. */
+  async #drainBalanced(
+    container: ContainerSummary,
+    drainMs: () => number | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
     if (this.#ports().length === 0 && (drainMs() === undefined || !this.#isOnOverlay())) return;
     await this.#connectionsGone(container, drainMs, signal);
     await this.#modules.network.forgetFlows(container.id, 'udp');
@@ -187,7 +223,9 @@ export class ContainerController implements TaskController {
   info(): RunInfo {
     const container = this.#container();
     if (container === undefined) return {};
-    const { state, meshAddr, limitWarnings } = container;
+    const { state, meshAddr, limitWarnings = [] } = container;
+    const { imagePorts, error: routeProblem } = this.routes.info();
+    const warnings = [...limitWarnings, ...(routeProblem === undefined ? [] : [routeProblem])];
     // A container whose start failed is still in state `created`, but has an exit code that explains the failure.
     const ran = state.Status !== 'created' || state.ExitCode !== 0;
     return {
@@ -197,9 +235,10 @@ export class ContainerController implements TaskController {
         ...(ran && !state.Running ? { exitCode: state.ExitCode } : {}),
       },
       ...(meshAddr === undefined ? {} : { meshAddr }),
+      ...(imagePorts && { imagePorts }),
       ...this.#hostPorts(container),
       // Warnings go into `error`, because Docker's client shows only the state and the error of a task.
-      ...(state.Running && limitWarnings && { error: `WARNING: ${limitWarnings.join(' ')}` }),
+      ...(state.Running && warnings.length > 0 && { error: `WARNING: ${warnings.join(' ')}` }),
     };
   }
 

@@ -9,7 +9,7 @@ import { TASK_LABEL } from './spec.ts';
 
 const POLL_MS = 20;
 /** After this time without a listener on every port, the task's status names the missing ports. */
-const EXPLAIN_MS = 1_000;
+export const EXPLAIN_MS = 1_000;
 /** How long to wait for the remaining ports once one is open: programs open their ports together. */
 const OTHER_PORTS_MS = 3_000;
 /** Limit on the remembered revisions whose containers never listened on their ports. */

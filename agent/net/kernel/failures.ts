@@ -10,13 +10,13 @@ type Wanted = Pick<PlanInput, 'sandboxes' | 'locals'> & {
 
 /** Returns the causes (keys) of all plan fragments that a container's network depends on. */
 export function causesNeededBy(record: SandboxRecord, locals: Wanted['locals']): string[] {
-  const { containerId, attachments, slot, mesh } = record;
+  const { containerId, attachments, slot, mesh, routedService } = record;
   const isBridged = attachments.some(({ networkId }) => locals.get(networkId)?.driver === 'bridge');
   return [
     `sandbox:${containerId}`,
     ...attachments.flatMap(({ networkId }) => [`network:${networkId}`, `local:${networkId}`]),
     ...(isBridged || slot !== undefined ? ['node'] : []),
-    ...(mesh ? ['mesh'] : []),
+    ...(mesh || routedService !== undefined ? ['mesh'] : []),
   ];
 }
 

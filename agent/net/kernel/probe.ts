@@ -1,7 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { NEW_NAMESPACE, runNftScript } from '../../core/linux/net/net-program.ts';
-import { type PlanContext, planContextOf } from '../plan/context.ts';
+import { type MeshContext, type PlanContext, planContextOf } from '../plan/context.ts';
 import { instanceNames } from '../plan/names.ts';
 import { nodeTables } from '../plan/node.ts';
 import { type FeatureName, KERNEL_FEATURES, type KernelFeature } from '../plan/state/kernel-features.ts';
@@ -51,12 +51,17 @@ const SAMPLE_CHAINS: readonly Chain[] = [
   { name: 'by_client', to: { addresses: TASKS, byClient: true } },
 ];
 
+const SAMPLE_MESH: MeshContext = {
+  ...{ nodeId: '', index: 1, pool: '198.18.0.0/15', address: '198.18.16.1', port: 4_789 },
+  ...{ mac: '', local: '', source: '', mtu: 0 },
+};
+
 /** Returns the tables of a node that publishes services for IPv4 and IPv6. */
 function sampleTables(lacks: readonly FeatureName[]): string {
   const names = instanceNames('');
   const facts = { names, netnsDir: '', ownNetns: '', resolverPort: 0, addresses: [], lanMtu: 0, lacks };
   const alone = planContextOf({ ...facts, translates: !lacks.includes('ipv6') }, undefined, []);
-  const context: PlanContext = { ...alone, apart: { ipv4: true, ipv6: true } };
+  const context: PlanContext = { ...alone, mesh: SAMPLE_MESH, apart: { ipv4: true, ipv6: true } };
   const { base, base6 } = nodeTables(context);
   return replaceTable(names.table, base, { chains: SAMPLE_CHAINS, elements: [] }, base6);
 }

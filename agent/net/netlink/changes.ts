@@ -164,7 +164,7 @@ function neighbourChange(body: Buffer, isGone: boolean, nameOf: DeviceName): Cha
   return asChange(neighbour(device, ipText(ip), mac), isGone || !isPermanent);
 }
 
-const FRA = { GOTO: 4, PRIORITY: 6, FWMARK: 10, TABLE: 15, FWMASK: 16 } as const;
+const FRA = { SRC: 2, GOTO: 4, PRIORITY: 6, FWMARK: 10, TABLE: 15, FWMASK: 16 } as const;
 const ACTION = { LOOKUP: 1, GOTO: 2, NOP: 3 } as const;
 const FIB_RULE_INVERT = 2;
 const WHOLE_MARK = 0xffffffff;
@@ -191,7 +191,14 @@ function ruleIn(body: Buffer): Item | undefined {
   if (body[7] === ACTION.GOTO)
     return policyRule({ priority, ...mark, action: { kind: 'goto', priority: number(FRA.GOTO) ?? 0 } });
   if (body[7] !== ACTION.LOOKUP) return undefined;
-  return policyRule({ priority, ...mark, action: { kind: 'lookup', table: number(FRA.TABLE) ?? 0 } });
+  const source = found.get(FRA.SRC);
+  const from = source && { from: `${ipText(source)}/${body[2]}` };
+  return policyRule({
+    priority,
+    ...from,
+    ...mark,
+    action: { kind: 'lookup', table: number(FRA.TABLE) ?? 0 },
+  });
 }
 
 function ipText(bytes: Buffer): string {

@@ -54,20 +54,22 @@ function smallTable(table: number): number {
   return table < 256 ? table : 0;
 }
 
-const FRA = { GOTO: 4, PRIORITY: 6, FWMARK: 10, TABLE: 15, FWMASK: 16 } as const;
+const FRA = { SRC: 2, GOTO: 4, PRIORITY: 6, FWMARK: 10, TABLE: 15, FWMASK: 16 } as const;
 const ACTIONS = { lookup: 1, goto: 2, nop: 3 } as const;
 const FIB_RULE_INVERT = 2;
 
 export function ruleRequest(verb: NetworkCommand['verb'], rule: PolicyRule): NetlinkRequest {
-  const { priority, mark, action } = rule;
+  const { priority, from, mark, action } = rule;
+  const [source, sourceBits = 0] = from?.split('/') ?? [];
   const table = action.kind === 'lookup' ? action.table : 0;
   // struct fib_rule_hdr: family, prefix lengths, TOS, table, 2 reserved bytes, action, flags (4 bytes).
   const body = Buffer.concat([
-    Buffer.from([AF_INET, 0, 0, 0, smallTable(table), 0, 0, ACTIONS[action.kind]]),
+    Buffer.from([AF_INET, 0, Number(sourceBits), 0, smallTable(table), 0, 0, ACTIONS[action.kind]]),
     uint32(mark?.not ? FIB_RULE_INVERT : 0),
   ]);
   const attributes = [
     attribute(FRA.PRIORITY, uint32(priority)),
+    ...(source === undefined ? [] : [attribute(FRA.SRC, ipBytes(source))]),
     ...(mark === undefined ? [] : [attribute(FRA.FWMARK, uint32(mark.value))]),
     ...(mark?.mask === undefined ? [] : [attribute(FRA.FWMASK, uint32(mark.mask))]),
     ...(action.kind === 'goto' ? [attribute(FRA.GOTO, uint32(action.priority))] : []),

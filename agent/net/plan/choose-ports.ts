@@ -3,6 +3,7 @@ import { formatAddress, isIpv6, parseAddress, parseAddress6 } from '#proto/base/
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { LocalNetwork, PortBinding, SandboxRequest } from '../node-network.ts';
 import { UNSPECIFIED_IPV6 } from './ipv6.ts';
+import { ingressPortsOf } from './published/ingress.ts';
 import { exitLocals, isUnspecifiedAddress, publishedAddress6 } from './sandbox.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
 
@@ -124,6 +125,10 @@ class PortChoice {
     const bound = `failed to bind host port for ${written}:${port.containerPort}/${port.protocol}`;
     if (!this.#isOfThisNode(ip))
       return { code: 'INVALID_ARGUMENT', text: `${bound}: cannot assign requested address` };
+    if (port.protocol === 'tcp' && ingressPortsOf(this.#facts.cluster).includes(port.hostPort)) {
+      const reason = 'port is already allocated: this node serves HTTP routes there (shoal route ls)';
+      return { code: 'CONFLICT', text: `Bind for ${ip}:${port.hostPort} failed: ${reason}` };
+    }
     if (this.#isPublished(port))
       return { code: 'CONFLICT', text: `Bind for ${ip}:${port.hostPort} failed: port is already allocated` };
     if (this.#facts.isForeign(port)) return { code: 'CONFLICT', text: `${bound}: address already in use` };

@@ -10,22 +10,19 @@ import {
 } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
-import { MESH_SLOTS_MAX } from '#proto/types/mesh.ts';
 import type { AttachmentRequest, SandboxRequest } from '../node-network.ts';
 import { chooseAddresses, disablesIpv6 } from './attachment/addresses.ts';
 import { chooseDevice } from './attachment/devices.ts';
 import { byGatewayOrder } from './attachment/order.ts';
+import { chooseSlot, type SlotFacts } from './attachment/slots.ts';
 import { choosePorts, type PortFacts } from './choose-ports.ts';
 import { ipv6For } from './ipv6.ts';
-import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
+import { type AttachmentRecord, hasGateway, type SandboxRecord } from './sandbox-record.ts';
 
 const MAC = /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/i;
 
 /** The state on which the assignment of addresses and ports depends. */
-export interface ChoiceFacts extends PortFacts {
-  /** The mesh slot that was assigned last. The search continues after it, so that released slots are reused late. */
-  readonly lastSlot: number;
-}
+export type ChoiceFacts = PortFacts & SlotFacts;
 
 /** Assigns addresses, ports and a mesh slot to a new sandbox. Errors have Docker's texts. */
 export function chooseSandbox(request: SandboxRequest, facts: ChoiceFacts): SandboxRecord {
@@ -43,6 +40,7 @@ export function chooseSandbox(request: SandboxRequest, facts: ChoiceFacts): Sand
       attachments,
       ports: choosePorts(request, attachments, facts),
       mesh: request.mesh,
+      ...(request.routedService && { routedService: request.routedService }),
       ...(request.dns === undefined ? {} : { dns: request.dns }),
       ...(request.setsNdots === undefined ? {} : { setsNdots: request.setsNdots }),
       ...(request.fixedNetwork ? { fixedNetwork: true } : {}),
@@ -64,11 +62,18 @@ export function withNetworkChange(
   return withSlot({ ...sandbox, attachments }, facts);
 }
 
-/** Assigns a mesh slot if the container is on an overlay network or publishes ports through the mesh. */
+/** Returns the sandbox with the mesh addresses at which the HTTP routes of a service reach it. */
+export function withRoutes(sandbox: SandboxRecord, routedService: string, facts: ChoiceFacts): SandboxRecord {
+  if ((facts.cluster?.self.meshIndex ?? 0) <= 0)
+    throw new ShoalError('UNAVAILABLE', 'this node has no mesh addresses yet');
+  return withSlot({ ...sandbox, routedService }, facts);
+}
+
+/** Assigns a mesh slot if the container needs mesh addresses. */
 function withSlot(sandbox: SandboxRecord, facts: ChoiceFacts): SandboxRecord {
   const { slot, ...rest } = sandbox;
-  if (!sandbox.mesh && sandbox.attachments.every((on) => on.overlay === undefined)) return rest;
-  return { ...rest, slot: slot ?? chooseSlot(facts) };
+  if (!hasGateway(sandbox) && sandbox.routedService === undefined) return rest;
+  return { ...rest, slot: slot ?? chooseSlot(facts, sandbox.routedService) };
 }
 
 /** Returns the container's attachments together with new ones. */
@@ -157,16 +162,4 @@ function overlayIpv6(
   if (own === undefined || overlay.subnet6 === undefined) return {};
   const { bits } = subnet6Of(overlay.subnet6);
   return { ipv6: { address: `${own}/${bits}`, gateway: ipv6For(overlay, overlay.gateway) as string } };
-}
-
-function chooseSlot(facts: ChoiceFacts): number {
-  const taken = new Set([...facts.sandboxes.values()].map((sandbox) => sandbox.slot));
-  for (let i = 0; i < MESH_SLOTS_MAX; i++) {
-    const slot = 1 + ((facts.lastSlot + i) % MESH_SLOTS_MAX);
-    if (!taken.has(slot)) return slot;
-  }
-  throw new ShoalError(
-    'RESOURCE_EXHAUSTED',
-    `this node has ${MESH_SLOTS_MAX} containers on networks of the cluster, and addresses for no more`,
-  );
 }

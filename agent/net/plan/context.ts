@@ -54,6 +54,8 @@ export interface NodeFacts {
   readonly apart?: IsolatedDevices;
   /** The features that the kernel lacks; by default none. */
   readonly lacks?: readonly FeatureName[];
+  /** The ports on which HAProxy listens; by default none. */
+  readonly openIngressPorts?: readonly number[];
 }
 
 /** The node's properties in the mesh, the network that connects published ports of all nodes. */
@@ -100,6 +102,7 @@ export interface PlanContext extends ChosenPeers {
   readonly translates: boolean;
   readonly apart: IsolatedDevices;
   readonly lacks: readonly FeatureName[];
+  readonly openIngressPorts: readonly number[];
   readonly mesh?: MeshContext;
   /** By network id. */
   readonly routers: Readonly<Record<string, RouterContext>>;
@@ -123,6 +126,7 @@ export function planContextOf(
     translates: facts.translates === true,
     apart: facts.apart ?? { ipv4: false, ipv6: false },
     lacks: facts.lacks ?? [],
+    openIngressPorts: facts.openIngressPorts ?? [],
     ...(mesh === undefined ? {} : { mesh }),
     routers: mesh === undefined ? {} : routersOf(facts, cluster, sandboxes),
     ...(mesh === undefined || cluster === undefined

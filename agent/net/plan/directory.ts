@@ -7,7 +7,7 @@ import { type MeshContext, planContextOf } from './context.ts';
 import { bothFamilies, type DualStack, ipv4For } from './ipv6.ts';
 import type { PlanInput } from './plan.ts';
 import { type PortServer, portNumber } from './ports.ts';
-import { meshAddressOf } from './sandbox.ts';
+import { gatewayAddressOf } from './sandbox.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
 import { addressesOn, groupByService, type ServiceGroup, virtualAddress } from './services.ts';
 
@@ -86,7 +86,7 @@ export class Directory {
   constructor(input: DirectoryInput) {
     this.#input = input;
     for (const sandbox of input.sandboxes.values()) {
-      const exit = meshAddressOf(input.mesh, sandbox);
+      const exit = gatewayAddressOf(input.mesh, sandbox);
       const sources =
         exit === undefined ? sandbox.attachments.map((on) => withoutPrefixLength(on.address)) : [exit];
       for (const source of sources) this.#askers.set(source, sandbox);

@@ -87,6 +87,16 @@ export function gatewayLink(containerId: string): string {
   return `g${containerId.slice(0, 12)}`;
 }
 
+/** Start of the names of links that exist for HTTP routes alone. firewalld trusts them by the `g`, like the other links. */
+export const ROUTE_LINK_PREFIX = 'g-';
+/** The container's end of such a link. */
+export const ROUTE_DEVICE = 'routes0';
+
+/** Returns the name of the node's end of a container's ROUTE_DEVICE. */
+export function routeLink(containerId: string): string {
+  return `${ROUTE_LINK_PREFIX}${containerId.slice(0, 12)}`;
+}
+
 /** Returns the name of the outer end, in a router or on a bridge, of a container's interface. */
 export function outerVethName(containerId: string, number: number): string {
   return `v${containerId.slice(0, 10)}-${number}`;

@@ -102,6 +102,8 @@ export interface ForwardingEntry {
 export interface PolicyRule {
   readonly type: 'rule';
   readonly priority: number;
+  /** Applies the rule to packets from this IPv4 subnet, CIDR. */
+  readonly from?: string;
   /** Applies the rule to packets with this mark, or to all others if `not` is set. */
   readonly mark?: { readonly value: number; readonly mask?: number; readonly not?: true };
   readonly action:
@@ -216,10 +218,11 @@ function routeText(route: Route): string {
 }
 
 /** A policy rule without its priority. */
-export function ruleText({ mark, action }: Pick<PolicyRule, 'mark' | 'action'>): string {
+export function ruleText({ from, mark, action }: Pick<PolicyRule, 'from' | 'mark' | 'action'>): string {
   const mask = mark?.mask === undefined ? '' : `/${hex(mark.mask)}`;
   return words(
     mark?.not && 'not',
+    from && `from ${from}`,
     mark && `fwmark ${hex(mark.value)}${mask}`,
     action.kind,
     action.kind === 'goto' && String(action.priority),

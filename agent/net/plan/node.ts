@@ -15,6 +15,7 @@ import {
   routingSettings,
 } from './items.ts';
 import { type InstanceNames, routerNamespace } from './names.ts';
+import { answersOnly, ingressMarkChain, ingressOutputChain, refuseUnassigned } from './published/ingress.ts';
 import { proxiedChain } from './published/proxied.ts';
 import { HALF_CLOSED_SETTING, timeoutsOf } from './published/timeouts.ts';
 import type { Family } from './table.ts';
@@ -33,8 +34,9 @@ export function nodeFragment(context: PlanContext): Fragment {
 }
 
 export function nodeTables(context: PlanContext): { readonly base: string; readonly base6?: string } {
-  const base = nodeTable(context) + clearTextChains(context);
-  return context.ipv6 ? { base, base6: nodeTable6(context) } : { base };
+  const base =
+    nodeTable(context) + clearTextChains(context) + ingressMarkChain(context) + ingressOutputChain(context);
+  return context.ipv6 ? { base, base6: nodeTable6(context) + ingressMarkChain(context) } : { base };
 }
 
 /** Plans the device through which published ports reach tasks on other nodes. */
@@ -69,6 +71,8 @@ function meshItems({ names }: PlanContext, mesh: MeshContext): Item[] {
     ...routingSettings(device, 'loose'),
     // The proxy's packets need a route before DNAT applies. It always exists, because open connections may still use it.
     route({ to: names.balancedSubnet, device }),
+    // Without this route, packets for a container that has ended would leave by the default route.
+    route({ to: meshSubnet(mesh.pool, mesh.index), device, source: mesh.address }),
     // Packets without a mark of this instance skip the rules for peers.
     policyRule({
       priority: first,
@@ -201,7 +205,8 @@ const SETS = `  set nodeips { type ipv4_addr; }
 `;
 
 /** Returns the fixed part of the node's IPv4 table. */
-function nodeTable({ names, resolverPort, mesh, apart, translates, lacks }: PlanContext): string {
+function nodeTable(context: PlanContext): string {
+  const { names, resolverPort, mesh, apart, translates, lacks } = context;
   const timeouts = timeoutsOf('ip', lacks);
   const inside = names.insideGroup;
   const outer = names.meshGroup;
@@ -217,6 +222,7 @@ ${SETS}  ${timeouts.object}
     ${lacks.includes('zones') ? '' : `iifgroup ${outer} ct original zone set ether saddr map @maczone`}
   }
   chain mark_pre { type filter hook prerouting priority mangle; policy accept;
+    ${answersOnly(context)}
     iifgroup ${outer} ct state new ct mark set ether saddr map @macmark
     iifgroup ${inside} ct direction reply meta mark set ct mark
   }
@@ -244,6 +250,7 @@ ${SETS}  ${timeouts.object}
     ${apart.ipv4 ? OTHERS_APART : ''}
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
     iifname . oifname @bridges accept
+    ${refuseUnassigned(context, `iifgroup ${outer}`)}
     ct state vmap { established : accept, related : accept, invalid : drop }
     iifname @dns_only drop
     ct status dnat accept

@@ -92,7 +92,7 @@ function clusterPeers(cluster: NetworkState | undefined) {
   return peers.filter((peer) => peer.nodeId !== cluster?.self.nodeId);
 }
 
-/** Whether a container of this node or a service of the cluster publishes ports. */
+/** Whether a container of this node or a service of the cluster publishes ports, or this node serves HTTP routes. */
 export function publishesPorts({
   cluster,
   sandboxes,
@@ -100,6 +100,7 @@ export function publishesPorts({
   readonly cluster: NetworkState | undefined;
   readonly sandboxes: ReadonlyMap<string, SandboxRecord>;
 }): boolean {
+  if (cluster?.self.ingress !== undefined) return true;
   for (const { ports } of sandboxes.values()) if (ports.length > 0) return true;
   for (const { endpoint } of cluster?.services.values() ?? [])
     if (endpoint.ports.some((port) => port.publishMode === 'ingress')) return true;

@@ -41,7 +41,9 @@ export interface SandboxRecord {
   readonly ports: readonly PortBinding[];
   /** Whether the container's service publishes ports through the mesh. */
   readonly mesh: boolean;
-  /** Number of the container's block of mesh addresses, 1 to MESH_SLOTS_MAX. A container with a slot has a `gw0`. */
+  /** The service whose HTTP routes reach the container. It stays when the service loses its routes. */
+  readonly routedService?: string;
+  /** Number of the container's block of mesh addresses, 1 to MESH_SLOTS_MAX. */
   readonly slot?: number;
   readonly dns?: readonly string[];
   readonly setsNdots?: boolean;
@@ -53,20 +55,39 @@ export function deviceOf({ device, number }: Pick<AttachmentRecord, 'device' | '
   return device ?? `eth${number}`;
 }
 
+/** Whether the container has a `gw0`: it is on an overlay network, or publishes ports through the mesh. */
+export function hasGateway({ mesh, attachments }: SandboxRecord): boolean {
+  return mesh || attachments.some((on) => on.overlay !== undefined);
+}
+
+/** Whether the container has mesh addresses only for HTTP routes. All its other traffic uses its local networks. */
+export function isForRoutesOnly(sandbox: SandboxRecord): boolean {
+  return sandbox.routedService !== undefined && !hasGateway(sandbox);
+}
+
 const SLOT_BITS = 8;
 
 /** Rebuilds a record from a `Sandbox`. It has no names, aliases or networks without IPv4: a `Sandbox` lacks their values. */
 export function sandboxRecordOf(sandbox: Sandbox, cluster: NetworkState | undefined): SandboxRecord {
   const networks = new Map<string, NetworkInfo>(cluster?.networks ?? []);
-  const { containerId, ports, meshAddr } = sandbox;
+  const { containerId, ports, meshAddr, routedService } = sandbox;
   const attachments = sandbox.attachments.flatMap((on, number) => {
     if (on.address === '') return [];
     const overlay = networks.get(on.networkId);
     return { ...on, number, aliases: [], ...(overlay === undefined ? {} : { overlay }) };
   });
-  const mesh = meshAddr !== undefined && attachments.every((on) => on.overlay === undefined);
+  const mesh =
+    meshAddr !== undefined && !sandbox.isForRoutesOnly && attachments.every((on) => on.overlay === undefined);
   const slot = meshAddr === undefined ? undefined : slotOf(meshAddr);
-  return { containerId, names: [], attachments, ports, mesh, ...(slot === undefined ? {} : { slot }) };
+  return {
+    containerId,
+    names: [],
+    attachments,
+    ports,
+    mesh,
+    ...(routedService && { routedService }),
+    ...(slot === undefined ? {} : { slot }),
+  };
 }
 
 /** Returns the slot to which a mesh address belongs. */

@@ -17,13 +17,14 @@ import {
   link,
   linkUp,
   neighbour,
+  policyRule,
   route,
   route6,
   routingSettings,
 } from './items.ts';
 import { bridgeCidr, bridgeDevice, bridgeMac, bridgeMtu, macvlanItems } from './local.ts';
-import { gatewayLink, outerVethName, routerNamespace } from './names.ts';
-import { type AttachmentRecord, deviceOf, type SandboxRecord } from './sandbox-record.ts';
+import { gatewayLink, outerVethName, ROUTE_DEVICE, routeLink, routerNamespace } from './names.ts';
+import { type AttachmentRecord, deviceOf, isForRoutesOnly, type SandboxRecord } from './sandbox-record.ts';
 import { meshTarget, portKey } from './services.ts';
 import type { SetElement } from './table.ts';
 import { translated } from './translator.ts';
@@ -32,6 +33,8 @@ import { translated } from './translator.ts';
 const GATEWAY_MAC = 'ee:ee:ee:ee:ee:ee';
 /** Address of the resolver for containers. */
 export const RESOLVER_ADDRESS = '127.0.0.11';
+/** Number of the routing table in a container for answers to HTTP routes, and the priority of its rule. */
+const ANSWER_TABLE = 9_000;
 const WITHOUT_IPV6 = { 'net/ipv6/conf/default/disable_ipv6': 1 };
 const WITH_IPV6 = {
   'net/ipv6/conf/default/disable_ipv6': 0,
@@ -47,6 +50,11 @@ export function meshAddressOf(mesh: MeshContext | undefined, sandbox: SandboxRec
   return meshContainerAddress(mesh.pool, mesh.index, sandbox.slot);
 }
 
+/** Returns the address of the container's `gw0`; undefined if it has none. */
+export function gatewayAddressOf(mesh: MeshContext | undefined, sandbox: SandboxRecord): string | undefined {
+  return isForRoutesOnly(sandbox) ? undefined : meshAddressOf(mesh, sandbox);
+}
+
 /**
  * Plans a container's namespace and interfaces, the routes to it from the node and the routers, and its published
  * ports.
@@ -59,13 +67,8 @@ export function sandboxFragment(context: PlanContext, locals: Locals, sandbox: S
   const id = sandbox.containerId;
   const withIpv6 = sandbox.attachments.some((on) => on.ipv6 !== undefined);
   add(id, { items: [LOOPBACK], settings: withIpv6 ? WITH_IPV6 : WITHOUT_IPV6 });
-  const exit = meshAddressOf(context.mesh, sandbox);
-  if (context.mesh !== undefined && exit !== undefined) {
-    add(NODE_NAMESPACE, gatewayOutside(context, context.mesh, sandbox, exit));
-    add(id, { items: gatewayInside(context.mesh, exit, !leavesByBridge(locals, sandbox)) });
-    // Without this, the container could reach services of the node at link-local addresses.
-    if (withIpv6) add(id, { items: [deviceSetting('gw0', 'disable_ipv6', 1, 'ipv6')] });
-  }
+  addMeshLink(add, context, locals, sandbox);
+  const exit = gatewayAddressOf(context.mesh, sandbox);
   const way = exitNetworks(locals, sandbox);
   for (const attachment of sandbox.attachments) {
     const router = context.routers[attachment.networkId];
@@ -164,20 +167,60 @@ export function publishedAddress6(
   return withoutPrefixLength(exit.ipv6.address);
 }
 
-function gatewayOutside(
+/** Plans the link with the container's mesh addresses: `gw0`, or a link on which it only answers HTTP routes. */
+function addMeshLink(add: Add, context: PlanContext, locals: Locals, sandbox: SandboxRecord): void {
+  const { mesh } = context;
+  const first = meshAddressOf(mesh, sandbox);
+  if (mesh === undefined || first === undefined) return;
+  const id = sandbox.containerId;
+  const isGateway = !isForRoutesOnly(sandbox);
+  const isDefault = isGateway && !leavesByBridge(locals, sandbox);
+  const ends = isGateway
+    ? { device: gatewayLink(id), inner: 'gw0' }
+    : { device: routeLink(id), inner: ROUTE_DEVICE };
+  add(NODE_NAMESPACE, meshLinkOutside(context, mesh, sandbox, { ...ends, exit: first }));
+  add(id, { items: isGateway ? gatewayInside(mesh, first, isDefault) : routeLinkInside(mesh, first) });
+  if (!isDefault && sandbox.routedService !== undefined)
+    add(id, { items: answerRoute(mesh, first, ends.inner) });
+  // Without this, the container could reach services of the node at link-local addresses.
+  if (sandbox.attachments.some((on) => on.ipv6 !== undefined))
+    add(id, { items: [deviceSetting(ends.inner, 'disable_ipv6', 1, 'ipv6')] });
+}
+
+/** The device gets no address, so that a program that looks for its own address still finds that of its network. */
+function routeLinkInside(mesh: MeshContext, first: string): Item[] {
+  return [
+    linkUp(ROUTE_DEVICE),
+    route({ local: true, to: blockOf(first), device: ROUTE_DEVICE }),
+    neighbour(ROUTE_DEVICE, mesh.address, GATEWAY_MAC),
+  ];
+}
+
+/** Sends packets from the mesh addresses through their link, in a container whose default route uses another device. */
+function answerRoute(mesh: MeshContext, first: string, device: string): Item[] {
+  return [
+    route({ to: 'default', via: mesh.address, device, onlink: true, table: String(ANSWER_TABLE) }),
+    policyRule({
+      priority: ANSWER_TABLE,
+      from: blockOf(first),
+      action: { kind: 'lookup', table: ANSWER_TABLE },
+    }),
+  ];
+}
+
+function meshLinkOutside(
   context: PlanContext,
   mesh: MeshContext,
   sandbox: SandboxRecord,
-  exit: string,
+  { device, inner, exit }: Readonly<Record<'device' | 'inner' | 'exit', string>>,
 ): Partial<FragmentPart> {
-  const device = gatewayLink(sandbox.containerId);
   const group = context.names.insideGroup;
   const items = [
     link({
       name: device,
       fixed: 'veth',
       create: addLink({
-        name: 'gw0',
+        name: inner,
         mac: macOf(exit),
         mtu: mesh.mtu,
         driver: {
@@ -186,16 +229,17 @@ function gatewayOutside(
         },
       }),
       createIn: sandbox.containerId,
-      inner: 'gw0',
+      inner,
       goesWithPeer: true,
       mtu: mesh.mtu,
       group,
     }),
     ...routingSettings(device, 'strict'),
     neighbour(device, exit, macOf(exit)),
-    route({ to: blockOf(exit), via: exit, device, onlink: true }),
+    // By the source, a task's node recognizes the connections of HAProxy.
+    route({ to: blockOf(exit), via: exit, device, onlink: true, source: mesh.address }),
   ];
-  return { items, elements: isInternalOnly(sandbox) ? [{ set: 'inside', key: exit }] : [] };
+  return { items, elements: isInternalOnly(sandbox) ? [{ set: 'inside', key: blockOf(exit) }] : [] };
 }
 
 /** Whether the container is only on internal overlay networks. */

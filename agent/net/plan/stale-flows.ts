@@ -1,6 +1,6 @@
 import { changedRows } from '#proto/base/changed-rows.ts';
 import { addressNumber, formatAddress, isIpv4, isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
-import type { EndpointInfo, NetworkState } from '#proto/types/assignments.ts';
+import type { EndpointInfo, NetworkState, ServiceInfo } from '#proto/types/assignments.ts';
 import { MESH_BUCKETS } from '#proto/types/mesh.ts';
 import type { PortProtocol } from '#proto/types/specs.ts';
 import type { PlanContext } from './context.ts';
@@ -39,7 +39,14 @@ export function staleFlows(
   const found: Found = new Map();
   const left = new Set<string>();
   const { put, removed } = changedRows(before.endpoints, after?.endpoints ?? new Map());
-  for (const [, old] of removed) addFlows(found, context, old, ['all']);
+  for (const [, old] of removed)
+    addFlows(
+      found,
+      context,
+      old,
+      ['all'],
+      hasRoutesOnly(before.services.get(old.serviceId)) ? [] : undefined,
+    );
   const inactive = put.flatMap(([id, now]) => {
     const old = before.endpoints.get(id);
     return (old?.active || old?.standby) && !now.active ? [old] : [];
@@ -70,6 +77,11 @@ export function isAddressReused(
   return reached.some(([namespace, address]) =>
     pending.some((flows) => flows.namespace === namespace && flows.addresses.has(address)),
   );
+}
+
+/** Whether only HAProxy uses the mesh addresses of a service's tasks. Its flows are not translated, so none is stale. */
+function hasRoutesOnly(service: ServiceInfo | undefined): boolean {
+  return service?.routeLabels !== undefined && service.endpoint.ports.length === 0;
 }
 
 type Found = Map<string, StaleFlows & { addresses: Set<string> }>;

@@ -5,7 +5,7 @@ import { readMounts, unmountIfMounted } from '#agent/core/linux/files/mounts.ts'
 import type { DaemonOpts } from './flags.ts';
 
 const IN_DATA_ROOT = [
-  ...['containers', 'daemon.lock', 'damaged.txt', 'engine', 'image', 'mount-points'],
+  ...['containers', 'daemon.lock', 'damaged.txt', 'engine', 'image', 'mesh-slots.json', 'mount-points'],
   ...['reserve', 'seccomp', 'swarm', 'tmp', 'volumes'],
 ];
 const IN_EXEC_ROOT = ['exec.lock', 'docker.sock', 'engine', 'net', 'netns'];

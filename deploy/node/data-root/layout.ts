@@ -7,7 +7,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 
 /** Entries whose loss the daemon repairs or reports by itself. */
 const REBUILT = [
-  ...['damaged.txt', 'reserve/', 'tmp/', 'seccomp/', 'seccomp/*'],
+  ...['damaged.txt', 'mesh-slots.json', 'reserve/', 'tmp/', 'seccomp/', 'seccomp/*'],
   ...['upper/', 'work/', 'container.log'].map((path) => `containers/*/${path}`),
   ...['engine/lock', 'engine/engine.db-shm', 'engine/engine.serial'],
   ...['', 'dev/', 'etc/', 'proc/', 'sys/', '.dockerenv', 'etc/*'].map((path) => `mount-points/${path}`),

@@ -81,6 +81,17 @@ export class BareNetwork implements NodeNetwork {
     return sandbox;
   }
 
+  async admitRoutes(containerId: string, routedService: string): Promise<Sandbox> {
+    return { ...(this.opened.get(containerId) as Sandbox), routedService };
+  }
+
+  whyUnreachable(): undefined {}
+
+  routeConnections() {
+    return this.inboundConnections();
+  }
+
+  async openIngressPorts(): Promise<void> {}
   async applyCluster(): Promise<void> {}
   async createLocal(): Promise<void> {}
   async removeLocal(): Promise<void> {}

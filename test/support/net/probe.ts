@@ -18,7 +18,7 @@ export interface LoadReport {
 /** Time limit for expected answers; tests that expect none use a shorter one. */
 const ANSWER_MS_MAX = 60_000;
 
-const verbs = { serve, ask, askAgain, askUdp, askDns, startLoad, stopLoad, reset, ...echo };
+const verbs = { serve, listenAt, ask, askAgain, askUdp, askDns, startLoad, stopLoad, reset, ...echo };
 export type ProbeCalls = typeof verbs;
 
 let server: http.Server | undefined;
@@ -34,6 +34,11 @@ async function serve(name: string, port: number): Promise<void> {
   await new Promise<void>((resolve) => server?.listen({ port, host: '::', backlog: 4_096 }, resolve));
   udp = [dgram.createSocket('udp4'), dgram.createSocket({ type: 'udp6', ipv6Only: true })];
   await Promise.all(udp.map((socket) => answerUdp(socket, name, port)));
+}
+
+/** Accepts TCP connections at one address only. */
+function listenAt(host: string, port: number): Promise<void> {
+  return new Promise((resolve) => net.createServer().listen({ host, port }, resolve));
 }
 
 async function answerUdp(socket: dgram.Socket, name: string, port: number): Promise<void> {
@@ -56,6 +61,7 @@ async function reset(how: 'politely' | 'at once'): Promise<void> {
 
 interface AskOpts {
   readonly localPort?: number;
+  readonly localAddress?: string;
   readonly timeoutMs?: number;
   readonly path?: string;
 }
@@ -65,7 +71,7 @@ function ask(host: string, port: number, opts: AskOpts = {}): Promise<string> {
   return new Promise((resolve) => {
     const request = http.get(
       {
-        ...{ host, port, path: opts.path ?? '/', agent: false },
+        ...{ host, port, path: opts.path ?? '/', agent: false, localAddress: opts.localAddress },
         ...{ timeout: opts.timeoutMs ?? ANSWER_MS_MAX, ...localPort(opts) },
       },
       (response) => {

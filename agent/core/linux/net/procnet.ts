@@ -12,6 +12,8 @@ export interface SocketRow {
   /** IPv4 addresses in dotted notation; IPv6 addresses as the 32 hexadecimal digits of the file. */
   readonly address: string;
   readonly port: number;
+  /** In the form of `address`. */
+  readonly remoteAddress: string;
   readonly state: number;
   /** Received bytes that the program has not read yet. */
   readonly unreadBytes: number;
@@ -26,15 +28,21 @@ export interface InboundConnections {
 /** A process id, or `self`. */
 type Pid = number | 'self';
 
-/** Counts the inbound IPv4 and IPv6 connections to these TCP ports, and the SCTP associations with these SCTP ports. */
+/**
+ * Counts the inbound IPv4 and IPv6 connections to these TCP ports, and the SCTP associations with these SCTP ports.
+ * `isClient` selects TCP connections by their remote address.
+ */
 export function inboundConnections(
   pid: number,
   ports: Readonly<Record<'tcp' | 'sctp', ReadonlySet<number>>>,
+  isClient: (address: string) => boolean = () => true,
 ): InboundConnections {
   const tcp = ['tcp', 'tcp6'].flatMap((file) => socketRows(pid, file));
   const associations = parseAssociations(maybeReadText(`/proc/${pid}/net/sctp/assocs`) ?? '');
   const open = [
-    ...tcp.filter(({ state, port }) => OPEN_STATES.includes(state) && ports.tcp.has(port)),
+    ...tcp.filter(
+      (row) => OPEN_STATES.includes(row.state) && ports.tcp.has(row.port) && isClient(row.remoteAddress),
+    ),
     ...associations.filter(({ state, port }) => state === ASSOCIATION_ESTABLISHED && ports.sctp.has(port)),
   ];
   return { open: open.length, unread: open.filter(({ unreadBytes }) => unreadBytes > 0).length };
@@ -43,7 +51,7 @@ export function inboundConnections(
 const ASSOCIATION_ESTABLISHED = 3;
 
 /** Parses the rows of /proc/net/sctp/assocs (net/sctp/proc.c). */
-export function parseAssociations(text: string): Omit<SocketRow, 'address'>[] {
+export function parseAssociations(text: string): Omit<SocketRow, 'address' | 'remoteAddress'>[] {
   return text
     .split('\n')
     .slice(1)
@@ -69,10 +77,14 @@ const LOOPBACK6 = '00000000000000000000000001000000';
 
 /** Returns the TCP ports that other machines can reach: those of listening sockets that are not bound to loopback. */
 export function listeningPorts(pid: number): ReadonlySet<number> {
-  const reached = openSockets(pid, 'tcp').filter(
-    ({ address }) => !address.startsWith('127.') && address !== LOOPBACK6,
-  );
+  const reached = openSockets(pid, 'tcp').filter(({ address }) => bindingOf(address) !== 'loopback');
   return new Set(reached.map(({ port }) => port));
+}
+
+/** Returns at which addresses of its namespace a socket with this local address is reached. */
+export function bindingOf(address: string): 'all' | 'loopback' | 'one' {
+  if (address.startsWith('127.') || address === LOOPBACK6) return 'loopback';
+  return /^[0.]+$/.test(address) ? 'all' : 'one';
 }
 
 /** Returns listening TCP sockets or bound UDP sockets. */
@@ -130,7 +142,7 @@ function socketAddress6(address: string, port: number): Buffer {
 
 /** Columns: number, local address and port, remote address and port, state, bytes to send and to read. */
 const SOCKET_ROW =
-  /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) [0-9A-F]+:[0-9A-F]{4} ([0-9A-F]{2}) [0-9A-F]+:([0-9A-F]+)/gm;
+  /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) ([0-9A-F]+):[0-9A-F]{4} ([0-9A-F]{2}) [0-9A-F]+:([0-9A-F]+)/gm;
 
 function socketRows(pid: Pid, file: string): SocketRow[] {
   return parseSockets(maybeReadText(`/proc/${pid}/net/${file}`) ?? '');
@@ -138,9 +150,10 @@ function socketRows(pid: Pid, file: string): SocketRow[] {
 
 /** Parses the rows of /proc/net/tcp, udp, tcp6 and udp6. */
 export function parseSockets(text: string): SocketRow[] {
-  return [...text.matchAll(SOCKET_ROW)].map(([, address, port, state, unread]) => ({
+  return [...text.matchAll(SOCKET_ROW)].map(([, address, port, remote, state, unread]) => ({
     address: readable(address as string),
     port: Number.parseInt(port as string, 16),
+    remoteAddress: readable(remote as string),
     state: Number.parseInt(state as string, 16),
     unreadBytes: Number.parseInt(unread as string, 16),
   }));

@@ -1,9 +1,10 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AttachmentRequest } from '../../node-network.ts';
+import { ROUTE_DEVICE } from '../names.ts';
 import { type AttachmentRecord, deviceOf } from '../sandbox-record.ts';
 
 /** Interfaces that a container has, or may get later, besides those of its networks. */
-const OTHER_DEVICES = ['lo', 'gw0'];
+const OTHER_DEVICES = ['lo', 'gw0', ROUTE_DEVICE];
 
 interface DeviceFacts {
   /** The container's attachments so far. */

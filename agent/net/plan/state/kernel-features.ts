@@ -11,6 +11,7 @@ export type FeatureName =
   | 'hash'
   | 'timeouts'
   | 'zones'
+  | 'reject'
   | 'ipv6';
 
 export interface KernelFeature {
@@ -53,6 +54,13 @@ export const KERNEL_FEATURES: readonly KernelFeature[] = [
     option: 'CONFIG_NF_CONNTRACK_ZONES',
     probe: probe('ct original zone set 1'),
     lost: 'with more than 16 nodes, connections from one client port through two nodes can disturb each other',
+  },
+  {
+    name: 'reject',
+    option: 'CONFIG_NFT_REJECT',
+    module: 'nft_reject_ipv4',
+    probe: probe('reject with tcp reset'),
+    lost: 'requests of HTTP routes to a task that has just died wait for a timeout before they go to another task',
   },
   {
     name: 'ipv6',

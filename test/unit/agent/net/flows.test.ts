@@ -58,9 +58,9 @@ test('parseSockets: returns address, port and state; IPv4-mapped addresses becom
     '   2: 00000000000000000000000000000000:0050 00000000000000000000000000000000:0000 0A 0:0 00:0 0 0 0 1',
   ].join('\n');
   t.deepEqual(parseSockets(text), [
-    { address: '127.0.0.11', port: 53, state: 0x0a, unreadBytes: 0 },
-    { address: '10.0.0.100', port: 8080, state: 0x01, unreadBytes: 42 },
-    { address: '0'.repeat(32), port: 80, state: 0x0a, unreadBytes: 0 },
+    { address: '127.0.0.11', port: 53, remoteAddress: '0.0.0.0', state: 0x0a, unreadBytes: 0 },
+    { address: '10.0.0.100', port: 8080, remoteAddress: '10.0.0.101', state: 0x01, unreadBytes: 42 },
+    { address: '0'.repeat(32), port: 80, remoteAddress: '0'.repeat(32), state: 0x0a, unreadBytes: 0 },
   ]);
 });
 
