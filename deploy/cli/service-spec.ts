@@ -8,6 +8,8 @@ export interface ApiService {
     readonly DesiredTasks: number;
     readonly CompletedTasks?: number;
   };
+  /** Present while the service is scaled to zero because it gets no requests. */
+  readonly Asleep?: true;
   readonly UpdateStatus?: { readonly State: string; readonly Message: string; readonly StartedAt?: string };
 }
 

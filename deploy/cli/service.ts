@@ -60,11 +60,11 @@ function addReads(service: Command): void {
 async function listServices(client: EngineClient): Promise<void> {
   const services = await client.call<ApiService[]>('GET', '/services', { query: { status: 'true' } });
   services.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
-  const rows = services.map(({ ID, Spec, ServiceStatus, Endpoint }) => [
+  const rows = services.map(({ ID, Spec, ServiceStatus, Endpoint, Asleep }) => [
     ID.slice(0, 12),
     Spec.Name,
     modeText(Spec.Mode),
-    `${ServiceStatus?.RunningTasks ?? 0}/${ServiceStatus?.DesiredTasks ?? 0}`,
+    `${ServiceStatus?.RunningTasks ?? 0}/${ServiceStatus?.DesiredTasks ?? 0}${Asleep ? ' (asleep)' : ''}`,
     Spec.TaskTemplate.ContainerSpec.Image.split('@')[0] ?? '',
     (Endpoint?.Ports ?? []).map(portText).join(', '),
   ]);

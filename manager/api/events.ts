@@ -148,6 +148,7 @@ function serviceFacts(service: Service): Record<string, string | undefined> {
   return {
     image: spec.task.container.image,
     replicas: replicasOf(spec.mode),
+    asleep: String(service.asleep ?? false),
     updatestate: currentUpdateOf(service)?.state,
   };
 }

@@ -5,6 +5,8 @@ import type { Service, Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { findService } from '../control/lookup.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
+import { describeSleep } from '../orchestrator/autoscale/idleness.ts';
+import { getsRequests } from '../orchestrator/autoscale/settings.ts';
 import { type ScalingView, scalingView } from '../orchestrator/autoscale/view.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Handlers } from './handlers.ts';
@@ -16,6 +18,8 @@ export interface ServiceLoadView {
   readonly Tasks: readonly TaskLoadView[];
   /** Present if the service is autoscaled. */
   readonly Scaling?: ScalingView;
+  /** Present if the service scales to zero: whether it sleeps, or why it does not. */
+  readonly Sleep?: string;
 }
 
 /** The load of one task. Values are absent if its node has sent none for 30 seconds, or has measured it only once. */
@@ -26,6 +30,8 @@ export interface TaskLoadView {
   readonly NanoCPUs?: number;
   readonly MemoryBytes?: number;
   readonly ConnectionsPerSecond?: number;
+  /** Present if the service has routes. */
+  readonly RequestsPerSecond?: number;
 }
 
 /** Returns the routes for measured load. They run on the leader, because only the leader has the measurements. */
@@ -34,9 +40,11 @@ export function loadRoutes({ writes }: Handlers): Route[] {
     route(
       'GET /shoal/services/{id}/load',
       'view',
-      writes(async ({ store, loads }, request) => {
+      writes(async ({ store, loads, requests }, request) => {
         const view = store.view();
-        return json(serviceLoad(view, loads, findService(view, request.ref)));
+        const service = findService(view, request.ref);
+        const Sleep = requests && describeSleep(view, service, requests);
+        return json({ ...serviceLoad(view, loads, service), ...(Sleep !== undefined && { Sleep }) });
       }),
       'Returns what the running tasks of a service use, and how it follows its load.',
     ),
@@ -59,7 +67,7 @@ function serviceLoad(
       ID: task.id,
       Slot: task.slot,
       Node: nodeName(task),
-      ...measured(loads.of(task)),
+      ...measured(loads.of(task), getsRequests(spec)),
     })),
     ...scalingView(
       service,
@@ -68,10 +76,11 @@ function serviceLoad(
   };
 }
 
-function measured(load: TaskLoad | undefined): Partial<TaskLoadView> {
+function measured(load: TaskLoad | undefined, hasRoutes: boolean): Partial<TaskLoadView> {
   if (load === undefined) return {};
-  const { nanoCpus: NanoCPUs, memoryBytes: MemoryBytes, connectionsPerSecond } = load;
+  const { nanoCpus: NanoCPUs, memoryBytes: MemoryBytes, connectionsPerSecond, requestsPerSecond } = load;
   const connections =
     connectionsPerSecond === undefined ? {} : { ConnectionsPerSecond: connectionsPerSecond };
-  return { NanoCPUs, MemoryBytes, ...connections };
+  const requests = hasRoutes && requestsPerSecond !== undefined && { RequestsPerSecond: requestsPerSecond };
+  return { NanoCPUs, MemoryBytes, ...connections, ...requests };
 }

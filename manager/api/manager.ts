@@ -10,6 +10,7 @@ import type { Consensus } from '../consensus/consensus.ts';
 import type { Control } from '../control/control.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
 import type { LogBroker } from '../logs/broker.ts';
+import type { RouteRequests } from '../orchestrator/controller.ts';
 import type { Store, StoreCopy } from '../store/view.ts';
 import type { SwarmLifecycle } from './lifecycle.ts';
 
@@ -25,6 +26,8 @@ export interface ManagerApiModules {
   readonly logs: Pick<LogBroker, 'read'>;
   /** The measured resource usage of tasks; available only on the leader. */
   readonly loads: Pick<MeasuredLoads, 'of'>;
+  /** The requests of routes; available only on the leader. */
+  readonly requests?: RouteRequests;
   /** Returns how long there has been no leader, or undefined if there is one. */
   readonly leaderless?: () => TimeWithoutLeader | undefined;
   /** Returns whether the disk of the Raft log is full. This manager then accepts no writes and replicates no log entries. */

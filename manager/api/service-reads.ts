@@ -84,7 +84,7 @@ export function taskCounts(view: StoreView, nodes: ReadonlyMap<NodeId, Node>, se
 }
 
 /** As in Docker, the desired tasks of a replicated job are those that may run at the same time. */
-function desiredTasks({ spec: { mode } }: Service, wanted: number): number {
-  if (mode.kind === 'replicated') return mode.replicas;
+function desiredTasks({ spec: { mode }, asleep }: Service, wanted: number): number {
+  if (mode.kind === 'replicated') return asleep ? 0 : mode.replicas;
   return mode.kind === 'replicated-job' ? mode.maxConcurrent : wanted;
 }

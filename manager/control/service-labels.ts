@@ -1,11 +1,11 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { invalidRoutesOf } from '#proto/types/ingress/labels.ts';
+import { invalidRoutesOf, routesOf } from '#proto/types/ingress/labels.ts';
 import { checkSettings, nameProblem } from '#proto/types/settings/check.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { Setting } from '#proto/types/settings/setting.ts';
 import { SERVICE_SETTINGS, SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
-import { targetsOf } from '../orchestrator/autoscale/settings.ts';
+import { getsRequests, targetsOf } from '../orchestrator/autoscale/settings.ts';
 import { parseSchedule } from '../orchestrator/schedules/settings.ts';
 
 /**
@@ -13,6 +13,15 @@ import { parseSchedule } from '../orchestrator/schedules/settings.ts';
  * here: `docker stack deploy` hides it for new services, and 0.3.0 managers refuse every update of such a service.
  */
 const STRICT_NAMES = /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|https?(\.|$))/;
+
+const NEED_REQUESTS = [
+  'canaryPercent',
+  'canaryHeader',
+  'canaryServerErrorsMax',
+  'canaryLatencyFactorMax',
+  'requestsTarget',
+  'idleMs',
+] as const;
 
 /** Throws INVALID_ARGUMENT or NOT_IMPLEMENTED for settings that are invalid, or that do not fit the rest of the spec. */
 export function checkServiceLabels(spec: ServiceSpec): void {
@@ -31,6 +40,7 @@ export function checkServiceLabels(spec: ServiceSpec): void {
   checkBalancing(spec);
   checkReferences(spec);
   checkAutoscaling(spec);
+  checkSteering(spec);
   parseSchedule(spec);
 }
 
@@ -100,6 +110,31 @@ function checkAutoscaling(spec: ServiceSpec): void {
   if (name === undefined) return;
   const reason = `is a share of what the service reserves, or of its limit: set --reserve-${name} or --limit-${name}`;
   throw refusal(spec, SERVICE_SETTINGS[`${name}Target`], reason);
+}
+
+/** Refuses labels that act on the requests of routes, if the service would not get its requests that way. */
+function checkSteering(spec: ServiceSpec): void {
+  const needy = NEED_REQUESTS.map((key) => SERVICE_SETTINGS[key]).find(
+    ({ label }) => label in (spec.labels ?? {}),
+  );
+  if (needy !== undefined && !getsRequests(spec))
+    throw refusal(
+      spec,
+      needy,
+      'needs a route to the tasks, such as the label shoal.http.host=shop.example.com',
+    );
+  if (settingsOf(spec).idleMs === undefined) return;
+  const port = spec.endpoint?.ports?.[0];
+  if (port !== undefined) {
+    const reason = `connections to the published port ${port.targetPort}/${port.protocol} would not start the service: remove the port or the label`;
+    throw refusal(spec, SERVICE_SETTINGS.idleMs, reason);
+  }
+  if (routesOf(spec).some(({ holdMs, redirectTo }) => holdMs === 0 && redirectTo === undefined))
+    throw refusal(
+      spec,
+      SERVICE_SETTINGS.idleMs,
+      'needs routes that hold requests while it starts: remove hold=0s',
+    );
 }
 
 function refusal({ labels }: ServiceSpec, { label }: Setting, reason: string): ShoalError {

@@ -143,7 +143,7 @@ function servicePicture(service: Service, view: StoreView): ServiceSummary {
 }
 
 function wantedReplicas(service: Service, tasks: readonly Task[], { nodes }: StoreView): number {
-  if (service.spec.mode.kind === 'replicated') return service.spec.mode.replicas;
+  if (service.spec.mode.kind === 'replicated') return service.asleep ? 0 : service.spec.mode.replicas;
   const wanted = tasks.filter((task) => !isAskedToStop(task) && !isLost(task, nodes));
   return new Set(wanted.map(({ nodeId }) => nodeId)).size;
 }

@@ -16,7 +16,7 @@ import type {
 } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
-import { type NodeId, newId, type TaskId } from '#proto/types/ids.ts';
+import { type NodeId, newId, type ServiceId, type TaskId } from '#proto/types/ids.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AgentSession } from './agent-session.ts';
@@ -41,7 +41,14 @@ export interface DispatcherModules {
   /** Reports to the leader what agents send. */
   readonly reporter: Pick<
     Reporter,
-    'changed' | 'departed' | 'deliver' | 'measured' | 'appliedVersionChanged' | 'contact'
+    | 'changed'
+    | 'departed'
+    | 'deliver'
+    | 'measured'
+    | 'measuredRequests'
+    | 'wakeService'
+    | 'appliedVersionChanged'
+    | 'contact'
   >;
   /** Returns the heartbeat period of agents. */
   readonly periodMs: () => number;
@@ -59,6 +66,8 @@ const HELLO_MS_MAX = 10_000;
 const TEXT_CHARS_MAX = 1_024;
 /** Size limit of a node's encoded load measurements: twice the most that agents send. */
 const LOAD_BYTES_MAX = 256 * 1024;
+/** The same for its requests: enough for 10,000 services. A larger measurement is dropped. */
+const REQUESTS_BYTES_MAX = 512 * 1024;
 
 /** The Dispatcher RPC service of one manager: sends assignments to the agents connected to it, and receives their reports. */
 export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable {
@@ -207,7 +216,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       session.description = nodeDescription.fromWire(message.hello.description);
       reporter.changed(nodeId);
     }
-    if (message.heartbeat?.load) reporter.measured(nodeId, ownLoad(message.heartbeat.load));
+    this.#receiveMeasurements(nodeId, message);
     if (message.networkReady) {
       session.acknowledge(message.networkReady.version);
       reporter.appliedVersionChanged(nodeId);
@@ -223,6 +232,16 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
       // This manager may run on the departing node, and stop when the session ends. So wait until the leader has the report.
       reporter.deliver(nodeId, [], () => session.end());
     }
+  }
+
+  #receiveMeasurements(nodeId: NodeId, { heartbeat, wake }: AgentMessage): void {
+    const { reporter, store } = this.#modules;
+    if (heartbeat?.load) reporter.measured(nodeId, ownLoad(heartbeat.load));
+    const requests = heartbeat?.requests;
+    if (requests && requests.length <= REQUESTS_BYTES_MAX)
+      reporter.measuredRequests(nodeId, new Uint8Array(requests));
+    for (const id of (wake?.serviceIds ?? []) as ServiceId[])
+      if (store.view().services.get(id) !== undefined) reporter.wakeService(id);
   }
 
   #receiveReports(session: AgentSession, { serial, reports }: AgentMessageReports): void {

@@ -6,7 +6,7 @@ import type { Metrics } from '#proto/base/metrics.ts';
 import type { NodeReports, NodeReportsReply } from '#proto/gen/shoal.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
-import type { NodeId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { EventBatch, Store } from '../store/view.ts';
@@ -16,6 +16,7 @@ import type { LivenessClock } from './liveness-clock.ts';
 import { type ManagerReport, reportFromWire } from './manager-report.ts';
 import { MeasuredLoads } from './measured-loads.ts';
 import type { LeaderReply } from './reporter.ts';
+import { RequestHistory } from './requests/request-history.ts';
 import { StatusWriter } from './status-writer.ts';
 
 export interface LeaderReportsModules {
@@ -39,6 +40,7 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
   readonly appliedVersions = new AppliedVersions();
   /** The measured load of tasks. A new leader has it after one measurement interval. */
   readonly loads: MeasuredLoads;
+  readonly requests: RequestHistory;
   readonly #modules: LeaderReportsModules;
   #liveness: Liveness;
   readonly #unfollow: (() => void)[];
@@ -51,7 +53,8 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
 
   constructor(modules: LeaderReportsModules) {
     this.#modules = modules;
-    this.loads = new MeasuredLoads(modules);
+    this.requests = new RequestHistory(modules);
+    this.loads = new MeasuredLoads({ ...modules, requests: this.requests });
     this.#statuses = new StatusWriter(modules);
     this.#liveness = this.#newLiveness();
     this.#unfollow = [
@@ -84,6 +87,7 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     const known = this.#liveness.managerReported(report, nowMs);
     for (const node of report.nodes) this.#liveness.nodeReported(report.managerId, node, nowMs);
     for (const [nodeId, load] of report.loads ?? []) this.loads.report(nodeId, load);
+    this.requests.report(report);
     this.#updateAppliedVersions(report);
     for (const { nodeId, description, addr, reports } of report.nodes) {
       for (const [taskId, status] of reports) this.#statuses.addStatus(nodeId, taskId, status);
@@ -130,6 +134,7 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     this.#leading = leading;
     this.appliedVersions.clear();
     this.loads.clear();
+    this.requests.clear();
     this.#cancelSweep();
     if (!leading) return;
     const { store, livenessClock } = this.#modules;
@@ -174,10 +179,13 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
   #applied(batch: EventBatch): void {
     for (const event of batch.events) {
       if (event.table === 'node' && this.#leading) this.#toCheck.add(event.id as NodeId);
+      if (event.table === 'service' && event.row === undefined)
+        this.requests.forgetService(event.id as ServiceId);
       if (event.table !== 'node' || event.row !== undefined) continue;
       this.#liveness.forget(event.id as NodeId);
       this.appliedVersions.forget(event.id as NodeId);
       this.loads.forget(event.id as NodeId);
+      this.requests.forgetNode(event.id as NodeId);
     }
   }
 }

@@ -2,7 +2,7 @@ import { nodeDescription } from '#proto/convert/node.ts';
 import { taskStatus } from '#proto/convert/task.ts';
 import type { MeasuredLoad, NodeReports, NodeReport as WireNodeReport } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
-import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 
 /** The full state of one node as its manager knows it. Sent when any of it has changed. */
@@ -32,6 +32,10 @@ export interface ManagerReport {
   readonly nodes: readonly NodeReport[];
   /** New load measurements, by node. */
   readonly loads?: readonly (readonly [NodeId, MeasuredLoad])[];
+  /** New measurements of requests, encoded, by node. */
+  readonly requests?: readonly (readonly [NodeId, Uint8Array])[];
+  /** The services for which requests wait. */
+  readonly wakes?: readonly ServiceId[];
 }
 
 export function reportToWire(report: ManagerReport): EncodableMessage<NodeReports> {
@@ -50,6 +54,8 @@ export function reportToWire(report: ManagerReport): EncodableMessage<NodeReport
       reports: node.reports.map(([taskId, status]) => ({ taskId, status: taskStatus.toWire(status) })),
     })),
     loads: (report.loads ?? []).map(([nodeId, load]) => ({ nodeId, load })),
+    requests: (report.requests ?? []).map(([nodeId, requests]) => ({ nodeId, requests })),
+    wakeServiceIds: [...(report.wakes ?? [])],
   };
 }
 
@@ -60,6 +66,8 @@ export function reportFromWire(wire: NodeReports): ManagerReport {
     appliedVersion: wire.settledVersion,
     nodes: wire.nodes.map(nodeFromWire),
     loads: wire.loads.flatMap(({ nodeId, load }) => (load ? [[nodeId as NodeId, load] as const] : [])),
+    requests: wire.requests.map(({ nodeId, requests }) => [nodeId as NodeId, requests]),
+    wakes: wire.wakeServiceIds as ServiceId[],
   };
 }
 

@@ -5,10 +5,12 @@ import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { LivenessClock } from './liveness-clock.ts';
+import type { RequestHistory } from './requests/request-history.ts';
 
 export interface MeasuredLoadsModules {
   readonly livenessClock: Pick<LivenessClock, 'nowMs'>;
   readonly metrics: Metrics;
+  readonly requests: Pick<RequestHistory, 'rateOf'>;
 }
 
 interface NodeEntry {
@@ -66,7 +68,10 @@ export class MeasuredLoads implements Disposable {
     const entry = nodeId && this.#valid(nodeId);
     if (!entry) return undefined;
     entry.tasks ??= new Map(decoded(entry.load).map((load) => [load.taskId, load]));
-    return entry.tasks.get(id);
+    const load = entry.tasks.get(id);
+    // A new leader may know the requests of only some ingress nodes.
+    const requestsPerSecond = this.isComplete ? this.#modules.requests.rateOf(id) : undefined;
+    return load && requestsPerSecond !== undefined ? { ...load, requestsPerSecond } : load;
   }
 
   /** Returns the CPU usage of all tasks of a node; undefined if the node has no recent measurement. */

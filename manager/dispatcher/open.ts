@@ -7,6 +7,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { CLUSTER_DEFAULTS } from '../control/cluster-defaults.ts';
 import { heartbeatPeriodMsOf } from '../control/cluster-numbers.ts';
+import type { RouteRequests } from '../orchestrator/controller.ts';
 import type { StoreClock } from '../store/store-clock.ts';
 import type { Store } from '../store/view.ts';
 import { Dispatcher } from './dispatcher.ts';
@@ -14,6 +15,7 @@ import { LeaderReports } from './leader-reports.ts';
 import { LivenessClock } from './liveness-clock.ts';
 import type { MeasuredLoads } from './measured-loads.ts';
 import { Reporter } from './reporter.ts';
+import type { RequestHistory } from './requests/request-history.ts';
 import { Sessions } from './sessions.ts';
 
 export interface DispatcherPartsModules {
@@ -41,6 +43,8 @@ export interface RunningDispatcher extends AsyncDisposable {
   onAppliedVersions(changed: () => void): () => void;
   /** The measured load of tasks. Filled only while this manager leads. */
   readonly loads: Pick<MeasuredLoads, 'of' | 'nanoCpusOf' | 'isComplete'>;
+  /** The requests of routes. Filled only while this manager leads. */
+  readonly requests: RouteRequests & Pick<RequestHistory, 'subscribe'>;
 }
 
 /** Creates and starts the parts. Disposing the result stops them in reverse order. */
@@ -58,6 +62,7 @@ export function openDispatcher(modules: DispatcherPartsModules): RunningDispatch
     appliedVersions: leaderReports.appliedVersions,
     onAppliedVersions: (changed) => leaderReports.onAppliedVersions(changed),
     loads: leaderReports.loads,
+    requests: leaderReports.requests,
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
 }

@@ -1,5 +1,5 @@
 import type { MeasuredLoad } from '#proto/gen/shoal.ts';
-import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import { UnreportedVersions } from './applied-versions.ts';
 import type { ManagerReport, NodeReport } from './manager-report.ts';
@@ -9,6 +9,7 @@ import type { Sessions } from './sessions.ts';
 const NODES_MAX = 2_000;
 const REPORTS_MAX = 5_000;
 const LOAD_BYTES_MAX = 2 * 1024 * 1024;
+const REQUESTS_BYTES_MAX = 1024 * 1024;
 
 /** The end of a node's session. */
 export interface Departure {
@@ -49,7 +50,9 @@ export class PendingReport {
   #departures = new Map<NodeId, Departure>();
   readonly #deliveries = new Map<NodeId, StatusDelivery>();
   readonly #loads = new Map<NodeId, MeasuredLoad>();
-  /** The last report had no room for all loads. */
+  readonly #requests = new Map<NodeId, Uint8Array>();
+  readonly #wakes = new Set<ServiceId>();
+  /** The last report had no room for all measurements. */
   #hasMoreLoads = false;
   readonly #versions: UnreportedVersions;
 
@@ -60,7 +63,7 @@ export class PendingReport {
 
   /** Whether there is anything to report. */
   get any(): boolean {
-    return this.#hasNodes || this.#versions.due || this.#hasMoreLoads;
+    return this.#hasNodes || this.#versions.due || this.#hasMoreLoads || this.#wakes.size > 0;
   }
 
   changed(nodeId: NodeId): void {
@@ -84,6 +87,15 @@ export class PendingReport {
   /** Adds a node's load measurement to the next report. A measurement alone does not trigger a report. */
   measured(nodeId: NodeId, load: MeasuredLoad): void {
     this.#loads.set(nodeId, load);
+  }
+
+  /** Like `measured`, for the encoded requests of an ingress node. */
+  measuredRequests(nodeId: NodeId, requests: Uint8Array): void {
+    this.#requests.set(nodeId, requests);
+  }
+
+  wakeService(serviceId: ServiceId): void {
+    this.#wakes.add(serviceId);
   }
 
   appliedVersionChanged(nodeId: NodeId): void {
@@ -121,11 +133,11 @@ export class PendingReport {
     }));
     const { managerId, process } = this.#modules;
     const appliedVersion = this.#versions.common;
-    const report = { managerId, process, appliedVersion, nodes, loads: this.#nextLoads() };
+    const report = { managerId, process, appliedVersion, nodes, ...this.#nextMeasurements() };
     return { report, changed, departures, deliveries };
   }
 
-  /** Requeues the content of a report that did not reach the leader, unless newer data is pending. Its loads are dropped. */
+  /** Requeues the content of a report that did not reach the leader, unless newer data is pending. Measurements are dropped. */
   failed({ changed, departures, deliveries }: ReportBatch): void {
     for (const id of changed) if (!this.#departures.has(id)) this.#changed.add(id);
     for (const [id, departure] of departures) {
@@ -150,17 +162,13 @@ export class PendingReport {
     return taken;
   }
 
-  #nextLoads(): [NodeId, MeasuredLoad][] {
-    const taken: [NodeId, MeasuredLoad][] = [];
-    let freeBytes = LOAD_BYTES_MAX;
-    for (const [nodeId, load] of this.#loads) {
-      if (freeBytes <= 0) break;
-      taken.push([nodeId, load]);
-      freeBytes -= load.tasks.length;
-      this.#loads.delete(nodeId);
-    }
-    this.#hasMoreLoads = this.#loads.size > 0;
-    return taken;
+  #nextMeasurements(): Pick<Required<ManagerReport>, 'loads' | 'requests' | 'wakes'> {
+    const loads = takeBytes(this.#loads, LOAD_BYTES_MAX, ({ tasks }) => tasks.length);
+    const requests = takeBytes(this.#requests, REQUESTS_BYTES_MAX, ({ length }) => length);
+    const wakes = [...this.#wakes];
+    this.#wakes.clear();
+    this.#hasMoreLoads = this.#loads.size + this.#requests.size > 0;
+    return { loads, requests, wakes };
   }
 
   #nodeReport(
@@ -189,6 +197,19 @@ export class PendingReport {
 function merge(statuses: Map<TaskId, TaskStatus>, taskId: TaskId, status: TaskStatus): void {
   const known = statuses.get(taskId);
   if (known === undefined || known.state <= status.state) statuses.set(taskId, status);
+}
+
+/** Removes and returns entries until they have `bytesMax` together. */
+function takeBytes<T>(all: Map<NodeId, T>, bytesMax: number, bytesOf: (value: T) => number): [NodeId, T][] {
+  const taken: [NodeId, T][] = [];
+  let freeBytes = bytesMax;
+  for (const [nodeId, value] of all) {
+    if (freeBytes <= 0) break;
+    taken.push([nodeId, value]);
+    freeBytes -= bytesOf(value);
+    all.delete(nodeId);
+  }
+  return taken;
 }
 
 function take<T>(all: Iterable<T>, max: number): T[] {

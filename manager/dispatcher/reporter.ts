@@ -6,7 +6,7 @@ import { WakeSignal } from '#proto/base/wake.ts';
 import type { MeasuredLoad } from '#proto/gen/shoal.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
-import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
@@ -105,6 +105,16 @@ export class Reporter implements AsyncDisposable {
   /** Sends a node's load measurement with the next report. */
   measured(nodeId: NodeId, load: MeasuredLoad): void {
     this.#pending.measured(nodeId, load);
+  }
+
+  measuredRequests(nodeId: NodeId, requests: Uint8Array): void {
+    this.#pending.measuredRequests(nodeId, requests);
+  }
+
+  /** Reports at once that a request waits for a service. */
+  wakeService(serviceId: ServiceId): void {
+    this.#pending.wakeService(serviceId);
+    this.#wakeSoon();
   }
 
   appliedVersionChanged(nodeId: NodeId): void {

@@ -4,6 +4,7 @@ import { nodeAllocator } from '../allocator/nodes.ts';
 import { serviceAllocator } from '../allocator/services.ts';
 import { taskAllocator } from '../allocator/tasks.ts';
 import { autoscaleController } from '../orchestrator/autoscale/controller.ts';
+import { sleepController } from '../orchestrator/autoscale/sleep.ts';
 import type { Controller } from '../orchestrator/controller.ts';
 import { deploymentController } from '../orchestrator/deployments/controller.ts';
 import { enforcer } from '../orchestrator/enforcer.ts';
@@ -35,6 +36,7 @@ export const CONTROLLERS: readonly Controller[] = [
   nodeDownController,
   enforcer,
   volumeOperationController,
+  sleepController,
   replicatedController,
   globalController,
   scheduledJobController,

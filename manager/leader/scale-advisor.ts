@@ -63,7 +63,7 @@ export class ScaleAdvisor implements LeaderInput {
     const followed = new Set<ServiceId>();
     for (const service of this.#modules.store.view().services.all()) {
       const autoscaling = autoscalingOf(service.spec);
-      if (autoscaling === undefined || service.pendingDelete) continue;
+      if (autoscaling === undefined || service.pendingDelete || service.asleep) continue;
       followed.add(service.id);
       if (this.#advise(service, autoscaling)) due.add(service.id);
     }

@@ -1,11 +1,12 @@
 import type { DeploymentId } from '#proto/types/deployment.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
-import type { Task } from '#proto/types/objects.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { Change } from '../store/changes.ts';
 import type { Draft } from '../store/view.ts';
 import type { Recommendation } from './autoscale/recommend.ts';
+import type { Comparison } from './updates/canary-requests.ts';
 
 /** The services, nodes, volumes and stacks that a pass covers. They may have been removed from the store. */
 export interface Scope {
@@ -25,6 +26,7 @@ export interface Observations {
   readonly silentMachines?: ReadonlySet<NodeId>;
   readonly scaleAdvice?: ReadonlyMap<ServiceId, ScaleAdvice>;
   readonly loads?: TaskLoads;
+  readonly requests?: RouteRequests;
   /**
    * The images of deployments in the stage `fetching`. A deployment without an entry is pending: its fetch is about to start.
    * If the whole field is absent, no images are fetched ahead, and the stage ends at once.
@@ -63,6 +65,24 @@ export interface TaskLoads {
   readonly isComplete: boolean;
   /** Returns undefined if the node has not measured the task lately. */
   of(task: Task): TaskLoad | undefined;
+}
+
+/** The requests of routes, as measured by the ingress nodes. Its times can be compared only with each other. */
+export interface RouteRequests {
+  /** Returns undefined if the node's newest measurement is overdue. */
+  measuredSpanOf(nodeId: NodeId): MeasuredSpan | undefined;
+  /** Returns when a service that may sleep last had a request, open or ended; undefined if this leader knows of none. */
+  lastRequestMsOf(serviceId: ServiceId): number | undefined;
+  /** Whether a request waits for a service that may sleep. */
+  isAwaited(serviceId: ServiceId): boolean;
+  /** Returns the requests of the service's canaries and of its other tasks, over periods of different length. */
+  comparisonsOf(service: Service): readonly Comparison[];
+}
+
+/** A time that measurements cover without a gap. */
+export interface MeasuredSpan {
+  readonly fromMs: number;
+  readonly untilMs: number;
 }
 
 /** The number of tasks recommended for an autoscaled service at a time when it had `current` tasks. */

@@ -5,7 +5,7 @@ import type { Change } from '../store/changes.ts';
 import type { Controller, Plan } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import type { ServiceState } from './service-state.ts';
+import { hasCanariesBeside, type ServiceState } from './service-state.ts';
 import { activeOf, isUnplaced, type Slot } from './slots.ts';
 import { isUp, taskToKeep } from './update-progress.ts';
 import { slotOrderOf } from './volumes/writers.ts';
@@ -57,7 +57,9 @@ function mostAdvanced(tasks: readonly Task[]): Task {
  */
 function mayStopAtMs(state: ServiceState, slot: Slot, task: Task, successor: Task | undefined): number {
   if (successor === undefined) return Number.POSITIVE_INFINITY;
-  if (task.status.state !== TaskState.Running || successor.status.state === TaskState.Running) return 0;
+  if (task.status.state !== TaskState.Running) return 0;
+  if (staysBesideCanary(state, slot, task)) return Number.POSITIVE_INFINITY;
+  if (successor.status.state === TaskState.Running) return 0;
   if (slotOrderOf(state, slot) === 'start-first') {
     // The old task must leave an unsuitable node even if there is no other node for the successor.
     const mustGo = isUnplaced(successor) && state.misfitOf(task) === 'unsuitable';
@@ -67,4 +69,9 @@ function mayStopAtMs(state: ServiceState, slot: Slot, task: Task, successor: Tas
   // The successor was started while the order was still start-first.
   if (successor.desired === TaskState.Running) return Number.POSITIVE_INFINITY;
   return successor.status.state >= TaskState.Ready ? (successor.startAfterMs ?? 0) : Number.POSITIVE_INFINITY;
+}
+
+function staysBesideCanary(state: ServiceState, slot: Slot, task: Task): boolean {
+  if (!hasCanariesBeside(state.service) || state.misfitOf(task) !== 'outdated') return false;
+  return slotOrderOf(state, slot) === 'start-first';
 }

@@ -6,7 +6,7 @@ import type { StoreView } from '../store/view.ts';
 import type { Scope } from './controller.ts';
 import { ServiceState } from './service-state.ts';
 
-/** The state of every replicated and global service in scope that is not being removed. */
+/** The state of every replicated and global service in scope that is not asleep or being removed. */
 export function serviceStates(view: StoreView, scope: Scope): ServiceState[] {
   return statesWhere(view, scope, (mode) => !isJob(mode));
 }
@@ -22,7 +22,7 @@ function statesWhere(
   isIncluded: (mode: ServiceMode) => boolean,
 ): ServiceState[] {
   return servicesInScope(view, scope)
-    .filter(({ pendingDelete, spec }) => !pendingDelete && isIncluded(spec.mode))
+    .filter(({ pendingDelete, asleep, spec }) => !pendingDelete && !asleep && isIncluded(spec.mode))
     .map((service) => stateOf(view, service));
 }
 

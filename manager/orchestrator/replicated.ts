@@ -4,7 +4,7 @@ import { TaskState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
-import type { ServiceState } from './service-state.ts';
+import { currentUpdateOf, type ServiceState } from './service-state.ts';
 import { activeOf, isRunning, isVacant, newestOf, type Slot } from './slots.ts';
 import { replacementTask } from './succession.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
@@ -33,9 +33,19 @@ function planService(state: ServiceState): { replacing: Change[]; scaling: Chang
   const removedKeys = new Set(removed.map(({ key }) => key));
   const needsTask = (slot: Slot): boolean =>
     isVacant(slot) || (state.wasStoppedAtData(slot) && activeOf(slot).length === 0);
-  const vacant = state.slotsToCheck.filter((slot) => !removedKeys.has(slot.key) && needsTask(slot));
+  const vacant = state.slotsToCheck.filter(
+    (slot) => !removedKeys.has(slot.key) && needsTask(slot) && !awaitsUpdate(state, slot),
+  );
   const scaling = [...removed.flatMap(remove), ...firstTasks(state, missing)];
   return { replacing: vacant.map((slot) => replacementTask(state, slot)), scaling };
+}
+
+/**
+ * Whether the update of an outdated slot has yet to begin, which takes one round. If a new spec wakes a service, all its slots
+ * are vacant: filling them first would leave nothing to update, so no failure would be rolled back.
+ */
+function awaitsUpdate(state: ServiceState, slot: Slot): boolean {
+  return currentUpdateOf(state.service) === undefined && state.isOutdatedSlot(slot);
 }
 
 /**

@@ -353,7 +353,21 @@ export function updateConfigOf(service: Service): Required<UpdateConfig> {
   const config = { ...UPDATE_DEFAULTS, ...(isRollback(service.update) ? { ...rollback, ...order } : update) };
   if (openCanaryOf(service) === undefined) return config;
   const monitorNs = Math.max(config.monitorNs, settingsOf(service.spec).canaryHoldMs * NS_PER_MS);
-  return { ...config, monitorNs, maxFailureRatio: 0, failureAction: 'rollback' };
+  const beside = hasCanariesBeside(service) && { order: 'start-first' as const };
+  return { ...config, ...beside, monitorNs, maxFailureRatio: 0, failureAction: 'rollback' };
+}
+
+/**
+ * Whether old tasks keep running beside the canaries of their slots. That is so if every slot gets a canary, as in a service
+ * with one replica, and a weight or header gives the canaries only some of the requests.
+ */
+export function hasCanariesBeside(service: Pick<Service, 'spec' | 'update'>): boolean {
+  const canariesOf = openCanaryOf(service);
+  const { mode } = service.spec;
+  if (canariesOf === undefined || mode.kind !== 'replicated') return false;
+  const { canaryPercent, canaryHeader } = settingsOf(service.spec);
+  const dividesRequests = canaryPercent !== undefined || canaryHeader !== undefined;
+  return dividesRequests && canariesOf(mode.replicas) >= mode.replicas;
 }
 
 /** Returns the share of canaries that the update in progress waits for; undefined if it has none or they were promoted. */

@@ -7,8 +7,14 @@ import { type Wait, waitOfUpdate } from './dependencies/waiting.ts';
 import { isBeingDeployed } from './deployments/stack.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import { isRollback, openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
-import { isUnplaced, taskNameOf } from './slots.ts';
+import {
+  hasCanariesBeside,
+  isRollback,
+  openCanaryOf,
+  type ServiceState,
+  updateConfigOf,
+} from './service-state.ts';
+import { activeOf, isUnplaced, taskNameOf } from './slots.ts';
 import {
   failuresOf,
   inFlightUntilMs,
@@ -95,7 +101,7 @@ function continueUpdate(state: ServiceState, status: UpdateStatus, context: Reco
   const move = awaitedMoveOf(state, status, context);
   const failsAtMs = move === undefined || retriesMoves(progress) ? Number.POSITIVE_INFINITY : move.failsAtMs;
   if (failsAtMs <= context.nowMs) return { changes: [stop(progress, status, `because ${move?.message}`)] };
-  const errors = canaryErrorsOf(progress, status, context.loads);
+  const errors = canaryErrorsOf(progress, status, context);
   if (errors?.tooMany !== undefined) return { changes: [stop(progress, status, errors.tooMany)] };
   return joinPlans([maybeComplete(progress, status, errors, move), waitUntil(failsAtMs)]);
 }
@@ -170,7 +176,8 @@ function maybeComplete(
     // Also requeue at each task's deadline: a task can miss it before the last slot has settled.
     const times = [settledMs, ...slots.map((slot) => inFlightUntilMs(progress, slot))];
     if (errors !== undefined) times.push(nowMs + MEASURED_EVERY_MS);
-    const report = maybeReport(state, status, isTrial ? slots.length : undefined, errors?.unmeasured, move);
+    const canaries = isTrial || hasCanariesBeside(state.service) ? slots.length : undefined;
+    const report = maybeReport(state, status, canaries, errors?.unmeasured, move);
     return joinPlans([report, ...times.filter((ms) => ms > nowMs).map(waitUntil)]);
   }
   if (errors?.unmeasured !== undefined) return { changes: [stop(progress, status, errors.unmeasured)] };
@@ -218,9 +225,15 @@ function maybeReport(
   else if (waiting !== undefined)
     message += `: task ${taskNameOf(state.service, waiting)} waits: ${waiting.status.error}`;
   else if (canaries !== undefined)
-    message += `: ${canaries} of ${state.slots.length} tasks are canaries; "shoal service promote ${name}" replaces the others now, "shoal service rollback ${name}" goes back`;
+    message += `: ${canaries} of ${tasksOfTrial(state)} tasks are canaries; "shoal service promote ${name}" replaces the others now, "shoal service rollback ${name}" goes back`;
   if (unmeasured !== undefined) message += `; it will be rolled back ${unmeasured}`;
   return message === status.message ? EMPTY_PLAN : { changes: [setStatus(state, { ...status, message })] };
+}
+
+/** Counts one task for each slot, and the old tasks that run beside a canary. */
+function tasksOfTrial({ service, slots }: ServiceState): number {
+  if (!hasCanariesBeside(service)) return slots.length;
+  return slots.reduce((sum, slot) => sum + Math.max(1, activeOf(slot).length), 0);
 }
 
 function setStatus(state: ServiceState, status: UpdateStatus): Change {

@@ -9,6 +9,7 @@ import {
   jobSchedule,
   REBALANCING,
   SCALING,
+  SLEEP,
   serviceSpec,
   updateStatus,
 } from '#proto/convert/service.ts';
@@ -139,6 +140,7 @@ const bodies: Bodies<Kind> = {
     messageConverter('scale service', { serviceId, replicas: uint64, reason: text }),
   ),
   setRebalancing: since(REBALANCING, messageConverter('set rebalancing', { serviceId, on: flag })),
+  setAsleep: since(SLEEP, messageConverter('set asleep', { serviceId, on: flag })),
   setJobSchedule: messageConverter('set job schedule', { serviceId, schedule: optional(jobSchedule) }),
   allocateNetwork: messageConverter('allocate network', {
     networkId,

@@ -14,7 +14,7 @@ const connectionCounts = messageConverter<ConnectionCounts, wire.ConnectionCount
 });
 
 const taskLoads = list(
-  messageConverter<TaskLoad, wire.TaskLoad>('task load', {
+  messageConverter<Omit<TaskLoad, 'requestsPerSecond'>, wire.TaskLoad>('task load', {
     taskId: id<TaskId>(),
     nanoCpus: uint64,
     memoryBytes: uint64,

@@ -196,6 +196,7 @@ const serviceScaling = messageConverter<ServiceScaling, wire.ServiceScaling>('se
   reason: text,
 });
 
+export const SLEEP: Need = { release: '0.4.0', what: 'services that sleep' };
 export const DEPLOYMENTS: Need = { release: '0.4.0', what: 'deployments of stacks' };
 
 export const service = rowConverter<Service, wire.Service>('service', {
@@ -212,6 +213,7 @@ export const service = rowConverter<Service, wire.Service>('service', {
   scaling: optional(since(SCALING, serviceScaling)),
   schedule: optional(jobSchedule),
   withoutRun: optional(since(DEPLOYMENTS, flag)),
+  asleep: optional(since(SLEEP, flag)),
 });
 
 export const revision = rowConverter<Revision, wire.Revision>('revision', {

@@ -11,6 +11,8 @@ export interface TaskLoad {
   readonly connectionsPerSecond?: number;
   /** Absent if the task shares the network of its node, or if the node's release does not count refused connections. */
   readonly connections?: ConnectionCounts;
+  /** Requests of routes. The leader adds them up from the ingress nodes; absent while none of these reports. */
+  readonly requestsPerSecond?: number;
 }
 
 /** Counts of incoming TCP connections since the task started. */

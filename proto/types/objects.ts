@@ -185,6 +185,8 @@ export interface Service extends Stored {
   readonly schedule?: JobSchedule;
   /** A rollback has restored the spec of this job. It counts as completed, and runs again after its next update. */
   readonly withoutRun?: boolean;
+  /** The tasks were stopped because no requests came (label `shoal.autoscale.idle`). A request or a write of the spec ends that. */
+  readonly asleep?: boolean;
 }
 
 export interface ServiceScaling {

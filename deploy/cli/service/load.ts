@@ -16,11 +16,16 @@ export function addLoad(service: Command): void {
       const path = `/shoal/services/${encodeURIComponent(name)}/load`;
       const load = await clientFor(command).call<ServiceLoadView>('GET', path);
       if (opts.json) return printJson(load);
+      const hasRequests = load.Tasks.some(({ RequestsPerSecond }) => RequestsPerSecond !== undefined);
       printTable(
-        HEADINGS,
-        load.Tasks.map((task) => loadRow(load.Name, task)),
+        hasRequests ? [...HEADINGS, 'REQUESTS/S'] : HEADINGS,
+        load.Tasks.map((task) => [
+          ...loadRow(load.Name, task),
+          ...(hasRequests ? [task.RequestsPerSecond?.toFixed(1) ?? '-'] : []),
+        ]),
       );
       if (load.Scaling) console.log(`\n${scalingLines(load.Name, load.Scaling).join('\n')}`);
+      if (load.Sleep !== undefined) console.log(`\n${load.Sleep}`);
     });
 }
 

@@ -17,7 +17,7 @@ export async function followTasks(client: Client, volumes: readonly VolumeView[]
     for (const { ServiceID, Slot } of volume.Users.filter(({ Bound }) => Bound)) {
       const service = await unlessNotFound(reader.call<ApiService>('GET', `/services/${ServiceID}`));
       const replicas = service?.Spec.Mode.Replicated?.Replicas;
-      if (!service || !replicas) continue;
+      if (!service || !replicas || service.Asleep) continue;
       const mounts = mountsVolume(service, volume.Name);
       const isBound = (slot: number): boolean => (Slot ?? slot) === slot && mounts(slot);
       const watch = new StartWatch({ nodeId: volume.NodeID, replicas, isBound, startedIds });

@@ -58,7 +58,8 @@ export class ClusterApi {
     this.#manager = {
       of: manager,
       api: {
-        ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs, loads: manager.loads },
+        ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs },
+        ...{ loads: manager.loads, requests: manager.requests },
         control: controlOf(store, random),
         clockOff,
         leaderless: () => manager.leadWatch.leaderless(),

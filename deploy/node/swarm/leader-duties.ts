@@ -58,7 +58,14 @@ export function leadWhenElected(
     const loop: LeaderLoop = new LeaderLoop(RECONCILE_OPTS, {
       ...modules,
       store,
-      inputs: [agentReports(dispatcher), machines, scaling, ...fetches, ...failureLogs],
+      inputs: [
+        agentReports(dispatcher),
+        routeRequests(dispatcher),
+        machines,
+        scaling,
+        ...fetches,
+        ...failureLogs,
+      ],
       clockSteps: new ClockSteps({ ...modules, store }),
       measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
     });
@@ -94,4 +101,8 @@ function agentReports(dispatcher: RunningDispatcher): LeaderInput {
     // a node that has left the network of such a task.
     subscribe: (changed) => dispatcher.onAppliedVersions(() => changed('stopping')),
   };
+}
+
+function routeRequests({ requests }: RunningDispatcher): LeaderInput {
+  return { observations: () => ({ requests }), subscribe: (changed) => requests.subscribe(changed) };
 }

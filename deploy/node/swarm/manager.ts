@@ -83,6 +83,7 @@ export interface LocalManager extends Omit<RaftModules, 'raftLog'> {
   readonly leadWatch: LeaderlessTimer;
   readonly logs: LogBroker;
   readonly loads: RunningDispatcher['loads'];
+  readonly requests: RunningDispatcher['requests'];
   readonly feed: Feed;
   readonly machine: StoreMachine;
   readonly ca: CaService;
@@ -150,6 +151,7 @@ export async function startManager(
     leadWatch,
     logs: new LogBroker({ store, dialer, clock, random }),
     loads: dispatcher.loads,
+    requests: dispatcher.requests,
     feed,
     machine,
     server,

@@ -42,6 +42,7 @@ export function serviceView(
     ...(service.previousSpec && { PreviousSpec: shownSpec(service.previousSpec) }),
     Endpoint: endpointView(service, view),
     ...(update && { UpdateStatus: updateView(update) }),
+    ...(service.asleep && { Asleep: true }),
     ...(opts.counts && { ServiceStatus: countsView(opts.counts) }),
     ...(isJob(service.spec.mode) && { JobStatus: jobView(service, opts.runStartedAtMs) }),
   };

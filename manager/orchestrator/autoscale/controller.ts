@@ -21,9 +21,10 @@ export const autoscaleController: Controller = {
 
 /** Ignores advice that was computed for a different replica count, because a user has scaled the service since. */
 function planService(service: Service, advice: ScaleAdvice | undefined): Change[] {
-  const { id: serviceId, spec, update, pendingDelete } = service;
+  const { id: serviceId, spec, update, pendingDelete, asleep } = service;
   const isUpdating = update?.state === 'updating' || update?.state === 'rollback_started';
-  if (advice === undefined || pendingDelete || isUpdating || autoscalingOf(spec) === undefined) return [];
+  if (advice === undefined || pendingDelete || asleep || isUpdating || autoscalingOf(spec) === undefined)
+    return [];
   const { current, replicas, reason } = advice;
   if (spec.mode.kind !== 'replicated' || spec.mode.replicas !== current || replicas === current) return [];
   return [{ kind: 'scaleService', serviceId, replicas, reason }];

@@ -1,15 +1,16 @@
+import { routesOf } from '#proto/types/ingress/labels.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 
 /** What each task should use on average. */
 export interface Target {
-  readonly name: 'cpu' | 'memory' | 'connections';
+  readonly name: 'cpu' | 'memory' | 'connections' | 'requests';
   /** The value of the label without its unit. */
   readonly value: number;
   readonly unit: '%' | '/s';
   /** The target in the unit of the measurement. 0 for a percentage of a resource that has neither reservation nor limit. */
   readonly perTask: number;
-  readonly measurement: 'nanoCpus' | 'memoryBytes' | 'connectionsPerSecond';
+  readonly measurement: 'nanoCpus' | 'memoryBytes' | 'connectionsPerSecond' | 'requestsPerSecond';
 }
 
 export interface Autoscaling {
@@ -25,6 +26,7 @@ const TARGETS = [
   { name: 'cpu', unit: '%', measurement: 'nanoCpus' },
   { name: 'memory', unit: '%', measurement: 'memoryBytes' },
   { name: 'connections', unit: '/s', measurement: 'connectionsPerSecond' },
+  { name: 'requests', unit: '/s', measurement: 'requestsPerSecond' },
 ] as const;
 
 /** Returns the autoscaling settings; undefined if the service has none, or if an older release has stored invalid labels. */
@@ -35,6 +37,17 @@ export function autoscalingOf(spec: ServiceSpec): Autoscaling | undefined {
   const targets = targetsOf(spec);
   const isComplete = targets.length > 0 && targets.every(({ perTask }) => perTask > 0);
   return isComplete ? { min, max, targets, stabilisationMs } : undefined;
+}
+
+/** Returns the time without requests after which a service sleeps; undefined if it never does, or no request could wake it. */
+export function idleMsOf(spec: ServiceSpec): number | undefined {
+  const { idleMs } = settingsOf(spec);
+  return idleMs !== undefined && spec.mode.kind === 'replicated' && getsRequests(spec) ? idleMs : undefined;
+}
+
+/** Whether a route sends requests to the tasks of a service. */
+export function getsRequests(spec: ServiceSpec): boolean {
+  return routesOf(spec).some(({ redirectTo }) => redirectTo === undefined);
 }
 
 export function targetsOf(spec: ServiceSpec): Target[] {

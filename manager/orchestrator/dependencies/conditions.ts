@@ -24,6 +24,8 @@ export function isMet(state: ServiceState, condition: Condition, anySpec: boolea
   const { view, service } = state;
   const { mode } = service.spec;
   if (service.withoutRun) return true;
+  // Only a service that was healthy falls asleep.
+  if (service.asleep) return condition !== 'completed';
   if (isJob(mode) && condition === 'completed') return hasCompleted(state);
   const run = isJob(mode) ? taskVersionOf(service) : undefined;
   const met = new Set<number | string>();

@@ -29,7 +29,7 @@ export interface Readiness {
 
 export function readinessOf(state: ServiceState): Readiness {
   const { service, view } = state;
-  if (isScheduled(service.spec)) return { desired: 0, ready: 0, started: 0, isUp: true };
+  if (isScheduled(service.spec) || service.asleep) return { desired: 0, ready: 0, started: 0, isUp: true };
   const slots = groupBySlot(state.tasks).filter((tasks) => isWantedSlot(state, tasks));
   const desired =
     desiredOf(service.spec, state) + slots.filter((tasks) => isOnSilentNode(state, tasks)).length;

@@ -15,6 +15,7 @@ import {
 } from '../slots.ts';
 import { decideRestart } from '../succession.ts';
 import { isReplaceable } from '../update-progress.ts';
+import { ASLEEP } from '../updates/shown-status.ts';
 import { pinReason } from './volumes.ts';
 
 /**
@@ -28,6 +29,7 @@ export function shownTask(slot: Slot): Task {
 /** Returns why the shown task of a slot is on its node, or what it waits for. */
 export function explainSlot(state: ServiceState, slot: Slot, found: NodeFilterResult): string {
   const task = shownTask(slot);
+  if (state.service.asleep) return ASLEEP;
   if (isTerminal(task.status.state)) return endReason(state, slot, task);
   const reason = unconfirmedStateMessage(task, state.view.nodes) ?? livingReason(state, slot, task, found);
   const before = activeOf(slot).find((other) => other !== task && isRunning(other));

@@ -4,12 +4,14 @@ import type { UpdateStatus } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
-import type { TaskLoads } from '../controller.ts';
+import { getsRequests } from '../autoscale/settings.ts';
+import type { Observations, TaskLoads } from '../controller.ts';
 import { openCanaryOf } from '../service-state.ts';
 import { isRunning, taskNameOf } from '../slots.ts';
 import { isOfUpdate, type Progress } from '../update-progress.ts';
+import { percent, whyCanariesAreWorse } from './canary-requests.ts';
 
-/* Decides by the measured connections whether canaries fail: label `shoal.update.canary.errors`. */
+/* Decides whether canaries fail: by the requests of their routes, and by their connections (`shoal.update.canary.errors`). */
 
 /** Nodes measure at this interval. */
 export const MEASURED_EVERY_MS = 10_000;
@@ -22,7 +24,7 @@ const DEVIATIONS_MIN = 3;
 /** Resets that one closed connection can cause: the client's last data and its FIN can arrive in several segments. */
 const RESETS_MAX = 4;
 
-/** The verdict on an update, based on the connection counts of its canaries. */
+/** The verdict on an update, based on the measurements of its canaries. */
 export interface CanaryErrors {
   /** Why the update must be rolled back now. */
   readonly tooMany: string | undefined;
@@ -40,8 +42,28 @@ interface MeasuredTask {
   readonly counts: ConnectionCounts | undefined;
 }
 
-/** Judges the canaries. Returns undefined if the update waits for none, if the label is not set, or in a forecast. */
+/** Judges the canaries. Returns undefined if the update waits for none, if nothing is to be measured, or in a forecast. */
 export function canaryErrorsOf(
+  progress: Progress,
+  status: UpdateStatus,
+  { loads, requests }: Pick<Observations, 'loads' | 'requests'>,
+): CanaryErrors | undefined {
+  const { service } = progress.state;
+  const byConnections = connectionErrorsOf(progress, status, loads);
+  if (requests === undefined || !openCanaryOf(service) || !getsRequests(service.spec)) return byConnections;
+  const [worse] = requests
+    .comparisonsOf(service)
+    .flatMap((each) => whyCanariesAreWorse(service.spec, each) ?? []);
+  // A new leader must see requests before it promotes the canaries.
+  const seenAtMs = loads?.isComplete === false ? progress.nowMs + MEASURED_EVERY_MS : 0;
+  return {
+    tooMany: worse ?? byConnections?.tooMany,
+    unmeasured: byConnections?.unmeasured,
+    measuredAtMs: Math.max(seenAtMs, byConnections?.measuredAtMs ?? 0),
+  };
+}
+
+function connectionErrorsOf(
   progress: Progress,
   status: UpdateStatus,
   loads: TaskLoads | undefined,
@@ -128,8 +150,4 @@ function shareOf(all: readonly ConnectionCounts[]): number {
 
 function totalOf(all: readonly ConnectionCounts[]): number {
   return all.reduce((sum, { accepted, refused }) => sum + accepted + refused, 0);
-}
-
-function percent(share: number): string {
-  return `${Number((share * 100).toPrecision(2))}%`;
 }

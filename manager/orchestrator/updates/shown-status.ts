@@ -13,6 +13,7 @@ import { currentUpdateOf, ServiceState } from '../service-state.ts';
  */
 
 export const SCHEDULED = 'the job runs at its scheduled times';
+export const ASLEEP = 'the service is asleep: the next request starts it';
 
 const MINUTE_MS = 60_000;
 
@@ -32,6 +33,7 @@ export function shownUpdateOf(view: StoreView, service: Service): UpdateStatus |
   };
   if (isScheduled(service.spec) && !isForced(service)) return status('completed', SCHEDULED);
   if (service.withoutRun) return status('completed', 'the spec was restored without a run');
+  if (service.asleep) return status('completed', ASLEEP);
   const failure = failureOfStart(view, service);
   if (failure !== undefined) return status('paused', failure);
   return isScheduled(service.spec) ? undefined : stored;

@@ -9,13 +9,13 @@ import { dropRevisions, keepReplaced, maybeDropRevision, putRevision } from './r
 import { refuseTakenName } from './rows.ts';
 import type { NewRow, Writer } from './writer.ts';
 
-/** Creates or updates a service. A new spec creates a revision. */
+/** Creates or updates a service. A new spec creates a revision. Any spec wakes the service: clients wait for its tasks. */
 
 export function putService(writer: Writer, { service: given }: ChangeOf<'putService'>): void {
   const current = writer.get('service', given.id);
   const pendingDelete = given.pendingDelete ?? current?.pendingDelete ?? false;
   const next = withPendingDelete(
-    current ?? { id: given.id, spec: given.spec, specVersion: writer.version, tasksMade: 0 },
+    current ? awake(current) : { id: given.id, spec: given.spec, specVersion: writer.version, tasksMade: 0 },
     pendingDelete,
   );
   refuseTakenName(writer, 'service', { ...given, pendingDelete });
@@ -54,7 +54,7 @@ function changeSpec(
   reason?: string,
 ): void {
   refuseSecondSpec(writer, current);
-  const { withoutRun: _, ...kept } = next;
+  const { withoutRun: _, ...kept } = awake(next);
   const changed = {
     ...kept,
     spec,
@@ -136,6 +136,16 @@ export function setRebalancing(writer: Writer, { serviceId, on }: ChangeOf<'setR
   if (service === undefined || (service.rebalancing ?? false) === on) return;
   const { rebalancing: _, ...rest } = service;
   writer.put('service', on ? { ...rest, rebalancing: true } : rest);
+}
+
+export function setAsleep(writer: Writer, { serviceId, on }: ChangeOf<'setAsleep'>): void {
+  const service = writer.get('service', serviceId);
+  if (service === undefined || (service.asleep ?? false) === on) return;
+  writer.put('service', on ? { ...service, asleep: true } : awake(service));
+}
+
+function awake({ asleep: _, ...service }: NewRow<'service'>): NewRow<'service'> {
+  return service;
 }
 
 export function deleteService(writer: Writer, id: string): void {

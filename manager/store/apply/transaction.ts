@@ -22,6 +22,7 @@ import {
   putService,
   rollBackService,
   scaleService,
+  setAsleep,
   setRebalancing,
   setUpdateStatus,
 } from './services.ts';
@@ -88,6 +89,7 @@ const APPLY: { readonly [Kind in Change['kind']]: (writer: Writer, change: Chang
   annotateSpec,
   scaleService,
   setRebalancing,
+  setAsleep,
   setJobSchedule,
   allocateNetwork,
   allocateNode,

@@ -113,6 +113,7 @@ export const anyService = object<Service>(
     pendingDelete: flag,
     rebalancing: flag,
     withoutRun: flag,
+    asleep: flag,
     scaling: object({ atMs: count, from: count, to: count, reason: text }, {}),
     schedule: anyJobSchedule,
   },

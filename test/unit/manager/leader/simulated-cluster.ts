@@ -4,7 +4,7 @@ import { RECONCILE_OPTS } from '#manager/leader/loop.ts';
 import { PendingWork, wholeCluster } from '#manager/leader/pending-work.ts';
 import { type ReconcileResult, reconcile } from '#manager/leader/reconcile.ts';
 import { UsageCounters } from '#manager/leader/usage-counters.ts';
-import type { ReconcileContext, Scope, TaskLoads } from '#manager/orchestrator/controller.ts';
+import type { ReconcileContext, RouteRequests, Scope, TaskLoads } from '#manager/orchestrator/controller.ts';
 import { applyTransaction } from '#manager/store/apply/transaction.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { Tables } from '#manager/store/tables.ts';
@@ -50,6 +50,7 @@ export class SimulatedCluster {
   readonly silentMachines = new Set<NodeId>();
   /** What nodes measure; without it, nothing is known of loads, as in forecasts. */
   loads: TaskLoads | undefined;
+  requests: RouteRequests | undefined;
   readonly #tables = new Tables();
   readonly #work = new PendingWork(RECONCILE_OPTS.tasksMax);
   #version = 1;
@@ -211,6 +212,7 @@ export class SimulatedCluster {
       ...this.#ofDeployments,
       ...(this.#scaleAdvice && { scaleAdvice: this.#scaleAdvice }),
       ...(this.loads && { loads: this.loads }),
+      ...(this.requests && { requests: this.requests }),
     };
     checkSkippedSlots(() => this.draft(), context);
     const result = reconcile(RECONCILE_OPTS, draft, context, fail);
@@ -227,6 +229,11 @@ export class SimulatedCluster {
   /** Gives the controllers new advice on these services. */
   advise(advice: ReconcileContext['scaleAdvice'], services: ReadonlySet<ServiceId>): void {
     this.#scaleAdvice = advice;
+    this.#work.add(services);
+  }
+
+  /** Queues services, as new measurements do. */
+  measured(services: ReadonlySet<ServiceId>): void {
     this.#work.add(services);
   }
 

@@ -65,8 +65,8 @@ test('autoscale labels: a wrong value is refused with the allowed ones, and an o
 
 test('autoscale labels: unknown and missing ones are refused', (t) => {
   t.regex(
-    refusal({ requests: '5/s' }),
-    /^INVALID_ARGUMENT unknown service label shoal.autoscale.requests: the nearest known name is shoal.autoscale/,
+    refusal({ visitors: '5/s' }),
+    /^INVALID_ARGUMENT unknown service label shoal.autoscale.visitors: the nearest known name is shoal.autoscale/,
   );
   t.regex(refusal({ cpu: '70%' }), /label shoal.autoscale.cpu=70%: needs the label shoal.autoscale.max/);
   t.regex(
