@@ -11,7 +11,7 @@ import { encodeLoads } from '#proto/convert/load.ts';
 import type { NodeReports } from '#proto/gen/shoal.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
 import type { CallInfo } from '#proto/rpc/types.ts';
-import type { NodeId, TaskId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { openTestStore, type TestStore } from '../../../support/local-log.ts';
@@ -323,6 +323,8 @@ test('manager report: unchanged after encoding and decoding', (t) => {
       gone('n2', { gone: '', silentMs: 900 }),
     ],
     loads: [],
+    requests: [[id('n1'), Buffer.from([8, 1])]],
+    wakes: ['web' as ServiceId],
   };
   const wire = decode('NodeReports', encode('NodeReports', reportToWire(news))) as NodeReports;
   t.deepEqual(reportFromWire(wire), news);
