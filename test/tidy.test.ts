@@ -77,13 +77,27 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: [],
     pure: true,
   },
+  'manager/dispatcher/ingress': {
+    sees: [
+      'manager/dispatcher/ingress',
+      'manager/certificates/served.ts',
+      'manager/orchestrator',
+      'manager/store',
+      'proto/types',
+      'proto/base',
+    ],
+    packages: [],
+    pure: true,
+  },
   'manager/dispatcher/rows.ts': {
-    sees: ['manager/store', 'proto/types', 'proto/base'],
+    sees: ['manager/dispatcher/ingress', 'manager/store', 'proto/types', 'proto/base'],
     packages: [],
     pure: true,
   },
   'manager/dispatcher/touched.ts': {
     sees: [
+      'manager/dispatcher/ingress',
+      'manager/dispatcher/pacing.ts',
       'manager/dispatcher/rows.ts',
       'manager/dispatcher/volumes',
       'manager/store',

@@ -1,5 +1,11 @@
 import { assert } from '#proto/base/assert.ts';
-import type { AssignedTask, AssignmentDiff, EndpointId, RevisionKey } from '#proto/types/assignments.ts';
+import type {
+  AssignedTask,
+  AssignmentDiff,
+  EndpointId,
+  NodeSelf,
+  RevisionKey,
+} from '#proto/types/assignments.ts';
 import {
   isAttachmentId,
   type NetworkId,
@@ -10,6 +16,7 @@ import {
 import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../store/view.ts';
 import type { DataPlaneRows, SharedTable } from './data-plane.ts';
+import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
 import {
@@ -29,13 +36,14 @@ import { assignedVolume, volumesOfNode } from './volumes/assigned.ts';
  * Computes the assignments of a node, and their changes since the last message. Pure.
  *
  * A node receives its own tasks with their revisions, and the secrets and configs that these use; the networks of its
- * containers, with every service and endpoint on them; every service with published ports, with its endpoints; and every other node.
- * For its volumes see volumes/assigned.ts.
+ * containers, with every service and endpoint on them; every service with published ports or HTTP routes, with its endpoints; and every
+ * other node. An ingress node also receives all ingress files. For its volumes see volumes/assigned.ts.
  */
 
 /** What a node was last sent, limited to the facts that the next diff needs and the store cannot provide. */
 export interface SentState extends NodeNeeds {
   readonly version: number;
+  readonly isIngressNode: boolean;
 }
 
 /** Collects the rows that may have changed for one node since the last message to it. */
@@ -47,6 +55,7 @@ export class DirtyRows {
   readonly services = new Set<ServiceId>();
   readonly endpoints = new Set<EndpointId>();
   readonly volumes = new Set<string>();
+  readonly ingressFiles = new Set<string>();
   /** Store version of the oldest change; undefined if there is none. */
   since: number | undefined;
 
@@ -80,7 +89,12 @@ export function completeAssignments(source: AssignmentSource, nodeId: NodeId): N
   for (const { id } of attachmentsOfNode(view, nodeId)) all.endpoints.add(id);
   for (const topic of ['peers', 'services', 'endpoints'] as const)
     for (const id of dataPlane[topic].idsOn('all')) all.add(topic, id, 1);
-  const { diff, sent } = changedAssignments(source, nodeId, { ...NO_NEEDS, version: 0 }, all);
+  const { diff, sent } = changedAssignments(
+    source,
+    nodeId,
+    { ...NO_NEEDS, version: 0, isIngressNode: false },
+    all,
+  );
   return {
     diff: { ...diff, complete: true, removeNetworks: [], removeServices: [], removeEndpoints: [] },
     sent,
@@ -105,7 +119,8 @@ export function changedAssignments(
   let needs: NodeNeeds = sent;
   if (mayNeedLess) needs = needsOfNode(view, nodeId);
   else if (putTasks.length > 0) needs = needsWith(view, nodeId, sent, putTasks);
-  const self = dirty.self ? view.nodes.get(nodeId) : undefined;
+  const self = dirty.self ? selfOf(view, nodeId) : undefined;
+  const isIngressNode = self ? self.ingress !== undefined : sent.isIngressNode;
   const diff: AssignmentDiff = {
     complete: false,
     appliesTo: sent.version,
@@ -114,13 +129,18 @@ export function changedAssignments(
     removeTasks,
     putVolumes,
     removeVolumes,
-    putIngressFiles: [],
-    removeIngressFiles: [],
-    ...(self && { self: nodeSelfOf(self, view.cluster) }),
+    ...(self && { self }),
+    ...ingressDiff(dataPlane, sent, isIngressNode, dirty),
     ...specDiff(view, sent, needs),
     ...dataPlaneDiff(source, nodeId, sent.networks, needs.networks, dirty),
   };
-  return { diff, sent: { ...needs, version: view.version } };
+  return { diff, sent: { ...needs, version: view.version, isIngressNode } };
+}
+
+function selfOf(view: StoreView, nodeId: NodeId): NodeSelf | undefined {
+  const node = view.nodes.get(nodeId);
+  const ingress = ingressSettingsOf(view, node);
+  return node && { ...nodeSelfOf(node, view.cluster), ...(ingress && { ingress }) };
 }
 
 function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | undefined {
@@ -146,6 +166,20 @@ function specDiff(view: StoreView, was: NodeNeeds, is: NodeNeeds): DiffOf<'Revis
     (id) => (is.secretsAndConfigs.has(id) ? assignedSecretOrConfig(view, id) : undefined),
   );
   return { putRevisions, removeRevisions: onlyIn(was, is), putFiles, removeFiles };
+}
+
+/** A new ingress node gets all files. A node that stops being one drops them by itself. */
+function ingressDiff(
+  { ingressFiles }: DataPlaneRows,
+  sent: SentState,
+  isIngressNode: boolean,
+  dirty: DirtyRows,
+): DiffOf<'IngressFiles'> {
+  const keys = sent.isIngressNode ? dirty.ingressFiles : ingressFiles.idsOn('all');
+  const [putIngressFiles, removeIngressFiles] = putOrRemoved(isIngressNode ? keys : [], (key) =>
+    ingressFiles.get(key, sent.networks),
+  );
+  return { putIngressFiles, removeIngressFiles };
 }
 
 /** Returns the changed data-plane rows, and the rows to add or remove because the node joined or left networks. */

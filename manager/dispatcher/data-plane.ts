@@ -1,11 +1,18 @@
-import type { EndpointId, EndpointInfo, NetworkPeer, ServiceInfo } from '#proto/types/assignments.ts';
+import type {
+  EndpointId,
+  EndpointInfo,
+  IngressFile,
+  NetworkPeer,
+  ServiceInfo,
+} from '#proto/types/assignments.ts';
 import { isAttachmentId, type NetworkId, type NodeId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { StoreView } from '../store/view.ts';
+import { ingressFile, ingressFileKeys } from './ingress/files.ts';
 import {
   attachedEndpoint,
   endpointInfo,
-  isIngress,
+  isPublished,
   networkPeerOf,
   networksOfService,
   serviceInfo,
@@ -22,13 +29,14 @@ interface SharedRow<Row> {
 }
 
 /**
- * The peers, services and endpoints of the whole cluster. Hundreds of nodes get the same row, so each row is computed and
+ * The peers, services, endpoints and ingress files of the whole cluster. Hundreds of nodes get the same row, so each row is computed and
  * encoded only once per change. The simulation tests check that the rows that nodes received match the store.
  */
 export class DataPlaneRows {
   readonly peers = new SharedTable(sharedPeer);
   readonly services = new SharedTable(sharedService);
   readonly endpoints = new SharedTable(sharedEndpoint);
+  readonly ingressFiles = new SharedTable(sharedIngressFile);
   /** The store version that the rows reflect. */
   version: number;
 
@@ -36,9 +44,10 @@ export class DataPlaneRows {
     this.version = view.version;
     for (const { id } of view.nodes.peers.all()) this.peers.update(view, id);
     for (const { id } of view.attachments.all()) this.endpoints.update(view, id);
+    for (const key of new Set(ingressFileKeys(view))) this.ingressFiles.update(view, key);
     for (const service of view.services.all()) {
       this.services.update(view, service.id);
-      if (isIngress(service) || networksOfService(service).size > 0)
+      if (isPublished(service) || networksOfService(service).size > 0)
         for (const { task } of view.tasks.lazyByService(service.id)) this.endpoints.update(view, task.id);
     }
   }
@@ -47,7 +56,7 @@ export class DataPlaneRows {
   update(view: StoreView, rows: readonly ChangedRow[]): void {
     this.version = view.version;
     for (const { topic, id } of rows)
-      if (topic === 'peers' || topic === 'services' || topic === 'endpoints')
+      if (topic === 'peers' || topic === 'services' || topic === 'endpoints' || topic === 'ingressFiles')
         this[topic].update(view, id as never);
   }
 }
@@ -98,6 +107,12 @@ function sharedPeer(view: StoreView, id: NodeId): SharedRow<NetworkPeer> | undef
   return row && { row, needs: [] };
 }
 
+/** Only ingress nodes may get the row; `changedAssignments` sees to that. */
+function sharedIngressFile(view: StoreView, key: string): SharedRow<IngressFile> | undefined {
+  const row = ingressFile(view, key);
+  return row && { row, needs: [] };
+}
+
 function sharedService(view: StoreView, id: ServiceId): SharedRow<ServiceInfo> | undefined {
   const service = view.services.get(id);
   return service && ofService(service, serviceInfo(service));
@@ -123,7 +138,7 @@ function sharedEndpoint(view: StoreView, id: EndpointId): SharedRow<EndpointInfo
 }
 
 /**
- * Adds the receivers to a row of a service: all nodes if the service has ingress ports, otherwise the nodes on its networks.
+ * Adds the receivers to a row of a service: all nodes if the service is published, otherwise the nodes on its networks.
  */
 function ofService<Row>(
   service: Service,
@@ -131,7 +146,7 @@ function ofService<Row>(
   ...alsoNeeds: NetworkId[][]
 ): SharedRow<Row> | undefined {
   if (row === undefined) return undefined;
-  if (isIngress(service)) return { row, needs: [] };
+  if (isPublished(service)) return { row, needs: [] };
   const networks = [...networksOfService(service)];
   return networks.length === 0 ? undefined : { row, needs: [networks, ...alsoNeeds] };
 }

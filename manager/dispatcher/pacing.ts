@@ -23,6 +23,8 @@ export interface Pacing {
   readonly leaderGraceMs: number;
   /** Nodes that need a new certificate request it at a random moment within this time. */
   readonly renewalSpreadMs: number;
+  /** Changes of the tasks and certificates of HTTP routes go to all nodes. In a large cluster they share the rate of messages. */
+  readonly sendsRoutesAtOnce: boolean;
 }
 
 export function pacingFor(nodes: number): Pacing {
@@ -32,5 +34,6 @@ export function pacingFor(nodes: number): Pacing {
     missedReportsMax: isLarge ? 10 : 3,
     leaderGraceMs: isLarge ? 1_000 : 0,
     renewalSpreadMs: Math.ceil((nodes * 1_000) / RENEWALS_PER_S),
+    sendsRoutesAtOnce: !isLarge,
   };
 }

@@ -3,6 +3,7 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { StoreView } from '../store/view.ts';
 import type { SentState } from './assignments.ts';
+import { ingressSettingsOf } from './ingress/nodes.ts';
 import { needsOfNode } from './node-needs.ts';
 import type { ChangedRow } from './touched.ts';
 
@@ -36,6 +37,8 @@ export class Resumptions {
       known.epoch === view.cluster?.epoch &&
       this.#allChangedAt <= sent.version &&
       sent.version <= view.version &&
+      // A manager of an older release has sent nothing of routes, and other nodes than ingress nodes must get no keys.
+      sent.isIngressNode === (ingressSettingsOf(view, view.nodes.get(nodeId)) !== undefined) &&
       [nodeId, ...sent.networks].every((id) => (this.#changedAt.get(id) ?? 0) <= sent.version);
     // The node will receive the keys and endpoints of the networks that it claims, so check its claim against the store.
     return isCurrent && sent.networks.isSubsetOf(needsOfNode(view, nodeId).networks) ? sent : undefined;
@@ -52,13 +55,14 @@ export class Resumptions {
   }
 }
 
-function sentStateOf({ version, networks, revisions, files }: AgentMessageKnown): SentState {
+function sentStateOf({ version, networks, revisions, files, isIngressNode }: AgentMessageKnown): SentState {
   const keys = revisions.map(({ serviceId, specVersion }) => ({
     serviceId: serviceId as ServiceId,
     specVersion,
   }));
   return {
     version,
+    isIngressNode,
     networks: new Set(networks as NetworkId[]),
     revisions: new Map(keys.map((key) => [revisionKey(key.serviceId, key.specVersion), key])),
     secretsAndConfigs: new Set(files as SecretOrConfigId[]),

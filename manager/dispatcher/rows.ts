@@ -30,8 +30,9 @@ import {
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
-import { isPeer } from '../store/row-tables.ts';
+import { hasRoutes, isPeer } from '../store/row-tables.ts';
 import type { StoreView } from '../store/view.ts';
+import { routeLabelsOf, routeTargetOf } from './ingress/rows.ts';
 
 /*
  * Converts stored rows into the rows sent to nodes, one by one. Pure.
@@ -164,6 +165,7 @@ export function serviceInfo(service: Service): ServiceInfo | undefined {
   const { id, spec, endpoint } = service;
   if (endpoint === undefined) return undefined;
   const { affinity, prefer, proxyProtocol } = settingsOf(spec);
+  const routeLabels = routeLabelsOf(service);
   return {
     id,
     name: spec.name,
@@ -171,12 +173,16 @@ export function serviceInfo(service: Service): ServiceInfo | undefined {
     ...(affinity === 'client' && { clientAffinity: true }),
     ...(prefer === 'local' && { preferLocal: true }),
     ...(proxyProtocol === undefined ? {} : { proxyProtocol }),
+    ...(routeLabels && { routeLabels, createdAtMs: service.createdAtMs }),
   };
 }
 
-/** Whether the service has ports in the routing mesh. Every node accepts connections for such a service, so all need it. */
-export function isIngress(service: Service | undefined): boolean {
-  return service?.endpoint?.ports.some(({ publishMode }) => publishMode === 'ingress') ?? false;
+/** Whether the service has ports in the routing mesh, or HTTP routes. Any node may get its requests, so all need its rows. */
+export function isPublished(service: Service | undefined): boolean {
+  return (
+    hasRoutes(service) ||
+    (service?.endpoint?.ports.some(({ publishMode }) => publishMode === 'ingress') ?? false)
+  );
 }
 
 /** Returns the networks of a service: of its current spec, of the previous spec that tasks may still run, and of its VIPs. */
@@ -203,11 +209,11 @@ export function attachmentsOfNode({ attachments }: StoreView, nodeId: NodeId): C
   return attachments.byNode(nodeId).filter(({ address }) => address !== undefined);
 }
 
-/** Whether other tasks or clients may connect: the task is assigned, not ended, and has addresses or published ports. */
+/** Whether other tasks or clients may connect: the task is assigned, not ended, and has addresses or is published. */
 export function isEndpoint(task: Task, service: Service | undefined): boolean {
   const { state } = task.status;
   if (task.nodeId === undefined || state < TaskState.Assigned || isTerminal(state)) return false;
-  return isIngress(service) || task.networks.some(({ addresses }) => addresses.length > 0);
+  return isPublished(service) || task.networks.some(({ addresses }) => addresses.length > 0);
 }
 
 /**
@@ -224,6 +230,7 @@ export function endpointInfo(view: StoreView, task: Task): EndpointInfo | undefi
   const service = view.services.get(task.serviceId);
   if (task.nodeId === undefined || !isEndpoint(task, service)) return undefined;
   const { meshAddr } = task.status;
+  const routeTarget = routeTargetOf(view, task);
   return {
     taskId: task.id,
     serviceId: task.serviceId,
@@ -233,6 +240,7 @@ export function endpointInfo(view: StoreView, task: Task): EndpointInfo | undefi
     names: taskNames(view, task),
     slot: task.slot,
     ...(meshAddr === undefined ? {} : { meshAddr }),
+    ...(routeTarget && { routeTarget }),
   };
 }
 

@@ -2,15 +2,18 @@ import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Cluster, ContainerAttachment, Network, Node, Service, Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { hasRoutes } from '../store/row-tables.ts';
 import { sameValue } from '../store/same.ts';
 import { type EventBatch, notifies, type RowEvent, type StoreEvent, type StoreView } from '../store/view.ts';
+import { ingressChanges } from './ingress/changed.ts';
 import { mayChangeRoutePorts } from './ingress/task-routes.ts';
+import { pacingFor } from './pacing.ts';
 import {
   attachedEndpoint,
   balancedAs,
   isAssigned,
   isEndpoint,
-  isIngress,
+  isPublished,
   isUp,
   networkInfo,
   networkPeerOf,
@@ -33,14 +36,22 @@ export type NodeScope =
   | { readonly kind: 'all' };
 
 /** Kinds of rows sent to nodes. */
-export type RowKind = 'self' | 'tasks' | 'peers' | 'networks' | 'services' | 'endpoints' | 'volumes';
+export type RowKind =
+  | 'self'
+  | 'tasks'
+  | 'peers'
+  | 'networks'
+  | 'services'
+  | 'endpoints'
+  | 'volumes'
+  | 'ingressFiles';
 
 /** The row `id` of `topic` may have changed for the nodes in `scope`. */
 export interface ChangedRow {
   readonly scope: NodeScope;
   readonly topic: RowKind;
   readonly id: string;
-  /** The row is sent ahead of others, because its service is short of a task until the node receives the row. */
+  /** The row is sent ahead of others, because a service is short of a task, or requests wait, until the node receives it. */
   readonly isUrgent?: boolean;
 }
 
@@ -52,7 +63,23 @@ export function changedRows(batch: EventBatch, view: StoreView): ChangedRow[] {
   for (const event of batch.events) for (const row of touches(event, view)) rows.push(row);
   for (const { nodeId, ...row } of changedVolumes(batch.events, view))
     rows.push({ ...row, scope: { kind: 'node', id: nodeId }, topic: 'volumes' });
-  return rows;
+  return rows.concat(ingressTouches(batch, view));
+}
+
+function ingressTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {
+  const { hasNewSettings, files, targets } = ingressChanges(events, view);
+  const isUrgent = areRoutesUrgent(view);
+  const rowsOf = (topic: RowKind, ids: Iterable<string>): ChangedRow[] =>
+    Array.from(ids, (id) => ({ scope: ALL, topic, id, isUrgent }));
+  return [
+    ...rowsOf('self', hasNewSettings ? ['ingress'] : []),
+    ...rowsOf('ingressFiles', files),
+    ...rowsOf('endpoints', targets),
+  ];
+}
+
+function areRoutesUrgent({ nodes }: StoreView): boolean {
+  return pacingFor(nodes.size).sendsRoutesAtOnce;
 }
 
 function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
@@ -71,7 +98,11 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
     case 'attachment':
       return attachmentTouches(event);
     case 'volume':
-      // `changedVolumes` reads the events of the whole entry.
+    case 'secret':
+    case 'config':
+    case 'certificate':
+    case 'issuer':
+      // `changedVolumes` and `ingressChanges` read the events of the whole entry.
       return [];
   }
 }
@@ -82,8 +113,20 @@ function taskTouches({ id, row, previous }: RowEvent<'task', Task>, view: StoreV
     const isUrgent = row !== undefined && isAwaited(row, previous, view);
     for (const scope of ownScopes(previous, row)) touched.push({ scope, topic: 'tasks', id, isUrgent });
   }
-  for (const scope of otherScopes(previous, row, view)) touched.push({ scope, topic: 'endpoints', id });
+  for (const scope of otherScopes(previous, row, view))
+    touched.push({
+      scope,
+      topic: 'endpoints',
+      id,
+      isUrgent: isRouteTarget(previous, row, view) && areRoutesUrgent(view),
+    });
   return touched;
+}
+
+/** Whether HTTP routes lead to the task before or after its change. */
+function isRouteTarget(previous: Task | undefined, row: Task | undefined, { services }: StoreView): boolean {
+  const running = [previous, row].find((task) => task?.status.state === TaskState.Running);
+  return running !== undefined && hasRoutes(services.get(running.serviceId));
 }
 
 /**
@@ -131,7 +174,7 @@ function otherScopes(previous: Task | undefined, row: Task | undefined, view: St
   const { serviceId, networks } = (row ?? previous) as Task;
   const service = view.services.get(serviceId);
   if (previous !== undefined && service === undefined) return [ALL];
-  if (networks.length === 0 && !isIngress(service)) return [];
+  if (networks.length === 0 && !isPublished(service)) return [];
   if (sameValue(endpointFields(previous, view), endpointFields(row, view))) return [];
   return endpointScopes([previous, row], view);
 }
@@ -142,12 +185,13 @@ function endpointFields(task: Task | undefined, view: StoreView): object | undef
   const { nodeId, networks, status, specVersion } = task;
   const balanced = balancedAs(task, view.nodes.get(nodeId));
   const container = shortContainerId(task);
-  return { nodeId, networks, specVersion, ...balanced, container, meshAddr: status.meshAddr };
+  const { meshAddr, imagePorts } = status;
+  return { nodeId, networks, specVersion, ...balanced, container, meshAddr, imagePorts };
 }
 
 function endpointScopes(tasks: readonly (Task | undefined)[], view: StoreView): NodeScope[] {
   const present = tasks.filter((task) => task !== undefined);
-  if (present.some(({ serviceId }) => isIngress(view.services.get(serviceId)))) return [ALL];
+  if (present.some(({ serviceId }) => isPublished(view.services.get(serviceId)))) return [ALL];
   return networkScopes(present.flatMap(({ networks }) => networks.map(({ networkId }) => networkId)));
 }
 
@@ -192,12 +236,12 @@ function serviceFields(service: Service | undefined): object | undefined {
 }
 
 /** Returns the fields of a service that decide which nodes need it. */
-function reach(service: Service | undefined): { ingress: boolean; networks: NetworkId[] } | undefined {
-  return service && { ingress: isIngress(service), networks: [...networksOfService(service)].sort() };
+function reach(service: Service | undefined): { published: boolean; networks: NetworkId[] } | undefined {
+  return service && { published: isPublished(service), networks: [...networksOfService(service)].sort() };
 }
 
 function serviceScopes(services: readonly (Service | undefined)[]): NodeScope[] {
-  if (services.some(isIngress)) return [ALL];
+  if (services.some(isPublished)) return [ALL];
   return networkScopes(services.flatMap((service) => (service ? [...networksOfService(service)] : [])));
 }
 

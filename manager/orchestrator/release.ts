@@ -1,5 +1,6 @@
 import { LIMITS } from '#proto/base/limits.ts';
 import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Node, Task } from '#proto/types/objects.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
@@ -58,7 +59,7 @@ class BalancingNodes {
     // A `leavingVersion` above the view's version is not committed yet, and the committed value may be higher: wait.
     const needed = leavingVersion > this.#view.version ? Number.POSITIVE_INFINITY : leavingVersion;
     const isApplied = (network?: NetworkId): boolean => this.#lowestVersionOn(network) >= needed;
-    if (publishes(this.#view, task)) return isApplied();
+    if (publishes(this.#view, task) || mayHaveRoutes(this.#view, task)) return isApplied();
     return networks.every(
       ({ networkId, addresses }) => addresses.length === 0 || isApplied() || isApplied(networkId),
     );
@@ -114,6 +115,18 @@ function publishes(view: StoreView, task: Task): boolean {
   const revision = view.revision(task.serviceId, task.specVersion);
   const endpoint = view.services.get(task.serviceId)?.endpoint;
   return [...(revision?.ports ?? []), ...(endpoint?.ports ?? [])].some(isIngress);
+}
+
+/**
+ * Whether HTTP routes lead to the task, or did since it was created: a node that lags may still serve a route that was removed.
+ * For the same reason all nodes count, not only those that are ingress nodes now. The revisions of a removed service may be gone,
+ * but only the tasks of published services have a mesh address.
+ */
+function mayHaveRoutes(view: StoreView, { serviceId, specVersion, status }: Task): boolean {
+  if (status.meshAddr !== undefined || view.services.withRoutes.get(serviceId) !== undefined) return true;
+  return view
+    .revisionsOf(serviceId)
+    .some((each) => each.specVersion >= specVersion && routesOf({ labels: each.serviceLabels }).length > 0);
 }
 
 function isIngress(port: PortConfig): boolean {

@@ -1,5 +1,6 @@
 import type { Deployment, DeploymentId } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { ContainerAttachment, Node, Revision, Service } from '#proto/types/objects.ts';
 import { nodesOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -116,14 +117,24 @@ export class NamedRows<Row extends NamedRow> extends RowTable<Row> {
 
 const withoutEndpoint: IndexKey<Service> = ({ id, endpoint }) => (endpoint === undefined ? id : undefined);
 
+/** Whether ingress nodes serve HTTP routes of the service. */
+export function hasRoutes(service: Service | undefined): boolean {
+  return service !== undefined && !service.pendingDelete && routesOf(service.spec).length > 0;
+}
+
+const withRoutes: IndexKey<Service> = (service) => (hasRoutes(service) ? service.id : undefined);
+
 export class ServiceRows extends NamedRows<Service> {
+  /** See `hasRoutes`. */
+  readonly withRoutes: TableView<ServiceId, Service> = this.index(withRoutes);
+
   /** Returns the services that have no endpoint yet, in order of id. Usually there is none. */
   withoutEndpoint(): Iterable<Service> {
     return this.index(withoutEndpoint).all();
   }
 
   protected override indexKeys(): readonly IndexKey<Service>[] {
-    return [byName, withoutEndpoint];
+    return [byName, withoutEndpoint, withRoutes];
   }
 }
 

@@ -86,14 +86,14 @@ export const SCHEMA = {
     rows: NamedRows<SecretOrConfig>,
     since: SECRETS_AND_CONFIGS,
     waitsFor: 'managers',
-    notifies: ['clients'],
+    notifies: ['dispatcher', 'clients'],
   },
   config: {
     converter: secretOrConfig,
     rows: NamedRows<SecretOrConfig>,
     since: SECRETS_AND_CONFIGS,
     waitsFor: 'managers',
-    notifies: ['clients'],
+    notifies: ['dispatcher', 'clients'],
   },
   attachment: {
     converter: containerAttachment,
@@ -121,14 +121,14 @@ export const SCHEMA = {
     rows: RowTable<HostCertificate>,
     since: CERTIFICATES,
     waitsFor: 'managers',
-    notifies: [],
+    notifies: ['dispatcher'],
   },
   issuer: {
     converter: certificateIssuer,
     rows: RowTable<CertificateIssuer>,
     since: CERTIFICATES,
     waitsFor: 'managers',
-    notifies: [],
+    notifies: ['dispatcher'],
   },
 } as const satisfies { readonly [Table in WireTable]: Declaration<NonNullable<SnapshotRecord[Table]>> };
 

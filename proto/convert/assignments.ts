@@ -115,10 +115,11 @@ const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {
   preferLocal: optional(flag),
   proxyProtocol: optional(word<ProxyVersion>('version of the PROXY protocol', { v1: true, v2: true })),
   routeLabels: optional(textMap),
+  createdAtMs: optional(uint64),
 });
 
 const routeTarget = messageConverter<RouteTarget, wire.RouteTarget>('route target', {
-  address: text,
+  hostAddr: optional(text),
   ports: list(routePort),
   isCanary: flag,
 });

@@ -92,6 +92,8 @@ export interface ServiceInfo {
   readonly proxyProtocol?: ProxyVersion;
   /** The labels that define the service's HTTP routes and its canaries' share of requests; absent without routes. */
   readonly routeLabels?: LabelMap;
+  /** Present with `routeLabels`: of two services with one host and path, the older one gets the requests. */
+  readonly createdAtMs?: number;
 }
 
 /** The id of a task, or of the attachment of a container outside services. */
@@ -123,7 +125,8 @@ export interface EndpointInfo {
 
 /** Where ingress nodes send the requests for a task. */
 export interface RouteTarget {
-  readonly address: string;
+  /** The address of the task's node if the task is in the host's network. Other tasks are reached by their mesh address. */
+  readonly hostAddr?: string;
   /** Without the routes whose port is unknown. */
   readonly ports: readonly RoutePort[];
   readonly isCanary: boolean;

@@ -18,7 +18,7 @@ export interface IngressSettings {
   /** CIDR. `X-Forwarded-*` of requests from these subnets are believed. */
   readonly trustedProxies: readonly string[];
   readonly accessLog: boolean;
-  /** Of the ACME account's key (RFC 8555, section 8.1). With it, a node answers every HTTP-01 challenge. */
+  /** The thumbprint of the ACME account's key (RFC 8555, section 8.1). With it, a node answers every HTTP-01 challenge. */
   readonly acmeThumbprint?: string;
 }
 
@@ -29,9 +29,9 @@ export interface ServedRoute {
   /** The tasks that get new requests, sorted by id. */
   readonly tasks: readonly RouteTask[];
   readonly canary?: CanaryRouting;
-  /** The content of `basicAuthSecret`. A route that needs it and lacks it admits nobody. */
+  /** The content of `basicAuthSecret`. A route that needs it and lacks it refuses every request. */
   readonly users?: string;
-  /** The route whose tasks answer `forwardAuth`. A route that needs it and lacks it admits nobody. */
+  /** The route whose tasks answer `forwardAuth`. A route that needs it and lacks it refuses every request. */
   readonly authRoute?: { readonly serviceId: ServiceId; readonly name: string };
   /** The content of `maintenanceConfig`. */
   readonly maintenancePage?: string;

@@ -418,8 +418,8 @@ export const anyAttachment = object<ContainerAttachment>(
 );
 
 const routeTarget = object<RouteTarget>(
-  { address: text, ports: shortList(object({ route: text, port: uint32 }, {})), isCanary: flag },
-  {},
+  { ports: shortList(object({ route: text, port: uint32 }, {})), isCanary: flag },
+  { hostAddr: text },
 );
 
 const endpointInfo = object<EndpointInfo>(
@@ -459,6 +459,7 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
           preferLocal: flag,
           proxyProtocol: fc.constantFrom('v1', 'v2'),
           routeLabels: textMap,
+          createdAtMs: count,
         },
       ),
     ),

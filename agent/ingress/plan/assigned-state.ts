@@ -1,0 +1,139 @@
+import { memoize } from '#proto/base/memoize.ts';
+import type { EndpointInfo, NodeAssignments, ServiceInfo } from '#proto/types/assignments.ts';
+import type { ServiceId, TaskId } from '#proto/types/ids.ts';
+import { CERTIFICATE_PREFIX, DEFAULT_CERTIFICATE_KEY, routeFileKey } from '#proto/types/ingress/files.ts';
+import { authRouteOf, findNamedBy } from '#proto/types/ingress/references.ts';
+import type { HttpRoute } from '#proto/types/ingress/route.ts';
+import type { CanaryRouting, IngressState, RouteTask, ServedRoute } from '#proto/types/ingress/state.ts';
+import { addressOfTask } from '#proto/types/ingress/task-target.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { ownedRoutes } from './owned-routes.ts';
+
+type Assigned = Pick<NodeAssignments, 'self' | 'services' | 'endpoints' | 'ingressFiles'>;
+
+/**
+ * Returns what a node serves according to its assignments; undefined if it is no ingress node, or the cluster has no routes.
+ * Each route, the list of routes, the settings, the map of certificates and the whole state are the objects of `previous` if
+ * they have not changed, so that a plan can skip them.
+ */
+export function ingressStateOf(assigned: Assigned, previous?: IngressState): IngressState | undefined {
+  const settings = assigned.self.ingress;
+  if (settings === undefined) return undefined;
+  const defaultCertificate = assigned.ingressFiles.get(DEFAULT_CERTIFICATE_KEY)?.text;
+  const state = {
+    settings: unlessEqual(settings, previous?.settings),
+    routes: servedRoutes(assigned, previous?.routes ?? []),
+    certificates: unlessSameEntries(certificatesIn(assigned.ingressFiles), previous?.certificates),
+    ...(defaultCertificate !== undefined && { defaultCertificate }),
+  };
+  const isSame = previous !== undefined && STATE_KEYS.every((key) => state[key] === previous[key]);
+  return isSame ? previous : state;
+}
+
+const STATE_KEYS = ['settings', 'routes', 'certificates', 'defaultCertificate'] as const;
+
+function servedRoutes(assigned: Assigned, previous: readonly ServedRoute[]): readonly ServedRoute[] {
+  const before = Map.groupBy(previous, ({ serviceId }) => serviceId);
+  const routes = ownedRoutes(assigned.services).map(({ service, route }) =>
+    unlessEqual(
+      servedRoute(assigned, service, route),
+      before.get(service.id)?.find((each) => each.route.name === route.name),
+    ),
+  );
+  const isSame = routes.length === previous.length && routes.every((route, at) => route === previous[at]);
+  return isSame ? previous : routes;
+}
+
+function servedRoute(assigned: Assigned, service: ServiceInfo, route: HttpRoute): ServedRoute {
+  const textOf = (kind: 'secret' | 'config', name: string | undefined): string | undefined =>
+    name && assigned.ingressFiles.get(routeFileKey(kind, name, service.routeLabels))?.text;
+  const tasks = tasksOf(assigned, service.id, route.name);
+  const canary = canaryRoutingOf(service, tasks);
+  const users = textOf('secret', route.basicAuthSecret);
+  const maintenancePage = textOf('config', route.maintenanceConfig);
+  const authRoute = authRouteFor(assigned, service, route);
+  return {
+    serviceId: service.id,
+    serviceName: service.name,
+    route,
+    tasks,
+    ...(canary && { canary }),
+    ...(users !== undefined && { users }),
+    ...(authRoute && { authRoute }),
+    ...(maintenancePage !== undefined && { maintenancePage }),
+  };
+}
+
+/** As in the routing mesh, standby tasks get requests only if there is no active one. */
+function tasksOf({ self, endpoints }: Assigned, serviceId: ServiceId, routeName: string): RouteTask[] {
+  const targets = targetsByService(endpoints).get(serviceId) ?? [];
+  const asTasks = ({ taskId, meshAddr, routeTarget }: EndpointInfo): RouteTask[] => {
+    const address = addressOfTask({ meshAddr, hostAddr: routeTarget?.hostAddr }, self.meshIndex);
+    const port = routeTarget?.ports.find(({ route }) => route === routeName)?.port;
+    if (routeTarget === undefined || address === undefined || port === undefined) return [];
+    return [{ id: taskId as TaskId, address, port, isCanary: routeTarget.isCanary }];
+  };
+  const active = targets.filter((each) => each.active).flatMap(asTasks);
+  return active.length > 0 ? active : targets.filter(({ standby }) => standby).flatMap(asTasks);
+}
+
+/** Returns undefined unless there are both canaries and other tasks, and the labels say how to choose between them. */
+function canaryRoutingOf(service: ServiceInfo, tasks: readonly RouteTask[]): CanaryRouting | undefined {
+  if (!tasks.some(({ isCanary }) => isCanary) || tasks.every(({ isCanary }) => isCanary)) return undefined;
+  const { canaryPercent: percent, canaryHeader: header } = settingsOf({ labels: service.routeLabels });
+  if (percent === undefined && header === undefined) return undefined;
+  return { ...(percent !== undefined && { percent }), ...(header && { header }) };
+}
+
+function authRouteFor(
+  { services }: Assigned,
+  { routeLabels: labels }: ServiceInfo,
+  { forwardAuth }: HttpRoute,
+): ServedRoute['authRoute'] {
+  const byName = (name: string): ServiceInfo | undefined => servicesByName(services).get(name);
+  const service = findNamedBy({ byName }, { labels }, forwardAuth?.service);
+  const route = authRouteOf({ labels: service?.routeLabels });
+  return service && route && { serviceId: service.id, name: route.name };
+}
+
+const servicesByName = memoize(
+  new WeakMap<Assigned['services'], ReadonlyMap<string, ServiceInfo>>(),
+  (services) => new Map(services.values().map((service) => [service.name, service])),
+);
+
+/** Returns the endpoints of the running tasks of each service with routes, in the order of their ids. */
+const targetsByService = memoize(
+  new WeakMap<Assigned['endpoints'], ReadonlyMap<ServiceId, readonly EndpointInfo[]>>(),
+  (endpoints) => {
+    const targets = endpoints
+      .values()
+      .filter(({ routeTarget }) => routeTarget !== undefined)
+      .toArray();
+    return Map.groupBy(
+      targets.sort((a, b) => (a.taskId < b.taskId ? -1 : 1)),
+      ({ serviceId }) => serviceId,
+    );
+  },
+);
+
+const certificatesIn = memoize(
+  new WeakMap<Assigned['ingressFiles'], ReadonlyMap<string, string>>(),
+  (files) => {
+    const certificates = [...files.values()].filter(({ key }) => key.startsWith(CERTIFICATE_PREFIX));
+    certificates.sort((a, b) => (a.key < b.key ? -1 : 1));
+    return new Map(certificates.map(({ key, text }) => [key.slice(CERTIFICATE_PREFIX.length), text]));
+  },
+);
+
+function unlessEqual<T>(value: T, previous: T | undefined): T {
+  return previous !== undefined && sameValue(value, previous) ? previous : value;
+}
+
+function unlessSameEntries(
+  map: ReadonlyMap<string, string>,
+  previous: ReadonlyMap<string, string> | undefined,
+): ReadonlyMap<string, string> {
+  if (map === previous || map.size !== previous?.size) return map;
+  return map.entries().every(([key, text]) => previous.get(key) === text) ? previous : map;
+}
