@@ -3,6 +3,7 @@ import type { Service } from '#proto/types/objects.ts';
 import { type ServiceSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { sameValue } from '../../store/same.ts';
 import { withAllowedScale } from '../autoscale/allowed-scale.ts';
+import { idleMsOf } from '../autoscale/settings.ts';
 import { registryOf } from '../images/image-name.ts';
 import { normalPortsOf, normalSpecOf, normalTaskOf } from './normal-spec.ts';
 
@@ -37,7 +38,7 @@ export function changesTasks({ spec }: Existing, wanted: ServiceSpec): boolean {
  * they are stored, so that no task is replaced for them. Autoscaling keeps its number of replicas.
  */
 export function specToWrite(service: Existing | undefined, wanted: ServiceSpec): ServiceSpec {
-  const { spec: scaled } = withAllowedScale(wanted, service?.spec);
+  const { spec: scaled } = withAllowedScale(withTaskToProve(wanted), service?.spec);
   if (service === undefined) return scaled;
   const { spec: present } = service;
   const ports = haveSamePorts(present, wanted) ? present.endpoint?.ports : wanted.endpoint?.ports;
@@ -49,6 +50,13 @@ export function specToWrite(service: Existing | undefined, wanted: ServiceSpec):
   };
   const isSame = sameValue(spec.task, present.task) && sameValue(normalSpecOf(spec), normalSpecOf(present));
   return isSame ? present : spec;
+}
+
+/** A service that scales to zero gets a task, so that the deployment sees it run. It falls asleep by itself afterwards. */
+function withTaskToProve(spec: ServiceSpec): ServiceSpec {
+  const { mode } = spec;
+  const isStopped = mode.kind === 'replicated' && mode.replicas === 0 && idleMsOf(spec) !== undefined;
+  return isStopped ? { ...spec, mode: { ...mode, replicas: 1 } } : spec;
 }
 
 /** Keeps `forceUpdate`, because another value would replace all tasks or start a scheduled job. */

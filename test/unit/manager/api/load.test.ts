@@ -47,3 +47,17 @@ test('service load: shows the targets, and why the service was last scaled', asy
     `  scaled from 1 to 2 at ${at}: ${reason}`,
   ]);
 });
+
+test('a sleeping service: wants no tasks, keeps its replicas, and says that it sleeps', async (t) => {
+  await using lab = await ApiLab.open();
+  await lab.write(node('w1'));
+  const Labels = { 'shoal.http.host': 'web.test', 'shoal.http.port': '80', 'shoal.autoscale.idle': '1m' };
+  const serviceId = (await lab.create(web({ Labels, Mode: { Replicated: { Replicas: 2 } } }))) as ServiceId;
+  await lab.write({ kind: 'setAsleep', serviceId, on: true });
+  t.like(((await lab.get('/services?status=true')).body as object[])[0], {
+    Asleep: true,
+    Spec: { Mode: { Replicated: { Replicas: 2 } } },
+    ServiceStatus: { RunningTasks: 0, DesiredTasks: 0 },
+    UpdateStatus: { State: 'completed', Message: 'the service is asleep: the next request starts it' },
+  });
+});

@@ -8,6 +8,7 @@ import type { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
 import { encodeLoads } from '#proto/convert/load.ts';
+import { encodeRequests } from '#proto/convert/measured-requests.ts';
 import type { NodeReports } from '#proto/gen/shoal.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
 import type { CallInfo } from '#proto/rpc/types.ts';
@@ -350,6 +351,34 @@ test('loads: those of a node are known for 30 seconds, until a new leader is ele
   await receive();
   await at.at.store.update({ changes: [{ kind: 'delete', table: 'node', id: 'n1' }] });
   t.is(loads.of(running), undefined);
+});
+
+test('loads: the requests of a task are the sum of all ingress nodes whose measurement is recent and readable', async (t) => {
+  const { at, task } = await withTask();
+  await using _ = at;
+  await at.pass(31_000, 'm1');
+  const loads = [[id('n1'), encodeLoads([{ taskId: task, nanoCpus: 1, memoryBytes: 1 }])]] as const;
+  const measured = (requests: number): Uint8Array => {
+    const tasks = [{ taskId: task, requests, serverErrors: 0, latencies: [] }];
+    return encodeRequests({
+      serial: 1,
+      periodMs: 5_000,
+      services: [{ serviceId: 's1' as ServiceId, open: 0, tasks }],
+    });
+  };
+  const requests = [
+    [id('n1'), measured(100)],
+    [id('n2'), measured(50)],
+    [id('n3'), Buffer.from('no message')],
+  ] as const;
+  await at.reports.receive(
+    received({ managerId: id('m1'), process: 1, appliedVersion: 0, nodes: [], loads, requests }),
+  );
+  const rate = (): number | undefined =>
+    at.reports.loads.of({ id: task, nodeId: id('n1') })?.requestsPerSecond;
+  t.is(rate(), 30);
+  await at.pass(10_000, 'm1');
+  t.is(rate(), undefined);
 });
 
 test('loads: a message that cannot be decoded counts as empty', async (t) => {

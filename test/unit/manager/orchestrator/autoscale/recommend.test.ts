@@ -72,3 +72,18 @@ test('stabilised: grows at once, and shrinks to what was needed at most', (t) =>
   t.deepEqual(stabilised(two, [five, two], 8), { replicas: 5, reason: '5' });
   t.is(stabilised(two, [nine, two], 8).replicas, 8);
 });
+
+test('recommend: a target of requests gives each task its share of all requests', (t) => {
+  const target = {
+    name: 'requests',
+    value: 50,
+    unit: '/s',
+    perTask: 50,
+    measurement: 'requestsPerSecond',
+  } as const;
+  const busy = loads(0, 0).map((load) => ({ ...load, requestsPerSecond: 120 }));
+  t.deepEqual(recommend({ min: 1, max: 9, stabilisationMs: 0, targets: [target] }, 2, busy), {
+    replicas: 5,
+    reason: 'requests 120/s, target 50/s',
+  });
+});

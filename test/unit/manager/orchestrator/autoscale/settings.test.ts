@@ -97,3 +97,13 @@ test('autoscale labels: global services and jobs are refused', (t) => {
       `INVALID_ARGUMENT label shoal.autoscale.max=9: needs a service of mode replicated, and this one is ${mode.kind}`,
     );
 });
+
+test('autoscale labels: those that need requests are refused if the service gets none, or gets others too', (t) => {
+  const route = { 'shoal.http.host': 'web.test', 'shoal.autoscale.idle': '1m' };
+  const ports = [{ protocol: 'tcp', targetPort: 80, publishedPort: 8080, publishMode: 'ingress' }] as const;
+  t.is(refusal({}, { labels: route }), '');
+  t.regex(refusal({ idle: '1m' }), /label shoal.autoscale.idle=1m: needs a route to the tasks/);
+  t.regex(refusal({ max: '3', requests: '5/s' }), /label shoal.autoscale.requests=5\/s: needs a route/);
+  t.regex(refusal({}, { labels: route, endpoint: { ports } }), /port 80\/tcp would not start the service/);
+  t.regex(refusal({}, { labels: { ...route, 'shoal.http.hold': '0s' } }), /needs routes that hold requests/);
+});

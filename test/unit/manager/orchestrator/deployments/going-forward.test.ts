@@ -328,3 +328,31 @@ test('history: keeps 20 deployments and the last good ones; all go a day after t
   sim.advance(3_600_000);
   t.deepEqual(numbers(), []);
 });
+
+test('a sleeping service: sleeps on if it is unchanged; a new version must run, or goes back', (t) => {
+  const labels = { 'shoal.http.host': 'web.test', 'shoal.autoscale.idle': '1m' };
+  for (const replicas of [0, 1]) {
+    const stack = (web: string, mail: string) => [
+      spec(web, { labels, replicas }),
+      spec(mail, { after: 'web:healthy' }),
+    ];
+    const sim = deployed(...stack('web:1', 'mail:1'));
+    const serviceId = sim.idOf('web');
+    const fallAsleep = (): void => {
+      const stops = sim
+        .running(serviceId)
+        .map(({ id: taskId }) => ({ kind: 'setDesired', taskId, desired: TaskState.Shutdown }) as const);
+      sim.commit([{ kind: 'setAsleep', serviceId, on: true }, ...stops]);
+      sim.settle();
+    };
+    fallAsleep();
+    t.deepEqual(sim.unwritten(), []);
+    t.is(sim.deploy(stack('web:1', 'mail:2')), 'succeeded');
+    t.is(sim.images(), 'mail:2');
+    t.is(sim.deploy(stack('web:bad', 'mail:2')), 'rolled-back');
+    t.is(sim.specs(), 'mail:2 web:1');
+    fallAsleep();
+    t.is(sim.deploy(stack('web:2', 'mail:2')), 'succeeded');
+    t.is(sim.images(), 'mail:2 web:2');
+  }
+});
