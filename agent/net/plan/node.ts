@@ -206,7 +206,7 @@ const SETS = `  set nodeips { type ipv4_addr; }
 
 /** Returns the fixed part of the node's IPv4 table. */
 function nodeTable(context: PlanContext): string {
-  const { names, resolverPort, mesh, apart, translates, lacks } = context;
+  const { names, resolverPort, mesh, translates, lacks } = context;
   const timeouts = timeoutsOf('ip', lacks);
   const inside = names.insideGroup;
   const outer = names.meshGroup;
@@ -245,7 +245,14 @@ ${SETS}  ${timeouts.object}
     ct status dnat ip saddr 127.0.0.0/8 oifname != "lo" ${sourceNat}
     ${translates ? `iifname "${names.translator.ipv4}" ${sourceNat}` : ''}
     ${outgoingNat(names)}
-  }
+  }${filterChains(context)}`;
+}
+
+/** Returns the chains of the node's IPv4 table that decide which packets pass. */
+function filterChains(context: PlanContext): string {
+  const { names, mesh, apart, translates } = context;
+  const { insideGroup: inside, meshGroup: outer } = names;
+  return `
   chain forward { type filter hook forward priority filter; policy accept;
     ${apart.ipv4 ? OTHERS_APART : ''}
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
