@@ -1,6 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
 
@@ -30,7 +31,8 @@ export function checkPublishedPorts(
 
 /** The published ports of all services, as allocated. */
 export function readPorts(view: StoreView): PortBook {
-  const book = new PortBook();
+  const { httpPort, httpsPort } = swarmSettingsOf(view.cluster?.spec);
+  const book = new PortBook([httpPort, httpsPort]);
   for (const service of view.services.all()) book.record(service, service.endpoint?.ports ?? []);
   return book;
 }
@@ -42,6 +44,12 @@ interface Holder {
 
 export class PortBook {
   readonly #holders = new Map<string, Holder[]>();
+  readonly #reserved: readonly number[];
+
+  /** The `reserved` numbers are never chosen automatically. */
+  constructor(reserved: readonly number[] = []) {
+    this.#reserved = reserved;
+  }
 
   record(service: Holder['service'], ports: readonly PortConfig[]): void {
     for (const port of ports) {
@@ -65,7 +73,10 @@ export class PortBook {
   }
 
   isFree(port: PortConfig, publishedPort: number, serviceId: ServiceId): boolean {
-    return this.holderAgainst(port, publishedPort, serviceId) === undefined;
+    return (
+      !this.#reserved.includes(publishedPort) &&
+      this.holderAgainst(port, publishedPort, serviceId) === undefined
+    );
   }
 
   /** Returns another service's conflicting use of the port. Host ports may be shared: their tasks get different nodes. */

@@ -1,5 +1,6 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import type { Mutex } from '#proto/base/mutex.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
@@ -18,10 +19,12 @@ import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
 import { numberWarnings } from './cluster-numbers.ts';
 import { retryOutOfSequence } from './retry.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
+import { checkIngressPorts } from './routes/ports.ts';
 import { withoutStoredFields } from './unstored.ts';
 
 export interface ClusterModules extends CertifyModules {
   readonly store: Pick<Store, 'view' | 'update'>;
+  readonly mutex: Mutex;
 }
 
 /** Secrets to replace in an update. */
@@ -78,7 +81,7 @@ export class ClusterSettings {
     rotate: Rotations,
     root: SuppliedRoot,
   ): Promise<void> {
-    const { store, random } = this.#modules;
+    const { store, random, mutex } = this.#modules;
     const cluster = requireCluster(store.view());
     const { settingsVersion = cluster.version } = cluster;
     if (version < settingsVersion || version > cluster.version)
@@ -96,9 +99,12 @@ export class ClusterSettings {
       (spec.forceRotate ?? 0) !== (forceRotate ?? 0),
       this.#modules,
     );
-    await store.update({
-      expects: [{ table: 'cluster', id: cluster.id, version: cluster.version }],
-      changes: [{ kind: 'putCluster', cluster: next }],
+    await mutex.run(() => {
+      checkIngressPorts(store.view(), spec);
+      return store.update({
+        expects: [{ table: 'cluster', id: cluster.id, version: cluster.version }],
+        changes: [{ kind: 'putCluster', cluster: next }],
+      });
     });
   }
 }

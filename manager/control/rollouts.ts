@@ -13,6 +13,7 @@ import type { StoreView } from '../store/view.ts';
 import { findService } from './lookup.ts';
 import { retryOutOfSequence } from './retry.ts';
 import { type RestoredSpec, revisionsOf } from './revisions.ts';
+import { checkRoutes } from './routes/checks.ts';
 import { checkReplicas } from './service-checks.ts';
 import { checkClusterState, type ServicesModules, specUpdateChanges } from './services.ts';
 
@@ -31,7 +32,7 @@ export class Rollouts {
    * in Services.update.
    */
   rollBack(ref: string, version: number): Promise<void> {
-    const { store, mutex, numbering } = this.#modules;
+    const { store, mutex, numbering, clock } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
       const service = findService(view, ref);
@@ -43,6 +44,7 @@ export class Rollouts {
         );
       refuseFailedSpec(view, service);
       checkClusterState(store.view(), previousSpec, id);
+      checkRoutes(view, { written: [previousSpec], nowMs: clock.wallMs() });
       const rollback = requestedRollback(new ServiceState(view, service), this.#requested());
       await numbering.write(
         { id, spec: previousSpec, isAlone: true },
@@ -86,7 +88,7 @@ export class Rollouts {
    * of Services.update; on an error nothing is changed.
    */
   async restore(targets: readonly RestoredSpec[]): Promise<void> {
-    const { store, mutex, numbering } = this.#modules;
+    const { store, mutex, numbering, clock } = this.#modules;
     const changes = targets.flatMap(({ service, spec }) => [
       ...specUpdateChanges(store.view(), service, withAllowedScale(spec, service.spec).spec),
       ...this.#withoutWaiting(service, spec),
@@ -100,6 +102,7 @@ export class Rollouts {
         checkReplicas(store.view().services.all(), spec, id);
         return [{ table: 'service', id, version }, ...used];
       });
+      checkRoutes(store.view(), { written: targets.map(({ spec }) => spec), nowMs: clock.wallMs() });
       const [first] = targets;
       if (first === undefined || targets.length > 1) return store.update({ expects, changes });
       return numbering.write({ id: first.service.id, spec: first.spec, isAlone: true }, { expects, changes });

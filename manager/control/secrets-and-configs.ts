@@ -1,26 +1,29 @@
+import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { newId, type SecretOrConfigId, type ServiceId } from '#proto/types/ids.ts';
 import { secretVariableEntry } from '#proto/types/secret-variables.ts';
-import {
-  type ContainerSpec,
-  type SecretOrConfigReference,
-  type SecretOrConfigSpec,
-  type ServiceSpec,
-  secretsAndConfigsOf,
+import type {
+  ContainerSpec,
+  SecretOrConfigReference,
+  SecretOrConfigSpec,
+  ServiceSpec,
 } from '#proto/types/specs.ts';
 import {
   answersToName,
   putSecretOrConfig,
   type SecretOrConfigKind,
+  secretAndConfigIdsOf,
 } from '../orchestrator/deployments/versions.ts';
+import { acmeFilesOf, routeFileIdsOf } from '../orchestrator/routes/files.ts';
 import { whyBackupsNeed } from '../orchestrator/volumes/backup-secrets.ts';
 import type { Expectation } from '../store/changes.ts';
 import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findSecretOrConfig } from './lookup.ts';
+import { checkRoutes } from './routes/checks.ts';
 import { planRotation } from './secret-rotation.ts';
 
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9._-]{0,62}[a-zA-Z0-9])?$/;
@@ -31,6 +34,7 @@ export interface SecretsAndConfigsModules {
   readonly store: Pick<Store, 'view' | 'update'>;
   readonly mutex: Mutex;
   readonly random: Random;
+  readonly clock: Pick<Clock, 'wallMs'>;
 }
 
 /** Creates, labels and removes secrets, or configs. */
@@ -75,7 +79,7 @@ export class SecretsAndConfigs {
     });
   }
 
-  /** Throws INVALID_ARGUMENT if services use it, as in Docker, or backups need it. */
+  /** Throws INVALID_ARGUMENT if services use it, as in Docker, or backups or ACME need it. */
   remove(ref: string): Promise<void> {
     const { store, mutex } = this.#modules;
     return mutex.run(async () => {
@@ -89,6 +93,11 @@ export class SecretsAndConfigs {
         );
       const backups = this.#kind === 'secret' ? whyBackupsNeed(view, object) : undefined;
       if (backups !== undefined) throw invalid(`secret '${spec.name}' is in use by ${backups}`);
+      const label = acmeFilesOf(view).get(id);
+      if (label !== undefined)
+        throw invalid(
+          `${this.#kind} '${spec.name}' is in use by the swarm's certificates: run "shoal swarm update --label-rm ${label}" first`,
+        );
       await store.update({ changes: [{ kind: 'delete', table: this.#kind, id }] });
     });
   }
@@ -101,11 +110,12 @@ export class SecretsAndConfigs {
     ref: string,
     data: Uint8Array,
   ): Promise<{ readonly id: SecretOrConfigId; readonly services: readonly ServiceId[] }> {
-    const { store, mutex, random } = this.#modules;
+    const { store, mutex, random, clock } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
       const object = findSecretOrConfig(view, this.#kind, ref);
       checkSecretOrConfigSpec(this.#kind, { ...object.spec, data });
+      checkRoutes(view, { versions: { [this.#kind]: [{ ...object.spec, data }] }, nowMs: clock.wallMs() });
       const id = newId<'secret or config'>(random);
       const { changes, expects, services } = planRotation(view, this.#kind, object, { id, data });
       for (const reference of services.flatMap(({ spec }) => spec.task.container.secrets ?? []))
@@ -137,13 +147,13 @@ export function checkSecretOrConfigSpec(
 }
 
 /**
- * Returns the names of the services that use a secret or config. As in Docker, previous specs do not count: a rollback to
+ * Returns the names of the services whose tasks or routes use a secret or config. As in Docker, previous specs do not count: a rollback to
  * such a spec fails with an error that names the missing secret or config.
  */
-function usersOf({ services }: StoreView, id: SecretOrConfigId): string[] {
+function usersOf(view: StoreView, id: SecretOrConfigId): string[] {
   const names: string[] = [];
-  for (const { spec, pendingDelete } of services.all())
-    if (!pendingDelete && secretsAndConfigsOf(spec.task.container).some((reference) => reference.id === id))
+  for (const { spec, pendingDelete } of view.services.all())
+    if (!pendingDelete && [...secretAndConfigIdsOf(spec.task), ...routeFileIdsOf(view, spec)].includes(id))
       names.push(spec.name);
   return names;
 }

@@ -1,6 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { invalidRoutesOf, routesOf } from '#proto/types/ingress/labels.ts';
 import { checkSettings, nameProblem } from '#proto/types/settings/check.ts';
+import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { Setting } from '#proto/types/settings/setting.ts';
 import { SERVICE_SETTINGS, SETTINGS } from '#proto/types/settings/table.ts';
@@ -37,6 +38,8 @@ export function checkServiceLabels(spec: ServiceSpec): void {
   for (const setting of SETTINGS) if (setting.label in labels) checkRequirements(spec, setting);
   const [route] = invalidRoutesOf(spec);
   if (route !== undefined) throw invalid(route.problem);
+  for (const { name } of routesOf(spec))
+    checkRequirements(spec, { ...ROUTE_SETTINGS.hosts, label: routeLabel(name, ROUTE_SETTINGS.hosts.label) });
   checkBalancing(spec);
   checkReferences(spec);
   checkAutoscaling(spec);

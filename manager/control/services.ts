@@ -1,13 +1,15 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import { newId, type ServiceId } from '#proto/types/ids.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { INGRESS_SETTINGS } from '#proto/types/settings/http-table.ts';
+import { settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
 import {
   networkIdsOf,
   type RegistryAuth,
@@ -29,6 +31,8 @@ import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinIm
 import { findService } from './lookup.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
 import { retryOutOfSequence } from './retry.ts';
+import { checkRoutes, routeProblems } from './routes/checks.ts';
+import { authWarnings } from './routes/forward-auth.ts';
 import { secretAndConfigExpectations } from './secrets-and-configs.ts';
 import { checkReplicas, checkServiceSpec, serviceSpecWarnings } from './service-checks.ts';
 import { checkIngress, withNetworkIds } from './service-networks.ts';
@@ -93,7 +97,7 @@ export class Services {
     const name = requested.name || randomName(random, (each) => view.services.byName(each) !== undefined);
     const named = withAuth(withNetworkIds(view, { ...requested, name }), by.auth);
     checkServiceSpec(named);
-    checkClusterState(view, named);
+    this.#check(named);
     refuseTakenName(view, named.name);
     const { task, warnings } = await this.#pinned(undefined, named, by);
     const { spec, warnings: ofScale } = withAllowedScale({ ...named, task });
@@ -141,7 +145,7 @@ export class Services {
     checkServiceSpec(named);
     checkChange(service.spec, named);
     expectVersion(service, version);
-    checkClusterState(view, named, service.id);
+    this.#check(named, service.id);
     const { task, warnings } = await this.#pinned(service, named, by);
     let ofScale: Warnings = [];
     await this.#write({ ...named, task }, service, async (expects) => {
@@ -161,16 +165,40 @@ export class Services {
     return [...this.#specWarnings(service.id, named), ...warnings, ...ofScale];
   }
 
-  /** Removes a service. Its name is free at once; its tasks are shut down gracefully. */
+  /**
+   * Removes a service. Its name is free at once; its tasks are shut down gracefully. Throws INVALID_ARGUMENT if routes
+   * need it.
+   */
   async remove(ref: string): Promise<void> {
-    const { store } = this.#modules;
-    const { id } = findService(store.view(), ref);
-    await store.update({ changes: [{ kind: 'delete', table: 'service', id }] });
+    const { store, mutex, clock } = this.#modules;
+    const { id, spec } = findService(store.view(), ref);
+    const remove = (): Promise<number> =>
+      store.update({ changes: [{ kind: 'delete', table: 'service', id }] });
+    refuseDnsHook(store.view(), spec);
+    if (routesOf(spec).length === 0) return void (await remove());
+    await mutex.run(() => {
+      const [problem] = routeProblems(store.view(), { removed: [spec.name], nowMs: clock.wallMs() });
+      if (problem === undefined) return remove();
+      throw invalid(`service ${spec.name} is in use by service ${problem.service}: ${problem.message}`);
+    });
+  }
+
+  /** Checks a spec against the other objects, and returns what its write must expect. */
+  #check(spec: ServiceSpec, id?: ServiceId): Expectation[] {
+    const { store, clock } = this.#modules;
+    const view = store.view();
+    const expects = checkClusterState(view, spec, id);
+    checkRoutes(view, { written: [spec], nowMs: clock.wallMs() });
+    return expects;
   }
 
   #specWarnings(id: ServiceId, spec: ServiceSpec): Warnings {
     const { store, clock } = this.#modules;
-    return [...serviceSpecWarnings(spec), ...volumeWarnings(store.view(), id, spec, clock.wallMs())];
+    return [
+      ...serviceSpecWarnings(spec),
+      ...volumeWarnings(store.view(), id, spec, clock.wallMs()),
+      ...authWarnings(store.view(), spec),
+    ];
   }
 
   async #pinned(
@@ -193,12 +221,10 @@ export class Services {
     before: Service | undefined,
     write: (expects: readonly Expectation[]) => Promise<number>,
   ): Promise<void> {
-    const { store, mutex } = this.#modules;
+    const { mutex } = this.#modules;
     if (sameValue(before === undefined ? NO_RESOURCES : resourcesOf(before.spec), resourcesOf(spec)))
       return void (await write([]));
-    await mutex.run(() =>
-      retryOutOfSequence(async () => write(checkClusterState(store.view(), spec, before?.id))),
-    );
+    await mutex.run(() => retryOutOfSequence(async () => write(this.#check(spec, before?.id))));
   }
 }
 
@@ -238,10 +264,11 @@ function resourcesOf(spec: ServiceSpec): unknown[] {
     secretsAndConfigsOf(task.container),
     endpoint?.ports,
     settingsOf(spec).dependsOn,
+    routesOf(spec),
   ].map((list) => list ?? []);
 }
 
-const NO_RESOURCES = [[], [], [], []];
+const NO_RESOURCES = [[], [], [], [], []];
 
 /**
  * Checks the spec against other objects: networks, secrets, configs, dependencies, ports and the total number of
@@ -265,6 +292,13 @@ function refuseTakenName({ services }: StoreView, name: string): void {
     throw new ShoalError(
       'CONFLICT',
       `name conflicts with an existing object: service ${name} already exists`,
+    );
+}
+
+function refuseDnsHook({ cluster }: StoreView, { name }: ServiceSpec): void {
+  if (swarmSettingsOf(cluster?.spec).acmeDnsHook === name)
+    throw invalid(
+      `service ${name} sets the DNS records for certificates: run "shoal swarm update --label-rm ${INGRESS_SETTINGS.acmeDnsHook.label}" first`,
     );
 }
 

@@ -5,6 +5,7 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft } from '../../store/view.ts';
 import type { CreationContext } from '../networks.ts';
+import { stackRouteProblems } from '../routes/checks.ts';
 import { checkReplicas } from '../service-checks.ts';
 import { prepareNetworks } from './networks.ts';
 import { checkPorts } from './ports.ts';
@@ -46,17 +47,22 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   // A service that was left out for a problem must not look as if it had left the file.
   const keepsOthers =
     settings.keepsOthers || services.length < request.services.length || request.undecoded.length > 0;
+  const spec = {
+    ...settings,
+    keepsOthers,
+    services,
+    networks,
+    networkSpecs: networks.flatMap((id) => view.networks.get(id)?.spec ?? []),
+    secrets: [...secret.values()],
+    configs: [...config.values()],
+  };
+  // A service that was left out would seem to keep its routes, or to be missing for the routes of others.
+  if (services.length === request.services.length && request.undecoded.length === 0)
+    for (const problem of stackRouteProblems(view, { stack, spec }, context.nowMs))
+      findings.add(problem, problem.message);
   return {
     stack,
-    spec: {
-      ...settings,
-      keepsOthers,
-      services,
-      networks,
-      networkSpecs: networks.flatMap((id) => view.networks.get(id)?.spec ?? []),
-      secrets: [...secret.values()],
-      configs: [...config.values()],
-    },
+    spec,
     changes: draft.changes,
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],

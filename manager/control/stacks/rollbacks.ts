@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type DeploymentSpec, OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import { deriveId, newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -8,6 +8,7 @@ import { changesToBegin } from '../../orchestrator/deployments/controller.ts';
 import { writesServices } from '../../orchestrator/deployments/members.ts';
 import { leavingServices, servicesOfStack, stackOf } from '../../orchestrator/deployments/stack.ts';
 import { secretAndConfigIdsOf } from '../../orchestrator/deployments/versions.ts';
+import { idsNamedByLabels } from '../../orchestrator/routes/files.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
 import { mayWriteTable } from '../../store/releases.ts';
 import { sameValue } from '../../store/same.ts';
@@ -17,6 +18,8 @@ import type { PreparedStack } from '../deployments/prepare.ts';
 import { withNetworksRestored } from '../deployments/restored-networks.ts';
 import { retryOutOfSequence } from '../retry.ts';
 import type { Rollouts } from '../rollouts.ts';
+import { versionsOfDeployment } from '../routes/change.ts';
+import { stackRouteProblems } from '../routes/checks.ts';
 import { checkClusterState, type ServicesModules } from '../services.ts';
 import type { HistoryEntry } from './history.ts';
 import { rollbackTargetOf } from './rollback-target.ts';
@@ -66,7 +69,7 @@ export class StackRollbacks {
     );
     refuseProblems(stack, restored.problems);
     const prepared = { ...restored, restores: target.number };
-    const expects = checkRestorable(store.draft(), prepared).filter(({ table, id }) =>
+    const expects = checkRestorable(store.draft(), prepared, nowMs).filter(({ table, id }) =>
       view[`${table}s`].get(id as never),
     );
     return { ...prepared, isDeployment, expects, warnings: warningsOf(view, prepared) };
@@ -158,10 +161,10 @@ function restoringSpec(
 type Restoring = PreparedStack & Pick<PreparedRollback, 'restores'>;
 
 /** Checks each spec against the others' restored specs, because services may exchange ports. Changes only `draft`. */
-function checkRestorable(draft: Draft, prepared: Restoring): Expectation[] {
+function checkRestorable(draft: Draft, prepared: Restoring, nowMs: number): Expectation[] {
   const { stack, spec, changes, restores } = prepared;
   const idOf = ({ name }: ServiceSpec): ServiceId => draft.services.byName(name)?.id ?? deriveId(name);
-  const refusing = <Result>({ name }: ServiceSpec, check: () => Result): Result => {
+  const refusing = <Result>({ name }: Pick<ServiceSpec, 'name'>, check: () => Result): Result => {
     try {
       return check();
     } catch (cause) {
@@ -172,8 +175,12 @@ function checkRestorable(draft: Draft, prepared: Restoring): Expectation[] {
   };
   for (const each of spec.services) refusing(each, () => checkSameService(draft, stack, each));
   const leaving = leavingServices(draft, prepared);
+  draft.apply(...changes);
+  for (const { service, message } of stackRouteProblems(draft, prepared, nowMs))
+    refusing({ name: service }, () => {
+      throw invalid(message);
+    });
   draft.apply(
-    ...changes,
     ...leaving.map(
       ({ id, spec: own }): Change => ({
         kind: 'putService',
@@ -212,7 +219,18 @@ function warningsOf(view: StoreView, prepared: Restoring): string[] {
 function runsAlready(view: StoreView, prepared: PreparedStack): boolean {
   const { stack, spec, changes } = prepared;
   const pending = [...changes, ...leavingServices(view, prepared), ...view.deployments.unfinishedOf(stack)];
-  return pending.length === 0 && !writesServices(view, spec);
+  return pending.length === 0 && !writesServices(view, spec) && !restoresRouteFiles(view, spec);
+}
+
+/** Routes find their secrets and configs by name, so other versions of these change no spec. */
+function restoresRouteFiles(view: StoreView, spec: DeploymentSpec): boolean {
+  const { secret, config } = versionsOfDeployment(view, spec);
+  const replaced = [
+    ...secret.map(({ name }) => view.secrets.byName(name)),
+    ...config.map(({ name }) => view.configs.byName(name)),
+  ];
+  const named = new Set(idsNamedByLabels(view));
+  return replaced.some((object) => object !== undefined && named.has(object.id));
 }
 
 function expectationsOf(view: StoreView, stack: string): Expectation[] {

@@ -4,19 +4,37 @@ import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#pr
 import type { Change } from '../../store/changes.ts';
 import { whyUnreadable } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
+import { type RouteBook, routesOfOthers } from '../routes/book.ts';
 import { isSamePort } from './readiness.ts';
 import { stackOf } from './stack.ts';
 import type { StepInput } from './step.ts';
 
 /* Checks a spec against the cluster just before it is written: what was true at the submission may have changed. */
 
-/** Returns why a spec cannot be written; undefined if it can. The services in `own` give up their ports if necessary. */
+/** What the specs of a deployment are checked against. */
+export interface Surroundings {
+  /** The names of the services that give up their ports and routes if necessary. */
+  readonly own: ReadonlySet<string>;
+  /** The routes of all other services. */
+  readonly routes: RouteBook;
+}
+
+export function surroundingsOf(view: StoreView, names: readonly string[]): Surroundings {
+  const own = new Set(names);
+  return { own, routes: routesOfOthers(view, own) };
+}
+
+/** Returns why a spec cannot be written; undefined if it can. */
 export function whyUnwritable(
   { view, nowMs }: StepInput,
   spec: ServiceSpec,
-  own: ReadonlySet<string>,
+  { own, routes }: Surroundings,
 ): string | undefined {
-  const refusal = whyNameIsTaken(view, spec) ?? missingObjectOf(view, spec) ?? takenPortOf(view, spec, own);
+  const refusal =
+    whyNameIsTaken(view, spec) ??
+    missingObjectOf(view, spec) ??
+    takenPortOf(view, spec, own) ??
+    routes.conflictOf(spec);
   // The store would refuse the whole pass, again and again.
   const id = view.services.byName(spec.name)?.id ?? ('' as ServiceId);
   const changes: Change[] = [{ kind: 'putService', service: { id, spec } }];

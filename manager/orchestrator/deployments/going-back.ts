@@ -8,7 +8,7 @@ import { resultOfRun } from '../jobs.ts';
 import { isPaused, type ServiceState } from '../service-state.ts';
 import { isUp } from '../update-progress.ts';
 import { specWriteChanges } from '../updates/spec-writes.ts';
-import { mustMakeWay, portReleases, whyUnwritable } from './conflicts.ts';
+import { mustMakeWay, portReleases, type Surroundings, surroundingsOf, whyUnwritable } from './conflicts.ts';
 import { type Cause, causeOfStoppedUpdate, failedTasks, judge } from './failures.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { isUpdating, readinessOf } from './readiness.ts';
@@ -55,8 +55,9 @@ export function restore(given: StepInput): Step {
   const input = withLogLines(given);
   const { view, deployment, nowMs } = input;
   const { status } = deployment;
-  const own = new Set(status.changed.filter(({ action }) => action !== 'restart').map(({ name }) => name));
-  const outcomes = status.changed.map((entry) => restoreService(input, entry, own));
+  const own = status.changed.filter(({ action }) => action !== 'restart').map(({ name }) => name);
+  const surroundings = surroundingsOf(view, own);
+  const outcomes = status.changed.map((entry) => restoreService(input, entry, surroundings));
   const specs = outcomes.flatMap(({ entry }) => (entry.isLeft ? [] : (entry.before ?? [])));
   const inTheWay = outcomes
     .flatMap(({ entry }) => newService(input, entry) ?? [])
@@ -76,7 +77,7 @@ export function restore(given: StepInput): Step {
   };
 }
 
-function restoreService(input: StepInput, given: ChangedService, own: ReadonlySet<string>): Outcome {
+function restoreService(input: StepInput, given: ChangedService, surroundings: Surroundings): Outcome {
   const { view, deployment, nowMs } = input;
   const entry = { ...given, atMs: nowMs };
   const { name, before, action } = entry;
@@ -85,7 +86,9 @@ function restoreService(input: StepInput, given: ChangedService, own: ReadonlySe
     return left(entry, interferenceMessage(name, interference));
   if (before === undefined) return { entry };
   const isTaken = action === 'remove' && view.services.byName(name) !== undefined;
-  const refusal = isTaken ? 'another request has created it again' : whyUnwritable(input, before, own);
+  const refusal = isTaken
+    ? 'another request has created it again'
+    : whyUnwritable(input, before, surroundings);
   if (refusal !== undefined) return left(entry, `service ${name} cannot go back: ${refusal}`);
   const service = presentService(view, entry.serviceId);
   if (service !== undefined)

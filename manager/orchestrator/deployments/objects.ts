@@ -6,6 +6,7 @@ import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import { networkRemoval } from '../network-tasks.ts';
+import { idsNamedByLabels } from '../routes/files.ts';
 import { whyBackupsNeed } from '../volumes/backup-secrets.ts';
 import {
   asCurrentVersion,
@@ -48,6 +49,7 @@ function afterSuccess(view: StoreView, deployment: Deployment, others: readonly 
   const named = new Set([
     ...wanted.flatMap(({ spec }) => [...spec.secrets, ...spec.configs]),
     ...presentSpecs(view).flatMap(({ task }) => secretAndConfigIdsOf(task)),
+    ...idsNamedByLabels(view),
   ]);
   return [
     ...KINDS.flatMap((kind) => settleVersions(view, kind, deployment, { needed, named })),
@@ -120,7 +122,7 @@ function afterFailure(view: StoreView, deployment: Deployment, others: readonly 
   // Objects are created in the transaction that stores their deployment.
   const times = new Set([deployment, ...failed].map(({ createdAtMs }) => createdAtMs));
   const isNew = ({ createdAtMs }: Stored): boolean => times.has(createdAtMs);
-  const needed = idsInUse(view, others);
+  const needed = idsInUse(view, others).union(new Set(idsNamedByLabels(view)));
   const unneeded = KINDS.flatMap((kind) =>
     ofStack(view[`${kind}s`].all(), stack)
       .filter((object) => isNew(object) && !needed.has(object.id) && !isForBackups(view, kind, object))

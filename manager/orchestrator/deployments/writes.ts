@@ -10,7 +10,14 @@ import type { ServiceState } from '../service-state.ts';
 import { outdatedSlots } from '../update-progress.ts';
 import { resumeChanges, specWriteChanges } from '../updates/spec-writes.ts';
 import { stableVersionOf } from '../updates/stable-revision.ts';
-import { isPublishedBy, missingObjectOf, mustMakeWay, portReleases, whyUnwritable } from './conflicts.ts';
+import {
+  isPublishedBy,
+  missingObjectOf,
+  mustMakeWay,
+  portReleases,
+  surroundingsOf,
+  whyUnwritable,
+} from './conflicts.ts';
 import type { Cause } from './failures.ts';
 import type { Member, Members } from './members.ts';
 import { readinessOf } from './readiness.ts';
@@ -62,9 +69,12 @@ export function planWrites(input: StepInput, members: Members): Step | Cause | u
 export function whyImpossible(input: StepInput, members: Members): Cause | undefined {
   const { view, deployment } = input;
   const specs = [...deployment.spec.services, ...leavingServices(view, deployment).map(({ spec }) => spec)];
-  const own = new Set(specs.map(({ name }) => name));
+  const surroundings = surroundingsOf(
+    view,
+    specs.map(({ name }) => name),
+  );
   for (const { wanted } of members.all.filter((member) => members.isUnwritten(member))) {
-    const refusal = whyUnwritable(input, wanted, own);
+    const refusal = whyUnwritable(input, wanted, surroundings);
     if (refusal !== undefined) return { service: wanted.name, message: `service ${wanted.name}: ${refusal}` };
   }
   return undefined;

@@ -1,10 +1,14 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isOlderEngine, STABLE_REVISIONS } from '#proto/types/version.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
+import { keptSpecOf } from '../../store/kept-spec.ts';
 import type { StoreView } from '../../store/view.ts';
+import { isBeingDeployed } from '../deployments/stack.ts';
+import { routesOfOthers } from '../routes/book.ts';
 import { haveSameTasks, isRollback, openCanaryOf, type ServiceState } from '../service-state.ts';
 import { isRunning } from '../slots.ts';
 
@@ -120,9 +124,21 @@ export function rollbackTarget(state: ServiceState, status: UpdateStatus): Rollb
   const specVersion = stableVersionOf(state, status);
   if (specVersion === NONE) return { refusal: 'no earlier revision ran well' };
   if (state.isSameTask(specVersion)) return { refusal: 'the last revision that ran well has the same tasks' };
+  const conflict = routeConflictOf(state, specVersion);
+  if (conflict !== undefined) return { refusal: conflict };
   if (specVersion === previousVersion(state)) return {};
   const isKept = state.view.revision(state.service.id, specVersion)?.settings !== undefined;
   return isKept ? { specVersion } : { refusal: 'the last revision that ran well is no longer kept' };
+}
+
+/** Another service may have taken a route that the update gave up. A deployment that has moved it takes it back itself. */
+function routeConflictOf(state: ServiceState, specVersion: number): string | undefined {
+  const { view, service } = state;
+  const revision = view.revision(service.id, specVersion);
+  const spec =
+    specVersion === previousVersion(state) ? service.previousSpec : revision && keptSpecOf(revision);
+  if (spec === undefined || routesOf(spec).length === 0 || isBeingDeployed(view, service)) return undefined;
+  return routesOfOthers(view, new Set([spec.name])).conflictOf(spec);
 }
 
 /**

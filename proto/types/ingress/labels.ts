@@ -52,7 +52,18 @@ function parseRoutes(labels: LabelMap): ParsedRoutes {
     else invalid.push({ name, hosts: route.hosts, path: route.path, problem });
     if (valid.length + invalid.length > ROUTES_PER_SERVICE_MAX) break;
   }
-  return { valid, invalid };
+  return invalid.length === 0 ? { valid, invalid } : withoutExposed({ valid, invalid });
+}
+
+/** Leaves out the routes that share a host with an invalid one: they would get its requests, without its protection. */
+function withoutExposed({ valid, invalid }: ParsedRoutes): ParsedRoutes {
+  const closed = new Set(invalid.flatMap(({ hosts }) => hosts));
+  const exposed = valid.filter(({ hosts }) => hosts.some((host) => closed.has(host)));
+  const problem = 'another route of the service has the same host, and is invalid';
+  return {
+    valid: valid.filter((route) => !exposed.includes(route)),
+    invalid: [...invalid, ...exposed.map(({ name, hosts, path }) => ({ name, hosts, path, problem }))],
+  };
 }
 
 /** Returns the labels of each route as the unnamed route would have them, sorted by the route's name. */

@@ -1,0 +1,59 @@
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
+import { findNamedBy } from '#proto/types/ingress/references.ts';
+import type { HttpRoute } from '#proto/types/ingress/route.ts';
+import { INGRESS_SETTINGS, ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { StoreView } from '../../store/view.ts';
+import { routedSpecsOf } from './book.ts';
+
+/* The secrets and configs that labels of routes, and of the swarm's certificate authority, name. */
+
+export interface RouteFile {
+  readonly kind: 'secret' | 'config';
+  /** As the user wrote it. */
+  readonly name: string;
+  readonly label: string;
+}
+
+const ROUTE_FILES = [
+  ['secret', 'certificateSecret'],
+  ['secret', 'keySecret'],
+  ['secret', 'basicAuthSecret'],
+  ['config', 'maintenanceConfig'],
+] as const;
+
+const SWARM_FILES = [
+  ['secret', 'acmeEabSecret'],
+  ['config', 'acmeRootConfig'],
+] as const;
+
+export function filesOfRoute(route: HttpRoute): RouteFile[] {
+  return ROUTE_FILES.flatMap(([kind, key]) => {
+    const name = route[key];
+    return name === undefined ? [] : { kind, name, label: routeLabel(route.name, ROUTE_SETTINGS[key].label) };
+  });
+}
+
+/** Returns the current versions of the secrets and configs that a service's routes name. */
+export function routeFileIdsOf(view: StoreView, spec: ServiceSpec): SecretOrConfigId[] {
+  return routesOf(spec)
+    .flatMap(filesOfRoute)
+    .flatMap(({ kind, name }) => findNamedBy(view[`${kind}s`], spec, name)?.id ?? []);
+}
+
+/** Returns the secrets and configs that ACME needs, each with the label of the swarm that names it. */
+export function acmeFilesOf(view: StoreView): Map<SecretOrConfigId, string> {
+  const settings = swarmSettingsOf(view.cluster?.spec);
+  const entries = SWARM_FILES.flatMap(([kind, key]) => {
+    const id = findNamedBy(view[`${kind}s`], {}, settings[key])?.id;
+    return id === undefined ? [] : [[id, INGRESS_SETTINGS[key].label] as const];
+  });
+  return new Map(entries);
+}
+
+/** Returns the secrets and configs that must keep their names, because routes or ACME find them by these. */
+export function idsNamedByLabels(view: StoreView): SecretOrConfigId[] {
+  return [...routedSpecsOf(view).flatMap((spec) => routeFileIdsOf(view, spec)), ...acmeFilesOf(view).keys()];
+}
