@@ -133,6 +133,11 @@ const MODULES: Readonly<Record<string, Module>> = {
     sees: ['proto', 'manager'],
     packages: ['acme-client', '@peculiar/x509', 'reflect-metadata'],
   },
+  'manager/certificates/plan': {
+    sees: ['manager/certificates/plan', 'manager/certificates/served.ts', 'manager/store', 'proto/types'],
+    packages: [],
+    pure: true,
+  },
   'manager/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'htm', 'preact/hooks'] },
   manager: { sees: ['proto', 'scheduler', 'manager'], packages: [] },
   'agent/task': { sees: ['agent/task', 'proto/types', 'proto/base'], packages: [], pure: true },

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
+import { certificateCommand } from './certificate/certificate.ts';
 import { completionCommand } from './completion/completion.ts';
 import { doctorCommand } from './doctor/doctor.ts';
 import { importDockerCommand } from './import-docker/import-docker.ts';
@@ -37,6 +38,7 @@ export function clientCommand(): Command {
     stackCommand(),
     whatIfCommand(),
     networkCommand(),
+    certificateCommand(),
     volumeCommand(),
     secretOrConfigCommand('secret'),
     secretOrConfigCommand('config'),

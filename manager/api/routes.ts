@@ -1,5 +1,6 @@
 import type { Route } from '#proto/http/router.ts';
 import { attachmentCallRoutes } from './attachments.ts';
+import { certificateRoutes } from './certificates/routes.ts';
 import { deploymentRoutes } from './deployments/routes.ts';
 import { explainRoutes } from './explain.ts';
 import { type Handlers, handlersOf } from './handlers.ts';
@@ -68,6 +69,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...deploymentRoutes(handlers, modules),
     ...volumeRoutes(handlers, modules),
     ...managersBackupRoutes(handlers),
+    ...certificateRoutes(handlers, modules.clock),
     ...planRoutes(handlers, modules, plannedRoutes),
   ];
 }

@@ -1,5 +1,6 @@
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { invalid } from '#proto/base/errors.ts';
+import { decodeText } from '#proto/base/text.ts';
 import type { Issued } from '#proto/types/ingress/certificate.ts';
 
 /* Reads certificates and keys as users and authorities write them. Errors never quote the text, which may be a key. */
@@ -34,9 +35,14 @@ export function newKey(): string {
   return pemOf(generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey);
 }
 
-/** Returns the text of a file in UTF-8, or in UTF-16 as Windows PowerShell writes it. */
+/** Returns the text of a user's file. Never throws. */
 export function textOf(data: Uint8Array): string {
-  return new TextDecoder(data[0] === 0xff && data[1] === 0xfe ? 'utf-16le' : 'utf-8').decode(data);
+  try {
+    return decodeText(data);
+  } catch {
+    // Text around PEM blocks may have any encoding.
+    return Buffer.from(data).toString('latin1');
+  }
 }
 
 /** Returns the certificates in a text, in their order. Throws INVALID_ARGUMENT if it has none, or a damaged one. */

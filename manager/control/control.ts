@@ -3,6 +3,7 @@ import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { IdentitySource } from '#proto/rpc/types.ts';
+import { Certificates } from '../certificates/control.ts';
 import type { Store } from '../store/view.ts';
 import { Attachments } from './attachments.ts';
 import { ClusterSettings } from './cluster.ts';
@@ -43,6 +44,7 @@ export interface Control {
   readonly volumes: Volumes;
   readonly secrets: SecretsAndConfigs;
   readonly configs: SecretsAndConfigs;
+  readonly certificates: Certificates;
   readonly nodes: Nodes;
   readonly cluster: ClusterSettings;
 }
@@ -68,6 +70,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
     volumes: new Volumes(shared),
     secrets: new SecretsAndConfigs('secret', shared),
     configs: new SecretsAndConfigs('config', shared),
+    certificates: new Certificates(shared),
     nodes: new Nodes(shared),
     cluster: new ClusterSettings(shared),
   };

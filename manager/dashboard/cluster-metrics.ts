@@ -2,6 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import { ConditionKind, conditionsOf } from '#proto/types/conditions.ts';
 import { TaskState, taskStateName } from '#proto/types/states.ts';
+import { observeCertificates } from '../certificates/metrics.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Store } from '../store/view.ts';
 import { observeVolumes } from './volume-metrics.ts';
@@ -37,6 +38,7 @@ export function observeCluster({ store, consensus, metrics }: ClusterMetricsModu
   );
   const setConditions = conditionsGauge(metrics);
   const volumes = observeVolumes({ store, clock: store.clock, metrics });
+  const certificates = observeCertificates({ store, clock: store.clock, metrics });
   const end = metrics.onScrape(() => {
     const view = store.view();
     setConditions([...view.nodes.all()].flatMap(conditionsOf).map(({ kind }) => kind));
@@ -55,6 +57,7 @@ export function observeCluster({ store, consensus, metrics }: ClusterMetricsModu
     [Symbol.dispose]() {
       end();
       volumes[Symbol.dispose]();
+      certificates[Symbol.dispose]();
       setConditions([]);
       leader.set(0);
       manager.set(0);

@@ -140,12 +140,17 @@ export class Reporter implements AsyncDisposable {
 
   /**
    * Triggers a report of applied versions when the leader waits for them: for a stopping task, which it releases once no
-   * node balances to the task, and for new keys of a network, which all its nodes must have before the next rotation.
+   * node balances to the task; for new keys of a network, which all its nodes must have before the next rotation; and for
+   * the order of a certificate, whose challenge the ingress nodes must answer.
    */
   #applied(batch: EventBatch): void {
     for (const event of batch.events) {
       if (event.table === 'network' && event.row?.encryption !== undefined)
         this.#pending.awaitVersion(event.row.version);
+      if (event.table === 'certificate' && event.row?.order !== undefined) {
+        this.#pending.awaitVersion(event.row.version);
+        this.#wakeSoon();
+      }
       if (event.table !== 'task' || event.row === undefined) continue;
       const { leavingVersion, released, status } = event.row;
       if (leavingVersion === undefined || released || isTerminal(status.state)) continue;

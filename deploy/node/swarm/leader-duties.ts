@@ -1,3 +1,4 @@
+import { keepCertificates } from '#manager/certificates/keeper.ts';
 import type { Consensus, Leadership, Membership } from '#manager/consensus/consensus.ts';
 import type { RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { ClockSteps } from '#manager/leader/clock-steps.ts';
@@ -77,6 +78,7 @@ export function leadWhenElected(
         keeper?.run(signal),
         syncRaftMembership({ ...modules, store, consensus, membership }, signal),
         modules.keepBackedUp?.(signal),
+        keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
         advanceRootRotations({ ...modules, store }, signal),
         rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
       ]);

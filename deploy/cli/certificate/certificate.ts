@@ -1,0 +1,52 @@
+import { Command } from 'commander';
+import type { CertificateView, RootView } from '#manager/api/certificates/routes.ts';
+import { clientFor, runForEachName } from '../context.ts';
+import { printJson, printTable } from '../output.ts';
+
+/** `shoal certificate …`. */
+export function certificateCommand(): Command {
+  const certificate = new Command('certificate').description('Manage the certificates of routes');
+  certificate
+    .command('ls')
+    .description('List the hosts of routes with their certificates, and why one is missing')
+    .option('--json', 'print JSON', false)
+    .action(async ({ json }: { json: boolean }, command: Command) => {
+      const views = await clientFor(command).call<CertificateView[]>('GET', '/shoal/certificates');
+      if (json) printJson(views);
+      else printTable(['HOST', 'SOURCE', 'STATE', 'EXPIRES', 'NEXT ATTEMPT', 'MESSAGE'], views.map(rowOf));
+    });
+  certificate
+    .command('root')
+    .description('Print the root certificate of the cluster authority, for clients to trust')
+    .action(async (_opts: object, command: Command) => {
+      const root = await clientFor(command).call<RootView>('GET', '/shoal/certificates/root');
+      console.log(root.Certificate.trimEnd());
+    });
+  certificate
+    .command('renew <host...>')
+    .description('Start to get new certificates now, or to try again; "ls" shows the outcome')
+    .action(async (hosts: string[], _opts: object, command: Command) => {
+      const client = clientFor(command);
+      await runForEachName(hosts, (host) =>
+        client.call('POST', `/shoal/certificates/${encodeURIComponent(host)}/renew`),
+      );
+    });
+  return certificate;
+}
+
+function rowOf({
+  Host,
+  Source,
+  State,
+  Provisional,
+  NotAfter,
+  RenewAt,
+  RetryAt,
+  Message = '',
+}: CertificateView): string[] {
+  return [Host, Source, State, Provisional ? '' : minuteOf(NotAfter), minuteOf(RetryAt ?? RenewAt), Message];
+}
+
+function minuteOf(time: string | undefined): string {
+  return time === undefined ? '' : `${time.slice(0, 'YYYY-MM-DDTHH:MM'.length).replace('T', ' ')} UTC`;
+}

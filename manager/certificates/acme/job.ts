@@ -1,0 +1,36 @@
+import type { Clock } from '#proto/base/clock.ts';
+import type { Log } from '#proto/base/log.ts';
+import type { Random } from '#proto/base/random.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Store } from '../../store/view.ts';
+import type { AcmeSettings } from '../plan/acme-settings.ts';
+
+export interface CertificateModules {
+  readonly store: Pick<Store, 'view' | 'update' | 'subscribe' | 'readBarrier'>;
+  /** The version of the store that each node has applied. */
+  readonly appliedVersions: ReadonlyMap<NodeId, number>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+}
+
+/** One step that waits for the authority or the DNS hook. Its progress is in the store, so it may end at any moment. */
+export interface AcmeJob extends CertificateModules {
+  readonly acme: AcmeSettings;
+  /** Aborts when the leadership ends, or the settings or routes have changed. */
+  readonly signal: AbortSignal;
+}
+
+/** Asks at intervals until the answer is not undefined. Returns undefined if that has not happened within `withinMs`. */
+export async function poll<T>(
+  { clock, signal }: AcmeJob,
+  { everyMs, withinMs }: { readonly everyMs: number; readonly withinMs: number },
+  ask: () => Promise<T | undefined> | T | undefined,
+): Promise<T | undefined> {
+  const untilMs = clock.monotonicMs() + withinMs;
+  for (;;) {
+    const answer = await ask();
+    if (answer !== undefined || clock.monotonicMs() >= untilMs) return answer;
+    await clock.sleep(everyMs, signal);
+  }
+}

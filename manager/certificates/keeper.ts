@@ -1,0 +1,83 @@
+import { codeOf } from '#proto/base/errors.ts';
+import { WakeSignal } from '#proto/base/wake.ts';
+import { mayWriteTable } from '../store/releases.ts';
+import type { StoreEvent, StoreView } from '../store/view.ts';
+import type { CertificateModules } from './acme/job.ts';
+import { AcmeJobs } from './acme/jobs.ts';
+import { takeLocalSteps } from './local-steps.ts';
+import { endsSoon } from './plan/renewal.ts';
+import { planCertificates } from './plan/steps.ts';
+
+/** Longest pause between two checks, so that a step of the clock and an upgraded manager are noticed. */
+const CHECK_EVERY_MS = 60_000;
+const RETRY_MS = 1_000;
+const WARN_EVERY_MS = 24 * 3_600_000;
+/** The certificates of one transaction. They take about a tenth of a second to issue. */
+const LOCAL_STEPS_MAX = 25;
+const READ_TABLES: readonly StoreEvent['table'][] = ['certificate', 'issuer', 'cluster', 'secret', 'config'];
+
+/** Gets and renews the certificates of routes while this manager leads. Runs until the signal aborts. */
+export async function keepCertificates(modules: CertificateModules, signal: AbortSignal): Promise<void> {
+  const { store, clock, log } = modules;
+  const wake = new WakeSignal();
+  await using stack = new AsyncDisposableStack();
+  const jobs = stack.use(new AcmeJobs(modules, () => wake.up()));
+  stack.defer(
+    store.subscribe(({ events }) => {
+      if (events.some(concernsCertificates) && hasWork(store.view())) wake.up();
+    }),
+  );
+  const warn = expiryWarner(modules);
+  let isCurrent = false;
+  const check = async (): Promise<number> => {
+    if (!hasWork(store.view())) return CHECK_EVERY_MS;
+    // A new leader may not have applied the last steps of the one before.
+    if (!isCurrent) await store.readBarrier(signal);
+    isCurrent = true;
+    warn();
+    return await takeSteps(modules, jobs);
+  };
+  while (!signal.aborted) {
+    const waitMs = await check().catch((err: unknown) => {
+      if (codeOf(err) === 'OUT_OF_SEQUENCE') return 0;
+      if (!signal.aborted) log.warn('cannot store certificates, retrying', { err });
+      return RETRY_MS;
+    });
+    await wake.within(waitMs, clock, signal).catch(() => undefined);
+  }
+}
+
+function hasWork({ services, certificates, issuers }: StoreView): boolean {
+  return services.withRoutes.size + certificates.size + issuers.size > 0;
+}
+
+/** Returns the time until the next check. */
+async function takeSteps(modules: CertificateModules, jobs: AcmeJobs): Promise<number> {
+  const view = modules.store.view();
+  const nowMs = Math.floor(modules.clock.wallMs());
+  if (view.cluster === undefined || !mayWriteTable('certificate', view, nowMs)) return CHECK_EVERY_MS;
+  const plan = planCertificates(view, nowMs);
+  jobs.follow(view, plan);
+  if (plan.local.length === 0) return Math.min(plan.nextAtMs - nowMs, CHECK_EVERY_MS);
+  await takeLocalSteps(plan.local.slice(0, LOCAL_STEPS_MAX), modules);
+  return 0;
+}
+
+/** Any service may be the DNS hook, and any secret may be a route's. */
+function concernsCertificates(event: StoreEvent): boolean {
+  if (event.table !== 'service') return READ_TABLES.includes(event.table);
+  const { row, previous } = event;
+  return row?.specVersion !== previous?.specVersion || row?.pendingDelete !== previous?.pendingDelete;
+}
+
+/** Returns a function that logs, at most once a day, the served certificates that end soon. */
+function expiryWarner({ store, clock, log }: CertificateModules): () => void {
+  let nextMs = Number.NEGATIVE_INFINITY;
+  return () => {
+    if (clock.monotonicMs() < nextMs) return;
+    nextMs = clock.monotonicMs() + WARN_EVERY_MS;
+    for (const { id: host, issued, unusedSinceMs } of store.view().certificates.all())
+      if (issued !== undefined && unusedSinceMs === undefined && endsSoon(issued, clock.wallMs()))
+        log.warn('a certificate ends soon', { host, until: new Date(issued.notAfterMs).toISOString() });
+  };
+}

@@ -1,0 +1,138 @@
+import type {
+  CertificateSource,
+  HostCertificate,
+  Issued,
+  IssueFailure,
+} from '#proto/types/ingress/certificate.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { StoreView } from '../store/view.ts';
+import { acmeSettingsOf, obstacleFor } from './plan/acme-settings.ts';
+import { endsSoon, renewalMsOf } from './plan/renewal.ts';
+import { maybeCurrent } from './plan/retries.ts';
+import { type AcmeContext, acmeContextOf, isFromDirectory, orderNeededAtMs } from './plan/steps.ts';
+import { type Wanted, type WantedFromSecret, wantedBy, wantedCertificates } from './plan/wanted.ts';
+import { DEFAULT_HOST } from './served.ts';
+
+/* What operators are told about certificates. Pure. */
+
+export interface CertificateStatus {
+  /**
+   * `valid` and `expired`: the host has a certificate from `source`. `pending`: it will get one without help. `failed`: the
+   * last attempt has failed, or none can be made.
+   */
+  readonly state: 'valid' | 'pending' | 'failed' | 'expired';
+  /** Where the certificate is to come from. */
+  readonly source: CertificateSource;
+  /** Nodes serve a certificate from another source meanwhile. */
+  readonly isProvisional: boolean;
+  /** The issuer and the end of the certificate that nodes serve. */
+  readonly issuerName?: string;
+  readonly notAfterMs?: number;
+  readonly renewAtMs?: number;
+  readonly retryAtMs?: number;
+  /** Why the certificate is missing or is not renewed, or a warning. */
+  readonly message?: string;
+}
+
+/** The fields that depend on the source. */
+interface Progress {
+  /** The stored certificate comes from the wanted source. */
+  readonly isFromSource: boolean;
+  readonly problem?: Pick<CertificateStatus, 'message' | 'retryAtMs'> | undefined;
+}
+
+/** Returns the state of a host's certificate; undefined if no route needs one for it. */
+export function certificateStatus(
+  view: StoreView,
+  host: string,
+  nowMs: number,
+): CertificateStatus | undefined {
+  const wanted = wantedCertificates(view).get(host);
+  if (wanted === undefined) return undefined;
+  const { source } = wanted;
+  const row = view.certificates.get(host);
+  const { isFromSource, problem } = progressOf(view, host, wanted, nowMs);
+  const issued = row?.issued;
+  const served = issued && { issuerName: issued.issuerName, notAfterMs: issued.notAfterMs };
+  if (issued === undefined || !isFromSource)
+    return {
+      state: problem ? 'failed' : 'pending',
+      source,
+      isProvisional: issued !== undefined,
+      ...served,
+      ...problem,
+    };
+  const message = warningOf(host, issued, nowMs);
+  return {
+    state: issued.notAfterMs <= nowMs ? 'expired' : 'valid',
+    source,
+    isProvisional: false,
+    ...served,
+    ...(source !== 'secret' && { renewAtMs: renewalMsOf(issued) }),
+    ...(problem ?? (message !== undefined && { message })),
+  };
+}
+
+/** Returns the state of every host's certificate, sorted by host. */
+export function certificateStatuses(view: StoreView, nowMs: number): [string, CertificateStatus][] {
+  const hosts = [...wantedCertificates(view).keys()].filter((host) => host !== DEFAULT_HOST).sort();
+  return hosts.map((host) => [host, certificateStatus(view, host, nowMs) as CertificateStatus]);
+}
+
+/** Returns the warnings for the reply to a service's creation or update: hosts that will get no certificate as asked. */
+export function certificateWarnings(view: StoreView, spec: ServiceSpec): string[] {
+  const wanted = new Map(wantedBy(view, spec));
+  if (wanted.size === 0) return [];
+  const acme = acmeSettingsOf(view);
+  const ordered = [...wanted].flatMap(([host, { source }]) => (source === 'acme' ? [host] : []));
+  const blocked = Map.groupBy(ordered, (host) => obstacleFor(host, acme));
+  return [
+    ...[...blocked].flatMap(([obstacle, hosts]) =>
+      obstacle === undefined
+        ? []
+        : [`no certificate is ordered for ${hosts.join(', ')}, because ${obstacle}`],
+    ),
+    ...[...wanted.keys()].flatMap((host) => wideWildcardWarning(host) ?? []),
+  ];
+}
+
+function progressOf(view: StoreView, host: string, wanted: Wanted, nowMs: number): Progress {
+  const row = view.certificates.get(host);
+  if (wanted.source === 'secret') return secretProgress(wanted, row);
+  if (wanted.source === 'acme') return acmeProgress(host, row, acmeContextOf(view, nowMs));
+  return { isFromSource: row?.issued?.source === 'cluster' };
+}
+
+function secretProgress({ origin }: WantedFromSecret, row: HostCertificate | undefined): Progress {
+  const problem = row?.failure?.inputs === origin ? { message: row.failure.message } : undefined;
+  return { isFromSource: row?.issued?.origin === origin, problem };
+}
+
+function acmeProgress(host: string, row: HostCertificate | undefined, context: AcmeContext): Progress {
+  const isFromSource = isFromDirectory(row?.issued, context.acme);
+  const obstacle = obstacleFor(host, context.acme);
+  if (obstacle !== undefined) return { isFromSource, problem: { message: obstacle } };
+  const failure = row && delayingFailure(row, context);
+  return { isFromSource, problem: failure && { message: failure.message, retryAtMs: failure.retryAtMs } };
+}
+
+/** A refused account is shown at every host, because it will stop every renewal. */
+function delayingFailure(
+  row: HostCertificate,
+  { acme, issuer, nowMs }: AcmeContext,
+): IssueFailure | undefined {
+  const [own, general] = [row.failure, issuer?.failure].map((failure) => maybeCurrent(failure, acme));
+  const isConcerned = general?.kind === 'refused' || orderNeededAtMs(row, acme) <= nowMs;
+  return general && isConcerned && general.retryAtMs > (own?.retryAtMs ?? 0) ? general : own;
+}
+
+function warningOf(host: string, issued: Issued, nowMs: number): string | undefined {
+  if (issued.source !== 'secret' || !endsSoon(issued, nowMs)) return wideWildcardWarning(host);
+  const ends = issued.notAfterMs <= nowMs ? 'expired' : 'expires';
+  return `the certificate ${ends} at ${new Date(issued.notAfterMs).toISOString()}: replace it with "shoal secret rotate"`;
+}
+
+function wideWildcardWarning(host: string): string | undefined {
+  if (!/^\*\.[^.]+$/.test(host)) return undefined;
+  return `clients refuse a certificate for ${host}, because only one label follows the star: use a host such as *.apps${host.slice(1)}`;
+}
