@@ -1,7 +1,13 @@
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
+import type { Site } from '#deploy/demo/site.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
-import { createLoadedService, Load } from '#test/support/e2e/load/load.ts';
+import { startAuthority } from '#test/support/e2e/https/authority.ts';
+import { EchoSocket } from '#test/support/e2e/https/echo-socket.ts';
+import { haproxyPids, untilServed } from '#test/support/e2e/https/routes.ts';
+import { trusting, visit } from '#test/support/e2e/https/site.ts';
+import type { LoadOrder } from '#test/support/e2e/load/client.ts';
+import { Load, loadedServer, PUBLISHED } from '#test/support/e2e/load/load.ts';
 import { Traffic } from '#test/support/e2e/traffic.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { waitFor } from '#test/support/wait-for.ts';
@@ -15,6 +21,9 @@ const SOAK_MINUTES = Number(process.env['SHOAL_SOAK_MINUTES'] ?? Number.POSITIVE
 /** Part of the highest possible rate at which requests are sent. */
 const SHARE = 0.8;
 const MEASURE_MS = 5_000;
+const HOST = 'web.test';
+/** Certificates are renewed every minute, and clients refuse one that has expired. */
+const CERTIFICATE_SECONDS = 90;
 
 interface Step {
   readonly name: string;
@@ -63,6 +72,56 @@ function interrupt(node: string, how: 'kill' | 'stop'): Step {
   return { name: `${how} the daemon of ${node} during an update`, run };
 }
 
+const killLeader: Step = {
+  name: 'kill the leader during an update',
+  run: async (cluster) => interrupt(await cluster.leader('m1'), 'kill').run(cluster),
+};
+
+/** Runs a step while a WebSocket to each node is open. Throws if one of them ends. */
+function withWebSockets(site: Site, { name, run }: Step): Step {
+  const runWatched = async (cluster: E2eCluster): Promise<void> => {
+    // The previous step may have left an update in progress, which would end the sockets together with their tasks.
+    await cluster.docker('m1', 'service', 'update', '-q', 'web');
+    using stack = new DisposableStack();
+    const sockets = addressesOf(cluster).map((address) =>
+      stack.use(new EchoSocket(address, site.host, trusting(site.root))),
+    );
+    await Promise.all(sockets.map((socket) => socket.echo('before')));
+    await run(cluster);
+    await Promise.all(sockets.map((socket) => socket.echo('after')));
+  };
+  return { name, run: runWatched };
+}
+
+/** Replaces the route of another service: first by one that needs no reload, then by one that does. */
+function changeOtherRoute({ root }: Site): Step {
+  const run = async (cluster: E2eCluster): Promise<void> => {
+    const host = `other${changes++}.test`;
+    const update = (...labels: string[]): Promise<string> =>
+      cluster.docker('m1', 'service', 'update', '-d', ...labels, 'other');
+    await update(`--label-add=shoal.http.host=${host}`, '--label-rm=shoal.http.timeout');
+    await untilServed(cluster, { host, root });
+    const before = cluster.nodes.flatMap(haproxyPids);
+    await update(`--label-add=shoal.http.timeout=${100 + changes}s`);
+    await waitFor('every HAProxy has a new worker', () =>
+      cluster.nodes.every((node) => haproxyPids(node).some((pid) => !before.includes(pid))),
+    );
+  };
+  return { name: 'change another route, without and with a reload', run };
+}
+
+/** Waits until every node serves another certificate than it did at the previous time of this step. */
+function renewal(site: Site, firstSerial: string | undefined): Step {
+  let previous = firstSerial;
+  const run = async (cluster: E2eCluster): Promise<void> => {
+    previous = await waitFor('the certificate is renewed', async () => {
+      const answers = await Promise.all(addressesOf(cluster).map((address) => visit(address, site)));
+      return answers.every(({ serial }) => serial !== previous) && answers[0]?.serial;
+    });
+  };
+  return { name: 'renew the certificate', run };
+}
+
 /** Returns the steps of one round of the soak test; rounds take the nodes in turn. */
 function roundOf(i: number): Step[] {
   const node = MANAGERS[i % MANAGERS.length] as string;
@@ -93,37 +152,70 @@ test('traffic: no request fails while a service is updated and each manager is k
   });
 });
 
-const soak = SOAK_REQUESTS > 0 ? test : test.skip;
+const soak = SOAK_REQUESTS > 0 ? test.serial : test.serial.skip;
 
-soak('soak: no request fails while services, nodes and daemons change', async (t) => {
+soak(
+  'soak: no request by HTTPS fails while services, routes, certificates, nodes and daemons change',
+  async (t) => {
+    t.timeout(24 * 60 * 60_000);
+    await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
+      await using authority = await startAuthority(cluster, { lifetimeSeconds: CERTIFICATE_SECONDS });
+      await createLoadedWeb(cluster, ['--label', `shoal.http.host=${HOST}`, '--update-monitor', '1s']);
+      const other = ['--name', 'other', '--label', 'shoal.http.host=other.test', 'web:1'];
+      await cluster.docker('m1', 'service', 'create', '-d', ...other);
+      const site = { host: HOST, root: authority.root };
+      const [first] = await untilServed(cluster, site);
+      const ofRoutes = [changeOtherRoute(site), renewal(site, first?.serial)].map((step) =>
+        withWebSockets(site, step),
+      );
+      const steps = MANAGERS.flatMap((_, i) => [...roundOf(i), killLeader, ...ofRoutes]);
+      await repeatUnderLoad(t, cluster, steps, { hosts: addressesOf(cluster), site });
+      t.log(`${authority.counts().certificates} certificates issued`);
+    });
+  },
+);
+
+soak('soak: no request to published ports fails while services, nodes and daemons change', async (t) => {
   t.timeout(24 * 60 * 60_000);
   await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await createLoadedService(cluster, REPLICAS);
-    const hosts = addressesOf(cluster);
-    await using load = new Load({ hosts, clients: 4, perSecond: SHARE * (await highestRate(hosts)) });
-    const untilMs = performance.now() + SOAK_MINUTES * 60_000;
-    do {
-      for (const { name, run } of SOAK_STEPS) {
-        if (performance.now() > untilMs) break;
-        await run(cluster);
-        report(name, load);
-      }
-    } while (load.answered < SOAK_REQUESTS && performance.now() < untilMs);
-    const { answered, repeated, failures } = await load.stop();
-    t.log({ ...answered, repeated });
-    t.true(Object.values(answered).every((count) => count > 0));
-    t.deepEqual(failures, []);
+    await createLoadedWeb(cluster, PUBLISHED);
+    await repeatUnderLoad(t, cluster, SOAK_STEPS, { hosts: addressesOf(cluster) });
   });
 });
+
+async function createLoadedWeb(cluster: E2eCluster, options: readonly string[]): Promise<void> {
+  await buildWebImage(cluster, 'm1', '1');
+  const args = ['--name', 'web', '--replicas', String(REPLICAS), ...options, ...loadedServer()];
+  await cluster.docker('m1', 'service', 'create', '-q', ...args);
+}
+
+/** Runs every step once, and repeats them until SOAK_REQUESTS are answered. */
+async function repeatUnderLoad(
+  t: ExecutionContext,
+  cluster: E2eCluster,
+  steps: readonly Step[],
+  order: LoadOrder,
+): Promise<void> {
+  await using load = new Load({ ...order, perSecond: SHARE * (await highestRate(order)) });
+  const untilMs = performance.now() + SOAK_MINUTES * 60_000;
+  for (let i = 0; (i < steps.length || load.answered < SOAK_REQUESTS) && performance.now() < untilMs; i++) {
+    const { name, run } = steps[i % steps.length] as Step;
+    await run(cluster);
+    report(name, load);
+  }
+  const { answered, repeated, failures } = await load.stop();
+  t.log({ ...answered, repeated });
+  t.true(Object.values(answered).every((count) => count > 0));
+  t.deepEqual(failures, []);
+}
 
 function addressesOf(cluster: E2eCluster): string[] {
   return MANAGERS.map((name) => cluster.node(name).address);
 }
 
 /** Returns the requests per second that this machine can answer while nothing changes. */
-async function highestRate(hosts: readonly string[]): Promise<number> {
-  await using load = new Load({ hosts, clients: 4 });
+async function highestRate(order: LoadOrder): Promise<number> {
+  await using load = new Load(order);
   await waitFor('first answers', () => load.answered > 0);
   const [before, startedAtMs] = [load.answered, performance.now()];
   await waitFor('a measurement', () => performance.now() - startedAtMs > MEASURE_MS);

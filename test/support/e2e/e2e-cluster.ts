@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { clientOf, type LocalCluster, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
 import { daemonPid, type LocalNode, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
-import { namespaceOf } from '#deploy/local/lan.ts';
+import { type Lan, namespaceOf } from '#deploy/local/lan.ts';
 import { type DockerAnswer, DockerCli } from '../docker-cli.ts';
 import { waitFor } from '../wait-for.ts';
 import { Footprint } from './footprint.ts';
@@ -61,12 +61,16 @@ interface NodeJson {
 
 /** A cluster driven by the docker client. Managers are named m1, m2…, workers w1, w2…. */
 export class E2eCluster {
+  readonly name: string;
+  readonly lan: Lan;
   readonly nodes: readonly LocalNode[];
   /** An empty folder of this scenario. */
   readonly folder: string;
   readonly #docker: DockerCli;
 
   constructor(local: LocalCluster, modules: { readonly docker: DockerCli; readonly folder: string }) {
+    this.name = local.name;
+    this.lan = local.lan;
     this.nodes = local.nodes;
     this.folder = modules.folder;
     this.#docker = modules.docker;

@@ -2,24 +2,25 @@ import { spawn } from 'node:child_process';
 import { createPublicKey } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import type { IncomingMessage } from 'node:http';
-import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
+import { runCommand } from '#deploy/local/run.ts';
 import { serialNumber, verifyingKey } from '#manager/ca/root.ts';
 import { loadX509, signerOf } from '#manager/ca/x509.ts';
 import { newKey } from '#manager/certificates/pem.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { freePort } from '../free-port.ts';
-import { timeLimit, waitFor } from '../wait-for.ts';
+import { waitFor } from '../wait-for.ts';
 
 const DAY_MS = 24 * 3_600_000;
+const CURL_OPTIONS = ['--fail', '--silent', '--show-error', '--noproxy', '*', '--max-time', '60'];
 
 export interface PebbleOpts {
   /** The port at which HTTP-01 challenges are fetched. */
   readonly httpPort: number;
-  /** The IPv4 address of this network namespace on which all servers listen; 127.0.0.1 unless given. */
+  /** Path of the network namespace of the servers, if it is not that of the test. */
+  readonly netns?: string;
+  /** The IPv4 address on which all servers listen; 127.0.0.1 unless given. */
   readonly address?: string;
   /** The address of every name that `setAddress` has not set; `address` unless given. Empty for none. */
   readonly hostAddress?: string;
@@ -43,6 +44,8 @@ export interface Pebble extends AsyncDisposable {
   readonly dnsApi: string;
   /** Returns the number of orders that were placed, and of certificates that were issued. */
   counts(): { orders: number; certificates: number };
+  /** Calls `action` once, as soon as pebble logs this text again. */
+  onNext(message: string, action: () => void): void;
   setAddress(host: string, address: string): Promise<void>;
   /** Sets a TXT record, or without a value removes it. */
   setText(name: string, value?: string): Promise<void>;
@@ -63,24 +66,26 @@ export async function startPebble(opts: PebbleOpts): Promise<Pebble> {
     ...[`-dns01=${nameserver}`, `-management=${dnsApi}`, `-defaultIPv4=${opts.hostAddress ?? address}`],
     ...['-defaultIPv6=', '-http01=', '-https01=', '-tlsalpn01='],
   ];
-  stack.use(startProgram('pebble-challtestsrv', dnsArgs, folder));
+  stack.use(startProgram('pebble-challtestsrv', dnsArgs, folder, opts.netns));
   const args = ['-config=config.json', `-dnsserver=${nameserver}`];
-  const pebble = stack.use(startProgram(process.env.SHOAL_TEST_PEBBLE ?? 'pebble', args, folder));
+  const pebble = stack.use(startProgram(process.env.SHOAL_TEST_PEBBLE ?? 'pebble', args, folder, opts.netns));
+  const curl = (...words: string[]): Promise<string> =>
+    runCommand(inside(opts.netns, 'curl', [...CURL_OPTIONS, '--cacert', join(folder, 'tls.pem'), ...words]));
   const setDns = async (path: string, body: object): Promise<void> => {
-    const request = { method: 'POST', body: JSON.stringify(body), signal: timeLimit() };
-    await (await fetch(`http://${dnsApi}/${path}`, request)).text();
+    await curl('--data', JSON.stringify(body), `http://${dnsApi}/${path}`);
   };
   const directory = `https://${acme}/dir`;
   const root = await waitFor('pebble answers', async () => {
     await setDns('clear-txt', { host: 'unused.test.' });
-    await getText(directory, directoryRoot);
-    return await getText(`https://${management}/roots/0`, directoryRoot);
+    await curl(directory);
+    return await curl(`https://${management}/roots/0`);
   });
   const count = (line: string): number => pebble.output().split(line).length - 1;
   const running = stack.move();
   return {
     ...{ directory, directoryRoot, directoryKey, nameserver, root, dnsApi: `http://${dnsApi}` },
     counts: () => ({ orders: count('Added order '), certificates: count('Issued certificate serial') }),
+    onNext: pebble.onNext,
     setAddress: (host, to) => setDns('add-a', { host, addresses: [to] }),
     setText: (name, value) =>
       setDns(value === undefined ? 'clear-txt' : 'set-txt', { host: `${name}.`, value }),
@@ -112,10 +117,12 @@ function startProgram(
   program: string,
   args: readonly string[],
   cwd: string,
-): AsyncDisposable & { output(): string } {
+  netns: string | undefined,
+): AsyncDisposable & Pick<Pebble, 'onNext'> & { output(): string } {
   // By default pebble sleeps, refuses nonces and reuses authorizations at random.
   const env = { ...process.env, PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '0', PEBBLE_AUTHZREUSE: '0' };
-  const child = spawn(program, args, { cwd, env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const [file, ...words] = inside(netns, program, args);
+  const child = spawn(file, words, { cwd, env, stdio: ['ignore', 'pipe', 'inherit'] });
   const closed = once(child, 'close');
   let output = '';
   child.stdout.on('data', (chunk: Buffer) => {
@@ -123,6 +130,14 @@ function startProgram(
   });
   return {
     output: () => output,
+    onNext(message, action) {
+      const from = output.length;
+      child.stdout.on('data', function look() {
+        if (!output.includes(message, from)) return;
+        child.stdout.off('data', look);
+        action();
+      });
+    },
     async [Symbol.asyncDispose]() {
       child.kill('SIGKILL');
       await closed;
@@ -130,10 +145,8 @@ function startProgram(
   };
 }
 
-async function getText(url: string, ca: string): Promise<string> {
-  const request = get(url, { ca, agent: false, signal: timeLimit() });
-  const [response] = (await once(request, 'response')) as [IncomingMessage];
-  return await text(response);
+function inside(netns: string | undefined, program: string, args: readonly string[]): [string, ...string[]] {
+  return netns === undefined ? [program, ...args] : ['nsenter', `--net=${netns}`, program, ...args];
 }
 
 async function selfSigned(address: string, key: string): Promise<string> {

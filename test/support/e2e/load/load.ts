@@ -1,40 +1,41 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import type { E2eCluster } from '../e2e-cluster.ts';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import type { LoadCount, LoadOrder } from './client.ts';
+import { PORTS } from './port-clients.ts';
 
-const PORTS = { tcp: 8080, udp: 8053 };
 /** The server needs Node with its libraries, which the image does not have. */
 const MOUNTED = [
   [process.execPath, '/node'],
   [import.meta.dirname, '/load'],
+  [dirname(fileURLToPath(import.meta.resolve('ws'))), '/node_modules/ws'],
   ['/lib', '/lib'],
   ['/lib64', '/lib64'],
 ] as const;
 
-/** Creates the service `web` of `web:1` with servers for the requests of `Load`; resolves when all tasks run. */
-export async function createLoadedService(cluster: E2eCluster, replicas: number): Promise<void> {
+/** Options of `docker service create` that publish the server's ports for `Load`. */
+export const PUBLISHED = ['-p', `${PORTS.tcp}:80`, '-p', `${PORTS.udp}:53/udp`];
+
+/** Returns the last arguments of `docker service create` for a service of `web:1` with servers for the requests of `Load`. */
+export function loadedServer(): string[] {
   const mounts = MOUNTED.filter(([source]) => existsSync(source)).flatMap(([source, target]) => [
     '--mount',
     `type=bind,source=${source},target=${target},readonly`,
   ]);
-  const ports = ['-p', `${PORTS.tcp}:80`, '-p', `${PORTS.udp}:53/udp`];
-  const args = ['--name', 'web', '--replicas', String(replicas), ...ports, ...mounts];
-  const program = ['/node', '--disable-warning=ExperimentalWarning', '/load/server.ts'];
-  await cluster.docker('m1', 'service', 'create', '-q', ...args, 'web:1', ...program);
+  return [...mounts, 'web:1', '/node', '--disable-warning=ExperimentalWarning', '/load/server.ts'];
 }
 
-/** Requests to published ports of every node, from another process. */
+/** Requests to the published ports or to a route of every node, from another process. */
 export class Load implements AsyncDisposable {
   readonly #client: ChildProcess;
-  #count: LoadCount = { answered: { kept: 0, new: 0, udp: 0 }, repeated: 0, failures: [] };
+  #count: LoadCount = { answered: {}, repeated: 0, failures: [] };
 
-  constructor(order: Omit<LoadOrder, 'ports'>) {
+  constructor(order: LoadOrder) {
     this.#client = fork(join(import.meta.dirname, 'client.ts'));
     this.#client.on('message', (count: LoadCount) => (this.#count = count));
-    this.#client.send({ ...order, ports: PORTS } satisfies LoadOrder);
+    this.#client.send(order);
   }
 
   get count(): LoadCount {
@@ -42,8 +43,7 @@ export class Load implements AsyncDisposable {
   }
 
   get answered(): number {
-    const { kept, new: fresh, udp } = this.#count.answered;
-    return kept + fresh + udp;
+    return Object.values(this.#count.answered).reduce((sum, count) => sum + count, 0);
   }
 
   /** Resolves when all requests are answered or have failed. */

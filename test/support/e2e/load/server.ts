@@ -1,37 +1,35 @@
 import { createSocket } from 'node:dgram';
-import { createServer, type Socket } from 'node:net';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { hostname } from 'node:os';
+import { WebSocketServer } from 'ws';
 
 /*
- * The server in the tasks of a load test: answers HTTP at port 80, by one connection or by many, and UDP at port 53. It
- * runs in a container, so it imports only modules of Node. After SIGTERM it answers what has arrived, then ends.
+ * The server in the tasks of a load test: answers HTTP and WebSockets at port 80, and UDP at port 53. It sends back the body
+ * of a POST, a message and a datagram. It ends at once after SIGTERM, so a task that is stopped too early fails requests.
  */
 
-const BODY = 'answer\n';
-const HEAD = `HTTP/1.1 200 OK\r\nContent-Length: ${BODY.length}\r\n`;
-const END_OF_REQUEST = '\r\n\r\n';
+/** If set, every request with a multiple of this number gets status 500. */
+const FAIL_EVERY = Number(process.env['FAIL_EVERY']);
+const TASK = hostname();
 
-const connections = new Set<Socket>();
+let requests = 0;
 
-function answer(socket: Socket): void {
-  connections.add(socket);
-  socket.on('close', () => connections.delete(socket));
-  socket.on('error', () => socket.destroy());
-  let request = '';
-  socket.setNoDelay().on('data', (chunk) => {
-    request += chunk.toString('latin1');
-    if (!request.endsWith(END_OF_REQUEST)) return;
-    const isLast = !server.listening || request.includes('Connection: close');
-    request = '';
-    if (isLast) socket.end(`${HEAD}Connection: close${END_OF_REQUEST}${BODY}`);
-    else socket.write(`${HEAD}${END_OF_REQUEST.slice(2)}${BODY}`);
-  });
+function answer(request: IncomingMessage, response: ServerResponse): void {
+  response.statusCode = ++requests % FAIL_EVERY === 0 ? 500 : 200;
+  response.setHeader('X-Task', TASK);
+  const chunks: Buffer[] = [];
+  request.on('data', (chunk: Buffer) => chunks.push(chunk));
+  request.on('end', () => response.end(request.method === 'POST' ? Buffer.concat(chunks) : 'answer\n'));
 }
 
-const server = createServer(answer).listen({ port: 80, backlog: 4_096 });
+// An idle connection stays open: closing it would race with the next request, whatever the cluster does.
+const server = createServer({ keepAliveTimeout: 0 }, answer).listen({ port: 80, backlog: 4_096 });
+
+new WebSocketServer({ server }).on('connection', (socket) => {
+  socket.on('message', (data) => socket.send(data)).on('error', () => socket.terminate());
+});
+
 const datagrams = createSocket('udp4');
 datagrams.on('message', (text, { port, address }) => datagrams.send(text, port, address)).bind(53);
 
-process.on('SIGTERM', () => {
-  server.close(() => process.exit());
-  for (const socket of connections) socket.end();
-});
+process.on('SIGTERM', () => process.exit());
