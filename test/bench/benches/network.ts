@@ -23,6 +23,8 @@ const PEER: Peer = {
   needs: [],
 };
 
+/** How often the ways of a comparison are measured, in turns. */
+const ROUNDS = 9;
 const MESH = 'through the routing mesh, to a task on another node';
 const PROXY_GOALS = { rate: 0.95, cpu: 0.9 };
 
@@ -117,7 +119,7 @@ export const bench: Bench = {
     process.once('exit', goFirst('self'));
     const slices = COMPARISONS.map((one): [string, Slice] => [
       one.name,
-      (lab, signal) => measureInTurns(one, lab, signal),
+      (lab, signal) => measureInTurns(one, lab, ROUNDS, signal),
     ]);
     return pairedSubjects(new NetworkLab(programs), { ...Object.fromEntries(slices), change, reach });
   },

@@ -2,9 +2,6 @@ import type { Figure, Sample, Subject } from '../subject.ts';
 import type { Load } from './load.ts';
 import type { HttpWay, NetworkLab, StreamWay } from './network-lab.ts';
 
-/** How often the ways of a comparison are measured, in turns. */
-const ROUNDS = 9;
-
 /** Goals for the ratio of rates, and for that of the processor time per request. */
 interface Goals {
   readonly rate?: number;
@@ -12,12 +9,12 @@ interface Goals {
 }
 
 /** Shoal's way to a task and those of its peers. Gives the figures `NAME-vs-PEER` and `NAME-cpu-vs-PEER`. */
-export interface Comparison {
+export interface Comparison<Lab = NetworkLab> {
   readonly name: string;
   readonly meaning: string;
   readonly unit: Figure['unit'];
-  readonly ours: (lab: NetworkLab) => Promise<Load>;
-  readonly peers: Readonly<Record<string, { readonly load: (lab: NetworkLab) => Promise<Load> } & Goals>>;
+  readonly ours: (lab: Lab) => Promise<Load>;
+  readonly peers: Readonly<Record<string, { readonly load: (lab: Lab) => Promise<Load> } & Goals>>;
 }
 
 export function byRequests(
@@ -42,7 +39,7 @@ export function byStream(name: string, meaning: string, way: StreamWay, goals: G
   };
 }
 
-export function figuresOf({ name, meaning, unit, peers }: Comparison): Figure[] {
+export function figuresOf<Lab>({ name, meaning, unit, peers }: Comparison<Lab>): Figure[] {
   return Object.entries(peers).flatMap(([peer, { rate, cpu }]) => [
     { name: `${name}-vs-${peer}`, unit, peer, meaning, ...(rate === undefined ? {} : { goal: rate }) },
     {
@@ -60,13 +57,14 @@ export interface Sides {
 }
 
 /** Measures all ways of a comparison in turns, because the load of other programs changes within seconds. */
-export async function measureInTurns(
-  { name, ours, peers }: Comparison,
-  lab: NetworkLab,
+export async function measureInTurns<Lab>(
+  { name, ours, peers }: Comparison<Lab>,
+  lab: Lab,
+  rounds: number,
   signal: AbortSignal,
 ): Promise<Sides> {
   const samples = { ours: [] as Sample[], theirs: [] as Sample[] };
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round < rounds; round++) {
     signal.throwIfAborted();
     const own = await ours(lab);
     for (const [peer, { load }] of Object.entries(peers)) {
@@ -85,19 +83,19 @@ function samplesOf(name: string, peer: string, { perSecond, cpuUs }: Load): Samp
 }
 
 /** Measures a slice on both sides. */
-export type Slice = (lab: NetworkLab, signal: AbortSignal) => Promise<Sides>;
+export type Slice<Lab = NetworkLab> = (lab: Lab, signal: AbortSignal) => Promise<Sides>;
 
 /** Returns both sides as subjects. The one that is asked first measures for both. */
-export function pairedSubjects(
-  lab: NetworkLab,
-  slices: Readonly<Record<string, Slice>>,
+export function pairedSubjects<Lab extends AsyncDisposable>(
+  lab: Lab,
+  slices: Readonly<Record<string, Slice<Lab>>>,
 ): { readonly ours: Subject; readonly theirs: Subject } {
   const measured = new Map<string, Sides>();
   const subject = (name: string, side: keyof Sides): Subject => ({
     name,
     // Slices start what they need.
     start: async () => undefined,
-    stop: () => lab[Symbol.asyncDispose](),
+    stop: async () => await lab[Symbol.asyncDispose](),
     measure: async (slice, signal) => {
       const known = measured.get(slice);
       if (known !== undefined) {

@@ -34,14 +34,15 @@ export class GroupedPrograms implements AsyncDisposable {
     return this.#programs.path(program);
   }
 
-  /** Starts a server in a network namespace; resolves when it listens on the port. */
-  async serve(netns: string, port: number, program: string, ...args: readonly string[]): Promise<void> {
+  /** Starts a server in a network namespace; resolves with its process id when it listens on the port. */
+  async serve(netns: string, port: number, program: string, ...args: readonly string[]): Promise<number> {
     const [file, ...words] = this.#command(netns, program, args);
     const child = spawn(file, words, { stdio: ['ignore', 'ignore', 'inherit'] });
     this.#servers.push(child);
+    const pid = child.pid as number;
     const untilMs = performance.now() + START_MS_MAX;
     while (child.exitCode === null && performance.now() < untilMs) {
-      if (openSockets(child.pid as number, 'tcp').some((socket) => socket.port === port)) return;
+      if (openSockets(pid, 'tcp').some((socket) => socket.port === port)) return pid;
       await sleep(POLL_MS);
     }
     throw new Error(`${program} does not listen on port ${port}`);
@@ -50,6 +51,16 @@ export class GroupedPrograms implements AsyncDisposable {
   /** Runs a program to its end and returns its output. */
   run(netns: string, program: string, ...args: readonly string[]): Promise<string> {
     return runCommand(this.#command(netns, program, args));
+  }
+
+  /** Like run(), in this network namespace and on these processors only. */
+  runOn(processors: string, program: string, ...args: readonly string[]): Promise<string> {
+    return runCommand([
+      'taskset',
+      '--cpu-list',
+      processors,
+      ...this.#command('/proc/self/ns/net', program, args),
+    ]);
   }
 
   #command(netns: string, program: string, args: readonly string[]): [string, ...string[]] {

@@ -6,15 +6,19 @@ export const HTTP_PORT = 80;
 
 /** Serves a short answer on HTTP_PORT, with one process. */
 export async function serveHttp(programs: GroupedPrograms, netns: string, folder: string): Promise<void> {
+  await startNginx(programs, netns, { folder, name: 'task', port: HTTP_PORT, text: shortAnswer(folder) });
+}
+
+/** Returns the part of nginx's configuration that answers on HTTP_PORT. */
+export function shortAnswer(folder: string): string {
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
     (kind) => `${kind}_temp_path ${folder}/${kind};`,
   );
-  const http = `http {
+  return `http {
     access_log off; ${temporary.join(' ')}
     keepalive_requests 1000000000; keepalive_timeout 300s;
     server { listen ${HTTP_PORT} backlog=8192; location / { return 200 "task\\n"; } }
   }`;
-  await startNginx(programs, netns, { folder, name: 'task', port: HTTP_PORT, text: http });
 }
 
 /** Forwards TCP connections to a target, with one process. */

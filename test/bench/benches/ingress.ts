@@ -1,0 +1,120 @@
+import { IngressLab } from '../ingress/ingress-lab.ts';
+import type { ProxyName } from '../ingress/proxies.ts';
+import { amongManyRoutes, labelToCertificate } from '../ingress/route-changes.ts';
+import { canaryReturn, updateWithKeptConnections, zeroToAnswer } from '../ingress/steering.ts';
+import { type Protocol, Throughput, type ThroughputOpts } from '../ingress/throughput.ts';
+import {
+  type Comparison,
+  figuresOf,
+  measureInTurns,
+  pairedSubjects,
+  type Slice,
+} from '../network/comparison.ts';
+import { fromCondaForge } from '../peers/conda-forge.ts';
+import type { Peer } from '../peers/peer.ts';
+import { benchSize } from '../size.ts';
+import type { Bench, Figure, Sample } from '../subject.ts';
+
+const PEERS = fromCondaForge('web-proxies', { traefik: '3.7.1', caddy: '2.11.2' });
+const TOOLS: Peer = {
+  name: 'web-load',
+  programs: ['h2load', 'nginx'],
+  packages: ['nghttp2-client', 'libnghttp2-14', 'libev4', 'libjemalloc2', 'nginx'],
+  needs: [],
+};
+
+/** How often the proxies are measured, in turns. */
+const ROUNDS = Math.ceil(5 * benchSize());
+const RATE_GOALS: Readonly<Record<ProxyName, number>> = { traefik: 2, caddy: 2, haproxy: 0.9 };
+
+function comparisonsOf(logs: boolean): Comparison<Throughput>[] {
+  return (['http1', 'http2'] satisfies Protocol[]).map((protocol) => {
+    const loadOf = (name: ProxyName | 'shoal') => (lab: Throughput) => lab.measure(name, protocol);
+    const peers = Object.entries(RATE_GOALS) as [ProxyName, number][];
+    return {
+      name: logs ? protocol : `${protocol}-no-log`,
+      meaning: `requests by TLS on kept connections, ${logs ? 'with' : 'without'} access log`,
+      unit: 'per s',
+      ours: loadOf('shoal'),
+      peers: Object.fromEntries(peers.map(([name, rate]) => [name, { load: loadOf(name), rate }])),
+    };
+  });
+}
+
+function requests(opts: ThroughputOpts): Slice<IngressLab> {
+  return async (lab, signal) => {
+    const throughput = await Throughput.open(lab, opts);
+    const sides = { ours: [] as Sample[], theirs: [] as Sample[] };
+    for (const comparison of comparisonsOf(opts.logs)) {
+      const { ours, theirs } = await measureInTurns(comparison, throughput, ROUNDS, signal);
+      sides.ours.push(...ours);
+      sides.theirs.push(...theirs);
+    }
+    return sides;
+  };
+}
+
+/** Figures that no peer has, with their goals in milliseconds. */
+const TIMES: Readonly<Record<string, readonly [goalMs: number, meaning: string]>> = {
+  'new-route': [2_000, 'among 1,000 routes: from a label until 3 nodes answer with its certificate'],
+  'new-route-reload': [2_000, 'the same with an option that no other route has, which needs a reload'],
+  'task-added': [100, 'among 1,000 routes: from the start of a task until it has answered through 3 nodes'],
+  'task-removed': [100, 'among 1,000 routes: from the request for one task less until its last answer'],
+  'certificate-first': [5_000, "from a cluster's first route until 3 nodes answer with pebble's certificate"],
+  certificate: [5_000, 'the same for a further route'],
+  'canary-return': [
+    30_000,
+    'from an update until its rollback: the canary fails every third of 2 requests a second',
+  ],
+  'zero-to-answer': [500, 'the first request to a service without tasks'],
+};
+
+function besideGoals(
+  measure: (lab: IngressLab, signal: AbortSignal) => Promise<Sample[]>,
+): Slice<IngressLab> {
+  return async (lab, signal) => {
+    const ours = await measure(lab, signal);
+    return { ours, theirs: ours.map(({ figure }) => ({ figure, value: TIMES[figure]?.[0] ?? 0 })) };
+  };
+}
+
+const OTHER_SLICES = {
+  routes: besideGoals(amongManyRoutes),
+  certificate: besideGoals(labelToCertificate),
+  canary: besideGoals(canaryReturn),
+  zero: besideGoals(zeroToAnswer),
+  update: updateWithKeptConnections,
+};
+
+export const bench: Bench = {
+  about: 'HTTPS through routes, beside Traefik, Caddy and a plain HAProxy; changes of routes and tasks',
+  peer: PEERS,
+  secondPeer: TOOLS,
+  figures: [
+    ...[true, false].flatMap(comparisonsOf).flatMap(figuresOf),
+    ...Object.entries(TIMES).map(
+      ([name, [, meaning]]): Figure => ({ name, meaning, unit: 'ms', peer: 'the goal', goal: 1 }),
+    ),
+    {
+      ...{ name: 'update-kept', unit: 'ms', peer: 'published port', goal: 1 },
+      meaning: 'replace 3 tasks at once while clients keep their connections, beside a published port',
+    },
+    {
+      name: 'update-kept-failed',
+      unit: 'count',
+      peer: 'published port',
+      meaning: 'failed requests of the same',
+    },
+  ],
+  slices: ['requests', 'requests-no-log', ...Object.keys(OTHER_SLICES)],
+  warmUp: 'none',
+  sliceMsMax: 300_000,
+  runs: 1,
+  async subjects(peers, tools = peers) {
+    return pairedSubjects(new IngressLab(), {
+      requests: requests({ peers, tools, logs: true }),
+      'requests-no-log': requests({ peers, tools, logs: false }),
+      ...OTHER_SLICES,
+    });
+  },
+};
