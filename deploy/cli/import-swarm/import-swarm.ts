@@ -9,6 +9,7 @@ import { readSwarm } from './swarm-objects.ts';
 
 interface ImportOpts extends SourceOpts {
   readonly digests: boolean;
+  readonly keepTraefik: boolean;
   readonly force: boolean;
 }
 
@@ -18,6 +19,7 @@ export function importSwarmCommand(): Command {
     .description('Write the services of a Docker Swarm to stack files')
     .argument('[folder]', 'where to write the files', '.')
     .option('--digests', 'keep the exact images that run now, instead of their tags', false)
+    .option('--keep-traefik', "do not translate Traefik's labels to routes", false)
     .option('-f, --force', 'overwrite files', false)
     .addHelpText('after', '\nNothing in the Docker Swarm changes. See docs/from-docker.md.')
     .action(async (folder: string, opts: ImportOpts) => {

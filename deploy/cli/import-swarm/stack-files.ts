@@ -11,11 +11,14 @@ import type { Compose, Report } from './compose-values.ts';
 import { composeVolumes } from './compose-volumes.ts';
 import { fileNameOf, type Keys, keysOf, type StackKeys, shortName, stackOf } from './stack-names.ts';
 import { headOf, stackText } from './stack-text.ts';
-import type { ApiFile, SwarmObjects } from './swarm-objects.ts';
+import type { ApiFile, ApiService, SwarmObjects } from './swarm-objects.ts';
+import { type TranslatedService, translateTraefik } from './traefik/translate.ts';
 
 export interface StackFileOpts {
   /** Whether images keep the digest that the swarm added to their tag. */
   readonly digests: boolean;
+  /** Whether Traefik keeps its job, so that its labels do not become routes. */
+  readonly keepTraefik?: boolean;
 }
 
 export interface ImportedStack {
@@ -23,7 +26,7 @@ export interface ImportedStack {
   /** Path of the stack file in the chosen folder. */
   readonly path: string;
   readonly services: readonly string[];
-  /** The stack file and the data of its configs. */
+  /** The stack file and the data of its configs and of its routes' secrets. */
   readonly files: readonly { readonly path: string; readonly data: string | Uint8Array }[];
   /** Commands to run before the stack is deployed. */
   readonly before: readonly string[];
@@ -35,8 +38,23 @@ export interface ImportedStack {
 export function stackFilesOf(swarm: SwarmObjects, opts: StackFileOpts): ImportedStack[] {
   const stacks = Map.groupBy(swarm.services, ({ Spec }) => stackOf(Spec.Labels));
   const others = unusedName('services', stacks);
+  const decoded = new Map(swarm.services.map((service) => [service.Spec.Name, decodedSpec(service)]));
+  const specs = [...decoded.values()]
+    .filter((spec) => typeof spec !== 'string')
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  const newNameOf = ({ name, labels }: ServiceSpec): string =>
+    stackOf(labels) ? name : `${others}_${shortName(others, name)}`;
+  const translated = opts.keepTraefik
+    ? specs.map((spec) => ({ spec, notes: [], secrets: [] }))
+    : translateTraefik(specs, { ...swarm, newNameOf });
   return [...stacks]
-    .map(([stack = others, services]) => stackFileOf(stack, { ...swarm, services }, opts))
+    .map(([stack, services]) => {
+      const refusals = services
+        .map(({ Spec }) => decoded.get(Spec.Name))
+        .filter((one) => typeof one === 'string');
+      const own = translated.filter(({ spec }) => stackOf(spec.labels) === stack);
+      return stackFileOf(own, refusals.sort(), { stack: stack ?? others, swarm, opts });
+    })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
@@ -44,30 +62,41 @@ function unusedName(name: string, taken: ReadonlyMap<string | undefined, unknown
   return taken.has(name) ? unusedName(`other-${name}`, taken) : name;
 }
 
-function stackFileOf(stack: string, swarm: SwarmObjects, opts: StackFileOpts): ImportedStack {
-  const lost: string[] = [];
+function stackFileOf(
+  translated: readonly TranslatedService[],
+  refusals: readonly string[],
+  { stack, swarm, opts }: Omit<ContentOpts, 'report'>,
+): ImportedStack {
+  const lost = [...refusals];
   const report: Report = (what) => void (lost.includes(what) || lost.push(what));
-  const specs = specsOf(swarm, report);
-  const { content, before, configs } = contentOf(specs, { stack, swarm, opts, report });
+  const specs = translated.map(({ spec }) => spec);
+  const { content, before: creations, configs } = contentOf(specs, { stack, swarm, opts, report });
+  for (const { spec, notes } of translated)
+    for (const note of notes) report(`service ${shortName(stack, spec.name)}: ${note}`);
+  const secrets = translated.flatMap((service) => service.secrets);
+  const before = [...new Set([...creations, ...secrets.flatMap((secret) => secret.before ?? [])])];
   const path = `${fileNameOf(stack)}.yml`;
   const data = stackText(content, headOf({ stack, path, before, lost }));
-  const services = specs.map(({ name }) => shortName(stack, name));
-  return { name: stack, path, services, files: [{ path, data }, ...configs], before, lost };
+  const files = [{ path, data }, ...configs, ...secrets.flatMap(({ file }) => file ?? [])];
+  return {
+    name: stack,
+    path,
+    services: specs.map(({ name }) => shortName(stack, name)),
+    files,
+    before,
+    lost,
+  };
 }
 
-/** Decodes the service specs as Shoal's API would, and reports each service that the API would refuse. */
-function specsOf({ services }: SwarmObjects, report: Report): ServiceSpec[] {
-  const sorted = services.toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
-  return sorted.flatMap(({ Spec }) => {
-    try {
-      const spec = decodeBody(serviceSpec, Spec);
-      checkServiceSpec(spec);
-      return [spec];
-    } catch (error) {
-      report(`service ${Spec.Name}: it is left out, because Shoal refuses it: ${messageOf(error)}`);
-      return [];
-    }
-  });
+/** Decodes a service's spec as Shoal's API would. Returns the line for the report if the API would refuse it. */
+function decodedSpec({ Spec }: ApiService): ServiceSpec | string {
+  try {
+    const spec = decodeBody(serviceSpec, Spec);
+    checkServiceSpec(spec);
+    return spec;
+  } catch (error) {
+    return `service ${Spec.Name}: it is left out, because Shoal refuses it: ${messageOf(error)}`;
+  }
 }
 
 interface ContentOpts {

@@ -16,7 +16,7 @@ test('import-swarm: the written files create the same services, networks and con
 
     const folder = join(cluster.folder, 'imported');
     const socket = `unix://${cluster.node('m1').socket}`;
-    const report = await cluster.shoal('m1', ['import-swarm', '--from', socket, folder]);
+    const report = await cluster.shoal('m1', ['import-swarm', '--keep-traefik', '--from', socket, folder]);
     t.notRegex(report, /do not carry over/);
     t.regex(report, /docker secret create monitoring_admin FILE/);
     await t.throwsAsync(cluster.shoal('m1', ['import-swarm', '--from', socket, folder]), {
