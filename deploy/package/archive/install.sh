@@ -38,9 +38,11 @@ link() {
 install_program() {
   say "Copying the program to $program"
   rm -rf "$program.new" "$program.old"
-  mkdir -p "$program.new"
+  # HAProxy runs without root, and must reach its program and libraries whatever the umask is.
+  (umask 022 && mkdir -p "$program.new")
   cp -R "$from/program/." "$program.new/"
   cp "$0" "$program.new/install.sh"
+  chmod -R a+rX "$program.new/linux"
   # Running containers keep the files that they have open.
   [ ! -e "$program" ] || mv "$program" "$program.old"
   mv "$program.new" "$program"
@@ -55,6 +57,8 @@ install_links() {
   done
   for path in "$program"/linux/bin/*; do
     name=${path##*/}
+    # The daemon finds it in $program. A link would hide the program of a package that is installed later.
+    [ "$name" != haproxy ] || continue
     if is_missing "$name"; then
       say "Linking $name into /usr/local/bin, because this machine has none"
       link "$path" "/usr/local/bin/$name"

@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import {
+  chmodSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -52,14 +53,24 @@ function filesOf(...folders: readonly string[]): string[] {
 
 test('archive: installs into a root folder without libraries, is upgraded, and removed without a trace', (t) => {
   makeRoot();
+  chmodSync(root, 0o755);
   const before = filesOf('bin', 'usr');
   const archive = buildArchive(REPO, join(root, 'tmp'), { compression: 'none' });
   inside(`cd /tmp && tar -xf ${archive.slice(root.length)} && rm *.tar`);
 
-  t.regex(inside('/tmp/shoal-*/install.sh'), /^Copying the program to \/opt\/shoal\n(.*\n)*Installed\./);
+  t.regex(
+    inside('umask 077; /tmp/shoal-*/install.sh'),
+    /^Copying the program to \/opt\/shoal\n(.*\n)*Installed\./,
+  );
   t.regex(inside('shoal --version'), /^\d+\.\d+\.\d+\n$/);
   t.is(inside('shoald --validate'), 'configuration OK\n');
   t.regex(inside('/usr/local/bin/nft --version; /usr/local/bin/ip -V'), /^nftables.*\nip utility/);
+  const haproxy = inside('/usr/local/bin/setpriv --reuid=65530 /opt/shoal/linux/bin/haproxy -vv');
+  t.regex(haproxy, /Built with OpenSSL.*Built with Lua/s);
+  t.regex(
+    inside('cd /opt/shoal/linux/licenses && cat haproxy liblua5* libssl3* SOURCES'),
+    /package\/haproxy\//,
+  );
   t.regex(inside('rsync --version'), /^rsync +version/);
   t.regex(inside('restic version'), /^restic \d/);
   t.regex(inside('cd /opt/shoal/linux/licenses && cat rsync restic SOURCES'), /package\/golang-[\d.]+\//);
