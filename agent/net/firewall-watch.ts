@@ -16,6 +16,7 @@ export interface FirewallWatchModules {
   readonly programs: FirewallPrograms;
   /** Names of Shoal's devices in the syntax of firewalld. */
   readonly devices: () => readonly string[];
+  readonly ingressPorts?: () => readonly number[];
   /** Restores Shoal's own objects if another program changed them. */
   readonly repair: () => Promise<void>;
 }
@@ -74,13 +75,13 @@ export class FirewallWatch implements AsyncDisposable {
   }
 
   async #check(): Promise<void> {
-    const { programs, repair } = this.#modules;
+    const { programs, repair, devices, ingressPorts } = this.#modules;
     await repair();
     const generation = programs.generation();
     const isLegacyDue = this.#checks++ % LEGACY_CHECKS === 0 && programs.legacyFamilies().length > 0;
     if (generation === this.#generation && !isLegacyDue) return;
     const { problems } = await adaptFirewalls(
-      { names: this.#names, presence: 'stay', devices: this.#modules.devices() },
+      { names: this.#names, presence: 'stay', devices: devices(), ingressPorts: ingressPorts?.() ?? [] },
       programs,
     );
     // Adding Shoal's rules also increases the generation, so the next check verifies the result.

@@ -27,7 +27,7 @@ export async function trustDevices(
   devices: readonly string[],
   presence: FirewallAction,
 ): Promise<void> {
-  const rules = await outputOf(programs, ['nft', '-j', '-t', 'list', 'table', 'inet', 'firewalld']);
+  const rules = await rulesOf(programs);
   const isTrusted = (device: string): boolean => rules.includes(JSON.stringify(device.replace('+', '*')));
   const [verb, changed] =
     presence === 'stay'
@@ -39,4 +39,24 @@ export async function trustDevices(
     ZONE,
     ...changed.map((device) => `--${verb}-interface=${device}`),
   ]);
+}
+
+/**
+ * Returns a problem if no rule of firewalld names one of these TCP ports. Shoal does not open them: it could not tell its
+ * own ports in a zone from the administrator's.
+ */
+export async function closedPortsProblem(
+  programs: FirewallPrograms,
+  ports: readonly number[],
+): Promise<string | undefined> {
+  if (ports.length === 0) return undefined;
+  const rules = (await rulesOf(programs)).replaceAll(' ', '');
+  const closed = ports.filter((port) => !rules.includes(`"tcp","field":"dport"}},"right":${port}}`));
+  if (closed.length === 0) return undefined;
+  const options = closed.map((port) => `--add-port=${port}/tcp`).join(' ');
+  return `Clients may not reach the HTTP routes: open their ports with "firewall-cmd --permanent ${options}" and "firewall-cmd --reload"`;
+}
+
+function rulesOf(programs: FirewallPrograms): Promise<string> {
+  return outputOf(programs, ['nft', '-j', '-t', 'list', 'table', 'inet', 'firewalld']);
 }

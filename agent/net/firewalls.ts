@@ -1,6 +1,6 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { FirewallPrograms } from '../core/linux/net/firewall-programs.ts';
-import { trustDevices } from './firewalld.ts';
+import { closedPortsProblem, trustDevices } from './firewalld.ts';
 import {
   type FirewallAction,
   type ForeignChain,
@@ -29,6 +29,8 @@ export interface AdaptOpts {
   readonly presence: FirewallAction;
   /** Devices for firewalld's trusted zone, for the case that firewalld owns its table. */
   readonly devices: readonly string[];
+  /** The ports on which HAProxy listens, for the same case. */
+  readonly ingressPorts?: readonly number[];
 }
 
 /**
@@ -48,7 +50,10 @@ export async function adaptFirewalls(opts: AdaptOpts, programs: FirewallPrograms
     ({ family, table }) => `${family} ${table}`,
   );
   for (const [table, chains] of tables)
-    await attempt(`table ${table}`, () => adaptTable(opts, programs, chains));
+    await attempt(`table ${table}`, async () => {
+      const problem = await adaptTable(opts, programs, chains);
+      if (problem !== undefined) problems.push(problem);
+    });
   for (const family of ['ip', 'ip6'] as const) {
     const variants = [
       ...(foreign.some((chain) => chain.byIptables && chain.family === family) ? ['nft'] : []),
@@ -73,12 +78,12 @@ function problemOf(where: string, reason: string): string {
   );
 }
 
-/** Changes all chains of a table in one transaction. */
+/** Changes all chains of a table in one transaction. Returns a problem that is left to the administrator. */
 async function adaptTable(
-  { names, presence, devices }: AdaptOpts,
+  { names, presence, devices, ingressPorts = [] }: AdaptOpts,
   programs: FirewallPrograms,
   chains: readonly ForeignChain[],
-): Promise<void> {
+): Promise<string | undefined> {
   const scripts: string[] = [];
   for (const chain of chains) {
     scripts.push(nftChainScript(names, chain, await listChain(programs, chain), presence) ?? '');
@@ -88,9 +93,11 @@ async function adaptTable(
   try {
     if (script !== '') await outputOf(programs, ['nft', '-f', '-'], script);
     else if (isFirewalld && presence === 'leave') await trustDevices(programs, devices, presence);
+    return undefined;
   } catch (error) {
     if (!isFirewalld || !/Operation not permitted/.test(messageOf(error))) throw error;
     await trustDevices(programs, devices, presence);
+    return await closedPortsProblem(programs, ingressPorts);
   }
 }
 

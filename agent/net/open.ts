@@ -100,7 +100,13 @@ export async function openNodeNetwork(
   const programs = linuxFirewallPrograms(modules);
   const devices = (): string[] => devicesToTrust(names, bridgesOf(names, wanted.locals.values()));
   network.setFirewallWatch(
-    new FirewallWatch(names, { ...modules, programs, devices, repair: () => network.repair() }),
+    new FirewallWatch(names, {
+      ...modules,
+      programs,
+      devices,
+      ingressPorts: () => wanted.openIngressPorts,
+      repair: () => network.repair(),
+    }),
   );
   return network;
 }

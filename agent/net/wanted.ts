@@ -40,11 +40,15 @@ export class DesiredNetworkState {
     return this.cluster === undefined ? undefined : this.#dataPathAddr;
   }
 
+  /** The ports on which HAProxy listens, as long as this node is an ingress node. */
+  get openIngressPorts(): readonly number[] {
+    return this.#openIngressPorts.filter((port) => ingressPortsOf(this.cluster).includes(port));
+  }
+
   /** Returns a snapshot of the wanted state. */
   input(facts: NodeFacts): PlanInput {
-    const reserved = ingressPortsOf(this.cluster);
     return {
-      facts: { ...facts, openIngressPorts: this.#openIngressPorts.filter((port) => reserved.includes(port)) },
+      facts: { ...facts, openIngressPorts: this.openIngressPorts },
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
       sandboxes: new Map(this.sandboxes),
       locals: new Map(this.#locals),

@@ -11,6 +11,7 @@ const CHAIN = { family: 'inet', name: 'filter_FORWARD', type: 'filter', hook: 'f
 class OwnedTable implements FirewallPrograms {
   readonly table: string;
   readonly trusted = new Set<string>();
+  readonly ports: number[] = [];
   readonly calls: string[] = [];
 
   constructor(table: string) {
@@ -29,7 +30,11 @@ class OwnedTable implements FirewallPrograms {
     if (argv[0] === 'firewall-cmd') this.#ask(argv);
     if (argv.includes('-f')) return { code: 1, stdout: '', stderr: 'Error: Operation not permitted' };
     const shown = [...this.trusted].map((device) => ({ match: { right: device.replace('+', '*') } }));
-    const stdout = JSON.stringify({ nftables: [{ chain: { ...CHAIN, table: this.table } }, ...shown] });
+    const left = { payload: { protocol: 'tcp', field: 'dport' } };
+    const open = this.ports.map((right) => ({ match: { op: '==', left, right } }));
+    const stdout = JSON.stringify({
+      nftables: [{ chain: { ...CHAIN, table: this.table } }, ...shown, ...open],
+    });
     return { code: 0, stdout, stderr: '' };
   }
 
@@ -53,6 +58,15 @@ test('firewalld: if it owns its table, the devices are added to its trusted zone
   t.is(firewalld.calls.length, 1);
   await adapt(firewalld, 'leave');
   t.deepEqual([...firewalld.trusted], []);
+});
+
+test('firewalld: if it owns its table, closed ports of routes are reported with the command', async (t) => {
+  const firewalld = new OwnedTable('firewalld');
+  const opts = { names: instanceNames(''), presence: 'stay', devices: [], ingressPorts: [80, 443] } as const;
+  firewalld.ports.push(80, 4430);
+  t.regex((await adaptFirewalls(opts, firewalld)).problems.join(), /--permanent --add-port=443\/tcp"/);
+  firewalld.ports.push(443);
+  t.deepEqual((await adaptFirewalls(opts, firewalld)).problems, []);
 });
 
 test('failing firewall: reported with its table and the reason', async (t) => {
