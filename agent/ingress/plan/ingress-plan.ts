@@ -20,7 +20,7 @@ export interface IngressPlan {
   readonly assignment: BackendAssignment;
 }
 
-/** The backend of each route. It is stored as JSON, and the next plan starts from it. */
+/** The name of each route's backend, by `routeKey`. A removed route keeps its backend until backends are declared anew. */
 export type BackendAssignment = Readonly<Record<string, string>>;
 
 export interface PlannedBackend {
@@ -30,12 +30,15 @@ export interface PlannedBackend {
 }
 
 export interface PlannedServer {
-  /** A server with other `options` has another name, because options cannot change in a running worker. */
+  /** The id of the task. */
   readonly name: string;
   /** IPv4. */
   readonly address: string;
   readonly port: number;
   readonly weight: number;
-  /** Keywords that both `server` and `add server` accept. `default-server` has no effect on the latter. */
+  /**
+   * Keywords that both `server` and `add server` accept; they change only with the section. They include `check`, so an
+   * added server needs `enable health`.
+   */
   readonly options: string;
 }

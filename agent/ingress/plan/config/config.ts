@@ -1,0 +1,68 @@
+import { LOG_LINE_BYTES_MAX } from '../log-format.ts';
+import { LUA_FILE } from '../lua/script.ts';
+import { LOG_SOCKET, planPath } from '../plan-files.ts';
+import { type FrontendOpts, frontendSections } from './frontends.ts';
+import { CREDENTIALS_TABLE, HELD_TABLE, STATUS_TEXTS } from './names.ts';
+import { quoted, section } from './syntax.ts';
+
+/** For the headers that routes and forward authentication add. */
+const ADDED_HEADER_BYTES_MAX = 8_192;
+const HEADER_BYTES_MAX = 16_384;
+/** Log lines wait here while the daemon is away: about 50,000 of them. */
+const LOG_RING_BYTES = 8 * 1_024 * 1_024;
+
+const GLOBAL = section('global', [
+  `log ring@requests len ${LOG_LINE_BYTES_MAX} format raw local0`,
+  `lua-load-per-thread ${planPath(LUA_FILE)}`,
+  `tune.bufsize ${HEADER_BYTES_MAX + ADDED_HEADER_BYTES_MAX}`,
+  `tune.maxrewrite ${ADDED_HEADER_BYTES_MAX}`,
+  // With the default of 64 KiB, an upload over 50 ms of latency reaches only 1.3 MB/s.
+  'tune.h2.initial-window-size 1048576',
+  'ssl-default-bind-options ssl-min-ver TLSv1.2',
+  'ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20',
+  'ssl-load-extra-files none',
+]);
+
+const LOG_RING = section('ring requests', [
+  'format raw',
+  `maxlen ${LOG_LINE_BYTES_MAX}`,
+  `size ${LOG_RING_BYTES}`,
+  'timeout connect 1s',
+  'timeout server 24h',
+  `server daemon unix@${LOG_SOCKET}`,
+]);
+
+/** `http-error` does not take status 421 in HAProxy 2.6. */
+const ERROR_PAGES = Object.entries(STATUS_TEXTS)
+  .filter(([status]) => status !== '421')
+  .map(
+    ([status, text]) =>
+      `http-error status ${status} content-type text/plain string ${quoted(`${status} ${text}\n`)} hdr cache-control no-store`,
+  );
+
+const DEFAULTS = section('defaults', [
+  'mode http',
+  'balance roundrobin',
+  'option dontlognull',
+  'option redispatch 1',
+  'retries 5',
+  // Enough for one lost SYN. A dead machine delays a request by this time.
+  'timeout connect 2s',
+  'timeout check 2s',
+  'timeout http-request 10s',
+  // Longer than the 60 s for which common load balancers keep their connections.
+  'timeout http-keep-alive 75s',
+  'timeout client-fin 30s',
+  'timeout server 1m',
+  ...ERROR_PAGES,
+]);
+
+const TABLES = [
+  section(`backend ${HELD_TABLE}`, ['stick-table type string len 128 size 100k expire 1m store conn_cur']),
+  section(`backend ${CREDENTIALS_TABLE}`, ['stick-table type binary len 32 size 100k expire 10m']),
+];
+
+/** Returns the configuration without the backends of routes. */
+export function configText(opts: FrontendOpts): string {
+  return [GLOBAL, LOG_RING, DEFAULTS, ...TABLES, ...frontendSections(opts)].join('\n');
+}

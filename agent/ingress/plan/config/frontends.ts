@@ -1,0 +1,199 @@
+import type { IngressSettings } from '#proto/types/ingress/state.ts';
+import { HTTP_LOG_FORMAT, LOG_RULES, ROUTE_VARIABLE, TLS_LOG_FORMAT, TLS_LOG_RULE } from '../log-format.ts';
+import { CERTIFICATE_LIST, planPath } from '../plan-files.ts';
+import { type Entrance, forwardedRules } from './forwarded.ts';
+import {
+  IS_PLAIN,
+  MAPS,
+  ofRoute,
+  REDIRECT_TO_HTTPS,
+  ROUTE,
+  SOCKETS,
+  statusPage,
+  TERMINATED,
+} from './names.ts';
+import { found, type Lines, quoted, section } from './syntax.ts';
+
+/* Frontends find a request's route, and its backend does the rest. No rule here depends on the number of routes. */
+
+export interface FrontendOpts {
+  readonly settings: IngressSettings;
+  /** The local IP addresses to listen on. */
+  readonly addresses: readonly string[];
+  /** HAProxy cannot listen for HTTPS without a certificate. */
+  readonly hasCertificate: boolean;
+  readonly passesTls: boolean;
+  /** How long a client may be silent during a request. */
+  readonly clientTimeoutMs: number;
+}
+
+const HTTPS_PORT = 443;
+/** Turns a host name into the wildcard that covers it. */
+const TO_WILDCARD = quoted("regsub('^[a-z0-9_-]+[.]','*.')");
+/** A token has at least 128 bits, in base64url (RFC 8555, section 8.3). */
+const IS_CHALLENGE = "{ path -m reg '^/[.]well-known/acme-challenge/[A-Za-z0-9_-]{22,128}$' }";
+/** Servers differ in how they read such a path. */
+const IS_UNUSUAL_PATH = String.raw`{ var(txn.path) -m reg '[%;#\\]|/[/.]' }`;
+
+/** Otherwise the kernel delays parts of a stream, such as server-sent events, by up to 200 ms. */
+const NO_DELAY = 'option http-no-delay';
+/** The backup server of a backend passes the route on as the request's id. */
+const ROUTE_AS_ID = `unique-id-format %[${ROUTE}]`;
+const CANARY_RULES = [
+  `http-request set-var(txn.canaries) ${ofRoute(MAPS.canaries)}`,
+  `http-request lua.force_canary if ${found('var(txn.canaries)')}`,
+];
+
+export function frontendSections(opts: FrontendOpts): string[] {
+  const { httpPort, httpsPort } = opts.settings;
+  const isDirect = opts.hasCertificate && !opts.passesTls;
+  const tls = `ssl crt-list ${planPath(CERTIFICATE_LIST)} alpn h2,http/1.1`;
+  return [
+    ...publicSections({ scheme: 'http', port: httpPort }, [publicBind(httpPort, opts)], opts),
+    ...publicSections(
+      { scheme: 'https', port: httpsPort },
+      [
+        isDirect && `${publicBind(httpsPort, opts)} ${tls}`,
+        opts.hasCertificate && opts.passesTls && `${privateBind(SOCKETS.decrypt)} ${tls}`,
+      ],
+      opts,
+    ),
+    admittedFrontend('admitted', [privateBind(SOCKETS.admitted)], opts),
+    admittedFrontend('auth', [privateBind(SOCKETS.auth), 'log global', HTTP_LOG_FORMAT, ...LOG_RULES], opts),
+    ...tlsSections(opts),
+  ];
+}
+
+function publicBind(port: number, { addresses }: FrontendOpts): string {
+  return `bind ${addresses.map((address) => `${address}:${port}`).join(',')} v6only`;
+}
+
+function privateBind(socket: string): string {
+  return `bind ${socket} mode 600 accept-proxy`;
+}
+
+function publicSections(entrance: Entrance, binds: Lines, opts: FrontendOpts): string[] {
+  const { scheme } = entrance;
+  const frontend = section(`frontend ${scheme}`, [
+    ...binds,
+    privateBind(SOCKETS[scheme]),
+    `timeout client ${opts.clientTimeoutMs}`,
+    'option http-ignore-probes',
+    // After a reload, a kept connection gets one more answer. Closing it at once could cross a request.
+    'option idle-close-on-response',
+    NO_DELAY,
+    'log global',
+    HTTP_LOG_FORMAT,
+    ROUTE_AS_ID,
+    'http-request allow if { stopping }',
+    ...LOG_RULES,
+    ...forwardedRules(entrance, opts.settings.trustedProxies),
+    // After either kind of switch, the client could send requests that pass no rule.
+    'http-request deny deny_status 405 if { method CONNECT }',
+    'http-request del-header upgrade if { req.hdr(upgrade) -i h2c }',
+    ...routingRules(opts),
+    ...CANARY_RULES,
+    `use_backend %[${ofRoute(MAPS.backends)}]`,
+    `default_backend newest_${scheme}`,
+  ]);
+  return [frontend, newestWorkerBackend(scheme)];
+}
+
+function routingRules({ settings: { httpsPort }, passesTls }: FrontendOpts): Lines {
+  const lookUp = (host: string): string =>
+    `http-request set-var(${ROUTE_VARIABLE}) ${host},concat(,txn.path,/),map_beg(${planPath(MAPS.routes)})`;
+  return [
+    // A slash in the host would be matched as a part of the path.
+    'http-request set-var(txn.host) req.fhdr(host),field(1,:/),rtrim(.),lower',
+    'http-request set-var(txn.path) path',
+    challengeRule(),
+    `http-request lua.normalize_path if ${IS_UNUSUAL_PATH}`,
+    lookUp('var(txn.host)'),
+    `${lookUp(`var(txn.host),${TO_WILDCARD}`)} if !${found(ROUTE)}`,
+    `http-request deny deny_status 404 if !${found(ROUTE)}`,
+    httpsPort !== HTTPS_PORT && `http-request set-var(txn.https_port) str(:${httpsPort}) if ${IS_PLAIN}`,
+    ...(passesTls ? passedHostRules() : []),
+  ];
+}
+
+/** Answers HTTP-01 without state: the answer is the token, a dot and the thumbprint. */
+function challengeRule(): string {
+  const thumbprint = `var(txn.host),map(${planPath(MAPS.challenges)})`;
+  const answer = `content-type text/plain lf-string %[path,field(4,/)].%[${thumbprint}]`;
+  return `http-request return status 200 ${answer} if ${IS_CHALLENGE} ${found(thumbprint)}`;
+}
+
+/** A browser may ask for a passed host on the connection of another host. Status 421 makes it connect again. */
+function passedHostRules(): string[] {
+  const isPassed = found(ofRoute(MAPS.tlsBackends));
+  return [
+    `http-request ${REDIRECT_TO_HTTPS} if ${isPassed} ${IS_PLAIN}`,
+    `http-request return status 421 content-type text/plain string ${quoted(statusPage(421))} if ${isPassed}`,
+  ];
+}
+
+/** An old worker has outdated routes and tasks, so it passes the requests of its remaining connections to the newest. */
+function newestWorkerBackend(scheme: Entrance['scheme']): string {
+  return section(`backend newest_${scheme}`, [
+    'http-reuse never',
+    // The newest worker applies the route's limits.
+    'timeout server 48h',
+    'http-request deny deny_status 503 if !{ stopping }',
+    'http-request set-log-level silent',
+    // gRPC needs HTTP/2 for its trailers.
+    `use-server h2 if { req.ver 2.0 } !${found('req.hdr(upgrade)')}`,
+    `server h1 ${SOCKETS[scheme]} send-proxy-v2`,
+    `server h2 ${SOCKETS[scheme]} send-proxy-v2 proto h2 weight 0`,
+  ]);
+}
+
+/** Sends requests to the tasks of the route that their connection names, without the route's other rules. */
+function admittedFrontend(name: string, lines: Lines, { clientTimeoutMs }: FrontendOpts): string {
+  return section(`frontend ${name}`, [
+    ...lines,
+    `timeout client ${clientTimeoutMs}`,
+    NO_DELAY,
+    ROUTE_AS_ID,
+    'http-request set-var(txn.admitted) bool(true)',
+    `http-request set-var(${ROUTE_VARIABLE}) fc_pp_unique_id`,
+    ...CANARY_RULES,
+    `use_backend %[${ofRoute(MAPS.backends)}]`,
+  ]);
+}
+
+/** Only while a route passes TLS through do the other connections take a second hop. */
+function tlsSections(opts: FrontendOpts): string[] {
+  if (!opts.passesTls) return [];
+  const common = ['mode tcp', `timeout client ${opts.clientTimeoutMs}`, ROUTE_AS_ID];
+  const useBackend = `use_backend %[${ofRoute(MAPS.tlsBackends)}]`;
+  const lookUp = (name: string): string =>
+    `tcp-request content set-var(${ROUTE_VARIABLE}) ${name},map(${planPath(MAPS.serverNames)})`;
+  return [
+    section('frontend tls', [
+      publicBind(opts.settings.httpsPort, opts),
+      ...common,
+      'log global',
+      TLS_LOG_FORMAT,
+      'tcp-request inspect-delay 10s',
+      'tcp-request content reject if !{ req.ssl_hello_type 1 }',
+      TLS_LOG_RULE,
+      lookUp('req.ssl_sni,lower'),
+      `${lookUp(`req.ssl_sni,lower,${TO_WILDCARD}`)} if !${found(ROUTE)}`,
+      `tcp-request content unset-var(${ROUTE_VARIABLE}) if { ${ROUTE} -m str -- ${TERMINATED} }`,
+      useBackend,
+      'default_backend decrypt',
+    ]),
+    section('backend decrypt', [
+      'mode tcp',
+      // The frontend `https` applies the limits.
+      'timeout tunnel 48h',
+      opts.hasCertificate && `server https ${SOCKETS.decrypt} send-proxy-v2`,
+    ]),
+    section('frontend admitted_tls', [
+      privateBind(SOCKETS.admittedTls),
+      ...common,
+      `tcp-request content set-var(${ROUTE_VARIABLE}) fc_pp_unique_id`,
+      useBackend,
+    ]),
+  ];
+}

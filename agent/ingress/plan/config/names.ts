@@ -1,0 +1,89 @@
+import { ROUTE_VARIABLE } from '../log-format.ts';
+import { planPath, SOCKET_FOLDER } from '../plan-files.ts';
+
+/* The names that frontends, backends, maps and Lua share. In maps, a route is its `routeKey`. */
+
+export const MAPS = {
+  /** From a route to its backend in mode `http`. */
+  backends: 'backends.map',
+  /** From a route to its backend in mode `tcp`. */
+  tlsBackends: 'tls-backends.map',
+  /** From a route to the route that answers its forward authentication. */
+  authRoutes: 'auth-routes.map',
+  /** From a route to `HEADER VALUE TASK…`: a request with this header goes to one of these tasks. */
+  canaries: 'canaries.map',
+  /** From a host to the thumbprint with which its challenges are answered. */
+  challenges: 'challenges.map',
+  /** From `HOST/PATH/` to a route. The longest prefix matches. */
+  routes: 'routes.map',
+  /** From a host to a route that passes TLS through, or to TERMINATED. */
+  serverNames: 'server-names.map',
+} as const;
+
+/** The value for a host whose connections HAProxy decrypts. */
+export const TERMINATED = '-';
+
+export const ROUTE = `var(${ROUTE_VARIABLE})`;
+
+/** Returns the expression that looks up the request's route in a map. */
+export function ofRoute(map: string): string {
+  return `${ROUTE},map(${planPath(map)})`;
+}
+
+/** Only HAProxy may connect to these sockets, because their frontends believe what the PROXY protocol says. */
+export const SOCKETS = {
+  /** For requests that reach an old worker after a reload. The newest worker accepts the connections of all sockets. */
+  http: socket('http'),
+  https: socket('https'),
+  /** For connections that are not passed through, while a route passes some. */
+  decrypt: socket('decrypt'),
+  /** For requests and connections that have passed the rules of their route, and still need a task. */
+  admitted: socket('admitted'),
+  admittedTls: socket('admitted-tls'),
+  /** For the requests of forward authentication. */
+  auth: socket('auth'),
+} as const;
+
+function socket(name: string): string {
+  return `unix@${SOCKET_FOLDER}/${name}.sock`;
+}
+
+/** The stick table that counts the held requests of each route. */
+export const HELD_TABLE = 'held';
+/** The stick table with digests of the credentials that were found valid. */
+export const CREDENTIALS_TABLE = 'credentials';
+
+/** Holds while a backend can use no task. Only its backup server has a `maxconn`, and a server without one makes this -1. */
+export const HAS_NO_TASK = '{ be_conn_free ge 0 }';
+
+/** Holds if the client did not use HTTPS. */
+export const IS_PLAIN = '{ var(txn.plain) -m found }';
+
+/** Status 308 keeps the method and the body. */
+export const REDIRECT_TO_HTTPS =
+  'redirect location https://%[var(txn.host)]%[var(txn.https_port)]%[pathq] code 308';
+
+/** Stands for the name of a backend in its template. `quoted` escapes this character in the texts of users. */
+export const BACKEND_NAME = '\0';
+
+/** The bodies of the answers that HAProxy itself gives. */
+export const STATUS_TEXTS = {
+  400: 'Bad Request',
+  401: 'Unauthorized',
+  403: 'Forbidden',
+  404: 'Not Found',
+  405: 'Method Not Allowed',
+  408: 'Request Timeout',
+  413: 'Content Too Large',
+  421: 'Misdirected Request',
+  429: 'Too Many Requests',
+  500: 'Internal Server Error',
+  501: 'Not Implemented',
+  502: 'Bad Gateway',
+  503: 'Service Unavailable',
+  504: 'Gateway Timeout',
+} as const;
+
+export function statusPage(status: keyof typeof STATUS_TEXTS): string {
+  return `${status} ${STATUS_TEXTS[status]}\n`;
+}

@@ -1,0 +1,72 @@
+import { STATUS_TEXTS } from '../config/names.ts';
+
+const TEXTS = Object.entries(STATUS_TEXTS).map(([status, text]) => `[${status}] = '${text}'`);
+
+/** Defines `refuse`, which ends a request with an error page, or closes a connection in mode `tcp`. It does not return. */
+export const REFUSE = String.raw`
+local STATUS_TEXTS = { ${TEXTS.join(', ')} }
+
+local function refuse(txn, status)
+  txn:done({
+    status = status,
+    headers = { ['content-type'] = { 'text/plain' }, ['cache-control'] = { 'no-store' } },
+    body = status .. ' ' .. STATUS_TEXTS[status] .. '\n',
+  })
+end
+`;
+
+/** Chooses a canary for a request with the forcing header. The header comes from a map, so that an update needs no reload. */
+export const FORCE_CANARY = `
+core.register_action('force_canary', { 'http-req' }, function(txn)
+  local name, value, ids = txn:get_var('txn.canaries'):match('^(%S+) (%S+) (.+)$')
+  if txn.f:req_fhdr(name) ~= value then return end
+  local tasks = {}
+  for id in ids:gmatch('%S+') do tasks[#tasks + 1] = id end
+  txn:set_var('txn.task', tasks[math.random(#tasks)])
+end)
+`;
+
+/** Counts the bytes of a body without Content-Length. The task sees a request that is too large break off. */
+export const BODY_LIMIT = `
+local BodyLimit = { id = 'body limit', flags = filter.FLT_CFG_FL_HTX }
+
+core.register_filter('body_limit', BodyLimit, function(_, args)
+  local class = { id = BodyLimit.id, flags = BodyLimit.flags }
+  class.__index = class
+
+  function class:new()
+    return setmetatable({ bytes_left = tonumber(args[1]) }, class)
+  end
+
+  function class:http_headers(txn, message)
+    if message:is_resp() then
+      self.is_answered = txn.f:status() >= 200
+    elseif txn.f:req_fhdr('content-length') == nil and txn.f:req_fhdr('upgrade') == nil then
+      filter.register_data_filter(self, message.channel)
+    end
+  end
+
+  function class:http_payload(txn, message)
+    self.bytes_left = self.bytes_left - #(message:body() or '')
+    if self.bytes_left >= 0 then return end
+    if self.is_answered then txn:done() else refuse(txn, 413) end
+  end
+
+  return class
+end)
+`;
+
+/** The page is in the run-time folder, so reading it does not block. */
+export const MAINTENANCE_PAGE = `
+core.register_service('maintenance_page', 'http', function(applet)
+  local file = assert(io.open(applet:get_var('txn.page'), 'rb'))
+  local page = file:read('a')
+  file:close()
+  applet:set_status(503)
+  applet:add_header('content-type', 'text/html; charset=utf-8')
+  applet:add_header('cache-control', 'no-store')
+  applet:add_header('content-length', tostring(#page))
+  applet:start_response()
+  if applet.method ~= 'HEAD' then applet:send(page) end
+end)
+`;
