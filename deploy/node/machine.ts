@@ -10,6 +10,7 @@ import { droppedImages, maybeRepairIndex } from '#agent/core/image/repair-index.
 import { type Engine, openEngine } from '#agent/core/open-engine.ts';
 import { Registries } from '#agent/core/registry/registries.ts';
 import { caLocations } from '#agent/core/registry/trust-store.ts';
+import { type IngressPlace, ingressPlace } from '#agent/ingress/remove.ts';
 import type { NodeNetwork } from '#agent/net/node-network.ts';
 import { openNodeNetwork } from '#agent/net/open.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -34,6 +35,7 @@ export interface Machine extends AsyncDisposable {
   readonly images: Images;
   readonly registries: Registries;
   readonly network: NodeNetwork;
+  readonly ingress: IngressPlace;
   readonly conditions: Conditions;
   readonly reserve: Reserve;
   readonly dataRoot: Pick<DataRootWatch, 'checkDisk'>;
@@ -113,6 +115,7 @@ export async function openContainerCore(
   const running = stack.move();
   return {
     ...{ engine, images, registries, network, conditions, reserve, dataRoot },
+    ingress: ingressPlace(opts.execRoot, instance),
     get info() {
       const warnings = hostWarnings(opts);
       return { ...opts, debug: opts.logLevel === 'debug', warnings, conditions: conditions.list() };

@@ -24,8 +24,8 @@ export interface ProgramFault {
   readonly advice: string;
 }
 
-/** Returns the path of crun or conmon. A bundled program is preferred, because the machine's own may be too old. */
-export function runtimeProgram(name: 'crun' | 'conmon'): string | undefined {
+/** Returns the path of a program. A bundled program is preferred, because the machine's own may be too old. */
+export function runtimeProgram(name: 'crun' | 'conmon' | 'haproxy'): string | undefined {
   return [join(BUNDLED, name)].find(isExecutable) ?? findProgram(name);
 }
 

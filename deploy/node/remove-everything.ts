@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { ACCEPT_LOSS } from '#agent/core/state-file.ts';
+import { removeIngress } from '#agent/ingress/remove.ts';
 import { teardownNodeNetwork } from '#agent/net/open.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -52,6 +53,7 @@ async function removeContainers(opts: DaemonOpts): Promise<void> {
   writeFileSync(join(opts.dataRoot, 'engine', ACCEPT_LOSS), '');
   {
     await using machine = await openStoppedMachine(opts, modules);
+    await removeIngress(machine.ingress, modules);
     const { containers } = machine.engine;
     const ids = machine.engine.modules.containers.all().map(({ id }) => id);
     while (ids.length > 0) {

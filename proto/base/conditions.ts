@@ -10,6 +10,8 @@ export const ConditionKind = {
   ClockOff: 'ClockOff',
   FileDamaged: 'FileDamaged',
   ShuttingDown: 'ShuttingDown',
+  IngressDown: 'IngressDown',
+  RouteRejected: 'RouteRejected',
 } as const;
 export type ConditionKind = (typeof ConditionKind)[keyof typeof ConditionKind];
 

@@ -1,8 +1,6 @@
+import { bisect } from '../../core/bisect.ts';
 import { type TableContents, type WholeTable, wholeTableScript } from '../plan/table.ts';
 import type { TryScript } from './probe.ts';
-
-/** Each check runs `nft`; finding one bad fragment among 1,000 takes about 20. Fragments still unchecked are left out. */
-const CHECKS_MAX = 100;
 
 type Part = readonly [cause: string, contents: TableContents];
 
@@ -24,25 +22,12 @@ export async function withoutRefusedFragments(
 ): Promise<Sifted | undefined> {
   const scriptOf = (parts: readonly Part[]): string => wholeTableScript({ ...table, parts: new Map(parts) });
   if ((await check(scriptOf([]))) !== undefined) return undefined;
-  const accepted: Part[] = [];
-  const refused = new Map<string, string>();
-  let checks = 0;
-  const add = async (parts: readonly Part[]): Promise<void> => {
-    if (parts.length === 0) return;
-    const isSpent = ++checks > CHECKS_MAX;
-    const error = isSpent
-      ? 'too many other parts were refused'
-      : await check(scriptOf([...accepted, ...parts]));
-    if (error === undefined) accepted.push(...parts);
-    else if (parts.length === 1 || isSpent) for (const [cause] of parts) refused.set(cause, error);
-    else for (const half of halves(parts)) await add(half);
+  const isSuspect = ([cause]: Part): boolean => suspects.has(cause);
+  const parts = [...table.parts];
+  const groups = [parts.filter((part) => !isSuspect(part)), parts.filter(isSuspect)];
+  const { accepted, refused } = await bisect(groups, (some) => check(scriptOf(some)));
+  return {
+    script: scriptOf(accepted),
+    refused: new Map([...refused].map(([[cause], error]) => [cause, error])),
   };
-  await add([...table.parts].filter(([cause]) => !suspects.has(cause)));
-  await add([...table.parts].filter(([cause]) => suspects.has(cause)));
-  return { script: scriptOf(accepted), refused };
-}
-
-function halves<T>(list: readonly T[]): (readonly T[])[] {
-  const middle = list.length >> 1;
-  return [list.slice(0, middle), list.slice(middle)];
 }

@@ -8,7 +8,7 @@ const IN_DATA_ROOT = [
   ...['containers', 'daemon.lock', 'damaged.txt', 'engine', 'image', 'mesh-slots.json', 'mount-points'],
   ...['reserve', 'seccomp', 'swarm', 'tmp', 'volumes'],
 ];
-const IN_EXEC_ROOT = ['exec.lock', 'docker.sock', 'engine', 'net', 'netns'];
+const IN_EXEC_ROOT = ['exec.lock', 'docker.sock', 'engine', 'ingress', 'net', 'netns'];
 /** Name of the folder of a daemon with `--userns-remap`. */
 const REMAPPED = /^\d+\.\d+$/;
 

@@ -3,6 +3,8 @@ import { NodeInstances } from '#agent/core/networks/node-instances.ts';
 import { ContainerExecutor } from '#agent/exec/container/container-executor.ts';
 import type { Executor } from '#agent/exec/executor.ts';
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
+import { removeIngress } from '#agent/ingress/remove.ts';
+import { IngressSwitch } from '#agent/ingress/switch.ts';
 import { DataPlaneUpdater } from '#agent/session/applied-version.ts';
 import { ContainerAttachments } from '#agent/session/attachments.ts';
 import { imageUsesFromManagers } from '#agent/session/image-uses.ts';
@@ -24,6 +26,7 @@ import type { NodeDescription } from '#proto/types/objects.ts';
 import { isBarring } from '#scheduler/conditions.ts';
 import { IN_SWARM } from '../data-root/missing-folders.ts';
 import type { Machine } from '../machine.ts';
+import { runtimeProgram } from '../program-versions.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 import { openVolumes, type VolumesModules } from './volumes/open.ts';
 
@@ -89,7 +92,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     }),
   );
   worker.resume();
-  const dataPlane = stack.use(new DataPlaneUpdater(executor, clock, log));
+  const dataPlane = openDataPlane(opts, executor, modules, stack);
   const attachments = offerAttachments(manager, modules, stack);
   offerImages(opts, manager, modules, stack);
   const onAssigned = (assigned: NodeAssignments): void => {
@@ -117,6 +120,26 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     assigned: () => session.assigned(),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+/** Returns the updater of the node's network and routes. A node with the mock executor serves no routes. */
+function openDataPlane(
+  opts: AgentOpts,
+  executor: Executor,
+  { machine, clock, log }: AgentModules,
+  stack: AsyncDisposableStack,
+): DataPlaneUpdater {
+  if (opts.executor === 'mock') return stack.use(new DataPlaneUpdater(executor, clock, log));
+  const ingress = new IngressSwitch(machine.ingress, {
+    ...{ clock, log: log.child('ingress'), conditions: machine.conditions },
+    findProgram: () => runtimeProgram('haproxy'),
+  });
+  const applyNetwork = (assigned: NodeAssignments): Promise<void> =>
+    ingress.apply(assigned, executor.applyNetwork(assigned));
+  const updater = stack.use(new DataPlaneUpdater({ applyNetwork }, clock, log));
+  // Disposed of first, so that the updater does not wait for a reload.
+  stack.use(ingress);
+  return updater;
 }
 
 /** Sends the node's description again whenever it may have changed. */
@@ -213,14 +236,20 @@ export function executorOf(
 }
 
 /**
- * Removes every task and network of a cluster that this node has left. A failure does not keep the node in the
+ * Removes every route, task and network of a cluster that this node has left. A failure does not keep the node in the
  * cluster: `docker rm` removes a remaining container later.
  */
 export async function clearTasks(
   executor: Pick<Executor, 'sweep'>,
-  { machine, log }: { readonly machine: Pick<Machine, 'engine' | 'network' | 'images'>; readonly log: Log },
+  {
+    machine,
+    log,
+  }: { readonly machine: Pick<Machine, 'engine' | 'network' | 'images' | 'ingress'>; readonly log: Log },
   signal: AbortSignal,
 ): Promise<void> {
+  await removeIngress(machine.ingress, machine.engine.modules).catch((err: unknown) => {
+    log.warn('cannot remove haproxy, leaving the swarm anyway', { err });
+  });
   const records = recordsIn(machine);
   for (const { task } of records.all()) records.delete(task.id);
   await executor.sweep(new Set(), signal).catch((error: unknown) => {

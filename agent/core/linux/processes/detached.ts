@@ -1,7 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { closeSync, constants, openSync, readFileSync } from 'node:fs';
 import { readCgroupLayout } from '../cgroups/cgroup-layout.ts';
 import { SupervisorGroup } from '../cgroups/cgroup-supervisors.ts';
+import { allPids } from './process.ts';
 
 /** A program of Shoal that runs outside the daemon. Its arguments are the configuration and the control socket. */
 export interface DetachedProgram {
@@ -17,24 +18,42 @@ export interface DetachedFiles {
   readonly log: string;
 }
 
-/**
- * Starts a program in a session and control group of its own: it continues when the daemon or its service stops.
- */
+interface DetachedCommand {
+  readonly argv: readonly string[];
+  readonly cwd: string;
+  /** File that receives the error output. It may be truncated while the process runs. */
+  readonly log: string;
+}
+
+/** Starts a program of Shoal with `spawnDetached`. */
 export function startDetached(
   { file, nodeFlags }: DetachedProgram,
   files: DetachedFiles,
   group: string,
   modules: ConstructorParameters<typeof SupervisorGroup>[1],
 ): ChildProcess {
+  const argv = [process.execPath, ...nodeFlags, ...preloads(), file, files.config, files.control];
+  return spawnDetached({ argv, cwd: '/', log: files.log }, { MALLOC_ARENA_MAX: '1' }, group, modules);
+}
+
+/**
+ * Starts a command in a session and control group of its own: it continues when the daemon or its service stops.
+ */
+export function spawnDetached(
+  { argv, cwd, log: logFile }: DetachedCommand,
+  env: Readonly<Record<string, string>>,
+  group: string,
+  modules: ConstructorParameters<typeof SupervisorGroup>[1],
+): ChildProcess {
   const supervisors = new SupervisorGroup({ layout: readCgroupLayout(), engineGroup: group }, modules);
-  const log = openSync(files.log, 'w', 0o600);
+  const { O_APPEND, O_CREAT, O_TRUNC, O_WRONLY } = constants;
+  const log = openSync(logFile, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, 0o600);
   try {
-    const argv = [process.execPath, ...nodeFlags, ...preloads(), file, files.config, files.control];
     const child = spawn('sh', ['-c', `${supervisors.open()}; exec "$@"`, 'sh', ...argv], {
       stdio: ['ignore', 'ignore', log],
       detached: true,
-      cwd: '/',
-      env: { PATH: process.env['PATH'] ?? '', MALLOC_ARENA_MAX: '1' },
+      cwd,
+      env: { PATH: process.env['PATH'] ?? '', ...env },
     });
     child.unref();
     return child;
@@ -46,10 +65,9 @@ export function startDetached(
 /** Kills the process that was started with these files. Ignores the program path, which differs between releases. */
 export function killDetached(files: DetachedFiles): void {
   const command = ['', files.config, files.control, ''].join('\0');
-  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
+  for (const pid of allPids()) {
     try {
-      if (readFileSync(`/proc/${pid}/cmdline`, 'utf8').endsWith(command))
-        process.kill(Number(pid), 'SIGKILL');
+      if (readFileSync(`/proc/${pid}/cmdline`, 'utf8').endsWith(command)) process.kill(pid, 'SIGKILL');
     } catch {
       // The process has ended meanwhile.
     }

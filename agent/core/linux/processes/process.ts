@@ -1,10 +1,14 @@
 import { writeFileSync } from 'node:fs';
-import { maybeReadText } from '../files/maybe-read.ts';
+import { entryNames, maybeReadText } from '../files/maybe-read.ts';
 
 /** Identifies a process by pid and start time (clock ticks since boot), because the kernel reuses pids. */
 export interface ProcessRef {
   readonly pid: number;
   readonly startTime: number;
+}
+
+export function allPids(): number[] {
+  return entryNames('/proc').map(Number).filter(Number.isInteger);
 }
 
 /** Returns the process with this pid; undefined if there is none or it is a zombie. */

@@ -9,6 +9,7 @@ test('leaving: a container that can’t be removed or disconnected does not keep
   const kept = new Set(['sha256:1']);
   const machine = {
     images: { kept: { releaseAll: async () => kept.clear() } },
+    ingress: { folder: '/nonexistent', group: '' },
     engine: {
       modules: { state: { tasks, facts: new Map() } },
       membership: { leaveCluster: () => Promise.reject(new Error('it did not leave')) },

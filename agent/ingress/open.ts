@@ -1,0 +1,31 @@
+import { existsSync } from 'node:fs';
+import type { NodeAssignments } from '#proto/types/assignments.ts';
+import type { IngressState } from '#proto/types/ingress/state.ts';
+import { ingressStateOf } from './plan/assigned-state.ts';
+import { planIngress } from './plan/plan.ts';
+import { IngressReconciler, type ReconcilerModules } from './reconciler.ts';
+import type { IngressPlace } from './remove.ts';
+
+export type IngressModules = Omit<ReconcilerModules, 'plan'>;
+
+/** The parts of the daemon that run while the node has routes. HAProxy continues when they are disposed of. */
+export interface Ingress extends AsyncDisposable {
+  /** See `IngressReconciler.apply`. */
+  apply(assigned: NodeAssignments): Promise<void>;
+}
+
+export async function openIngress(place: IngressPlace, modules: IngressModules): Promise<Ingress> {
+  await using stack = new AsyncDisposableStack();
+  const addresses = existsSync('/proc/self/net/if_inet6') ? ['0.0.0.0', '::'] : ['0.0.0.0'];
+  const plan: ReconcilerModules['plan'] = (state, previous) => planIngress(state, previous, addresses);
+  const reconciler = stack.use(new IngressReconciler(place, { ...modules, plan }));
+  let state: IngressState | undefined;
+  const running = stack.move();
+  return {
+    async apply(assigned) {
+      state = ingressStateOf(assigned, state);
+      if (state !== undefined) await reconciler.apply(state);
+    },
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}

@@ -1,0 +1,186 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { Coalescer } from '#proto/base/coalescer.ts';
+import { ConditionKind, type ConditionReporter } from '#proto/base/conditions.ts';
+import { messageOf } from '#proto/base/errors.ts';
+import type { Log } from '#proto/base/log.ts';
+import { WakeSignal } from '#proto/base/wake.ts';
+import type { IngressState } from '#proto/types/ingress/state.ts';
+import { needsReload, withServersOf } from './changes.ts';
+import { Haproxy, type HaproxyOpts } from './haproxy.ts';
+import type { IngressPlan } from './plan/ingress-plan.ts';
+import { type HaproxyProgram, programAt, requireUsable } from './program.ts';
+import { Rejections } from './rejections.ts';
+import type { Worker } from './worker.ts';
+
+export interface ReconcilerModules {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly conditions: ConditionReporter;
+  /** Returns the path of haproxy; undefined while it is not installed. */
+  readonly findProgram: () => string | undefined;
+  readonly plan: (state: IngressState, previous: IngressPlan | undefined) => IngressPlan;
+}
+
+/** A pass finds a worker that hangs, a new package, and that a port has become free. */
+const PASS_EVERY_MS = 2_000;
+/** The pause after a reload, in which changes gather for the next one. */
+const RELOAD_PAUSE_MS = 300;
+
+/** Makes HAProxy serve the newest state: by commands if they suffice, else by a reload. */
+export class IngressReconciler implements AsyncDisposable {
+  readonly haproxy: Haproxy;
+  readonly #modules: ReconcilerModules;
+  readonly #rejections: Rejections;
+  readonly #passes = new Coalescer(() => this.#pass());
+  readonly #changed = new WakeSignal();
+  readonly #stopping = new AbortController();
+  #wanted: IngressState | undefined;
+  /** What the last complete pass has left. */
+  #served: { readonly state: IngressState; readonly worker: Worker } | undefined;
+  /** The plan of the last known worker. Routes keep the names of their backends even if that worker is lost. */
+  #previous: IngressPlan | undefined;
+  #reloadedAtMs = Number.NEGATIVE_INFINITY;
+  #cancelPass: () => void = () => undefined;
+
+  constructor(opts: HaproxyOpts, modules: ReconcilerModules) {
+    this.#modules = modules;
+    this.#rejections = new Rejections(modules);
+    this.haproxy = new Haproxy(opts, { ...modules, onWorkerLost: () => this.#passLater(0) });
+  }
+
+  /**
+   * Resolves when no worker sends new requests to a task that the state lacks. If HAProxy cannot serve the state, that is
+   * reported as a condition and tried again.
+   */
+  apply(state: IngressState): Promise<void> {
+    this.#wanted = state;
+    this.#changed.up();
+    return this.#passes.run();
+  }
+
+  /** HAProxy continues. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopping.abort(new Error('stopping'));
+    await this.#passes.idle();
+    this.#cancelPass();
+    this.haproxy[Symbol.dispose]();
+    this.#rejections[Symbol.dispose]();
+    this.#modules.conditions.clear(ConditionKind.IngressDown);
+  }
+
+  async #pass(): Promise<void> {
+    const { conditions } = this.#modules;
+    const { signal } = this.#stopping;
+    if (this.#wanted === undefined || signal.aborted) return;
+    this.#passLater(PASS_EVERY_MS);
+    try {
+      await this.#converge(this.#wanted, signal);
+      conditions.clear(ConditionKind.IngressDown);
+    } catch (error) {
+      this.#passLater(PASS_EVERY_MS);
+      if (!this.#stopping.signal.aborted) conditions.set(ConditionKind.IngressDown, messageOf(error));
+    }
+  }
+
+  #passLater(ms: number): void {
+    this.#cancelPass();
+    if (!this.#stopping.signal.aborted)
+      this.#cancelPass = this.#modules.clock.timer(ms, () => void this.#passes.run());
+  }
+
+  async #converge(state: IngressState, signal: AbortSignal): Promise<void> {
+    const worker = await this.haproxy.findWorker(signal);
+    this.#previous = worker?.loaded?.plan ?? this.#previous;
+    this.haproxy.maybeTruncateLog();
+    if (worker === undefined) return await this.#load(state, undefined, signal);
+    if (!this.#rejections.areOutdated(state) && (await this.#tryCommands(state, worker))) return;
+    const following = new AbortController();
+    const followed = this.#followTasks(worker, following.signal);
+    const stopFollowing = (): Promise<void> => {
+      following.abort();
+      return followed;
+    };
+    try {
+      const { clock } = this.#modules;
+      await clock.sleep(Math.max(0, this.#reloadedAtMs + RELOAD_PAUSE_MS - clock.monotonicMs()), signal);
+      await this.#load(this.#wanted ?? state, worker, signal);
+    } catch (error) {
+      await stopFollowing();
+      // After an abort, the master may still be reading the files.
+      if (!signal.aborted) worker.save();
+      throw error;
+    }
+    await stopFollowing();
+  }
+
+  /** Returns false if the state needs a reload. */
+  async #tryCommands(state: IngressState, worker: Worker): Promise<boolean> {
+    const { loaded } = worker;
+    const program = programAt(this.#modules.findProgram()) ?? loaded?.program;
+    if (loaded === undefined || program?.stamp !== loaded.program.stamp) return false;
+    if (this.#served?.state === state && this.#served.worker === worker) return true;
+    this.#served = undefined;
+    try {
+      const plan = this.#planOf(state, loaded.plan);
+      if (needsReload(loaded.plan, plan)) return false;
+      await worker.changeRouting(plan);
+      const isComplete = await worker.changeCertificates(plan, (refused) =>
+        this.#rejections.addCertificate(refused),
+      );
+      if (isComplete) this.#served = { state, worker };
+      else this.#passLater(0);
+    } catch (error) {
+      this.#modules.log.warn('cannot change the running haproxy, reloading it', { err: messageOf(error) });
+      return false;
+    }
+    worker.save();
+    this.#rejections.report(state);
+    return true;
+  }
+
+  async #load(state: IngressState, worker: Worker | undefined, signal: AbortSignal): Promise<void> {
+    const { clock, findProgram } = this.#modules;
+    this.#served = undefined;
+    const running = worker?.loaded?.plan;
+    const program = await requireUsable(programAt(findProgram()), signal);
+    this.haproxy.requirePorts([state.settings.httpPort, state.settings.httpsPort]);
+    const isSameProgram = program.stamp === worker?.loaded?.program.stamp;
+    await this.#rejections.check(state, running, (some) => this.#check(some, program));
+    const plan = this.#planOf(state, running);
+    // Without its rejected parts, the state may need no reload.
+    if (isSameProgram && worker.loaded !== undefined && !needsReload(worker.loaded.plan, plan))
+      return this.#passLater(0);
+    await this.haproxy
+      .load({ plan, program }, signal)
+      .finally(() => (this.#reloadedAtMs = clock.monotonicMs()));
+    this.#rejections.report(state);
+  }
+
+  /** A state that cannot be planned counts as rejected, too. */
+  async #check(state: IngressState, program: HaproxyProgram): Promise<string | undefined> {
+    let plan: IngressPlan;
+    try {
+      plan = this.#modules.plan(state, this.#previous);
+    } catch (error) {
+      return messageOf(error);
+    }
+    return await this.haproxy.check({ plan, program }, this.#stopping.signal);
+  }
+
+  /** Applies changes of tasks to a worker that waits for its reload. They are acknowledged once its successor has them, too. */
+  async #followTasks(worker: Worker, signal: AbortSignal): Promise<void> {
+    try {
+      while (worker.loaded !== undefined && this.#wanted !== undefined) {
+        const running = worker.loaded.plan;
+        await worker.changeRouting(withServersOf(running, this.#planOf(this.#wanted, running)));
+        await this.#changed.wait(signal);
+      }
+    } catch {
+      // The reload has ended, or has replaced the worker, which then refuses changes of servers.
+    }
+  }
+
+  #planOf(state: IngressState, running: IngressPlan | undefined): IngressPlan {
+    return this.#modules.plan(this.#rejections.accepted(state, running), this.#previous);
+  }
+}

@@ -1,0 +1,197 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { ConditionKind, type ConditionReporter } from '#proto/base/conditions.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { certificateSubject, routeSubject } from '#proto/types/ingress/conditions.ts';
+import type { IngressState, ServedRoute } from '#proto/types/ingress/state.ts';
+import { bisect } from '../core/bisect.ts';
+import type { IngressPlan } from './plan/ingress-plan.ts';
+import type { RefusedCertificate } from './worker.ts';
+
+/** The cause of a rejection may be outside the route, such as a lack of memory. */
+const RETRY_MS = 60_000;
+
+/** Returns why HAProxy rejects a state; undefined if it accepts it. */
+type Check = (state: IngressState) => Promise<string | undefined>;
+type Certificates = Pick<IngressPlan, 'certificates' | 'defaultCertificate'>;
+
+interface RejectedRoute {
+  readonly route: ServedRoute;
+  readonly reason: string;
+  /** Takes the route's place. Without it, a shorter path would get the requests, perhaps without authentication. */
+  readonly substitute: ServedRoute | undefined;
+}
+
+/** The routes and certificates that HAProxy rejects. They are left out, so that all others are served. */
+export class Rejections implements Disposable {
+  readonly #clock: Clock;
+  readonly #conditions: ConditionReporter;
+  /** By `keyOf`. */
+  #routes = new Map<string, RejectedRoute>();
+  /** By host; undefined for the default certificate. */
+  #certificates = new Map<string | undefined, RefusedCertificate>();
+  #served: readonly ServedRoute[] = [];
+  #reported: ReadonlySet<string> = new Set();
+  #checkedAtMs = 0;
+
+  constructor({ clock, conditions }: { readonly clock: Clock; readonly conditions: ConditionReporter }) {
+    this.#clock = clock;
+    this.#conditions = conditions;
+  }
+
+  /** Whether `check` may have another result than the last time. */
+  areOutdated({ routes }: IngressState): boolean {
+    if (this.#routes.size === 0) return false;
+    if (this.#clock.monotonicMs() - this.#checkedAtMs > RETRY_MS) return true;
+    return routes.filter((route) => this.#rejectionOf(route) !== undefined).length < this.#routes.size;
+  }
+
+  /** Returns the state without its rejected parts. A host keeps the certificate that it has in `running`. */
+  accepted(state: IngressState, running: Certificates | undefined): IngressState {
+    if (this.#routes.size + this.#certificates.size === 0) return state;
+    const routes = state.routes.flatMap((route) => {
+      const rejection = this.#rejectionOf(route);
+      if (rejection === undefined) return route;
+      return rejection.substitute === undefined ? [] : { ...rejection.substitute, tasks: route.tasks };
+    });
+    const [pems, old] = [pemsOf(state), pemsOf(running)];
+    for (const [host, { pem }] of this.#certificates)
+      if (pems.get(host) === pem) pems.set(host, old.get(host));
+    return { ...withPems(state, pems), routes };
+  }
+
+  addCertificate(refused: RefusedCertificate): void {
+    this.#certificates.set(refused.host, refused);
+  }
+
+  /**
+   * Finds the rejected parts of a state. Leaves out the certificates that `running` has, because they take most of the time.
+   * Throws if HAProxy rejects even a state without routes.
+   */
+  async check(state: IngressState, running: Certificates | undefined, check: Check): Promise<void> {
+    const old = pemsOf(running);
+    const fresh = [...pemsOf(state)].filter(([host, pem]) => host === undefined || pem !== old.get(host));
+    this.#checkedAtMs = this.#clock.monotonicMs();
+    if ((await check(withPems(state, new Map(fresh)))) === undefined) {
+      [this.#routes, this.#certificates] = [new Map(), new Map()];
+      return;
+    }
+    const bare = {
+      ...withPems(state, new Map([[undefined, old.get(undefined) ?? state.defaultCertificate]])),
+      routes: [],
+    };
+    const error = await check(bare);
+    if (error !== undefined)
+      throw new ShoalError('FAILED_PRECONDITION', `haproxy rejects its configuration: ${error}`);
+    const { refused } = await bisect([fresh], (some) =>
+      check(withPems(bare, new Map([...pemsOf(bare), ...some]))),
+    );
+    this.#certificates = new Map(
+      [...refused].map(([[host, pem = ''], reason]) => [host, { host, pem, reason }]),
+    );
+    this.#routes = await this.#rejectedRoutes(state.routes, (routes) => check({ ...bare, routes }));
+  }
+
+  /** Notes that the accepted parts of this state are served, and reports the others as conditions. */
+  report(state: IngressState): void {
+    this.#served = this.accepted(state, undefined).routes;
+    for (const [host, { pem }] of this.#certificates)
+      if (pem !== (host === undefined ? state.defaultCertificate : state.certificates.get(host)))
+        this.#certificates.delete(host);
+    const reasons = [
+      ...[...this.#routes.values()].map(
+        ({ route, reason }) => [routeSubject(route.serviceName, route.route), reason] as const,
+      ),
+      ...[...this.#certificates].map(
+        ([host, { reason }]) => [certificateSubject(host ?? 'unknown hosts'), reason] as const,
+      ),
+    ];
+    this.#setConditions(new Map(reasons));
+  }
+
+  [Symbol.dispose](): void {
+    this.#setConditions(new Map());
+  }
+
+  #setConditions(reasons: ReadonlyMap<string, string>): void {
+    const kind = ConditionKind.RouteRejected;
+    for (const subject of this.#reported) if (!reasons.has(subject)) this.#conditions.clear(kind, subject);
+    for (const [subject, reason] of reasons)
+      this.#conditions.set(kind, `${subject}: haproxy rejects it: ${reason}`, subject);
+    this.#reported = new Set(reasons.keys());
+  }
+
+  async #rejectedRoutes(
+    routes: readonly ServedRoute[],
+    check: (routes: readonly ServedRoute[]) => Promise<string | undefined>,
+  ): Promise<Map<string, RejectedRoute>> {
+    const served = new Map(this.#served.map((route) => [keyOf(route), route]));
+    const isServed = (route: ServedRoute): boolean => haveSameOptions(route, served.get(keyOf(route)));
+    const { accepted, refused } = await bisect(
+      [routes.filter(isServed), routes.filter((route) => !isServed(route))],
+      check,
+    );
+    const rejected = [...refused].map(([route, reason]) => {
+      const previous = isServed(route) ? undefined : served.get(keyOf(route));
+      return { route, reason, substitute: previous ? { ...previous, tasks: route.tasks } : closed(route) };
+    });
+    const substitutes = await bisect([rejected], (some) =>
+      check([...accepted, ...some.map((each) => each.substitute)]),
+    );
+    return new Map(
+      rejected.map((each) => [
+        keyOf(each.route),
+        substitutes.refused.has(each) ? { ...each, substitute: undefined } : each,
+      ]),
+    );
+  }
+
+  #rejectionOf(route: ServedRoute): RejectedRoute | undefined {
+    const rejection = this.#routes.get(keyOf(route));
+    return haveSameOptions(route, rejection?.route) ? rejection : undefined;
+  }
+}
+
+function keyOf({ serviceId, route }: ServedRoute): string {
+  return `${serviceId}/${route.name}`;
+}
+
+function haveSameOptions(a: ServedRoute, b: ServedRoute | undefined): boolean {
+  return b !== undefined && JSON.stringify({ ...a, tasks: [] }) === JSON.stringify({ ...b, tasks: [] });
+}
+
+/** Returns a route without options that answers the same requests with status 503. */
+function closed({ serviceId, serviceName, route }: ServedRoute): ServedRoute {
+  const { name, hosts, path, protocol, https, timeoutMs } = route;
+  const plain = {
+    name,
+    hosts,
+    path,
+    protocol,
+    https,
+    timeoutMs,
+    holdMs: 0,
+    stripsPath: false,
+    compresses: false,
+  };
+  return { serviceId, serviceName, route: { ...plain, inMaintenance: true }, tasks: [] };
+}
+
+/** By host; undefined for the default certificate. */
+type Pems = Map<string | undefined, string | undefined>;
+
+function pemsOf(source: Certificates | undefined): Pems {
+  return new Map([[undefined, source?.defaultCertificate], ...(source?.certificates ?? [])]);
+}
+
+function withPems({ settings, routes }: IngressState, pems: Pems): IngressState {
+  const defaultCertificate = pems.get(undefined);
+  const entries = [...pems].flatMap(([host, pem]) =>
+    host === undefined || pem === undefined ? [] : [[host, pem] as const],
+  );
+  return {
+    settings,
+    routes,
+    certificates: new Map(entries),
+    ...(defaultCertificate !== undefined && { defaultCertificate }),
+  };
+}

@@ -1,0 +1,222 @@
+import { once } from 'node:events';
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { HAPROXY_ID, haproxyProcesses } from '#agent/core/linux/processes/haproxy.ts';
+import { isAlive } from '#agent/core/linux/processes/process.ts';
+import { IngressFolder } from '#agent/ingress/folder.ts';
+import { drainHaproxy, removeIngress } from '#agent/ingress/remove.ts';
+import { systemClock } from '#proto/base/clock.ts';
+import { freePort } from '#test/support/free-port.ts';
+import { ProcessLab, REJECTED, routeTo, selfSigned } from '#test/support/ingress/process-lab.ts';
+import { timeLimit, waitFor } from '#test/support/wait-for.ts';
+
+/** Returns the path of a new program that every user can run. */
+function script(t: ExecutionContext, body: string): string {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-haproxy-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, 'haproxy'), `#!/bin/sh\n${body}\n`);
+  for (const path of [folder, join(folder, 'haproxy')]) chmodSync(path, 0o755);
+  return join(folder, 'haproxy');
+}
+
+async function answers(lab: ProcessLab, body: string): Promise<void> {
+  await waitFor(`an answer of ${body}`, async () => (await lab.ask('web')).body === body);
+}
+
+test.serial('no process runs as root, and removal waits for requests and leaves nothing', async (t) => {
+  await using lab = await ProcessLab.open();
+  const task = await lab.task('a');
+  await lab.apply([routeTo('web', [task])]);
+  const processes = haproxyProcesses(lab.place.folder);
+  t.is(processes.length, 3, 'the restart loop, the master and the worker');
+  for (const { pid } of processes) {
+    const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+    t.true(status.includes(`Uid:${`\t${HAPROXY_ID}`.repeat(4)}\n`));
+    t.regex(status, /CapPrm:\t0+(400)?\n/);
+  }
+  const slow = lab.ask('web', { path: '/slow' });
+  const response = await waitFor('the slow request', () => task.slowRequests[0]);
+  await lab.stopDaemon();
+  const drained = drainHaproxy(lab.place, systemClock, timeLimit());
+  response.end('late');
+  t.is((await slow).body, 'late');
+  await drained;
+  await removeIngress(lab.place, { clock: systemClock });
+  t.deepEqual([processes.filter(isAlive), existsSync(lab.place.folder)], [[], false]);
+});
+
+test.serial(
+  'a new daemon: continues with the worker, and reloads it after an interrupted change or an upgrade',
+  async (t) => {
+    await using lab = await ProcessLab.open();
+    const [a, b] = [await lab.task('a'), await lab.task('b')];
+    const certificates = new Map([['web.test', await selfSigned('own')]]);
+    await lab.apply([routeTo('old', [b]), routeTo('web', [a])], { certificates });
+    await lab.stopDaemon();
+    await lab.apply([routeTo('web', [b])], { certificates });
+    t.deepEqual(await lab.ask('web'), { status: 200, body: 'b', certificate: 'own' });
+    t.deepEqual([(await lab.ask('old')).status, (await lab.status()).reloads], [404, 0]);
+
+    await lab.stopDaemon();
+    new IngressFolder(lab.place.folder).removeRecord();
+    await lab.apply([routeTo('web', [a])]);
+    t.deepEqual([(await lab.ask('web')).body, (await lab.status()).reloads], ['a', 1]);
+
+    await lab.stopDaemon();
+    await lab.reload([routeTo('web', [b])]);
+    t.deepEqual([(await lab.ask('web')).body, (await lab.status()).reloads, lab.warnings], ['b', 2, []]);
+  },
+);
+
+test.serial(
+  'a killed worker or master: starts again with the last changes while the daemon is away',
+  async (t) => {
+    await using lab = await ProcessLab.open();
+    const [a, b] = [await lab.task('a'), await lab.task('b')];
+    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([routeTo('web', [b])], {
+      certificates: new Map([['web.test', await selfSigned('own')]]),
+    });
+    await lab.stopDaemon();
+    for (const victim of ['worker', 'pid'] as const) {
+      const before = await lab.status();
+      process.kill(before[victim], 'SIGKILL');
+      await waitFor('another master', async () => (await lab.status()).pid !== before.pid);
+      await waitFor('the end of the old worker', () => haproxyProcesses(lab.place.folder).length === 3);
+      t.deepEqual(await lab.ask('web'), { status: 200, body: 'b', certificate: 'own' });
+    }
+    await lab.apply([routeTo('web', [a])]);
+    t.is((await lab.ask('web')).body, 'a');
+  },
+);
+
+test.serial(
+  'killed processes: the daemon starts them again, and its changes reach the new worker',
+  async (t) => {
+    await using lab = await ProcessLab.open();
+    const [a, b] = [await lab.task('a'), await lab.task('b')];
+    await lab.apply([routeTo('web', [a])]);
+    const before = await lab.status();
+    for (const { pid } of haproxyProcesses(lab.place.folder).filter(({ pid }) => pid !== before.worker))
+      process.kill(pid, 'SIGKILL');
+    await waitFor('another master', async () => (await lab.status()).pid !== before.pid);
+    await answers(lab, 'a');
+    process.kill((await lab.status()).worker, 'SIGKILL');
+    await lab.apply([routeTo('web', [b])]);
+    await answers(lab, 'b');
+    await waitFor('the end of all conditions', () => lab.problems().length === 0);
+    t.is((await lab.ask('web')).body, 'b');
+  },
+);
+
+test.serial(
+  'the program: is reported while it is missing or too old, and replaces a running one',
+  async (t) => {
+    await using lab = await ProcessLab.open();
+    const [a, b] = [await lab.task('a'), await lab.task('b')];
+    const real = lab.program;
+    lab.program = undefined;
+    await lab.apply([routeTo('web', [a])]);
+    t.regex(
+      lab.problems().join(),
+      /^IngressDown: the program haproxy is missing: install the package haproxy/,
+    );
+    const old = script(t, 'echo HAProxy version 2.4.24-0ubuntu0.22.04.1');
+    lab.program = old;
+    await lab.apply([routeTo('web', [a])]);
+    t.regex(lab.problems().join(), /is too old: it has version 2\.4: /);
+    lab.program = real;
+    await answers(lab, 'a');
+
+    lab.program = old;
+    await lab.apply([routeTo('web', [b])]);
+    t.is((await lab.ask('web')).body, 'b', 'the running one still follows the tasks');
+    const { worker } = await lab.status();
+    lab.program = script(t, `exec ${real} "$@"`);
+    await lab.apply([routeTo('web', [b])]);
+    t.not((await lab.status()).worker, worker);
+    t.deepEqual(lab.problems(), []);
+  },
+);
+
+test.serial('a taken port: is reported with its program, while the old port follows the tasks', async (t) => {
+  await using lab = await ProcessLab.open();
+  const [a, b] = [await lab.task('a'), await lab.task('b')];
+  await lab.apply([routeTo('web', [a])]);
+  const settings = { ...lab.settings, httpPort: await freePort() };
+  const other = createServer().listen(settings.httpPort, '127.0.0.1').unref();
+  await once(other, 'listening');
+  await lab.apply([routeTo('web', [a])], { settings });
+  await lab.stopDaemon();
+  await lab.apply([routeTo('web', [b])], { settings });
+  t.regex(
+    lab.problems().join(),
+    new RegExp(`^IngressDown: port ${settings.httpPort} is taken by .+ \\(pid ${process.pid}\\): `),
+  );
+  t.deepEqual([(await lab.ask('web')).body, (await lab.status()).reloads], ['b', 0]);
+  other.close();
+  await waitFor('the end of the condition', () => lab.problems().length === 0);
+  t.is((await lab.status()).reloads, 1);
+});
+
+test.serial('a rejected route: keeps its last form or answers 503, and stops no other', async (t) => {
+  await using lab = await ProcessLab.open();
+  const [a, b] = [await lab.task('a'), await lab.task('b')];
+  await lab.apply([routeTo('web', [a])]);
+  const admin = routeTo('admin', [a], { host: 'good.test', path: '/admin', ...REJECTED });
+  await lab.apply([admin, routeTo('good', [a]), routeTo('web', [a], REJECTED)]);
+  await waitFor('the conditions', () => lab.problems().length === 2);
+  t.regex(
+    lab.problems().toSorted().join('\n'),
+    /^RouteRejected: route admin: .*nonsense.*\nRouteRejected: route web: /,
+  );
+  await lab.apply([admin, routeTo('good', [a]), routeTo('web', [b], REJECTED)]);
+  t.deepEqual([(await lab.ask('good')).body, (await lab.ask('web')).body], ['a', 'b']);
+  t.is((await lab.ask('good', { path: '/admin' })).status, 503);
+
+  await lab.apply([routeTo('admin', [b], { host: 'good.test', path: '/admin' }), routeTo('good', [a])]);
+  await waitFor('the end of the conditions', () => lab.problems().length === 0);
+  t.is((await lab.ask('good', { path: '/admin' })).body, 'b');
+});
+
+test.serial(
+  'a certificate with another key: leaves the old one and all others in use, also in a reload',
+  async (t) => {
+    await using lab = await ProcessLab.open();
+    const task = await lab.task('a');
+    const routes = ['bad', 'good', 'web'].map((name) => routeTo(name, [task]));
+    const [old, good] = [await selfSigned('old'), await selfSigned('good')];
+    const bad = `${old.split('\n\n')[0]}\n${good.split('\n\n')[1]}`;
+    const served = (): Promise<string[]> =>
+      Promise.all(['bad', 'good', 'web'].map(async (name) => (await lab.ask(name)).certificate));
+    await lab.apply(routes, { certificates: new Map([['web.test', old]]) });
+    const certificates = new Map([
+      ['bad.test', bad],
+      ['web.test', bad],
+      ['good.test', good],
+    ]);
+    await lab.apply(routes, { certificates });
+    await waitFor('the good certificate', async () => (await served()).join() === 'default,good,old');
+    await waitFor('the conditions', () => lab.problems().length === 2);
+    t.regex(
+      lab.problems().join('\n'),
+      /^RouteRejected: certificate of bad\.test: .*\nRouteRejected: certificate of web\.test: /,
+    );
+
+    lab.release++;
+    await lab.apply(routes, { certificates });
+    t.deepEqual(
+      [await served(), lab.problems().length, (await lab.status()).reloads],
+      [['default', 'good', 'old'], 2, 1],
+    );
+    await lab.apply(routes, { certificates: new Map([['bad.test', good]]) });
+    await waitFor('the end of the conditions', () => lab.problems().length === 0);
+    await waitFor(
+      'the corrected certificate',
+      async () => (await served()).join() === 'good,default,default',
+    );
+  },
+);
