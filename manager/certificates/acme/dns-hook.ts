@@ -25,6 +25,8 @@ export async function runHook(
     throw new AcmeError('unready', "the swarm's label shoal.acme.dns-hook names no service");
   const args = [action, name, value];
   const id = deriveId<'service'>([hook.id, hook.specVersion, ...args].join(' '));
+  // The job of an earlier attempt is being removed, and its task must not count for this one.
+  await poll(job, TASK_WAIT, () => (store.view().services.get(id)?.pendingDelete ? undefined : true));
   if (store.view().services.get(id) === undefined) {
     const { spec } = oneOffOf(store.view(), hook, { args }, id.slice(0, SUFFIX_CHARS));
     await store.update({
@@ -39,7 +41,7 @@ export async function runHook(
     end === undefined
       ? `it has not ended within ${TASK_WAIT.withinMs / 60_000} minutes`
       : (end.error ?? end.message);
-  const retry = `shoal run ${hook.spec.name} ${action} ${name} test`;
+  const retry = `shoal run ${hook.spec.name} -- ${action} ${name} test`;
   throw new AcmeError('unready', `the DNS hook has failed: ${reason}. To see its output, run "${retry}"`);
 }
 

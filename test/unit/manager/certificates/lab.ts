@@ -158,9 +158,9 @@ export function secret(name: string, text: string, id = name): Change {
   };
 }
 
-export function config(name: string, text: string): Change {
+export function config(name: string, text: string, id = name): Change {
   return {
     kind: 'putConfig',
-    config: { id: name as SecretOrConfigId, spec: { name, data: Buffer.from(text) } },
+    config: { id: id as SecretOrConfigId, spec: { name, data: Buffer.from(text) } },
   };
 }
