@@ -43,7 +43,9 @@ async function backupToFile(file: string, opts: BackupOpts, command: Command): P
     );
   }
   if (header.Secrets === 'left out')
-    console.log('The data of secrets is left out: use --passphrase-file to include it.');
+    console.log(
+      'The data of secrets is left out, and so are the certificates of routes: use --passphrase-file to include them.',
+    );
 }
 
 export interface RestoreOpts extends RepositoryOpts {

@@ -7,6 +7,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { nodeReady, placeTask, taskStatusIs } from '#test/support/store-changes.ts';
+import { sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { type Answer, problem, TestAuthority } from './authority.ts';
 import { type CertificateLab, config, removed, routed, secret, swarm } from './lab.ts';
@@ -15,6 +16,8 @@ const HOUR_MS = 3_600_000;
 const HOST = 'shop.test';
 const SHOP = routed('shop', { host: HOST });
 const NEW_ORDER = '/order-plz';
+/** The leader is killed after these requests and writes. In the short form they are those that must not be repeated. */
+const KILLED_AFTER = sized({ short: /^\/(order-plz|chalZ|finalize-order)/, full: /^/ });
 
 let authority: TestAuthority;
 test.before(async () => {
@@ -81,26 +84,28 @@ test.serial(
       await using lab = await authority.openLab({}, routed('shop', { host }));
       let steps = 0;
       wasKilled = false;
-      const step = (): void => {
-        if (steps++ !== hosts) return;
+      let successor = Promise.resolve();
+      const step = (name: string): void => {
+        if (!KILLED_AFTER.test(name) || steps++ !== hosts) return;
         wasKilled = true;
-        void lab.lead();
+        successor = lab.lead();
       };
-      authority.intercept = async ({ method }, forward) => {
+      authority.intercept = async ({ method, path }, forward) => {
         const reply = await forward();
-        if (method === 'POST') step();
+        if (method === 'POST') step(path);
         return reply;
       };
       await lab.lead(async (update) => {
         if (wasKilled) throw new Error('killed');
         const version = await lab.store.update(update);
-        step();
+        step('write');
         return version;
       });
       await lab.valid(host);
+      await successor;
       t.is(authority.payloads(NEW_ORDER).length, 1, host);
     }
-    t.true(hosts > 12, `${hosts} steps`);
+    t.true(hosts > sized({ short: 3, full: 12 }), `${hosts} steps`);
     const issued = (): number => authority.pebble.counts().certificates - before.certificates;
     await waitFor('the log of pebble', () => issued() >= hosts);
     t.is(issued(), hosts);

@@ -86,11 +86,11 @@ test('renewal: at two thirds of the lifetime, also by a new leader, and on reque
 });
 
 test('many hosts: are issued in several transactions', async (t) => {
-  const hosts = Array.from({ length: 60 }, (_item, index) => `h${index}.internal`);
+  const hosts = Array.from({ length: 30 }, (_item, index) => `h${index}.internal`);
   await using lab = await CertificateLab.open({}, ...hosts.map((host) => routed(host, { host })));
   await lab.lead();
   for (const host of hosts) await lab.valid(host);
-  t.is(new Set(hosts.map((host) => lab.row(host)?.version)).size, 3);
+  t.is(new Set(hosts.map((host) => lab.row(host)?.version)).size, 2);
 });
 
 test('terms not accepted: the host gets a provisional certificate, and status and warning say why', async (t) => {

@@ -43,6 +43,21 @@ test('raft dump: omits keys and join secrets of the cluster', async (t) => {
   }
 });
 
+test('raft dump: omits the keys of certificates, orders and issuers', (t) => {
+  const key = 'PRIVATE KEY';
+  const times = { notBeforeMs: 1, notAfterMs: 2, obtainedAtMs: 1 };
+  const issued = { source: 'acme', origin: '', chain: 'chain', key, issuerName: '', ...times } as const;
+  const certificate = { id: 'a.test', issued, order: { accountUrl: '', key } };
+  const lines = [
+    entryOf({ kind: 'putCertificate', certificate }),
+    entryOf({ kind: 'putIssuer', issuer: { id: 'acme', key } }),
+  ];
+  for (const text of lines.flatMap((line) => [formatLine(line), formatLineAsJson(line)])) {
+    t.false(text.includes(key));
+    t.true(text.includes('acme'));
+  }
+});
+
 test('raft dump: the first entry of a term is empty, and unreadable entries are marked', (t) => {
   t.regex(
     formatLine({ kind: 'entry', index: 1, term: 3, data: new Uint8Array() }),
