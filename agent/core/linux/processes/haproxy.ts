@@ -7,7 +7,7 @@ import { allPids, type ProcessRef, processRef } from './process.ts';
 
 /**
  * HAProxy's user and group. Debian and systemd give this id to no account, so no other program can read the keys, as
- * those that run as `nobody` could.
+ * those that run under a shared account could.
  */
 export const HAPROXY_ID = 65_530;
 
