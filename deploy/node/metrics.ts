@@ -69,7 +69,10 @@ export function observeCleanup(metrics: Metrics, cleanup: Pick<DiskCleanup, 'rem
 }
 
 function counterOver(counter: prom.Counter<string>): Counter {
-  return { inc: (by = 1, labels = {}) => counter.inc(labels, by) };
+  return {
+    inc: (by = 1, labels = {}) => counter.inc(labels, by),
+    remove: (labels) => counter.remove(labels),
+  };
 }
 
 function gaugeOver(gauge: prom.Gauge<string>): Gauge {
@@ -77,5 +80,8 @@ function gaugeOver(gauge: prom.Gauge<string>): Gauge {
 }
 
 function histogramOver(histogram: prom.Histogram<string>): Histogram {
-  return { observe: (value, labels = {}) => histogram.observe(labels, value) };
+  return {
+    observe: (value, labels = {}) => histogram.observe(labels, value),
+    remove: (labels) => histogram.remove(labels),
+  };
 }

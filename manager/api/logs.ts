@@ -1,9 +1,14 @@
 import { invalid } from '#proto/base/errors.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, type Reply, streamReply } from '#proto/http/types.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
+import { HOSTS } from '#proto/types/settings/http-types.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { findService, findTask } from '../control/lookup.ts';
+import { ACCESS_LOG_TAIL_MAX, type AccessLogQuery } from '../logs/access-logs.ts';
 import { encodeLogs } from '../logs/frames.ts';
-import type { LogOpts, LogSelector } from '../logs/records.ts';
+import type { LogOpts, LogRange, LogSelector } from '../logs/records.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Handlers } from './handlers.ts';
 import type { ManagerApiModules } from './manager.ts';
@@ -12,6 +17,12 @@ export function logRoutes({ reads }: Handlers): Route[] {
   return [
     route('GET /services/{id}/logs', 'logs', reads(ofService)),
     route('GET /tasks/{id}/logs', 'logs', reads(ofTask)),
+    route(
+      'GET /shoal/access-log',
+      'logs',
+      reads(ofRoutes),
+      'The requests that all ingress nodes have served, as lines of JSON. `name` selects a service or a host; `follow`, `since`, `until` and `tail` are those of logs.',
+    ),
   ];
 }
 
@@ -27,6 +38,28 @@ function ofTask(view: StoreView, request: ApiRequest, manager: ManagerApiModules
   const { id, serviceId, specVersion } = findTask(view, request.ref);
   const tty = view.revision(serviceId, specVersion)?.task.container.tty ?? false;
   return answer({ taskId: id }, opts, request, manager, tty);
+}
+
+function ofRoutes(view: StoreView, { query, signal }: ApiRequest, { logs }: ManagerApiModules): Reply {
+  const range = rangeOf(query);
+  if ((range.tail ?? 0) > ACCESS_LOG_TAIL_MAX)
+    throw invalid(`invalid tail ${range.tail}: expected at most ${ACCESS_LOG_TAIL_MAX}, or "all"`);
+  if (!swarmSettingsOf(view.cluster?.spec).accessLog)
+    throw invalid(
+      `the nodes keep no access log: remove the label ${SWARM_SETTINGS.accessLog.label} of the swarm`,
+    );
+  const selector = requestsOf(view, query.get('name') ?? '');
+  return streamReply('application/x-ndjson', logs.readAccessLogs({ ...selector, ...range }, signal));
+}
+
+/** A name with a dot need not belong to a route, because requests for other hosts are logged, too. */
+function requestsOf(view: StoreView, name: string): Pick<AccessLogQuery, 'serviceId' | 'host'> {
+  if (name === '') return {};
+  const routes = [...view.services.withRoutes.all()].flatMap(({ spec }) => routesOf(spec));
+  const [host] = view.services.byName(name) ? [] : (HOSTS.parse(name) ?? []);
+  const isHost =
+    host !== undefined && (host.includes('.') || routes.some(({ hosts }) => hosts.includes(host)));
+  return isHost ? { host } : { serviceId: findService(view, name).id };
 }
 
 const RAW_STREAM = 'application/vnd.docker.raw-stream';
@@ -54,12 +87,14 @@ function optsOf({ query }: ApiRequest): LogOpts {
   const stdout = boolQuery(query, 'stdout');
   const stderr = boolQuery(query, 'stderr');
   if (!stdout && !stderr) throw invalid('Bad parameters: you must choose at least one stream');
+  return { stdout, stderr, ...rangeOf(query) };
+}
+
+function rangeOf(query: URLSearchParams): LogRange {
   const sinceNs = momentNs(query.get('since'));
   const untilNs = momentNs(query.get('until'));
   const tail = tailOf(query.get('tail') ?? '');
   return {
-    stdout,
-    stderr,
     follow: boolQuery(query, 'follow'),
     ...(sinceNs !== undefined && { sinceNs }),
     ...(untilNs !== undefined && { untilNs }),

@@ -5,6 +5,7 @@ import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { EventBatch, Store } from '../store/view.ts';
+import { type AccessLogQuery, readAccessLogs } from './access-logs.ts';
 import { wholeLines, withClosedLines } from './lines.ts';
 import { StreamMerger } from './merge.ts';
 import type { LogOpts, LogRecord, LogSelector } from './records.ts';
@@ -54,6 +55,11 @@ export class LogBroker {
       unfollow?.();
       over.abort(new Error('the client has disconnected'));
     }
+  }
+
+  /** See `readAccessLogs`. */
+  readAccessLogs(query: AccessLogQuery, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    return readAccessLogs(query, this.#modules, signal);
   }
 
   #follow(reading: Reading, selector: LogSelector): (() => void) | undefined {

@@ -1,15 +1,19 @@
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 
-/** Selects the output to read. */
-export interface LogOpts {
-  readonly stdout: boolean;
-  readonly stderr: boolean;
+/** Selects a part of a log. */
+export interface LogRange {
   readonly follow: boolean;
   /** Nanoseconds since 1970. */
   readonly sinceNs?: bigint;
   readonly untilNs?: bigint;
-  /** Number of last lines per task. */
+  /** Number of last lines. */
   readonly tail?: number;
+}
+
+/** Selects the output to read of each task. */
+export interface LogOpts extends LogRange {
+  readonly stdout: boolean;
+  readonly stderr: boolean;
   /** Output is passed on as it was written: lines may come in pieces, and reasons for missing output come only at the end. */
   readonly asWritten?: boolean;
 }

@@ -1,15 +1,15 @@
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
-import type { LogRecords } from '#proto/gen/shoal.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
-import type { Node, Task } from '#proto/types/objects.ts';
+import type { Task } from '#proto/types/objects.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import type { Store } from '../store/view.ts';
-import { type LogOpts, type LogRecord, parseTimestampNs } from './records.ts';
+import { logAddrOf, nodeRecords, Position, RECONNECT } from './node-stream.ts';
+import type { LogOpts, LogRecord } from './records.ts';
 
 export interface TaskSourceModules {
   readonly store: Pick<Store, 'view' | 'subscribe'>;
@@ -20,13 +20,10 @@ export interface TaskSourceModules {
   readonly onGap: (task: Task, reason: string) => void;
 }
 
-const RETRY = { firstMs: 200, maxMs: 5_000 };
 /** Interval at which a followed task is queried while its container has not started. */
 const NOT_STARTED_MS = 200;
 /** Failed connections in a row after which reading a task ends. */
 const TRIES_MAX = 6;
-/** Time limit for the next record when not following. */
-const SILENCE_MS_MAX = 10_000;
 
 /**
  * Yields the output of a task; with `follow` also new output until the task has ended. Reconnects after a broken
@@ -49,8 +46,7 @@ export async function* taskRecords(
       continue;
     }
     try {
-      for await (const record of nodeRecords(place, position.resume(opts), modules, signal)) {
-        if (!position.advance(record)) continue;
+      for await (const record of newRecords(place, opts, position, modules, signal)) {
         tries = 0;
         yield record;
       }
@@ -82,7 +78,7 @@ function placeOf(id: TaskId, { store, onGap }: TaskSourceModules): Place | 'wait
   if (task === undefined) return 'gone';
   if (task.nodeId === undefined || task.status.state < TaskState.Starting) return 'waiting';
   const node = view.nodes.get(task.nodeId);
-  const addr = node && addrOf(node);
+  const addr = node && logAddrOf(node);
   if (addr !== undefined) return { task, nodeId: task.nodeId, addr };
   // Output of a task that ended on a removed node is not reported as missing.
   if (node !== undefined || !isTerminal(task.status.state))
@@ -90,75 +86,22 @@ function placeOf(id: TaskId, { store, onGap }: TaskSourceModules): Place | 'wait
   return 'gone';
 }
 
-function addrOf({ status, description }: Node): string | undefined {
-  return status.state === 'down' ? undefined : description?.peerAddr;
-}
-
-async function* nodeRecords(
+async function* newRecords(
   { task, nodeId, addr }: Place,
-  opts: LogOpts,
+  { stdout, stderr, ...range }: LogOpts,
+  position: Position,
   { dialer, clock }: TaskSourceModules,
   signal: AbortSignal,
 ): AsyncGenerator<LogRecord> {
-  const silent = new AbortController();
-  const stop = AbortSignal.any([signal, silent.signal]);
-  const batches = dialer.client('NodeLogs', addr, 'node').read(requestFor(task, opts), { signal: stop });
-  const iterator = batches[Symbol.asyncIterator]();
-  try {
-    for (;;) {
-      const cancel = opts.follow ? undefined : clock.timer(SILENCE_MS_MAX, () => silent.abort(silence()));
-      const next = await iterator.next().finally(() => cancel?.());
-      if (next.done) return;
-      yield* recordsOf(next.value, task, nodeId);
-    }
-  } finally {
-    void iterator.return?.().catch(() => undefined);
-  }
-}
-
-function silence(): ShoalError {
-  return new ShoalError('DEADLINE_EXCEEDED', `no data from the node for ${SILENCE_MS_MAX} ms`);
-}
-
-function requestFor(task: Task, { stdout, stderr, follow, sinceNs, untilNs, tail }: LogOpts) {
-  return {
-    taskId: task.id,
-    stdout,
-    stderr,
-    follow,
-    sinceNs: sinceNs === undefined ? '' : String(sinceNs),
-    untilNs: untilNs === undefined ? '' : String(untilNs),
-    tail: tail ?? -1,
-  };
-}
-
-function* recordsOf({ records }: LogRecords, { id, serviceId }: Task, nodeId: NodeId): Generator<LogRecord> {
-  for (const { stderr, at, data } of records)
-    yield { taskId: id, serviceId, nodeId, stderr, at, atNs: parseTimestampNs(at), data };
-}
-
-/** How far a task's output was read: a timestamp and a count, because lines that are written at once share a timestamp. */
-class Position {
-  #lastNs: bigint | undefined;
-  /** `#read`: records read with timestamp `#lastNs`. `#repeated`: how many of these the node has yet to send again. */
-  #read = 0;
-  #repeated = 0;
-
-  /** Returns the options of the next request. */
-  resume(opts: LogOpts): LogOpts {
-    if (this.#lastNs === undefined) return opts;
-    this.#repeated = this.#read;
-    const { tail: _, ...rest } = opts;
-    return { ...rest, sinceNs: this.#lastNs };
-  }
-
-  /** Returns false for a record that was read before. */
-  advance({ atNs }: LogRecord): boolean {
-    if (atNs !== this.#lastNs) [this.#lastNs, this.#read, this.#repeated] = [atNs, 0, 0];
-    if (this.#repeated-- > 0) return false;
-    this.#read++;
-    return true;
-  }
+  const client = dialer.client('NodeLogs', addr, 'node');
+  const records = nodeRecords(
+    (wire, stop) => client.read({ taskId: task.id, stdout, stderr, ...wire }, { signal: stop }),
+    position.resume(range),
+    clock,
+    signal,
+  );
+  for await (const record of records)
+    if (position.advance(record)) yield { ...record, taskId: task.id, serviceId: task.serviceId, nodeId };
 }
 
 /** Waits before reconnecting. Returns false if reading should end instead. */
@@ -179,7 +122,7 @@ async function isWorthAnotherTry(
     modules.onGap(task, gapReason(task, error));
     return false;
   }
-  await modules.clock.sleep(backoffMs(RETRY, tries - 1, modules.random), signal).catch(() => undefined);
+  await modules.clock.sleep(backoffMs(RECONNECT, tries - 1, modules.random), signal).catch(() => undefined);
   return !signal.aborted;
 }
 

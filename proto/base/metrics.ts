@@ -3,6 +3,8 @@ export type Labels = Readonly<Record<string, string>>;
 
 export interface Counter {
   inc(by?: number, labels?: Labels): void;
+  /** Forgets the sample of an object that was removed. Absent in the Raft thread. */
+  remove?(labels: Labels): void;
 }
 
 export interface Gauge {
@@ -13,6 +15,8 @@ export interface Gauge {
 
 export interface Histogram {
   observe(value: number, labels?: Labels): void;
+  /** As for a counter. */
+  remove?(labels: Labels): void;
 }
 
 /**

@@ -65,3 +65,9 @@ export function maskSecrets(text: string, secrets: readonly string[]): string {
     .sort((a, b) => b.length - a.length)
     .reduce((masked, part) => masked.replaceAll(part, MASK), text);
 }
+
+/** Returns JSON in printable ASCII, so that no text in the value can control the terminal that shows it. */
+export function asciiJson(value: object): string {
+  const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return JSON.stringify(value).replace(/[^ -~]/g, escaped);
+}

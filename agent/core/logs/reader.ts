@@ -10,18 +10,22 @@ const TAIL_BYTES = 1024 * 1024;
 /** Times of files are coarser than those of records. */
 const FILE_TIME_SLACK_MS = 2_000;
 
+interface ReadOpts extends LogOpts {
+  /** Records for which this returns false are left out, and do not count for `tail`. */
+  readonly accepts?: (record: LogRecord) => boolean;
+}
+
 /**
  * Yields the kept output of a container, oldest record first, from all rotated files. With `follow`, continues with
  * new output until `ended` aborts (the container wrote its last output) or the caller's `signal` aborts.
  */
 export async function* readLog(
   path: string,
-  opts: LogOpts,
+  opts: ReadOpts,
   ended: AbortSignal,
   signal: AbortSignal,
 ): AsyncGenerator<LogRecord> {
   const start = await startOf(await logFiles(path), opts);
-  const wanted = recordFilter(opts);
   const skip = { ...start.skip };
   const skipping = ({ stream, full }: ParsedRecord): boolean => {
     if (skip[stream] === 0) return false;
@@ -37,7 +41,7 @@ export async function* readLog(
         : fileRecords(file, offset, signal);
     for await (const record of records) {
       if (isAfterUntil(record, opts)) return;
-      if (!skipping(record) && wanted(record)) yield record;
+      if (isSelected(record, opts) && !skipping(record) && !isBeforeSince(record, opts)) yield record;
     }
   }
 }
@@ -66,14 +70,12 @@ async function logFiles(path: string): Promise<string[]> {
   return [...rotated.map((entry) => join(dirname(path), entry)), path];
 }
 
-function isOfStream({ stream }: LogRecord, opts: LogOpts): boolean {
-  return stream === 'stdout' ? opts.stdout : opts.stderr;
+function isSelected(record: LogRecord, opts: ReadOpts): boolean {
+  return (record.stream === 'stdout' ? opts.stdout : opts.stderr) && (opts.accepts?.(record) ?? true);
 }
 
-function recordFilter(opts: LogOpts): (record: LogRecord) => boolean {
-  const { sinceNs } = opts;
-  return (record) =>
-    isOfStream(record, opts) && (sinceNs === undefined || nanosecondsOf(record.at) >= sinceNs);
+function isBeforeSince({ at }: LogRecord, { sinceNs }: LogOpts): boolean {
+  return sinceNs !== undefined && nanosecondsOf(at) < sinceNs;
 }
 
 function isAfterUntil({ at }: LogRecord, { untilNs }: LogOpts): boolean {
@@ -91,7 +93,7 @@ interface Start {
   readonly skip: Readonly<LineCounts>;
 }
 
-async function startOf(files: readonly string[], opts: LogOpts): Promise<Start> {
+async function startOf(files: readonly string[], opts: ReadOpts): Promise<Start> {
   const { tail } = opts;
   if (tail === undefined) return { files, offset: 0, skip: { stdout: 0, stderr: 0 } };
   const newest = files.slice(-1);
@@ -108,7 +110,7 @@ async function linesBefore(
   tail: number,
   files: readonly string[],
   offset: number,
-  opts: LogOpts,
+  opts: ReadOpts,
 ): Promise<{ readonly skip: LineCounts; readonly first: Stream | undefined }> {
   const skip = { stdout: 0, stderr: 0 };
   const last: Stream[] = [];
@@ -122,7 +124,7 @@ async function linesBefore(
   const unfinished = new Set<Stream>();
   for (const file of files)
     for await (const record of fileRecords(file, offset, undefined)) {
-      if (!isOfStream(record, opts)) continue;
+      if (!isSelected(record, opts)) continue;
       first ??= record.stream;
       unfinished.delete(record.stream);
       if (record.full) add(record.stream);

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { ShoalError } from '#proto/base/errors.ts';
-import type { LogRecord as WireRecord } from '#proto/gen/shoal.ts';
+import type { LogRequest, LogRecord as WireRecord } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 import type { Containers, LogOpts, LogRecord } from '../../core/engine.ts';
@@ -16,21 +16,29 @@ export function taskLogs(containers: Pick<Containers, 'withLabel' | 'logs'>): Im
       if (container === undefined) {
         throw new ShoalError('NOT_FOUND', `no container of task ${request.taskId} is on this node`);
       }
-      const opts: LogOpts = {
-        stdout: request.stdout,
-        stderr: request.stderr,
-        follow: request.follow,
-        ...(request.sinceNs === '' ? {} : { sinceNs: BigInt(request.sinceNs) }),
-        ...(request.untilNs === '' ? {} : { untilNs: BigInt(request.untilNs) }),
-        ...(request.tail < 0 ? {} : { tail: request.tail }),
-      };
-      yield* grouped(containers.logs(container.id, opts, call.signal), opts.follow);
+      const opts = { stdout: request.stdout, stderr: request.stderr, ...rangeOf(request) };
+      yield* inMessages(containers.logs(container.id, opts, call.signal), opts.follow);
     },
   };
 }
 
+/** Returns the part of a log that a manager asks for. */
+export function rangeOf({
+  follow,
+  sinceNs,
+  untilNs,
+  tail,
+}: Pick<LogRequest, 'follow' | 'sinceNs' | 'untilNs' | 'tail'>): Omit<LogOpts, 'stdout' | 'stderr'> {
+  return {
+    follow,
+    ...(sinceNs === '' ? {} : { sinceNs: BigInt(sinceNs) }),
+    ...(untilNs === '' ? {} : { untilNs: BigInt(untilNs) }),
+    ...(tail < 0 ? {} : { tail }),
+  };
+}
+
 /** Groups records into messages. With `follow`, a message takes only the records that are there already, and waits for no more. */
-async function* grouped(
+export async function* inMessages(
   records: AsyncIterable<LogRecord>,
   follow: boolean,
 ): AsyncGenerator<{ records: EncodableMessage<WireRecord>[] }> {

@@ -3,6 +3,7 @@ import { contentService } from '#agent/core/image/cluster/content-service.ts';
 import type { Peer } from '#agent/core/image/cluster/fetch-coordinators.ts';
 import { FetchLeases } from '#agent/core/image/cluster/fetch-leases.ts';
 import { taskLogs } from '#agent/exec/container/task-logs.ts';
+import { accessLogService } from '#agent/ingress/requests/access-log-service.ts';
 import { encryptionModes, encryptionOf } from '#agent/net/encryption/modes.ts';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
@@ -83,7 +84,7 @@ export async function startSwarmServices(
     'node',
     contentService({ hostname: daemon.hostname }, { images: machine.images, leases }),
   );
-  peers.add('NodeLogs', 'manager', taskLogs(machine.engine.containers));
+  offerLogs(peers, daemon, modules);
   const dialer = stack.use(openDialer({}, modules));
   const onEvent = ({ type, action, id, attributes }: ClusterEvent): void =>
     machine.engine.modules.events.emit(type, action, id, attributes, 'swarm');
@@ -123,6 +124,16 @@ export async function startSwarmServices(
   stack.use(offerPeers(agent, leases, modules));
   const running = stack.move();
   return { agent, manager, [Symbol.asyncDispose]: () => running.disposeAsync() };
+}
+
+/** Lets managers read the output of this node's tasks, and its access log. */
+function offerLogs(
+  peers: AgentModules['peerServer'],
+  { hostname }: DaemonOpts,
+  { machine, folder }: SwarmServicesModules,
+): void {
+  peers.add('NodeLogs', 'manager', taskLogs(machine.engine.containers));
+  peers.add('AccessLogs', 'manager', accessLogService({ folder: folder.accessLog, hostname }));
 }
 
 /** Returns the function that describes this node for the managers. */

@@ -152,6 +152,11 @@ export class SwarmFolder {
     return join(this.path, 'raft');
   }
 
+  /** Folder of the log of the requests that this node has served. */
+  get accessLog(): string {
+    return join(this.path, 'access-log');
+  }
+
   async read(): Promise<SwarmSettings | undefined> {
     return await readMembershipFile(join(this.path, 'settings.json'), checkSettings);
   }

@@ -34,7 +34,7 @@ export function metricsPage(): string {
     '<!-- Generated from the declarations in the source by `npm run gen`. Do not edit. -->',
     '# Metrics\n',
     "`shoald --metrics-addr HOST:PORT` serves `/metrics` in Prometheus' format, without TLS or authentication. Every node has",
-    "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`; the other metrics are those of managers.\n",
+    "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`. [Ingress nodes](https.md) have `shoal_http_*`;\nthe other metrics are those of managers.\n",
     "## Shoal's own\n",
     ...tableOf('shoal_'),
     "## With Docker Swarm's names\n",

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
-import { isIngressNode } from '../../dispatcher/ingress/nodes.ts';
+import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import { AcmeError, LEADS_ELSEWHERE } from './errors.ts';
 import { type AcmeJob, poll } from './job.ts';
 import { query } from './name-servers.ts';
@@ -23,7 +23,7 @@ export async function waitForNodes(job: AcmeJob, host: string): Promise<void> {
   const haveApplied = (): boolean => {
     const view = store.view();
     const serving = [...view.nodes.all()].filter(
-      (node) => node.status.state !== 'down' && isIngressNode(view, node),
+      (node) => node.status.state !== 'down' && isIngressNode(node, view.cluster),
     );
     return serving.every(({ id }) => (appliedVersions.get(id) ?? 0) >= version);
   };

@@ -9,7 +9,10 @@ type Read = Parameters<LogBroker['read']>;
 
 async function setUp(): Promise<{ lab: ApiLab; asked: Read[]; id: string }> {
   const requests: Read[] = [];
-  const logs: Pick<LogBroker, 'read'> = {
+  const logs: Pick<LogBroker, 'read' | 'readAccessLogs'> = {
+    async *readAccessLogs(query) {
+      yield Buffer.from(JSON.stringify({ ...query, sinceNs: query.sinceNs?.toString() }));
+    },
     async *read(...args: Read): AsyncGenerator<LogPiece> {
       requests.push(args);
       const who = { taskId: 't' as TaskId, serviceId: 's' as never, nodeId: 'n' as never };
@@ -78,4 +81,15 @@ test('logs: unsupported options are refused', async (t) => {
   ];
   for (const [target, status, message] of refusals)
     t.deepEqual(await lab.get(target), { status, body: { message } }, target);
+});
+
+test('access log: a name selects a service or a host, and other input is refused', async (t) => {
+  const { lab, id } = await setUp();
+  await using _ = lab;
+  const ask = (query: string): ReturnType<typeof raw> => raw(lab, `/shoal/access-log?${query}`);
+  const expected = { serviceId: id, follow: true, sinceNs: '1500000000', tail: 3 };
+  t.deepEqual(JSON.parse((await ask('name=web&follow=1&since=1.5&tail=3')).text), expected);
+  t.deepEqual(JSON.parse((await ask('name=Shop.test')).text), { host: 'shop.test', follow: false });
+  t.is((await ask('name=wbe')).status, 404);
+  t.regex((await ask('tail=100001')).text, /expected at most 100000/);
 });

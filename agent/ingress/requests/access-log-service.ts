@@ -1,0 +1,71 @@
+import { asciiJson } from '#proto/base/text.ts';
+import type { AccessLogRequest } from '#proto/gen/shoal.ts';
+import type { Implementation } from '#proto/rpc/types.ts';
+import type { LogRecord } from '../../core/engine.ts';
+import { readLog } from '../../core/logs/reader.ts';
+import { inMessages, rangeOf } from '../../exec/container/task-logs.ts';
+import { accessLogIn } from './access-log.ts';
+import { clientText, parseLogLine, type RequestLine } from './log-line.ts';
+
+export interface AccessLogOpts {
+  readonly folder: string;
+  /** The name of this node. */
+  readonly hostname: string;
+}
+
+interface Entry {
+  readonly serviceName: string;
+  readonly request: RequestLine;
+}
+
+/** Provides this node's access log to managers, as lines of JSON (proto/logs.proto). */
+export function accessLogService({ folder, hostname }: AccessLogOpts): Implementation<'AccessLogs'> {
+  async function* records(request: AccessLogRequest, signal: AbortSignal): AsyncGenerator<LogRecord> {
+    const accepts = ({ data }: LogRecord): boolean => isWanted(entryIn(data), request);
+    const isFiltered = request.serviceId !== '' || request.host !== '';
+    const opts = { stdout: true, stderr: false, ...rangeOf(request), ...(isFiltered && { accepts }) };
+    for await (const record of readLog(await accessLogIn(folder), opts, signal, signal)) {
+      const entry = entryIn(record.data);
+      if (entry !== undefined) yield { ...record, data: Buffer.from(`${jsonOf(entry, hostname)}\n`) };
+    }
+  }
+  return { read: (request, { signal }) => inMessages(records(request, signal), request.follow) };
+}
+
+function entryIn(data: Uint8Array): Entry | undefined {
+  const text = Buffer.from(data.buffer, data.byteOffset, data.length).toString('latin1', 0, data.length - 1);
+  const tab = text.indexOf('\t');
+  const request = parseLogLine(text.slice(tab + 1));
+  return tab >= 0 && request?.kind === 'request' ? { serviceName: text.slice(0, tab), request } : undefined;
+}
+
+function isWanted(entry: Entry | undefined, { serviceId, host }: AccessLogRequest): boolean {
+  if (entry === undefined) return false;
+  if (serviceId !== '' && !entry.request.routeKey.startsWith(`${serviceId}/`)) return false;
+  const name = entry.request.host.toLowerCase().replace(/\.?(:\d*)?$/, '');
+  return host === '' || host === name || host === name.replace(/^[^.]+/, '*');
+}
+
+function jsonOf({ serviceName, request }: Entry, node: string): string {
+  const { routeKey, taskId, client, method, protocol, status, termination, retries } = request;
+  return asciiJson({
+    time: new Date(request.atMs).toISOString(),
+    node,
+    client,
+    method,
+    host: clientText(request.host),
+    path: clientText(request.path),
+    protocol,
+    status: status ?? 0,
+    latencyMs: request.latencyMs,
+    durationMs: request.durationMs,
+    bytesIn: request.bytesIn,
+    bytesOut: request.bytesOut,
+    service: serviceName,
+    route: routeKey.slice(routeKey.indexOf('/') + 1),
+    task: taskId,
+    retries,
+    termination,
+    userAgent: clientText(request.userAgent),
+  });
+}

@@ -1,0 +1,81 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { LogRecord, LogRecords, LogRequest } from '#proto/gen/shoal.ts';
+import type { Node } from '#proto/types/objects.ts';
+import { type LogRange, parseTimestampNs } from './records.ts';
+
+/* Reading one log from one node. */
+
+export const RECONNECT = { firstMs: 200, maxMs: 5_000 };
+/** Time limit for the next record when not following. */
+const SILENCE_MS_MAX = 10_000;
+
+export interface NodeRecord extends LogRecord {
+  readonly atNs: bigint;
+}
+
+type WireRange = Pick<LogRequest, 'follow' | 'sinceNs' | 'untilNs' | 'tail'>;
+
+/** Returns host:port of a node's log services; undefined if the node is down. */
+export function logAddrOf({ status, description }: Node): string | undefined {
+  return status.state === 'down' ? undefined : description?.peerAddr;
+}
+
+/** Yields the records of the call that `read` makes. Without `follow`, throws DEADLINE_EXCEEDED if the node is silent. */
+export async function* nodeRecords(
+  read: (range: WireRange, signal: AbortSignal) => AsyncIterable<LogRecords>,
+  range: LogRange,
+  clock: Pick<Clock, 'timer'>,
+  signal: AbortSignal,
+): AsyncGenerator<NodeRecord> {
+  const silent = new AbortController();
+  const iterator = read(toWire(range), AbortSignal.any([signal, silent.signal]))[Symbol.asyncIterator]();
+  try {
+    for (;;) {
+      const cancel = range.follow ? undefined : clock.timer(SILENCE_MS_MAX, () => silent.abort(silence()));
+      const next = await iterator.next().finally(() => cancel?.());
+      if (next.done) return;
+      for (const { stderr, at, data } of next.value.records)
+        yield { stderr, at, atNs: parseTimestampNs(at), data };
+    }
+  } finally {
+    void iterator.return?.().catch(() => undefined);
+  }
+}
+
+function silence(): ShoalError {
+  return new ShoalError('DEADLINE_EXCEEDED', `no data from the node for ${SILENCE_MS_MAX} ms`);
+}
+
+function toWire({ follow, sinceNs, untilNs, tail }: LogRange): WireRange {
+  return {
+    follow,
+    sinceNs: sinceNs === undefined ? '' : String(sinceNs),
+    untilNs: untilNs === undefined ? '' : String(untilNs),
+    tail: tail ?? -1,
+  };
+}
+
+/** How far a log was read: a timestamp and a count, because lines that are written at once share a timestamp. */
+export class Position {
+  #lastNs: bigint | undefined;
+  /** `#read`: records read with timestamp `#lastNs`. `#repeated`: how many of these the node has yet to send again. */
+  #read = 0;
+  #repeated = 0;
+
+  /** Returns the range of the next request. */
+  resume(range: LogRange): LogRange {
+    if (this.#lastNs === undefined) return range;
+    this.#repeated = this.#read;
+    const { tail: _, ...rest } = range;
+    return { ...rest, sinceNs: this.#lastNs };
+  }
+
+  /** Returns false for a record that was read before. */
+  advance({ atNs }: NodeRecord): boolean {
+    if (atNs !== this.#lastNs) [this.#lastNs, this.#read, this.#repeated] = [atNs, 0, 0];
+    if (this.#repeated-- > 0) return false;
+    this.#read++;
+    return true;
+  }
+}

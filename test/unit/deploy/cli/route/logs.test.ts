@@ -1,0 +1,12 @@
+import test from 'ava';
+import { unixSecondsOf } from '#deploy/cli/route/logs.ts';
+
+test('route logs: a time is a duration before now, a date with a time, or Unix seconds', (t) => {
+  t.is(unixSecondsOf('1m30s', 100_500), '10.500');
+  t.is(unixSecondsOf('1h', 100_500), '0.000');
+  t.is(unixSecondsOf('1970-01-02T01:00:00+01:00', 0), '86400.000');
+  t.is(unixSecondsOf('2026-01-31', 0), unixSecondsOf('2026-01-31T00:00:00', 0));
+  t.is(unixSecondsOf('1700000000.5', 0), '1700000000.5');
+  for (const text of ['', 'yesterday', '2026-13-45', 'May 5'])
+    t.throws(() => unixSecondsOf(text, 0), { message: /Expected a duration/ });
+});
