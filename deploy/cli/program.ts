@@ -11,6 +11,7 @@ import { networkCommand } from './network/network.ts';
 import { nodeCommand } from './node.ts';
 import { whatIfCommand } from './plan/plan.ts';
 import { raftCommand } from './raft.ts';
+import { routeCommand } from './route/route.ts';
 import { runCommand } from './run/run.ts';
 import { secretOrConfigCommand } from './secret-or-config.ts';
 import { serviceCommand } from './service.ts';
@@ -37,6 +38,7 @@ export function clientCommand(): Command {
     runCommand(),
     stackCommand(),
     whatIfCommand(),
+    routeCommand(),
     networkCommand(),
     certificateCommand(),
     volumeCommand(),

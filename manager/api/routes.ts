@@ -4,6 +4,7 @@ import { certificateRoutes } from './certificates/routes.ts';
 import { deploymentRoutes } from './deployments/routes.ts';
 import { explainRoutes } from './explain.ts';
 import { type Handlers, handlersOf } from './handlers.ts';
+import { httpRouteListRoutes } from './ingress/list.ts';
 import { loadRoutes } from './load.ts';
 import { logRoutes } from './logs.ts';
 import type { ClusterApiModules } from './manager.ts';
@@ -64,6 +65,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...networkKeyRoutes(handlers),
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),
+    ...httpRouteListRoutes(handlers, modules),
     ...revisionRoutes(handlers),
     ...stackHistoryRoutes(handlers, modules),
     ...deploymentRoutes(handlers, modules),

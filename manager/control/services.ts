@@ -17,6 +17,7 @@ import {
   secretsAndConfigsOf,
 } from '#proto/types/specs.ts';
 import { checkPublishedPorts } from '../allocator/ports.ts';
+import { certificateWarnings } from '../certificates/status.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
 import { type OneOffCommand, oneOffOf } from '../orchestrator/one-offs/spec.ts';
@@ -198,6 +199,7 @@ export class Services {
       ...serviceSpecWarnings(spec),
       ...volumeWarnings(store.view(), id, spec, clock.wallMs()),
       ...authWarnings(store.view(), spec),
+      ...certificateWarnings(store.view(), spec),
     ];
   }
 

@@ -1,10 +1,12 @@
-import { existsSync } from 'node:fs';
+import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { invalid } from '#proto/base/errors.ts';
+import { keysNamedByRoutes } from '../route/compose-labels.ts';
 import { readMessages } from './compose-messages.ts';
 import { type ComposeOutput, type ComposeProgram, findCompose } from './compose-program.ts';
-import type { ComposeModel } from './model.ts';
+import { type ComposeModel, entryOf } from './model.ts';
 import { parseModel, parseOutput } from './parse-output.ts';
 import { servicesOf } from './project.ts';
 
@@ -21,7 +23,12 @@ export interface LoadOpts {
   readonly env: NodeJS.ProcessEnv;
 }
 
-const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
+/** Compose reads the first file of each list that exists. */
+const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+const OVERRIDE_FILES = ['compose', 'docker-compose'].flatMap((name) => [
+  `${name}.override.yml`,
+  `${name}.override.yaml`,
+]);
 /** A source such as `oci://…`, which Compose fetches. */
 const REMOTE = /^([a-z]+:\/\/|git@)/;
 
@@ -59,8 +66,48 @@ export class ComposeFiles {
 
   /** Returns the model of all profiles with its variables in place; undefined if Compose cannot print that. */
   async uninterpolated(): Promise<unknown> {
-    const { succeeded, stdout } = await this.#config(['--no-interpolate'], this.#opts.cwd, ['*']);
+    const { succeeded, stdout } = await this.#config(['--no-interpolate'], this.#opts.cwd, {
+      profiles: ['*'],
+    });
     return succeeded ? parseOutput(stdout) : undefined;
+  }
+
+  /**
+   * Adds the secrets and configs that only labels of routes name. Compose leaves them out as unused, and Debian 13's lacks
+   * `--all-resources`, so it is asked again with a further service that uses them.
+   */
+  async withRouteFiles(model: ComposeModel): Promise<ComposeModel> {
+    const missing = (section: 'secrets' | 'configs'): string[] =>
+      [...new Set(keysNamedByRoutes(model, section))].filter(
+        (key) => /^[\w.-]+$/.test(key) && entryOf(model[section], key) === undefined,
+      );
+    const user = { image: 'none', secrets: missing('secrets'), configs: missing('configs') };
+    if (user.secrets.length + user.configs.length === 0) return model;
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-compose-'));
+    const extra = join(folder.path, 'compose.yaml');
+    writeFileSync(extra, JSON.stringify({ services: { 'shoal-route-files': user } }));
+    const { cwd } = this.#opts;
+    const files = [...(await this.#files()), extra];
+    // A label may also name an object of the cluster, which the files do not declare.
+    const output = await this.#config(['--no-consistency'], cwd, { files, projectDirectory: this.directory });
+    const { secrets, configs } = parseModel(printed(output));
+    return {
+      ...model,
+      secrets: { ...declared(secrets), ...model.secrets },
+      configs: { ...declared(configs), ...model.configs },
+    };
+  }
+
+  /** Returns the files that Compose reads, also if it finds them itself. */
+  async #files(): Promise<readonly string[]> {
+    const { files = [], cwd } = this.#opts;
+    if (files.length > 0) return files;
+    const listed = (await this.variables(['COMPOSE_FILE'])).get('COMPOSE_FILE');
+    if (listed) return listed.split(':').map((file) => resolve(cwd, file));
+    const folder = directoryOf({ ...this.#opts, cwd: this.directory, projectDirectory: undefined });
+    return [DEFAULT_FILES, OVERRIDE_FILES].flatMap(
+      (names) => names.map((name) => join(folder, name)).find((path) => existsSync(path)) ?? [],
+    );
   }
 
   /** Returns by service the targets of the binds whose source is a relative path in the files. */
@@ -110,8 +157,8 @@ export class ComposeFiles {
     return values;
   }
 
-  #config(flags: readonly string[], cwd: string, profiles = this.#opts.profiles): Promise<ComposeOutput> {
-    const { files, name, envFiles, projectDirectory, env } = this.#opts;
+  #config(flags: readonly string[], cwd: string, changed: Partial<LoadOpts> = {}): Promise<ComposeOutput> {
+    const { files, name, profiles, envFiles, projectDirectory, env } = { ...this.#opts, ...changed };
     const args = [
       ...options('file', files),
       // Unlike the name of a stack, that of a project has no capital letters.
@@ -122,6 +169,11 @@ export class ComposeFiles {
     ];
     return this.#program.run([...args, 'config', ...flags], { cwd, env, input: this.#input });
   }
+}
+
+/** Compose may print an empty entry for a secret or config that is used but not declared. */
+function declared(objects: ComposeModel['secrets'] = {}): NonNullable<ComposeModel['secrets']> {
+  return Object.fromEntries(Object.entries(objects).filter(([, { name }]) => name !== undefined));
 }
 
 function options(name: string, values: readonly string[] = []): string[] {

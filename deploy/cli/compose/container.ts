@@ -4,6 +4,7 @@ import { decodeText } from '#proto/base/text.ts';
 import { splitSecurityOption } from '#proto/types/container-rules.ts';
 import { expandTemplate } from '#proto/types/task-template.ts';
 import { filled, given, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { withoutRouteLabels } from '../route/compose-labels.ts';
 import type { ComposeHealthcheck, ComposeService } from './model.ts';
 import { type ServiceContext, withStackLabel } from './project.ts';
 import { readFile } from './secrets-and-configs.ts';
@@ -13,7 +14,7 @@ import { compareText, readBytes, readInteger, readNanoseconds, splitOnce } from 
 export function containerOf(context: ServiceContext): Json {
   const { service, project } = context;
   return {
-    Labels: withStackLabel(project, service.labels),
+    Labels: withStackLabel(project, withoutRouteLabels(service.labels)),
     Command: entrypointOf(context),
     Args: filled(service.command),
     Hostname: service.hostname,

@@ -1,4 +1,5 @@
 import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { hasRouteLabels } from '../route/compose-labels.ts';
 import { isAwaitedToComplete } from './dependencies.ts';
 import type { ComposeService } from './model.ts';
 import { type ServiceContext, servicesOf } from './project.ts';
@@ -119,7 +120,11 @@ function isMeantToEnd(context: ServiceContext): boolean {
 
 function maySetUp(service: ComposeService): boolean {
   const { restart, deploy, ports, expose, healthcheck } = service;
-  return commandOf(service) !== '' && !(restart ?? deploy ?? ports ?? expose ?? healthcheck);
+  return (
+    commandOf(service) !== '' &&
+    !(restart ?? deploy ?? ports ?? expose ?? healthcheck) &&
+    !hasRouteLabels(service)
+  );
 }
 
 function commandOf({ entrypoint, command }: ComposeService): string {

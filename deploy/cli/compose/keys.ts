@@ -45,11 +45,17 @@ const SERVICE_KEYS: readonly Row[] = [
     'environment',
     "Swarm's templates such as `{{.Task.Slot}}` are expanded; other text with `{{` stays as it is",
   ),
-  translated('labels', 'labels of the containers; those of the service are `deploy.labels`'),
+  translated(
+    'labels',
+    'labels of the containers; those of the service are `deploy.labels`; [`shoal.http.*`](https.md) counts in both',
+  ),
   translated('restart', '`unless-stopped` means `always`, which is also the default'),
   translated('scale', 'the number of replicas'),
   translated('container_name links', 'further names of the service in its networks'),
-  translated('expose', 'all ports are open to the services of the same network'),
+  translated(
+    'expose',
+    'all ports are open to the services of the same network; a single one is the default port of routes',
+  ),
   translated(
     'network_mode',
     '`host`, `none`, `bridge` or a network; `service:` and `container:` are refused',

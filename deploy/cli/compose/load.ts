@@ -34,7 +34,7 @@ export async function loadStack(opts: LoadOpts): Promise<LoadedStack> {
   for (const path of notText)
     refuseAt(findings, path, 'is not UTF-8 text: save the file that sets it as UTF-8');
   if (notText.length > 0) throw unreadable('a value has another encoding', findings.problems);
-  const project = await projectOf(files, model, opts.name ?? model.name);
+  const project = await projectOf(files, await files.withRouteFiles(model), opts.name ?? model.name);
   const translation = translate(project);
   return {
     ...translation,

@@ -2,6 +2,7 @@ import { relative } from 'node:path';
 import type { NamedJson } from '#manager/api/deployments/json.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Compose as Json } from '../import-swarm/compose-values.ts';
+import { keysNamedByRoutes } from '../route/compose-labels.ts';
 import { type ComposeData, type ComposeDataReference, entryOf } from './model.ts';
 import {
   objectNameOf,
@@ -25,11 +26,12 @@ const MODE_DEFAULT = 0o444;
 /** Secrets and configs cannot be empty, so an empty file is stored as a template that yields nothing. */
 const EMPTY_DATA = { Data: Buffer.from('{{""}}').toString('base64'), Templating: { Name: 'golang' } };
 
-/** Returns the secrets or configs that the stack owns and its services use. Those of builds stay on the client. */
+/** Returns the secrets or configs that the stack owns and its services or their routes use. Those of builds stay on the client. */
 export function dataObjectsOf(project: Project, section: DataSection, report: Report): NamedJson[] {
-  const used = servicesOf(project.model).flatMap(([, service]) => service[section] ?? []);
+  const ofTasks = servicesOf(project.model).flatMap(([, service]) => service[section] ?? []);
+  const used = [...ofTasks.map(({ source }) => source), ...keysNamedByRoutes(project.model, section)];
   return Object.entries(project.model[section] ?? {}).flatMap(([key, object]) => {
-    if (object.external || object.driver || !used.some(({ source }) => source === key)) return [];
+    if (object.external || object.driver || !used.includes(key)) return [];
     const data = dataOf(project, `${section}.${key}`, object, report);
     const bytesEnd = section === 'secrets' ? LIMITS.secretBytesEnd : LIMITS.configBytesEnd;
     const fits = data.length < bytesEnd;

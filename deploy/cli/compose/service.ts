@@ -3,6 +3,7 @@ import type { NamedJson } from '#manager/api/deployments/json.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { filled, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { IMAGE_LABEL } from '../import-swarm/stack-names.ts';
+import { routeLabelsOf } from '../route/compose-labels.ts';
 import { containerOf } from './container.ts';
 import { dependencyLabelOf } from './dependencies.ts';
 import { modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
@@ -35,7 +36,12 @@ export function serviceOf(context: ServiceContext): { spec: NamedJson; configs: 
   };
   const Image = imageOf(context);
   checkPullPolicy(context);
-  const labels = { ...service.deploy?.labels, ...dependencyLabelOf(context), [IMAGE_LABEL]: Image };
+  const labels = {
+    ...service.deploy?.labels,
+    ...routeLabelsOf(context),
+    ...dependencyLabelOf(context),
+    [IMAGE_LABEL]: Image,
+  };
   const spec = {
     Name: serviceNameOf(project, context.name),
     Labels: withStackLabel(project, labels),

@@ -18,7 +18,7 @@ import { buildFor, imageOf, runBuilds, withBuiltImages } from './build/run-build
 import { gitCommitOf } from './git-commit.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
-import { printStackPlan } from './plan-text.ts';
+import { addressLines, printStackPlan } from './plan-text.ts';
 import { credentialsFor } from './registry-credentials.ts';
 import { StackClient } from './stack-client.ts';
 import { agrees, counted } from './terminal.ts';
@@ -69,12 +69,19 @@ export function deploy(name: string | undefined, opts: DeployOpts, command: Comm
       const run = await openRun(name, opts, command);
       const outcome = await carryOut(run);
       if (opts.json) printJson(reportOf(run, outcome));
+      else printAddresses(run, outcome);
       return outcome.exitCode;
     } catch (error) {
       if (opts.json) printJson({ Problems: [{ Message: errorText(error) }] });
       throw error;
     }
   });
+}
+
+function printAddresses({ out, opts }: Run, { plan, status }: RunOutcome): void {
+  const isRunning = status === undefined ? plan?.Unchanged && !opts.dryRun : status.Result === 'succeeded';
+  const lines = plan && isRunning ? addressLines(plan) : [];
+  if (lines.length > 0) out.print(['Addresses:', ...lines]);
 }
 
 async function openRun(name: string | undefined, opts: DeployOpts, command: Command): Promise<Run> {

@@ -1,4 +1,5 @@
 import type { FieldChange, StackPlanView } from '#manager/api/deployments/json.ts';
+import type { RoutePlan } from '#manager/api/ingress/json.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import type { ServicePlan, TaskPlan } from '#manager/orchestrator/plan-difference.ts';
 import { INCOMPLETE, objectLine, taskLine, volumeLine } from '../plan/plan-text.ts';
@@ -19,18 +20,30 @@ export function printStackPlan(terminal: Terminal, title: string, plan: StackPla
   );
 }
 
-/** Returns a line for each object, service, field and volume that changes. */
+/** Returns a line for each object, service, field, route and volume that changes. */
 export function changeLines(plan: StackPlanView): string[] {
-  const { Objects, Services, Volumes = [], Complete, Jobs } = plan;
+  const { Objects, Services, Volumes = [], Routes = [], Complete, Jobs } = plan;
   const listed = new Set(Services.map(({ Name }) => Name));
   const lines = [
     ...Objects.map(objectLine),
     ...Services.flatMap((service) => serviceLines(service, plan)),
     ...Jobs.filter((name) => !listed.has(name)).map((name) => `job ${name}: run`),
+    ...Routes.filter(({ Action }) => Action !== 'none').map(routeLine),
     ...Volumes.map(volumeLine),
     ...(Complete ? [] : [INCOMPLETE]),
   ];
   return lines.length > 0 ? lines : ['no setting changes; the deployment waits until all services run'];
+}
+
+function routeLine({ Address, Service, Action, From }: RoutePlan): string {
+  return `route ${Address}: ${From === undefined ? `${Action} (${Service})` : `move from ${From} to ${Service}`}`;
+}
+
+/** Returns a line for each address that the stack has after the deployment. */
+export function addressLines({ Routes = [] }: StackPlanView): string[] {
+  const routes = Routes.filter(({ Action }) => Action !== 'remove');
+  const width = Math.max(...routes.map(({ Address }) => Address.length));
+  return routes.map(({ Address, Service }) => `  ${Address.padEnd(width)}   ${Service}`);
 }
 
 function serviceLines({ Name, Action, Tasks }: ServicePlan, { Fields, Jobs }: StackPlanView): string[] {

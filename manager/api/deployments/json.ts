@@ -1,6 +1,7 @@
 import type { DeploymentResult, DeploymentStage, ServiceStep } from '#proto/types/deployment.ts';
 import type { LabelMap, RegistryAuth } from '#proto/types/specs.ts';
 import type { Problem } from '../../control/deployments/problems.ts';
+import type { RoutePlan } from '../ingress/json.ts';
 import type { PlanView } from '../plan.ts';
 
 /* The requests and replies of the routes below /shoal/stacks. */
@@ -53,6 +54,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly Fields: Readonly<Record<string, readonly FieldChange[]>>;
   /** The full names of the jobs that would run. */
   readonly Jobs: readonly string[];
+  /** All hosts and paths of the stack's services, also unchanged ones. Absent if there is none. */
+  readonly Routes?: readonly RoutePlan[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
   readonly Dangers: readonly Problem[];
   /** Whether the stack already runs as requested. */

@@ -1,3 +1,4 @@
+import { certificateWarnings } from '../../certificates/status.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
 import { Findings, type Problem } from '../../control/deployments/problems.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
@@ -6,6 +7,7 @@ import { newObstacles } from '../../leader/volume-forecast.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
+import { routeDangers, routePlans } from '../ingress/plan.ts';
 import { serviceDifferences } from '../plan.ts';
 import { dangersOf } from './dangers.ts';
 import { fieldChanges, secretHider } from './fields.ts';
@@ -30,13 +32,15 @@ export async function planStack(
   const isIdle = [writes, removed, down, objects, unfinished, problems].every(({ length }) => length === 0);
   const Fields = fieldsOf(copy, prepared, outline);
   const effects = await taskEffects(copy, prepared, outline, signal);
+  const Routes = routePlans(before, prepared);
   return {
     ...effects,
     Objects: objects,
     Problems: [...problems, ...(isIdle ? [] : releaseProblems(before, outline, nowMs)), ...effects.Problems],
     Fields,
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
-    Dangers: dangersOf(before, stack, outline),
+    ...(Routes.length > 0 && { Routes }),
+    Dangers: [...dangersOf(before, stack, outline), ...routeDangers(before, prepared)],
     Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
     Unchanged: isIdle,
   };
@@ -104,6 +108,7 @@ function warningsOf(view: StoreView, { deployment, writes, down }: Outline, nowM
   const ofServices = writes.flatMap(({ id, spec }) => [
     ...serviceSpecWarnings(spec).map((warning) => `service ${spec.name}: ${warning}`),
     ...volumeWarnings(view, id, spec, nowMs),
+    ...certificateWarnings(view, spec),
   ]);
   const ofDown = down.map(
     (name) => `service ${name} is unchanged, but not all of its tasks run: the deployment waits for them`,

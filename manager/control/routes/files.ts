@@ -23,16 +23,13 @@ export class RouteFiles {
     this.#after = { secret: filesAfter(view, change, 'secret'), config: filesAfter(view, change, 'config') };
   }
 
-  /** Returns why a route cannot use its files. */
-  problemOf(spec: ServiceSpec, route: HttpRoute): string | undefined {
-    return (
-      this.#missing(spec, filesOfRoute(route)) ??
-      this.#certificateProblem(spec, route) ??
-      this.#usersProblem(spec, route)
-    );
+  /** Returns why a route refuses all requests for lack of its users. */
+  accessProblemOf(spec: ServiceSpec, route: HttpRoute): string | undefined {
+    const files = filesOfRoute(route).filter(({ name }) => name === route.basicAuthSecret);
+    return this.#missing(spec, files) ?? this.#usersProblem(spec, route);
   }
 
-  /** Like `problemOf`, but only for what changes: an expired certificate must not block other changes of its service. */
+  /** Returns why a route cannot use its new or changed files. An expired certificate must not block other changes. */
   newProblemOf(spec: ServiceSpec, route: HttpRoute): string | undefined {
     const before = routesOf(this.#view.services.byName(spec.name)?.spec).find(
       ({ name }) => name === route.name,

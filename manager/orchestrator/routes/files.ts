@@ -17,7 +17,8 @@ export interface RouteFile {
   readonly label: string;
 }
 
-const ROUTE_FILES = [
+/** The settings of a route that name a secret or config. */
+export const ROUTE_FILES = [
   ['secret', 'certificateSecret'],
   ['secret', 'keySecret'],
   ['secret', 'basicAuthSecret'],

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { addressLines, changeLines } from '#deploy/cli/stack/plan-text.ts';
 import type { DeploymentRequest } from '#manager/api/deployments/json.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { file, publishing, StackLab, service } from '../deployments/stack-lab.ts';
@@ -102,4 +103,31 @@ test('a deployment cannot remove the service of forward authentication', async (
   const web = routed('web', { host, 'forward-auth': 'auth/verify' });
   await lab.deploy({ Services: [web, routed('auth', { host: 'auth.test' })] });
   t.regex((await lab.problems({ Services: [web] })).join(), /the route needs service auth/);
+});
+
+test('a plan shows what happens to each address, and warns of lost addresses and protections', async (t) => {
+  await using lab = await StackLab.open();
+  await lab.deploy({
+    Services: [routed('a', { host: '1.test,2.test,3.test' }), routed('b', { host: '4.test', allow: '::1' })],
+  });
+  const plan = await lab.plan({
+    Services: [routed('a', { host: '1.test,5.test' }), routed('b', { host: '2.test,4.test' })],
+  });
+  t.deepEqual(
+    changeLines(plan).filter((line) => line.startsWith('route')),
+    [
+      'route https://2.test: move from shop_a to shop_b',
+      'route https://3.test: remove (shop_a)',
+      'route https://4.test: update (shop_b)',
+      'route https://5.test: create (shop_a)',
+    ],
+  );
+  t.deepEqual(
+    plan.Dangers.map(({ Message }) => Message),
+    [
+      'https://3.test is no longer routed to the service',
+      'https://4.test loses the protection of shoal.http.allow',
+    ],
+  );
+  t.is(addressLines(plan).length, 4);
 });

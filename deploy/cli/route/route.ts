@@ -1,0 +1,69 @@
+import { Command } from 'commander';
+import type { RouteView } from '#manager/api/ingress/json.ts';
+import { clientFor } from '../context.ts';
+import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import { printJson, printTable } from '../output.ts';
+import { chosenRoutes } from './choose.ts';
+import { detailLines, HEADINGS, problemLines, rowsOf } from './text.ts';
+
+interface ListOpts {
+  readonly service?: string;
+  readonly stack?: string;
+  readonly quiet: boolean;
+  readonly json: boolean;
+}
+
+/** `shoal route …`. */
+export function routeCommand(): Command {
+  const route = new Command('route').description(
+    'Show the HTTP routes that the labels shoal.http.* of services describe',
+  );
+  route
+    .command('ls')
+    .description('List routes with their tasks, certificates and problems')
+    .option('--service <name>', 'only the routes of this service')
+    .option('--stack <name>', 'only the routes of this stack')
+    .option('-q, --quiet', 'print only the addresses', false)
+    .option('--json', 'print JSON', false)
+    .action(list);
+  route
+    .command('inspect <route...>')
+    .description('Show routes in detail, by SERVICE, SERVICE/NAME, or the HOST or address that they serve')
+    .option('--pretty', 'print text instead of JSON', false)
+    .action(inspect);
+  return route;
+}
+
+async function list({ service, stack, quiet, json }: ListOpts, command: Command): Promise<void> {
+  const routes = await fetchRoutes(clientFor(command), {
+    ...(service && { service }),
+    ...(stack && { stack }),
+  });
+  if (json) return printJson(routes);
+  const rows = rowsOf(routes, Date.now());
+  if (!quiet) printTable(HEADINGS, rows);
+  const problems = problemLines(routes);
+  const lines = quiet ? rows.map(([address]) => address) : problems.length > 0 ? ['', ...problems] : [];
+  for (const line of lines) console.log(line);
+}
+
+async function inspect(
+  refs: string[],
+  { pretty }: { readonly pretty: boolean },
+  command: Command,
+): Promise<void> {
+  const all = await fetchRoutes(clientFor(command), {});
+  const routes = [...new Set(refs.flatMap((ref) => chosenRoutes(all, ref)))];
+  if (pretty) console.log(routes.map((route) => detailLines(route).join('\n')).join('\n\n'));
+  else printJson(routes);
+}
+
+async function fetchRoutes(client: EngineClient, query: Record<string, string>): Promise<RouteView[]> {
+  try {
+    return await client.call<RouteView[]>('GET', '/shoal/routes', { query });
+  } catch (cause) {
+    if (isUnknownRoute(cause))
+      throw new Error('routes need Shoal 0.4.0 or later: upgrade the daemon', { cause });
+    throw cause;
+  }
+}
