@@ -4,6 +4,7 @@ import { clientFor } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { chosenRoutes } from './choose.ts';
+import { addLogs } from './logs.ts';
 import { detailLines, HEADINGS, problemLines, rowsOf } from './text.ts';
 
 interface ListOpts {
@@ -31,6 +32,7 @@ export function routeCommand(): Command {
     .description('Show routes in detail, by SERVICE, SERVICE/NAME, or the HOST or address that they serve')
     .option('--pretty', 'print text instead of JSON', false)
     .action(inspect);
+  addLogs(route);
   return route;
 }
 
