@@ -18,6 +18,8 @@ export interface ReconcilerModules {
   readonly conditions: ConditionReporter;
   /** Returns the path of haproxy; undefined while it is not installed. */
   readonly findProgram: () => string | undefined;
+  /** Lets clients through the machine's firewalls to these ports alone. */
+  readonly openPorts?: (ports: readonly number[]) => Promise<void>;
   readonly plan: (state: IngressState, previous: IngressPlan | undefined) => IngressPlan;
 }
 
@@ -74,7 +76,9 @@ export class IngressReconciler implements AsyncDisposable {
     if (this.#wanted === undefined || signal.aborted) return;
     this.#passLater(PASS_EVERY_MS);
     try {
+      const { httpPort, httpsPort } = this.#wanted.settings;
       await this.#converge(this.#wanted, signal);
+      await this.#modules.openPorts?.([httpPort, httpsPort]);
       conditions.clear(ConditionKind.IngressDown);
     } catch (error) {
       this.#passLater(PASS_EVERY_MS);
@@ -92,7 +96,11 @@ export class IngressReconciler implements AsyncDisposable {
     const worker = await this.haproxy.findWorker(signal);
     this.#previous = worker?.loaded?.plan ?? this.#previous;
     this.haproxy.maybeTruncateLog();
-    if (worker === undefined) return await this.#load(state, undefined, signal);
+    if (worker === undefined) {
+      // Another program may have the ports now, and the firewalls must not let clients through to it.
+      await this.#modules.openPorts?.([]);
+      return await this.#load(state, undefined, signal);
+    }
     if (!this.#rejections.areOutdated(state) && (await this.#tryCommands(state, worker))) return;
     const following = new AbortController();
     const followed = this.#followTasks(worker, following.signal);

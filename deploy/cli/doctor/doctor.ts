@@ -16,6 +16,7 @@ export function doctorCommand(): Command {
       const { readClusterFacts, readMachineFacts } = await import('./facts.ts');
       const { diagnose } = await import('./checks.ts');
       const { findVolumeProblems } = await import('./volumes.ts');
+      const { findIngressProblems } = await import('./ingress.ts');
       const cluster = await readClusterFacts(clientFor(command));
       const facts = {
         ...(await readMachineFacts(opts.dataRoot)),
@@ -23,6 +24,7 @@ export function doctorCommand(): Command {
       };
       const findings = [
         ...diagnose(facts),
+        ...(await findIngressProblems(clientFor(command))),
         ...(await findConditions(clientFor(command))),
         ...(await findVolumeProblems(clientFor(command))),
       ];

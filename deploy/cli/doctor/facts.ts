@@ -21,7 +21,7 @@ import { inScratchNamespace, probeTables } from '#agent/net/kernel/probe.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { findProgram } from '../../node/find-program.ts';
-import { programFaults, VERSIONS_MIN } from '../../node/program-versions.ts';
+import { programFaults, runtimeProgram, VERSIONS_MIN } from '../../node/program-versions.ts';
 import { LINUX_PROGRAMS } from '../../node/programs.ts';
 import type { EngineClient } from '../engine-client.ts';
 import type { ClusterFacts, MachineFacts } from './checks.ts';
@@ -45,7 +45,9 @@ export async function readMachineFacts(dataRoot: string): Promise<MachineFacts> 
     kernel: release(),
     isRoot,
     missingPrograms: LINUX_PROGRAMS.filter(
-      ({ name }) => !(name in VERSIONS_MIN) && findProgram(name) === undefined,
+      ({ name }) =>
+        !(name in VERSIONS_MIN) &&
+        (name === 'haproxy' ? runtimeProgram(name) : findProgram(name)) === undefined,
     ),
     programFaults: await programFaults(),
     missingFeatures: MODULES.filter((name) => !isLoadable(name)),

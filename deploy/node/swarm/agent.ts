@@ -133,6 +133,7 @@ function openDataPlane(
   const ingress = new IngressSwitch(machine.ingress, {
     ...{ clock, log: log.child('ingress'), conditions: machine.conditions },
     findProgram: () => runtimeProgram('haproxy'),
+    openPorts: (ports) => machine.network.openIngressPorts(ports),
   });
   const applyNetwork = (assigned: NodeAssignments): Promise<void> =>
     ingress.apply(assigned, executor.applyNetwork(assigned));

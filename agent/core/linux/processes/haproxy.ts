@@ -68,12 +68,17 @@ export function haproxyProcesses(folder: string): ProcessRef[] {
   const isOurs = (pid: number): boolean => {
     const cwd = maybeStat(`/proc/${pid}/cwd`);
     if (cwd?.ino !== wanted.ino || cwd.dev !== wanted.dev) return false;
-    return maybeReadText(`/proc/${pid}/status`)?.includes(`\nUid:\t${HAPROXY_ID}\t`) ?? false;
+    return isHaproxyProcess(pid);
   };
   return allPids()
     .filter(isOurs)
     .flatMap((pid) => processRef(pid) ?? [])
     .sort((a, b) => a.startTime - b.startTime);
+}
+
+/** Whether the process runs as HAProxy's user, for any daemon of this machine. */
+export function isHaproxyProcess(pid: number): boolean {
+  return maybeReadText(`/proc/${pid}/status`)?.includes(`\nUid:\t${HAPROXY_ID}\t`) ?? false;
 }
 
 function maybeStat(path: string): Stats | undefined {
