@@ -17,6 +17,7 @@ import { LoadMeter } from '#agent/worker/load-meter.ts';
 import { type TaskRecord, type TaskRecords, Worker } from '#agent/worker/worker.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
+import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
@@ -33,6 +34,7 @@ import { openVolumes, type VolumesModules } from './volumes/open.ts';
 export interface AgentOpts {
   /** Folder that stores the list of managers. */
   readonly dir: string;
+  readonly accessLogFolder: string;
   readonly hostname: string;
   readonly executor: 'container' | 'mock';
   readonly managers: readonly KnownManager[];
@@ -49,6 +51,7 @@ export interface AgentModules
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+  readonly metrics: Metrics;
   /** Returns the description of this node without its certificate. */
   readonly describe: () => NodeDescription;
 }
@@ -92,7 +95,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
     }),
   );
   worker.resume();
-  const dataPlane = openDataPlane(opts, executor, modules, stack);
+  const dataPlane = openDataPlane(opts, { ...modules, executor, session: () => membership?.session }, stack);
   const attachments = offerAttachments(manager, modules, stack);
   offerImages(opts, manager, modules, stack);
   const onAssigned = (assigned: NodeAssignments): void => {
@@ -122,16 +125,26 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   };
 }
 
+interface DataPlaneModules extends AgentModules {
+  readonly executor: Executor;
+  /** Undefined until the session is open. */
+  readonly session: () => Membership['session'] | undefined;
+}
+
 /** Returns the updater of the node's network and routes. A node with the mock executor serves no routes. */
 function openDataPlane(
   opts: AgentOpts,
-  executor: Executor,
-  { machine, clock, log }: AgentModules,
+  { executor, session, machine, clock, log, metrics }: DataPlaneModules,
   stack: AsyncDisposableStack,
 ): DataPlaneUpdater {
   if (opts.executor === 'mock') return stack.use(new DataPlaneUpdater(executor, clock, log));
   const ingress = new IngressSwitch(machine.ingress, {
-    ...{ clock, log: log.child('ingress'), conditions: machine.conditions },
+    ...{ clock, log: log.child('ingress'), metrics, conditions: machine.conditions },
+    accessLogFolder: opts.accessLogFolder,
+    session: {
+      reportRequests: (requests) => session()?.reportRequests(requests),
+      wakeService: (serviceId) => session()?.wakeService(serviceId),
+    },
     findProgram: () => runtimeProgram('haproxy'),
     openPorts: (ports) => machine.network.openIngressPorts(ports),
   });

@@ -109,7 +109,7 @@ export async function startSwarmServices(
   const managers = knownManagers(manager.current, remoteAddrs);
   agent = stack.use(
     await startAgent(
-      { dir: folder.path, hostname, executor, managers },
+      { dir: folder.path, accessLogFolder: folder.accessLog, hostname, executor, managers },
       {
         ...modules,
         ...{ dialer, describe, peerServer: peers },
