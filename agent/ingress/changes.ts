@@ -66,7 +66,7 @@ export function withServersOf(running: IngressPlan, wanted: IngressPlan): Ingres
 
 /** Servers are added first and removed last, so that every request in between finds one. */
 export function routingChange(before: IngressPlan, after: IngressPlan): RoutingChange {
-  const [had, has] = [serversOf(before), serversOf(after)];
+  const [had, has] = [changedServers(before, after), changedServers(after, before)];
   const added = [...has.keys()].filter((id) => !had.has(id));
   const removed = [...had.keys()].filter((id) => !has.has(id));
   const commands = [
@@ -80,10 +80,12 @@ export function routingChange(before: IngressPlan, after: IngressPlan): RoutingC
   return { commands, added, removed };
 }
 
-function serversOf({ backends }: IngressPlan): Map<string, PlannedServer> {
+/** Returns the servers of `plan`, without the backends whose list is the same object in `other`. */
+function changedServers(plan: IngressPlan, other: IngressPlan): Map<string, PlannedServer> {
   const all = new Map<string, PlannedServer>();
-  for (const [backend, { servers }] of backends)
-    for (const server of servers) all.set(`${backend}/${server.name}`, server);
+  for (const [backend, { servers }] of plan.backends)
+    if (servers !== other.backends.get(backend)?.servers)
+      for (const server of servers) all.set(`${backend}/${server.name}`, server);
   return all;
 }
 

@@ -29,7 +29,9 @@ export interface HaproxyModules {
 }
 
 const OLD_WORKERS_MAX = 32;
-const POLL_MS = 10;
+/** The pause between two attempts is a twentieth of the time so far, within these limits. */
+const POLL_MS_MIN = 10;
+const POLL_MS_MAX = 50;
 /** Loading 1,000 certificates takes two seconds of processor time. */
 const LOAD_MS_MAX = 60_000;
 /** If HAProxy's processes have had no worker for this long, they are killed. */
@@ -211,11 +213,12 @@ export class Haproxy implements Disposable {
     attempt: () => Promise<T | undefined>,
   ): Promise<T | undefined> {
     const { clock } = this.#modules;
-    const untilMs = clock.monotonicMs() + msMax;
+    const startMs = clock.monotonicMs();
     for (;;) {
       const result = await attempt();
-      if (result !== undefined || clock.monotonicMs() > untilMs) return result;
-      await clock.sleep(POLL_MS, signal);
+      const waitedMs = clock.monotonicMs() - startMs;
+      if (result !== undefined || waitedMs > msMax) return result;
+      await clock.sleep(Math.min(POLL_MS_MAX, Math.max(POLL_MS_MIN, waitedMs / 20)), signal);
     }
   }
 

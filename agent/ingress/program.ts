@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
+import { isReachableByAll } from '../core/linux/files/reachable.ts';
 import { runHaproxy } from '../core/linux/processes/haproxy.ts';
 
 export interface HaproxyProgram {
@@ -26,6 +27,11 @@ export async function requireUsable(
 ): Promise<HaproxyProgram> {
   if (program === undefined)
     throw new ShoalError('FAILED_PRECONDITION', `the program haproxy is missing: ${REMEDY}`);
+  if (!isReachableByAll(program.path))
+    throw new ShoalError(
+      'FAILED_PRECONDITION',
+      `${program.path} cannot run without root: let all users execute it and the folders above it`,
+    );
   const { output } = await runHaproxy({ folder: '/', argv: [program.path, '-vv'] }, signal);
   const fault = faultIn(output);
   if (fault !== undefined) throw new ShoalError('FAILED_PRECONDITION', `${program.path} ${fault}: ${REMEDY}`);

@@ -7,6 +7,7 @@ import { WakeSignal } from '#proto/base/wake.ts';
 import type { IngressState } from '#proto/types/ingress/state.ts';
 import { needsReload, withServersOf } from './changes.ts';
 import { Haproxy, type HaproxyOpts } from './haproxy.ts';
+import { LoadPace } from './load-pace.ts';
 import type { IngressPlan } from './plan/ingress-plan.ts';
 import { type HaproxyProgram, programAt, requireUsable } from './program.ts';
 import { Rejections } from './rejections.ts';
@@ -25,14 +26,13 @@ export interface ReconcilerModules {
 
 /** A pass finds a worker that hangs, a new package, and that a port has become free. */
 const PASS_EVERY_MS = 2_000;
-/** The pause after a reload, in which changes gather for the next one. */
-const RELOAD_PAUSE_MS = 300;
 
 /** Makes HAProxy serve the newest state: by commands if they suffice, else by a reload. */
 export class IngressReconciler implements AsyncDisposable {
   readonly haproxy: Haproxy;
   readonly #modules: ReconcilerModules;
   readonly #rejections: Rejections;
+  readonly #pace: LoadPace;
   readonly #passes = new Coalescer(() => this.#pass());
   readonly #changed = new WakeSignal();
   readonly #stopping = new AbortController();
@@ -41,12 +41,13 @@ export class IngressReconciler implements AsyncDisposable {
   #served: { readonly state: IngressState; readonly worker: Worker } | undefined;
   /** The plan of the last known worker. Routes keep the names of their backends even if that worker is lost. */
   #previous: IngressPlan | undefined;
-  #reloadedAtMs = Number.NEGATIVE_INFINITY;
+  #hasFailed = false;
   #cancelPass: () => void = () => undefined;
 
   constructor(opts: HaproxyOpts, modules: ReconcilerModules) {
     this.#modules = modules;
     this.#rejections = new Rejections(modules);
+    this.#pace = new LoadPace(modules.clock);
     this.haproxy = new Haproxy(opts, { ...modules, onWorkerLost: () => this.#passLater(0) });
   }
 
@@ -79,9 +80,11 @@ export class IngressReconciler implements AsyncDisposable {
       const { httpPort, httpsPort } = this.#wanted.settings;
       await this.#converge(this.#wanted, signal);
       await this.#modules.openPorts?.([httpPort, httpsPort]);
+      this.#hasFailed = false;
       conditions.clear(ConditionKind.IngressDown);
     } catch (error) {
-      this.#passLater(PASS_EVERY_MS);
+      this.#passLater(this.#hasFailed ? PASS_EVERY_MS : 0);
+      this.#hasFailed = true;
       if (!this.#stopping.signal.aborted) conditions.set(ConditionKind.IngressDown, messageOf(error));
     }
   }
@@ -109,8 +112,7 @@ export class IngressReconciler implements AsyncDisposable {
       return followed;
     };
     try {
-      const { clock } = this.#modules;
-      await clock.sleep(Math.max(0, this.#reloadedAtMs + RELOAD_PAUSE_MS - clock.monotonicMs()), signal);
+      await this.#pace.gather(signal);
       await this.#load(this.#wanted ?? state, worker, signal);
     } catch (error) {
       await stopFollowing();
@@ -129,7 +131,7 @@ export class IngressReconciler implements AsyncDisposable {
     if (this.#served?.state === state && this.#served.worker === worker) return true;
     this.#served = undefined;
     try {
-      const plan = this.#planOf(state, loaded.plan);
+      const plan = this.#planOf(state);
       if (needsReload(loaded.plan, plan)) return false;
       await worker.changeRouting(plan);
       const isComplete = await worker.changeCertificates(plan, (refused) =>
@@ -147,20 +149,17 @@ export class IngressReconciler implements AsyncDisposable {
   }
 
   async #load(state: IngressState, worker: Worker | undefined, signal: AbortSignal): Promise<void> {
-    const { clock, findProgram } = this.#modules;
     this.#served = undefined;
-    const running = worker?.loaded?.plan;
-    const program = await requireUsable(programAt(findProgram()), signal);
+    const program = await requireUsable(programAt(this.#modules.findProgram()), signal);
     this.haproxy.requirePorts([state.settings.httpPort, state.settings.httpsPort]);
     const isSameProgram = program.stamp === worker?.loaded?.program.stamp;
-    await this.#rejections.check(state, running, (some) => this.#check(some, program));
-    const plan = this.#planOf(state, running);
+    const verified = isSameProgram ? this.#previous : undefined;
+    await this.#rejections.check(state, verified, (some) => this.#check(some, program));
+    const plan = this.#planOf(state);
     // Without its rejected parts, the state may need no reload.
     if (isSameProgram && worker.loaded !== undefined && !needsReload(worker.loaded.plan, plan))
       return this.#passLater(0);
-    await this.haproxy
-      .load({ plan, program }, signal)
-      .finally(() => (this.#reloadedAtMs = clock.monotonicMs()));
+    await this.#pace.run(() => this.haproxy.load({ plan, program }, signal));
     this.#rejections.report(state);
   }
 
@@ -180,7 +179,7 @@ export class IngressReconciler implements AsyncDisposable {
     try {
       while (worker.loaded !== undefined && this.#wanted !== undefined) {
         const running = worker.loaded.plan;
-        await worker.changeRouting(withServersOf(running, this.#planOf(this.#wanted, running)));
+        await worker.changeRouting(withServersOf(running, this.#planOf(this.#wanted)));
         await this.#changed.wait(signal);
       }
     } catch {
@@ -188,7 +187,7 @@ export class IngressReconciler implements AsyncDisposable {
     }
   }
 
-  #planOf(state: IngressState, running: IngressPlan | undefined): IngressPlan {
-    return this.#modules.plan(this.#rejections.accepted(state, running), this.#previous);
+  #planOf(state: IngressState): IngressPlan {
+    return this.#modules.plan(this.#rejections.accepted(state, this.#previous), this.#previous);
   }
 }

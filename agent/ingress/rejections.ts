@@ -51,11 +51,13 @@ export class Rejections implements Disposable {
     const routes = state.routes.flatMap((route) => {
       const rejection = this.#rejectionOf(route);
       if (rejection === undefined) return route;
-      return rejection.substitute === undefined ? [] : { ...rejection.substitute, tasks: route.tasks };
+      const { substitute } = rejection;
+      if (substitute === undefined) return [];
+      return { ...substitute, tasks: substitute.route.inMaintenance ? [] : route.tasks };
     });
     const [pems, old] = [pemsOf(state), pemsOf(running)];
     for (const [host, { pem }] of this.#certificates)
-      if (pems.get(host) === pem) pems.set(host, old.get(host));
+      if (pems.get(host) === pem) pems.set(host, old.get(host) === pem ? undefined : old.get(host));
     return { ...withPems(state, pems), routes };
   }
 
@@ -82,11 +84,8 @@ export class Rejections implements Disposable {
     const error = await check(bare);
     if (error !== undefined)
       throw new ShoalError('FAILED_PRECONDITION', `haproxy rejects its configuration: ${error}`);
-    const { refused } = await bisect([fresh], (some) =>
+    this.#certificates = await refusedCertificates(fresh, (some) =>
       check(withPems(bare, new Map([...pemsOf(bare), ...some]))),
-    );
-    this.#certificates = new Map(
-      [...refused].map(([[host, pem = ''], reason]) => [host, { host, pem, reason }]),
     );
     this.#routes = await this.#rejectedRoutes(state.routes, (routes) => check({ ...bare, routes }));
   }
@@ -151,6 +150,20 @@ export class Rejections implements Disposable {
   }
 }
 
+/** Certificates do not depend on each other, so none that has passed is checked again. */
+async function refusedCertificates(
+  pems: readonly HostPem[],
+  check: (pems: readonly HostPem[]) => Promise<string | undefined>,
+): Promise<Map<string | undefined, RefusedCertificate>> {
+  let passed = 0;
+  const { refused } = await bisect([pems], async (some) => {
+    const error = await check(some.slice(passed));
+    if (error === undefined) passed = some.length;
+    return error;
+  });
+  return new Map([...refused].map(([[host, pem = ''], reason]) => [host, { host, pem, reason }]));
+}
+
 function keyOf({ serviceId, route }: ServedRoute): string {
   return `${serviceId}/${route.name}`;
 }
@@ -159,7 +172,7 @@ function haveSameOptions(a: ServedRoute, b: ServedRoute | undefined): boolean {
   return b !== undefined && JSON.stringify({ ...a, tasks: [] }) === JSON.stringify({ ...b, tasks: [] });
 }
 
-/** Returns a route without options that answers the same requests with status 503. */
+/** Returns a route without options that refuses the same requests. */
 function closed({ serviceId, serviceName, route }: ServedRoute): ServedRoute {
   const { name, hosts, path, protocol, https, timeoutMs } = route;
   const plain = {
@@ -178,6 +191,7 @@ function closed({ serviceId, serviceName, route }: ServedRoute): ServedRoute {
 
 /** By host; undefined for the default certificate. */
 type Pems = Map<string | undefined, string | undefined>;
+type HostPem = readonly [host: string | undefined, pem: string | undefined];
 
 function pemsOf(source: Certificates | undefined): Pems {
   return new Map([[undefined, source?.defaultCertificate], ...(source?.certificates ?? [])]);

@@ -1,7 +1,8 @@
-import { constants, existsSync, realpathSync, rmSync, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { existsSync, rmSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { isReachableByAll } from '../core/linux/files/reachable.ts';
 import { removeDetachedGroup } from '../core/linux/processes/detached.ts';
 import { haproxyProcesses } from '../core/linux/processes/haproxy.ts';
 import { isAlive, signalProcess } from '../core/linux/processes/process.ts';
@@ -24,14 +25,8 @@ const KILL_MS_MAX = 5_000;
 export function ingressPlace(execRoot: string, instance: string): IngressPlace {
   const name = instance || 'default';
   const [inside, outside] = [resolve(execRoot, 'ingress'), `/run/shoal-ingress-${name}`];
-  const isInside = existsSync(inside) || (!existsSync(outside) && isReachableByAll(realpathSync(execRoot)));
+  const isInside = existsSync(inside) || (!existsSync(outside) && isReachableByAll(execRoot));
   return { folder: isInside ? inside : outside, group: `/shoal/${name}.ingress` };
-}
-
-function isReachableByAll(folder: string): boolean {
-  return (
-    (statSync(folder).mode & constants.S_IXOTH) !== 0 && (folder === '/' || isReachableByAll(dirname(folder)))
-  );
 }
 
 /** Ends HAProxy at once, and removes its files and control group. */

@@ -42,12 +42,30 @@ function place(): IngressPlace {
 /** Makes the node a swarm whose only route is a redirect, which needs no task. */
 async function createRoute(): Promise<void> {
   await docker('swarm', 'init', '--advertise-addr', daemon.address);
-  const labels = ['host=old.test', 'redirect-to=https://new.test'].flatMap((label) => ['-l', `shoal.http.${label}`]);
-  await docker('service', 'create', '-d', '--name', 'web', '--replicas', '0', '--no-resolve-image', ...labels, 'localhost/web', 'true');
+  const labels = ['host=old.test', 'redirect-to=https://new.test'].flatMap((label) => [
+    '-l',
+    `shoal.http.${label}`,
+  ]);
+  await docker(
+    'service',
+    'create',
+    '-d',
+    '--name',
+    'web',
+    '--replicas',
+    '0',
+    '--no-resolve-image',
+    ...labels,
+    'localhost/web',
+    'true',
+  );
 }
 
 async function serving(): Promise<ProcessRef[]> {
-  await waitFor('an answer of HAProxy', async () => (await fetch(`http://${daemon.address}/`)).status === 404);
+  await waitFor(
+    'an answer of HAProxy',
+    async () => (await fetch(`http://${daemon.address}/`)).status === 404,
+  );
   return await waitFor('one worker', () => {
     const processes = haproxyProcesses(place().folder);
     return processes.length === 3 && processes;
@@ -60,26 +78,41 @@ function leftOf(processes: readonly ProcessRef[]): unknown[] {
   return [...processes.filter(isAlive), ...[folder, ...groups].filter((path) => existsSync(path))];
 }
 
-test.serial('HAProxy waits for a taken port, outlives the daemon’s service, and ends with the swarm', async (t) => {
-  const conditions = (): Promise<string> => docker('node', 'inspect', 'self', '-f', '{{.Description.Engine.Labels}}');
-  {
-    await using _other = await foreignListener(daemon.namespace, 443);
-    await createRoute();
-    await waitFor('the condition', async () => /IngressDown:port 443 is taken by \S+ \(pid/.test(await conditions()));
-  }
-  await waitFor('the end of the condition', async () => !(await conditions()).includes('IngressDown'));
-  const processes = await serving();
-  await service.killAll();
-  t.deepEqual(await serving(), processes);
-  await service.run(() => daemon.start(timeLimit()));
-  await docker('swarm', 'leave', '--force');
-  t.deepEqual(leftOf(processes), []);
-});
+test.serial(
+  'HAProxy waits for a taken port, outlives the daemon’s service, and ends with the swarm',
+  async (t) => {
+    const conditions = (): Promise<string> =>
+      docker('node', 'inspect', 'self', '-f', '{{.Description.Engine.Labels}}');
+    {
+      await using _other = await foreignListener(daemon.namespace, 443);
+      await createRoute();
+      await waitFor('the condition', async () =>
+        /IngressDown:port 443 is taken by \S+ \(pid/.test(await conditions()),
+      );
+    }
+    await waitFor('the end of the condition', async () => !(await conditions()).includes('IngressDown'));
+    const processes = await serving();
+    await service.killAll();
+    t.deepEqual(await serving(), processes);
+    await service.run(() => daemon.start(timeLimit()));
+    await docker('swarm', 'leave', '--force');
+    t.deepEqual(leftOf(processes), []);
+  },
+);
 
 test.serial('HAProxy ends with the last route, and with the removal of everything', async (t) => {
   await createRoute();
   const first = await serving();
-  await docker('service', 'update', '-d', '--label-rm', 'shoal.http.host', '--label-rm', 'shoal.http.redirect-to', 'web');
+  await docker(
+    'service',
+    'update',
+    '-d',
+    '--label-rm',
+    'shoal.http.host',
+    '--label-rm',
+    'shoal.http.redirect-to',
+    'web',
+  );
   await waitFor('nothing is left of HAProxy', () => leftOf(first).length === 0);
   await docker('service', 'update', '-d', '--label-add', 'shoal.http.host=web.test', 'web');
   const second = await serving();

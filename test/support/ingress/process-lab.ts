@@ -63,6 +63,7 @@ export class ProcessLab implements AsyncDisposable {
   oldWorkersMax = 32;
   /** Stands for another release: a change needs a reload. */
   release = 1;
+  moreConfig = '';
   readonly #defaultCertificate: string;
   readonly #tasks: LabTask[] = [];
   #daemon: IngressReconciler | undefined;
@@ -210,7 +211,10 @@ export class ProcessLab implements AsyncDisposable {
     const isRejected = routes.some(
       ({ route }) => route.responseHeaders?.[0]?.name.toLowerCase() === 'x-rejected',
     );
-    return { ...plan, config: `${plan.config}\n# release ${this.release}\n${isRejected ? 'nonsense' : ''}` };
+    return {
+      ...plan,
+      config: `${plan.config}\n# release ${this.release}\n${isRejected ? 'nonsense' : this.moreConfig}`,
+    };
   }
 }
 

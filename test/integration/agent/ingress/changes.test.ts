@@ -5,6 +5,8 @@ import { Duplex, PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import test from 'ava';
+import { MAPS } from '#agent/ingress/plan/config/names.ts';
+import { planPath } from '#agent/ingress/plan/plan-files.ts';
 import { ProcessLab, routeTo, selfSigned } from '#test/support/ingress/process-lab.ts';
 import { SteadyRequests } from '#test/support/ingress/steady-requests.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
@@ -88,6 +90,19 @@ test.serial(
     t.deepEqual([load.failures, lab.problems(), lab.warnings], [[], [], []]);
   },
 );
+
+test.serial('values of maps: stay text in commands', async (t) => {
+  await using lab = await ProcessLab.open();
+  const tasks = [await lab.task('a'), { ...(await lab.task('b')), isCanary: true }];
+  await lab.apply([routeTo('web', tasks)]);
+  const { worker } = await lab.status();
+  for (const value of ['x;help', 'a\\;b\\', '"#<<']) {
+    await lab.apply([{ ...routeTo('web', tasks), canary: { header: { name: 'x-canary', value } } }]);
+    const entries = await lab.master.askWorker(worker, `show map ${planPath(MAPS.canaries)}`);
+    t.true(entries.includes(` web/ x-canary ${value} b\n`), entries);
+  }
+  t.deepEqual(lab.warnings, []);
+});
 
 test.serial('reloads: lose no request, and keep a WebSocket', async (t) => {
   await using lab = await ProcessLab.open();

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { HAPROXY_ID, haproxyProcesses } from '#agent/core/linux/processes/haproxy.ts';
 import { isAlive } from '#agent/core/linux/processes/process.ts';
@@ -128,6 +128,10 @@ test.serial(
     lab.program = old;
     await lab.apply([routeTo('web', [a])]);
     t.regex(lab.problems().join(), /is too old: it has version 2\.4: /);
+    lab.program = script(t, '');
+    chmodSync(dirname(lab.program), 0o700);
+    await lab.apply([routeTo('web', [a])]);
+    t.regex(lab.problems().join(), /cannot run without root: /);
     lab.program = real;
     await answers(lab, 'a');
 
@@ -218,5 +222,25 @@ test.serial(
       'the corrected certificate',
       async () => (await served()).join() === 'good,default,default',
     );
+  },
+);
+
+test.serial(
+  'a reload that fails after its check: leaves the worker, its files and the changes of tasks',
+  async (t) => {
+    await using lab = await ProcessLab.open();
+    const [a, b] = [await lab.task('a'), await lab.task('b')];
+    await lab.apply([routeTo('web', [a])]);
+    const before = await lab.status();
+    // The check creates no sockets.
+    lab.moreConfig = 'frontend late\n  bind unix@missing/folder.sock';
+    await lab.apply([routeTo('web', [b])]);
+    t.regex(lab.problems().join(), /^IngressDown: haproxy cannot reload: .*missing\/folder/);
+    t.deepEqual([(await lab.ask('web')).body, (await lab.status()).worker], ['b', before.worker]);
+
+    await lab.stopDaemon();
+    process.kill((await lab.status()).worker, 'SIGKILL');
+    await waitFor('another master', async () => (await lab.status()).pid !== before.pid);
+    await answers(lab, 'b');
   },
 );
