@@ -1,5 +1,6 @@
 import { Command } from 'commander';
-import type { CertificateView, RootView } from '#manager/api/certificates/routes.ts';
+import type { RootView } from '#manager/api/certificates/routes.ts';
+import type { CertificateView } from '#manager/api/certificates/view.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { printJson, printTable } from '../output.ts';
 

@@ -1,13 +1,22 @@
 import type { ConnectionsView } from '#agent/api/connections.ts';
+import type { RouteView } from '#manager/api/ingress/json.ts';
 import { type EndpointPath, type PathFacts, servicePaths } from '#manager/dashboard/service-paths.ts';
 import { pathOf } from '../context.ts';
 import { ApiError, type EngineClient } from '../engine-client.ts';
 import { printJson, printTable } from '../output.ts';
+import { HEADINGS, rowsOf } from '../route/text.ts';
 
 /** Prints how requests reach a service. Throws the daemon's error if the service does not exist. */
 export async function printPaths(client: EngineClient, name: string, asJson: boolean): Promise<void> {
   const paths = servicePaths(await factsOf(client, name));
-  if (asJson) return printJson(paths);
+  const Routes = await client
+    .call<RouteView[]>('GET', '/shoal/routes', { query: { service: name } })
+    .catch(undefinedIfUnknown);
+  if (asJson) return printJson({ ...paths, Routes });
+  if (Routes?.length) {
+    printTable(HEADINGS, rowsOf(Routes, Date.now()));
+    console.log('');
+  }
   const { Ports, VirtualIPs, Endpoints, AnsweredBy } = paths;
   printTable(
     ['PUBLISHED PORT', 'ACCEPTED BY', 'TARGET PORT'],

@@ -1,9 +1,5 @@
-import type {
-  RouteCertificateView,
-  RouteHostView,
-  RouteTaskView,
-  RouteView,
-} from '#manager/api/ingress/json.ts';
+import type { CertificateView } from '#manager/api/certificates/view.ts';
+import type { RouteHostView, RouteTaskView, RouteView } from '#manager/api/ingress/json.ts';
 import { humanAge } from '../output.ts';
 import { nameOf } from './choose.ts';
 
@@ -28,7 +24,7 @@ export function rowsOf(routes: readonly RouteView[], nowMs: number): string[][] 
   return rows.sort(([a = ''], [b = '']) => (a < b ? -1 : 1));
 }
 
-function certificateText({ State, Source, Provisional }: RouteCertificateView): string {
+function certificateText({ State, Source, Provisional }: CertificateView): string {
   return `${State} (${Source}${Provisional ? ', provisional meanwhile' : ''})`;
 }
 

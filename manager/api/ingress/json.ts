@@ -1,7 +1,6 @@
-import type { CertificateSource } from '#proto/types/ingress/certificate.ts';
 import type { RouteProtocol } from '#proto/types/ingress/route.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import type { CertificateStatus } from '../../certificates/status.ts';
+import type { CertificateView } from '../certificates/view.ts';
 
 /* HTTP routes in the replies of the API. */
 
@@ -38,19 +37,7 @@ export interface RouteHostView {
   /** With scheme, port and path, such as `https://shop.example.com/api`. */
   readonly Address: string;
   /** Absent if the route needs none. */
-  readonly Certificate?: RouteCertificateView;
-}
-
-/** See `CertificateStatus`. */
-export interface RouteCertificateView {
-  readonly State: CertificateStatus['state'];
-  readonly Source: CertificateSource;
-  readonly Provisional: boolean;
-  readonly Issuer?: string;
-  readonly NotAfter?: string;
-  readonly RenewAt?: string;
-  readonly RetryAt?: string;
-  readonly Message?: string;
+  readonly Certificate?: CertificateView;
 }
 
 export interface RouteTaskView {

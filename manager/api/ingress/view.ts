@@ -4,7 +4,7 @@ import { portOfTask, whyNoPort } from '#proto/types/ingress/task-target.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { splitRouteLabel } from '#proto/types/settings/http-table.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { type CertificateStatus, certificateStatus } from '../../certificates/status.ts';
+import { certificateStatus } from '../../certificates/status.ts';
 import { RouteFiles } from '../../control/routes/files.ts';
 import { authProblemOf } from '../../control/routes/forward-auth.ts';
 import { networkProblemOf } from '../../control/routes/networks.ts';
@@ -15,9 +15,9 @@ import { RouteBook, routedSpecsOf } from '../../orchestrator/routes/book.ts';
 import { taskNameOf } from '../../orchestrator/slots.ts';
 import { isCanary } from '../../orchestrator/updates/canaries.ts';
 import type { StoreView } from '../../store/view.ts';
-import { timestamp } from '../convert/time.ts';
+import { certificateView } from '../certificates/view.ts';
 import { addressOf } from './address.ts';
-import type { RouteCertificateView, RouteHostView, RouteState, RouteTaskView, RouteView } from './json.ts';
+import type { RouteHostView, RouteState, RouteTaskView, RouteView } from './json.ts';
 import { IngressNodes } from './nodes.ts';
 
 /** Describes routes as one view of the store has them. */
@@ -91,7 +91,7 @@ export class RouteViews {
     return {
       Host,
       Address: addressOf(this.#view, route, Host),
-      ...(status && { Certificate: certificateView(status) }),
+      ...(status && { Certificate: certificateView(Host, status) }),
     };
   }
 }
@@ -141,19 +141,5 @@ function taskView(view: StoreView, service: Service, route: HttpRoute, task: Tas
     ...(port !== undefined && { Port: port }),
     Active: port !== undefined && balancedAs(task, node).active,
     Canary: isCanary(view, service, task),
-  };
-}
-
-function certificateView(status: CertificateStatus): RouteCertificateView {
-  const { state, source, isProvisional, issuerName, notAfterMs, renewAtMs, retryAtMs, message } = status;
-  return {
-    State: state,
-    Source: source,
-    Provisional: isProvisional,
-    ...(issuerName !== undefined && { Issuer: issuerName }),
-    ...(notAfterMs !== undefined && { NotAfter: timestamp(notAfterMs) }),
-    ...(renewAtMs !== undefined && { RenewAt: timestamp(renewAtMs) }),
-    ...(retryAtMs !== undefined && { RetryAt: timestamp(retryAtMs) }),
-    ...(message !== undefined && { Message: message }),
   };
 }
