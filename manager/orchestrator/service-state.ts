@@ -327,16 +327,20 @@ export function haveSameTasks(a: Revision, b: Revision): boolean {
 function differenceOf(revision: Template, spec: Template): Difference {
   if (!sameValue(portsOf(revision.ports), portsOf(spec.ports))) return 'all';
   if (sameValue(revision.task, spec.task)) return 'none';
-  const { placement: was, ...before } = withoutAuth(withPinnedImage(revision.task));
-  const { placement: is, ...now } = withoutAuth(withPinnedImage(spec.task));
+  const { placement: was, ...before } = comparable(withPinnedImage(revision.task));
+  const { placement: is, ...now } = comparable(withPinnedImage(spec.task));
   if (!sameValue(before, now)) return 'all';
   return sameValue(was, is) ? 'none' : 'placement';
 }
 
-/** Changed registry credentials do not require new tasks. */
-function withoutAuth(task: TaskSpec): TaskSpec {
-  const { registryAuth: _, ...container } = task.container;
-  return { ...task, container };
+/**
+ * Removes what requires no new tasks: registry credentials, and the order of mounts, which Docker's client changes in any
+ * update.
+ */
+function comparable(task: TaskSpec): TaskSpec {
+  const { registryAuth: _, mounts = [], ...container } = task.container;
+  const sorted = mounts.toSorted((a, b) => Number(a.target > b.target) - Number(a.target < b.target));
+  return { ...task, container: { ...container, mounts: sorted } };
 }
 
 function portsOf(ports: readonly PortConfig[] | undefined): readonly PortConfig[] {

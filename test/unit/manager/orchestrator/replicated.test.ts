@@ -160,6 +160,25 @@ test('replicated: when only the registry credentials change, the leader keeps th
   t.deepEqual(after, before);
 });
 
+test('replicated: when only the order of mounts changes, the leader keeps the tasks', (t) => {
+  const sim = threeNodes();
+  const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });
+  const mounts = ['/b', '/a'].map((path) => ({
+    type: 'bind' as const,
+    source: path,
+    target: path,
+    readOnly: false,
+  }));
+  const tasksWith = (mounted: typeof mounts): string[] => {
+    sim.template(web, { container: { image: 'web:1', mounts: mounted } });
+    sim.advance(60_000);
+    return sim.running(web).map(({ id }) => id);
+  };
+  const before = tasksWith(mounts);
+  t.deepEqual(tasksWith(mounts.toReversed()), before);
+  t.notDeepEqual(tasksWith(mounts.slice(1)), before);
+});
+
 test('replicated: when a stored service has more replicas than allowed, the leader keeps and refills its existing slots', (t) => {
   const sim = threeNodes();
   const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });
