@@ -1,7 +1,8 @@
-import { readlinkSync } from 'node:fs';
+import { haproxyProcesses } from '#agent/core/linux/processes/haproxy.ts';
+import { ingressPlace } from '#agent/ingress/remove.ts';
 import type { Site } from '#deploy/demo/site.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
-import { runningProcesses } from '../../processes.ts';
+import { instanceOf } from '#deploy/node/machine.ts';
 import { waitFor } from '../../wait-for.ts';
 import type { E2eCluster } from '../e2e-cluster.ts';
 import { type Answer, visit } from './site.ts';
@@ -21,17 +22,12 @@ export function untilServed({ nodes }: E2eCluster, site: Site): Promise<Answer[]
   );
 }
 
-/** Returns the ids of the node's HAProxy processes: the master and its workers. */
-export function haproxyPids({ execRoot }: LocalNode): string[] {
-  return runningProcesses()
-    .filter(({ pid, command }) => /^\S*haproxy /.test(command) && folderOf(pid).startsWith(`${execRoot}/`))
-    .map(({ pid }) => pid);
+/** Returns the folder with the files of the node's HAProxy, its keys among them. */
+export function ingressFolder({ execRoot, dataRoot }: LocalNode): string {
+  return ingressPlace(execRoot, instanceOf(dataRoot)).folder;
 }
 
-function folderOf(pid: string): string {
-  try {
-    return readlinkSync(`/proc/${pid}/cwd`);
-  } catch {
-    return '';
-  }
+/** Returns the process ids of the node's HAProxy, the oldest first. */
+export function haproxyPids(node: LocalNode): number[] {
+  return haproxyProcesses(ingressFolder(node)).map(({ pid }) => pid);
 }
