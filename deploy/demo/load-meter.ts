@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import type { LoadCounts } from './load.ts';
+import type { Site } from './site.ts';
 
 const NOTHING: LoadCounts = {
   sent: 0,
@@ -18,18 +19,19 @@ export class LoadMeter implements AsyncDisposable {
   readonly #child: ChildProcess;
   #counts = NOTHING;
 
-  /** Sends `perSecond` requests a second to each URL. Resolves when the first one is sent. */
-  static async start(urls: readonly string[], perSecond: number): Promise<LoadMeter> {
-    const meter = new LoadMeter(urls, perSecond);
+  /** Sends `perSecond` requests a second to each URL, by HTTPS if there is a `site`. Resolves when the first one is sent. */
+  static async start(urls: readonly string[], perSecond: number, site?: Site): Promise<LoadMeter> {
+    const meter = new LoadMeter(urls, perSecond, site);
     const ended = new AbortController();
     meter.#child.once('close', () => ended.abort());
     while (meter.counts.sent === 0) await once(meter.#child, 'message', { signal: ended.signal });
     return meter;
   }
 
-  private constructor(urls: readonly string[], perSecond: number) {
+  private constructor(urls: readonly string[], perSecond: number, site: Site | undefined) {
     const program = join(import.meta.dirname, 'load.ts');
     this.#child = fork(program, [String(perSecond), ...urls], {
+      env: { ...process.env, SITE: site && JSON.stringify(site) },
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
     this.#child.on('message', (counts: LoadCounts) => {

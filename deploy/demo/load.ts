@@ -2,8 +2,11 @@
  * The load of the demonstration, in a process of its own so that nothing else slows it down: so many requests a second
  * at each address, each on a new connection. Counts go to the parent every 200 ms.
  *   node load.ts REQUESTS_PER_SECOND_EACH http://address:port/ …
+ * URLs with https need a `Site` as JSON in the variable SITE.
  */
-import { request } from 'node:http';
+import { request as plainRequest } from 'node:http';
+import { request as secureRequest } from 'node:https';
+import { type Site, tlsOptionsOf } from './site.ts';
 
 /** Counters since the start. */
 export interface LoadCounts {
@@ -29,6 +32,11 @@ const REPORT_EVERY_MS = 200;
 /** At this number of pending requests no new ones are sent. */
 const IN_FLIGHT_MAX = 500;
 
+const SITE = process.env.SITE;
+const [request, tlsOptions] = SITE
+  ? [secureRequest, tlsOptionsOf(JSON.parse(SITE) as Site)]
+  : [plainRequest, {}];
+
 const counts = {
   sent: 0,
   answered: 0,
@@ -46,7 +54,7 @@ function send(url: string): void {
   const sentMs = performance.now();
   inFlight++;
   counts.sent++;
-  const call = request(url, { agent: false, timeout: REQUEST_TIMEOUT_MS }, (response) => {
+  const call = request(url, { ...tlsOptions, agent: false, timeout: REQUEST_TIMEOUT_MS }, (response) => {
     let body = '';
     response.setEncoding('utf8').on('data', (text: string) => (body += text));
     response.on('end', () => {

@@ -1,5 +1,5 @@
 /**
- * `npm start`: a real cluster on this machine, and one service's whole life on it with `shoal deploy`, under load.
+ * `npm start`: a real cluster on this machine, and one service's whole life on it with `shoal deploy`, under load by HTTPS.
  *   --once       take everything down at the end; exit 0 only if all converged and no request failed
  *   --json FILE  where the report goes (default: shoal-demo.json in the temporary directory)
  *   --name NAME  of the cluster (default: demo)
@@ -12,8 +12,9 @@ import { type LocalCluster, removeLocalCluster, startLocalCluster } from '../loc
 import { type LocalNode, METRICS_PORT } from '../local/daemon.ts';
 import { Project } from './project.ts';
 import { type Report, reportOf, tableOf } from './report.ts';
-import { type Progress, Scenario, serviceUrl } from './scenario.ts';
+import { type Progress, Scenario } from './scenario.ts';
 import { openScreen, type Screen } from './screen.ts';
+import { HOST } from './site.ts';
 
 const { values: opts } = parseArgs({
   options: {
@@ -106,7 +107,8 @@ The cluster stays up until Ctrl-C. Try it:
   docker node ls
   docker service ps demo_web
   shoal volume ls
-  curl ${serviceUrl(cluster)}
+  shoal route ls
+  curl --cacert ${project.rootFile} --resolve ${HOST}:443:${cluster.nodes[0]?.address} https://${HOST}/
 and watch it live: ${dashboardUrl(cluster)}`);
 }
 

@@ -22,6 +22,8 @@ export class Project implements Disposable {
   readonly #root = mkdtempSync(join(tmpdir(), 'shoal-demo-'));
   readonly #ended = new AbortController();
   readonly folder = join(this.#root, 'app');
+  /** For the root of the cluster's authority. */
+  readonly rootFile = join(this.#root, 'root.pem');
 
   constructor() {
     cpSync(join(import.meta.dirname, 'app'), this.folder, { recursive: true });

@@ -70,7 +70,7 @@ export function tableOf(report: Report): string {
   table.push(
     ['time to first replica (build to first answer)', formatSeconds(report.firstReplicaMs)],
     ['time without a leader', formatSeconds(report.leaderlessMs)],
-    ['requests sent', String(report.requests.sent)],
+    ['requests sent (HTTPS, certificate verified)', String(report.requests.sent)],
     ['requests failed', String(report.requests.failed)],
     ['slowest answer', formatSeconds(report.requests.slowestMs)],
     ['versions seen', versionsText(report.requests.versions)],

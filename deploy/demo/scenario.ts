@@ -1,24 +1,24 @@
+import { writeFile } from 'node:fs/promises';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EngineClient } from '../cli/engine-client.ts';
 import { clientOf, type LocalCluster } from '../local/cluster.ts';
 import { type LocalNode, METRICS_PORT, signalDaemon, startDaemon } from '../local/daemon.ts';
-import { hostAddress } from '../local/lan.ts';
 import { journalSpec, readJournal } from './journal-service.ts';
 import type { LoadCounts } from './load.ts';
 import { LoadMeter } from './load-meter.ts';
 import { type ApiNode, isConverged, type Observation, Observer, runningTasks } from './observe.ts';
 import type { Project } from './project.ts';
+import { answers, HOST, type Site } from './site.ts';
 
 /* As in app/compose.yaml. */
 const STACK = 'demo';
 const SERVICE = `${STACK}_web`;
-const PORT = 8080;
 const IMAGES = { first: 'shoal-demo:1', second: 'shoal-demo:2' } as const;
 const REPLICAS = { start: 6, scaled: 12 } as const;
 /** How long a new version must run without a failure: shorter than the default, to keep the demonstration short. */
 const OBSERVE = '1s';
-/** Requests per second to each node's published port. */
+/** Requests per second to each node. */
 const LOAD_PER_NODE = 20;
 const POLL_MS = 50;
 /** Longer than any phase takes on a busy machine. */
@@ -65,10 +65,12 @@ export class Scenario implements AsyncDisposable {
 
   /** Runs all phases. Throws if one does not converge in PHASE_WAIT_MS. */
   async run(): Promise<void> {
-    await this.phase(`shoal deploy: build a web service, ${REPLICAS.start} replicas on port ${PORT}`, () =>
+    await this.phase(`shoal deploy: build a web service, ${REPLICAS.start} replicas at https://${HOST}`, () =>
       this.#create(),
     );
-    this.#meter = await LoadMeter.start(this.#urls(), LOAD_PER_NODE);
+    const site = await this.#site();
+    await writeFile(this.#project.rootFile, site.root);
+    this.#meter = await LoadMeter.start(this.#urls(), LOAD_PER_NODE, site);
     await this.phase(`scale to ${REPLICAS.scaled}`, () => this.#scale());
     await this.phase('deploy version 2, and kill the leading manager', () => this.#upgrade());
     await this.phase('roll back to version 1', () => this.#rollBack());
@@ -120,7 +122,7 @@ export class Scenario implements AsyncDisposable {
   }
 
   #urls(): string[] {
-    return this.#cluster.nodes.map(({ address }) => `http://${address}:${PORT}/`);
+    return this.#cluster.nodes.map(({ address }) => `https://${address}/`);
   }
 
   /** Runs `shoal` on the second manager, because the first one is killed. Throws unless it succeeds or fails as expected. */
@@ -143,19 +145,29 @@ export class Scenario implements AsyncDisposable {
   async #create(): Promise<void> {
     await Promise.all([this.#deploy('1', REPLICAS.start), this.#timeFirstReplica()]);
     await this.#converged(REPLICAS.start, IMAGES.first);
+    for (const url of this.#urls())
+      await this.#until(`${url} has a valid certificate`, () => this.#answers(url));
   }
 
   async #timeFirstReplica(): Promise<void> {
     const startedAtMs = performance.now();
-    await this.#until('the first replica answers', () => this.#answers());
+    await this.#until('the first replica answers', () => this.#answers(this.#urls()[0] as string));
     this.progress.firstReplicaMs = performance.now() - startedAtMs;
   }
 
-  /** Sends a request to the published port of the first node. */
-  async #answers(): Promise<boolean> {
-    const url = this.#urls()[0] as string;
-    const response = await fetch(url, { signal: AbortSignal.timeout(1_000) }).catch(() => undefined);
-    return response?.ok === true;
+  /** Throws until the first route has made the cluster create its authority. */
+  async #site(): Promise<Site> {
+    const { Certificate: root } = await this.#observer.any((client) =>
+      client.call<{ Certificate: string }>('GET', '/shoal/certificates/root'),
+    );
+    return { host: HOST, root };
+  }
+
+  #answers(url: string): Promise<boolean> {
+    return this.#site().then(
+      (site) => answers(url, site),
+      () => false,
+    );
   }
 
   async #scale(): Promise<void> {
@@ -285,9 +297,4 @@ async function anyNode(client: EngineClient): Promise<ApiNode> {
 async function updateNode(client: EngineClient, node: ApiNode, change: object): Promise<void> {
   const query = { version: String(node.Version.Index) };
   await client.call('POST', `/nodes/${node.ID}/update`, { query, body: { ...node.Spec, ...change } });
-}
-
-/** Returns the URL of the service on this machine. */
-export function serviceUrl(cluster: LocalCluster): string {
-  return `http://${cluster.nodes[0]?.address ?? hostAddress(cluster.lan)}:${PORT}/`;
 }

@@ -13,6 +13,7 @@ const STEPS = pageSteps('first-steps.md');
 /** Serves the folder in which nginx keeps its pages. */
 const DOCKERFILE = `WORKDIR /usr/share/nginx/html
 RUN echo "Welcome to nginx!" > index.html
+EXPOSE 80
 STOPSIGNAL SIGKILL
 CMD ["httpd", "-f", "-p", "80"]
 `;
@@ -37,6 +38,7 @@ test.after.always(async () => {
 const OUTPUT: Readonly<Record<string, RegExp>> = {
   'A container': /^it works$/m,
   'A service': /^Welcome to nginx!$/m,
+  HTTPS: /^Welcome to nginx!$/m,
   'Your own image': /^hello from Shoal$/m,
   'Several services at once': /^hello from Shoal$/m,
 };
@@ -55,5 +57,5 @@ test.serial('afterwards no container is left', async (t) => {
   await waitFor('all containers are removed', async () => {
     return (await cli.output(daemon.socket, ['ps', '-aq'])) === '';
   });
-  t.is(STEPS.length, 6);
+  t.is(STEPS.length, 7);
 });

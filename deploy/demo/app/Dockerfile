@@ -7,4 +7,5 @@ ARG VERSION
 ENV VERSION=$VERSION PATH=/bin
 WORKDIR /www
 RUN echo "version $VERSION" > index.html
+EXPOSE 80
 CMD ["/bin/sh", "/serve.sh"]

@@ -7,13 +7,13 @@ services:
       context: .
       args:
         VERSION: ${VERSION:-1}
-    ports:
-      - 8080:80
     healthcheck:
       test: wget -q -O /dev/null http://127.0.0.1/
       start_period: 10s
       start_interval: 200ms
     deploy:
+      labels:
+        shoal.http.host: demo.localhost
       replicas: ${REPLICAS:-12}
       update_config:
         parallelism: 2
