@@ -67,13 +67,13 @@ function changedFiles(event: StoreEvent, view: StoreView): string[] {
 }
 
 function changedTargets(event: StoreEvent, view: StoreView): TaskId[] {
-  if (view.services.withRoutes.size === 0) return [];
   if (event.table === 'service') return targetsOfService(event, view);
-  return event.table === 'node' ? targetsOnNode(event, view) : [];
+  return event.table === 'node' && view.services.withRoutes.size > 0 ? targetsOnNode(event, view) : [];
 }
 
 function targetsOfService({ id, row, previous }: RowEvent<'service'>, { tasks }: StoreView): TaskId[] {
-  if (!row || !previous || !hasRoutes(row) || sameValue(serviceFacts(previous), serviceFacts(row))) return [];
+  if (!row || !previous || !(hasRoutes(row) || hasRoutes(previous))) return [];
+  if (sameValue(serviceFacts(previous), serviceFacts(row))) return [];
   const running = tasks.lazyByService(id as ServiceId).filter(({ state }) => state === TaskState.Running);
   return running.map(({ task }) => task.id);
 }

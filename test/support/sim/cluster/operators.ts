@@ -4,7 +4,7 @@ import { jobIterationOf } from '#proto/types/job-schedule.ts';
 import type { NodeSpec, ServiceMode, ServiceSpec } from '#proto/types/specs.ts';
 import type { SimCluster } from './cluster.ts';
 import { randomJob } from './random-jobs.ts';
-import { NETWORKS, pick, randomReplicas, randomService } from './random-specs.ts';
+import { NETWORKS, pick, randomReplicas, randomService, withRoute } from './random-specs.ts';
 
 const SERVICES = ['a', 'b', 'c', 'd'];
 const JOBS = ['x', 'y'];
@@ -98,7 +98,7 @@ export class Operators {
     const name = pick(random, SERVICES);
     const dice = random.next();
     if (random.next() < 0.25) await this.#changeJob(pick(random, JOBS));
-    else if (dice < 0.45) await this.put(this.#withSecret(randomService(name, random)));
+    else if (dice < 0.45) await this.put(this.#withSecret(withRoute(randomService(name, random))));
     else if (dice < 0.48) await this.#rotateSecret();
     else if (dice < 0.65) await this.change(name, 'scaled', (spec) => scaled(spec, randomReplicas(random)));
     else if (dice < 0.67) await this.change(name, 'continued', (spec) => spec);

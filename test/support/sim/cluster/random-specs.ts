@@ -34,6 +34,14 @@ export function randomService(name: string, random: Random): ServiceSpec {
   };
 }
 
+/** Gives half of the images an HTTP route, each with its own port, so that updates add, change and remove routes. */
+export function withRoute(spec: ServiceSpec): ServiceSpec {
+  const [, tag] = /:([12])$/.exec(spec.task.container.image) ?? [];
+  if (tag === undefined) return spec;
+  const route = { 'shoal.http.host': `${spec.name}.test`, 'shoal.http.port': `800${tag}` };
+  return { ...spec, labels: { ...spec.labels, ...route } };
+}
+
 /** Labels that change how tasks are placed, updated and started. */
 function randomLabels(random: Random): LabelMap {
   const other = pick(random, ['a', 'b', 'c', 'd']);

@@ -17,11 +17,11 @@ export function checkSharedRows(store: Pick<Store, 'view' | 'subscribe'>): void 
   });
 }
 
-function contentOf({ peers, services, endpoints }: DataPlaneRows, view: StoreView): unknown[] {
+function contentOf({ peers, services, endpoints, ingressFiles }: DataPlaneRows, view: StoreView): unknown[] {
   const networks = new Set([...view.networks.all()].map(({ id }) => id));
   const rowsOf = <Id, Row>(table: SharedTable<Id, Row>): unknown[] =>
     ['all' as const, ...networks].map(
       (key) => new Map([...table.idsOn(key)].map((id) => [id, table.get(id, networks)])),
     );
-  return [rowsOf(peers), rowsOf(services), rowsOf(endpoints)];
+  return [rowsOf(peers), rowsOf(services), rowsOf(endpoints), rowsOf(ingressFiles)];
 }
