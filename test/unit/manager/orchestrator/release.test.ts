@@ -12,6 +12,7 @@ import { networkRow } from '../leader/rows.ts';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
 const PUBLISHED = { ports: [{ protocol: 'tcp', targetPort: 80, publishMode: 'ingress' }] } as const;
+const ROUTED = { 'shoal.http.host': 'web.test' };
 const ATTACHED = { container: { image: 'web:1' }, networks: [{ target: 'net-back' }] };
 
 /** A cluster with nodes a, b, c and d, and a service with one task, on node a. */
@@ -50,6 +51,35 @@ test('release: when the task publishes ports, the leader waits for all nodes tha
   sim.settle();
   t.is(sim.view.services.get(web), undefined);
 });
+
+const ROUTE_HISTORIES: Record<string, (sim: SimulatedCluster, web: ServiceId) => void> = {
+  'has a route': (sim, web) => {
+    sim.service('web', { labels: ROUTED });
+    sim.image(web, 'web:2');
+  },
+  'lost its route in the same update': (sim) => {
+    sim.service('web', { labels: ROUTED });
+    sim.service('web', { labels: {}, task: { container: { image: 'web:2' } } });
+  },
+  'had a route and is removed': (sim, web) => {
+    sim.service('web', { labels: ROUTED });
+    sim.removeService(web);
+  },
+};
+
+for (const [what, change] of Object.entries(ROUTE_HISTORIES))
+  test(`release: when the task's service ${what}, the leader waits for all nodes`, (t) => {
+    const { sim, web } = cluster({});
+    const [{ id }] = sim.running(web) as [Task];
+    sim.silentNodes.add('d' as NodeId);
+    change(sim, web);
+    sim.settle();
+    t.like(sim.view.tasks.get(id), { released: undefined, status: { state: TaskState.Running } });
+    t.not(sim.view.tasks.get(id)?.leavingVersion, undefined);
+    sim.silentNodes.clear();
+    sim.settle();
+    t.not(sim.view.tasks.get(id)?.status.state, TaskState.Running);
+  });
 
 test('release: when many tasks wait for a node, the leader reads the version of each node once', (t) => {
   const { sim, web } = cluster({ endpoint: PUBLISHED, mode: { kind: 'replicated', replicas: 50 } });
