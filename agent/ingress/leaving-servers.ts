@@ -60,7 +60,7 @@ export class LeavingServers implements Disposable {
     if (this.#servers.get(id) !== leaving) return;
     if (pool === undefined) return this.forget(id);
     const ageMs = this.#clock.monotonicMs() - leaving.sinceMs;
-    // Of all commands that empty the pool, only a change of the address lets no request in.
+    // A change of the address is the only command that empties the pool and lets no request in.
     if (pool.idle > 0)
       await this.#socket.ask(`set server ${id} addr ${pool.address} port ${pool.port === 1 ? 2 : 1}`);
     else if (ageMs >= DELETE_AFTER_MS && GONE.test(await this.#socket.ask(`del server ${id}`))) {
