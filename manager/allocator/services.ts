@@ -1,9 +1,9 @@
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Endpoint, Service, VirtualIp } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { networkIdsOf, type PortConfig } from '#proto/types/specs.ts';
 import type { Controller, Scope, Usage } from '../orchestrator/controller.ts';
 import type { Change } from '../store/changes.ts';
-import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
 import { AddressBook } from './address-book.ts';
 import { isOverlay, noFreeAddress, whyUnallocated } from './networks.ts';

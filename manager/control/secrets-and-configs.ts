@@ -4,6 +4,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { newId, type SecretOrConfigId, type ServiceId } from '#proto/types/ids.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { secretVariableEntry } from '#proto/types/secret-variables.ts';
 import type {
   ContainerSpec,
@@ -20,7 +21,6 @@ import {
 import { acmeFilesOf, routeFileIdsOf } from '../orchestrator/routes/files.ts';
 import { whyBackupsNeed } from '../orchestrator/volumes/backup-secrets.ts';
 import type { Expectation } from '../store/changes.ts';
-import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findSecretOrConfig } from './lookup.ts';
 import { checkRoutes } from './routes/checks.ts';

@@ -8,6 +8,7 @@ import { newId, type ServiceId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { INGRESS_SETTINGS } from '#proto/types/settings/http-table.ts';
 import { settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
 import {
@@ -26,7 +27,6 @@ import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
 import { SCHEDULED, shownUpdateOf } from '../orchestrator/updates/shown-status.ts';
 import { NOT_UPDATED, resumeChanges } from '../orchestrator/updates/spec-writes.ts';
 import type { Change, Expectation } from '../store/changes.ts';
-import { sameValue } from '../store/same.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinImage } from './image-pin.ts';
 import { findService } from './lookup.ts';

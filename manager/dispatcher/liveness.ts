@@ -1,8 +1,8 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node, NodeDescription, NodeStatus } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { NodeState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
-import { sameValue } from '../store/same.ts';
 import type { ManagerReport, NodeReport } from './manager-report.ts';
 
 export interface LivenessOpts {

@@ -4,9 +4,9 @@ import { Coalescer } from '#proto/base/coalescer.ts';
 import type { Histogram, Metrics } from '#proto/base/metrics.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task, TaskStatus } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
-import { sameValue } from '../store/same.ts';
 import type { Store } from '../store/view.ts';
 import { type NodeUpdate, nodeStatusChange } from './liveness.ts';
 

@@ -1,9 +1,9 @@
 import type { NetworkId, NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Cluster, ContainerAttachment, Network, Node, Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { hasRoutes } from '../store/row-tables.ts';
-import { sameValue } from '../store/same.ts';
 import { type EventBatch, notifies, type RowEvent, type StoreEvent, type StoreView } from '../store/view.ts';
 import { ingressChanges } from './ingress/changed.ts';
 import { mayChangeRoutePorts } from './ingress/task-routes.ts';

@@ -1,6 +1,7 @@
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -14,7 +15,6 @@ import { isGone } from '../orchestrator/slots.ts';
 import { awaitsRelocation } from '../orchestrator/volumes/operations/automatic.ts';
 import type { TableName } from '../store/changes.ts';
 import { isAnyManager } from '../store/row-tables.ts';
-import { sameValue } from '../store/same.ts';
 import type { EventBatch, RowEvent, StoreEvent, StoreView } from '../store/view.ts';
 import type { ReconcileResult } from './reconcile.ts';
 import { RequeueTimers } from './requeue-timers.ts';

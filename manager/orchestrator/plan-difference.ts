@@ -1,7 +1,7 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { isActive, type SlotKey } from '#scheduler/slots.ts';
-import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
 import { ServiceState } from './service-state.ts';
 

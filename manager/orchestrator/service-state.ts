@@ -4,6 +4,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Service, Task, UpdateStatus } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { TaskShare } from '#proto/types/settings/value-types.ts';
 import {
@@ -18,7 +19,6 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
-import { sameValue } from '../store/same.ts';
 import type { StoreView } from '../store/view.ts';
 import { isWrittenInOrder } from './dependencies/origin.ts';
 import { type PlacementCheck, placementCheckOf } from './placement.ts';

@@ -1,4 +1,5 @@
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
@@ -8,7 +9,6 @@ import type {
   SelinuxContext,
   Ulimit,
 } from '#proto/types/specs.ts';
-import { sameValue } from '../../store/same.ts';
 import {
   absentEncodedAs,
   booleanField,

@@ -1,8 +1,8 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { Mount, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { parseImageName, pinnedName, registryOf } from '../../orchestrator/images/image-name.ts';
-import { sameValue } from '../../store/same.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type ImageResolver, type PinModules, pinExistingImage } from '../image-pin.ts';
 import { withAuth } from '../registry-auth.ts';

@@ -1,8 +1,8 @@
 import { invalid } from '#proto/base/errors.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { NetworkSpec } from '#proto/types/specs.ts';
-import { sameValue } from '../../store/same.ts';
 import { newNetwork } from '../networks.ts';
 import { shortName } from './problems.ts';
 import { ownerOf, ownerText } from './request.ts';

@@ -1,6 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
 import { newId, type SecretOrConfigId } from '#proto/types/ids.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { SecretOrConfigSpec } from '#proto/types/specs.ts';
 import {
   answersToName,
@@ -9,7 +10,6 @@ import {
   type SecretOrConfigKind,
   versionOf,
 } from '../../orchestrator/deployments/versions.ts';
-import { sameValue } from '../../store/same.ts';
 import { checkSecretOrConfigSpec } from '../secrets-and-configs.ts';
 import { shortName } from './problems.ts';
 import { ownerOf, ownerText } from './request.ts';

@@ -3,11 +3,11 @@ import { routesOf } from '#proto/types/ingress/labels.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
 import { checkOwnCertificate } from '../../certificates/own.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/deployments/versions.ts';
 import { filesOfRoute, type RouteFile } from '../../orchestrator/routes/files.ts';
-import { sameValue } from '../../store/same.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type Files, filesAfter, type RouteChange } from './change.ts';
 

@@ -1,10 +1,10 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { servicesOfStack, stackOf } from '../../orchestrator/deployments/stack.ts';
 import type { Change, Update } from '../../store/changes.ts';
 import { mayWriteTable } from '../../store/releases.ts';
-import { sameValue } from '../../store/same.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import { nextDeploymentNumber } from '../revisions.ts';
 

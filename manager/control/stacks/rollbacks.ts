@@ -2,6 +2,7 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type DeploymentSpec, OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import { deriveId, newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { changesToBegin } from '../../orchestrator/deployments/controller.ts';
@@ -11,7 +12,6 @@ import { secretAndConfigIdsOf } from '../../orchestrator/deployments/versions.ts
 import { idsNamedByLabels } from '../../orchestrator/routes/files.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
 import { mayWriteTable } from '../../store/releases.ts';
-import { sameValue } from '../../store/same.ts';
 import type { Draft, StoreView } from '../../store/view.ts';
 import { newDeployment, refuseProblems } from '../deployments/deployments.ts';
 import type { PreparedStack } from '../deployments/prepare.ts';

@@ -1,6 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { FIRST_EPOCH, type NodeId } from '#proto/types/ids.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { OperationStatus, VolumeBackup, VolumeCopy, VolumeFolder } from '#proto/types/volumes/volume.ts';
@@ -12,7 +13,6 @@ import {
 } from '../../orchestrator/volumes/operations/operation.ts';
 import { withoutData } from '../../orchestrator/volumes/operations/remove.ts';
 import type { Update } from '../../store/changes.ts';
-import { sameValue } from '../../store/same.ts';
 import { compareTexts } from '../../store/tree.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withoutStoredFields } from '../unstored.ts';

@@ -1,11 +1,11 @@
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Cluster, Node, Service } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { servedPemOf } from '../../certificates/served.ts';
 import { hasOpenCanaries } from '../../orchestrator/updates/canaries.ts';
 import { hasRoutes } from '../../store/row-tables.ts';
-import { sameValue } from '../../store/same.ts';
 import type { RowEvent, StoreEvent, StoreView } from '../../store/view.ts';
 import { certificateKey, fileKeysFor, fileKeysOf } from './files.ts';
 import { routeLabelsOf } from './rows.ts';

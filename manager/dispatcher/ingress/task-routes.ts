@@ -2,8 +2,8 @@ import type { AssignedTask } from '#proto/types/assignments.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { type LabelMap, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
-import { sameValue } from '../../store/same.ts';
 import type { StoreView } from '../../store/view.ts';
 
 /* The HTTP routes of a service as they apply to one of its tasks. Pure. */

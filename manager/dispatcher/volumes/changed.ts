@@ -1,10 +1,10 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { isBoundTo, nodesOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isOnNode, mountsOf } from '../../orchestrator/volumes/bindings.ts';
-import { sameValue } from '../../store/same.ts';
 import type { RowEvent, StoreEvent, StoreView } from '../../store/view.ts';
 import { imageOf, receiversOf, withoutProgress } from './assigned.ts';
 

@@ -1,6 +1,6 @@
 import type { Deployment, DeploymentStage, DeploymentStatus } from '#proto/types/deployment.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { Change } from '../../store/changes.ts';
-import { sameValue } from '../../store/same.ts';
 import type { Draft, StoreView } from '../../store/view.ts';
 import type { Controller, Plan, Scope } from '../controller.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../plans.ts';

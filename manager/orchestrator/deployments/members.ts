@@ -1,11 +1,11 @@
 import type { ChangedService, Deployment, DeploymentSpec } from '#proto/types/deployment.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { Dependency } from '#proto/types/settings/value-types.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { findByNames } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { sameValue } from '../../store/same.ts';
 import type { StoreView } from '../../store/view.ts';
 import { stateOf } from '../in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../jobs.ts';

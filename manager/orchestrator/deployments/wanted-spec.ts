@@ -1,7 +1,7 @@
 import { memoize } from '#proto/base/memoize.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { type ServiceSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
-import { sameValue } from '../../store/same.ts';
 import { withAllowedScale } from '../autoscale/allowed-scale.ts';
 import { idleMsOf } from '../autoscale/settings.ts';
 import { registryOf } from '../images/image-name.ts';

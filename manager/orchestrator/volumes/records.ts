@@ -1,10 +1,10 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Stored } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { Change } from '../../store/changes.ts';
 import { mayWriteTable } from '../../store/releases.ts';
-import { sameValue } from '../../store/same.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Controller, Plan, Scope } from '../controller.ts';
 import { volumesInScope } from '../in-scope.ts';

@@ -1,6 +1,6 @@
 import type { JobSchedule } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { ChangeOf } from '../changes.ts';
-import { sameValue } from '../same.ts';
 import { maybeDropRevision, putRevision } from './revisions.ts';
 import type { Writer } from './writer.ts';
 

@@ -1,5 +1,5 @@
+import { sameValue } from '#proto/types/same-value.ts';
 import type { ChangeOf } from '../changes.ts';
-import { sameValue } from '../same.ts';
 import type { Writer } from './writer.ts';
 
 /* Changes to nodes. Each one sets only the fields that its sender is responsible for. */

@@ -2,9 +2,9 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Service, ServiceSettings } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { sameValue } from '../same.ts';
 import type { NewRow, Writer } from './writer.ts';
 
 /* Revisions of services: one for each accepted spec. Tasks refer to them, and replaced ones are kept for rollbacks. */

@@ -1,10 +1,10 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { ChangeOf } from '../changes.ts';
 import { keptSpecOf } from '../kept-spec.ts';
-import { sameValue } from '../same.ts';
 import { dropRevisions, keepReplaced, maybeDropRevision, putRevision } from './revisions.ts';
 import { refuseTakenName } from './rows.ts';
 import type { NewRow, Writer } from './writer.ts';

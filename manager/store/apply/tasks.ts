@@ -2,9 +2,9 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import { deriveTaskId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { NetworkAttachment, Task, TaskStatus } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { ChangeOf } from '../changes.ts';
-import { sameValue } from '../same.ts';
 import { maybeDropRevision } from './revisions.ts';
 import type { Writer } from './writer.ts';
 

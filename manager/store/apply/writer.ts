@@ -1,5 +1,5 @@
 import type { Service, Stored, Task } from '#proto/types/objects.ts';
-import { sameValue } from '../same.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { RowOf, TableName } from '../schema.ts';
 import { keyOf, type Tables } from '../tables.ts';
 import type { StoreEvent } from '../view.ts';

@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Stored } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type {
@@ -13,7 +14,6 @@ import type {
 } from '#proto/types/volumes/volume.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { ChangeOf } from '../../../store/changes.ts';
-import { sameValue } from '../../../store/same.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { rowOf } from '../records.ts';
 

@@ -1,1 +1,0 @@
-export { sameValue } from '#proto/types/same-value.ts';
