@@ -137,7 +137,7 @@ export const ROUTE_SETTINGS = {
   bodyBytesMax: {
     label: 'shoal.http.body-limit',
     type: http.BODY_SIZE,
-    help: 'Requests with a larger body get status 413.',
+    help: 'Requests with a larger body get status 413, and those with a body of unknown length 411.',
     ...ROUTE,
   },
   requestHeaders: {

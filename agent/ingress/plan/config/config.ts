@@ -2,12 +2,11 @@ import { LOG_LINE_BYTES_MAX } from '../log-format.ts';
 import { LUA_FILE } from '../lua/script.ts';
 import { LOG_SOCKET, planPath } from '../plan-files.ts';
 import { type FrontendOpts, frontendSections } from './frontends.ts';
-import { CREDENTIALS_TABLE, HELD_TABLE, STATUS_TEXTS } from './names.ts';
+import { CREDENTIALS_TABLE, HEADER_BYTES_MAX, HELD_TABLE, STATUS_TEXTS } from './names.ts';
 import { quoted, section } from './syntax.ts';
 
 /** For the headers that routes and forward authentication add. */
 const ADDED_HEADER_BYTES_MAX = 8_192;
-const HEADER_BYTES_MAX = 16_384;
 /** Log lines wait here while the daemon is away: about 50,000 of them. */
 const LOG_RING_BYTES = 8 * 1_024 * 1_024;
 
@@ -32,9 +31,9 @@ const LOG_RING = section('ring requests', [
   `server daemon unix@${LOG_SOCKET}`,
 ]);
 
-/** `http-error` does not take status 421 in HAProxy 2.6. */
+/** `http-error` does not take the statuses 411 and 421 in HAProxy 2.6. */
 const ERROR_PAGES = Object.entries(STATUS_TEXTS)
-  .filter(([status]) => status !== '421')
+  .filter(([status]) => status !== '411' && status !== '421')
   .map(
     ([status, text]) =>
       `http-error status ${status} content-type text/plain string ${quoted(`${status} ${text}\n`)} hdr cache-control no-store`,

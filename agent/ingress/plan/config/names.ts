@@ -66,6 +66,9 @@ export const REDIRECT_TO_HTTPS =
 /** Stands for the name of a backend in its template. `quoted` escapes this character in the texts of users. */
 export const BACKEND_NAME = '\0';
 
+/** For the first line and the headers of a message. */
+export const HEADER_BYTES_MAX = 16_384;
+
 /** The bodies of the answers that HAProxy itself gives. */
 export const STATUS_TEXTS = {
   400: 'Bad Request',
@@ -74,6 +77,7 @@ export const STATUS_TEXTS = {
   404: 'Not Found',
   405: 'Method Not Allowed',
   408: 'Request Timeout',
+  411: 'Length Required',
   413: 'Content Too Large',
   421: 'Misdirected Request',
   429: 'Too Many Requests',

@@ -3,6 +3,7 @@ import { planPath } from '../plan-files.ts';
 import {
   BACKEND_NAME,
   CREDENTIALS_TABLE,
+  HEADER_BYTES_MAX,
   IS_PLAIN,
   MAPS,
   ofRoute,
@@ -32,6 +33,9 @@ const COMPRESSED_TYPES = [
   ].map((type) => `application/${type}`),
   'image/svg+xml',
 ];
+
+/** Leaves room for what HAProxy stores beside each header. */
+const FULL_HEAD_BYTES = HEADER_BYTES_MAX - 2_048;
 
 const MAINTENANCE_TEXT = 'This site is down for maintenance.\n';
 
@@ -108,11 +112,22 @@ function rateLimitRules({ rateLimit }: HttpRoute): Lines {
   ];
 }
 
+/**
+ * HAProxy cannot stop a body midway without a filter in Lua, whose refusals break the connection, so a body needs a length.
+ * In HTTP/2, no header announces a body: its first byte does. HAProxy does not wait for that if the headers fill its buffer.
+ */
 function bodyLimitRules({ bodyBytesMax }: HttpRoute): Lines {
   if (bodyBytesMax === undefined) return [];
+  const refusal = `deny deny_status 411 content-type text/plain string ${quoted(statusPage(411))}`;
+  const mayHaveBody = `{ req.ver 2.0 } !${found('req.hdr(content-length)')}`;
+  const fillsBuffer = `{ req.hdrs,length,add(txn.url_bytes) gt ${FULL_HEAD_BYTES} }`;
   return [
     onRequest('deny deny_status 413', `{ req.hdr_val(content-length) gt ${bodyBytesMax} }`),
-    `filter lua.body_limit ${bodyBytesMax}`,
+    onRequest(refusal, found('req.hdr(transfer-encoding)')),
+    onRequest('wait-for-body time 10s at-least 1', mayHaveBody),
+    onRequest('set-var(txn.url_bytes) url,length', mayHaveBody),
+    onRequest(refusal, mayHaveBody, '{ req.body_len gt 0 }'),
+    onRequest(refusal, mayHaveBody, fillsBuffer),
   ];
 }
 

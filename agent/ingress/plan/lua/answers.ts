@@ -26,36 +26,6 @@ core.register_action('force_canary', { 'http-req' }, function(txn)
 end)
 `;
 
-/** Counts the bytes of a body without Content-Length. The task sees a request that is too large break off. */
-export const BODY_LIMIT = `
-local BodyLimit = { id = 'body limit', flags = filter.FLT_CFG_FL_HTX }
-
-core.register_filter('body_limit', BodyLimit, function(_, args)
-  local class = { id = BodyLimit.id, flags = BodyLimit.flags }
-  class.__index = class
-
-  function class:new()
-    return setmetatable({ bytes_left = tonumber(args[1]) }, class)
-  end
-
-  function class:http_headers(txn, message)
-    if message:is_resp() then
-      self.is_answered = txn.f:status() >= 200
-    elseif txn.f:req_fhdr('content-length') == nil and txn.f:req_fhdr('upgrade') == nil then
-      filter.register_data_filter(self, message.channel)
-    end
-  end
-
-  function class:http_payload(txn, message)
-    self.bytes_left = self.bytes_left - #(message:body() or '')
-    if self.bytes_left >= 0 then return end
-    if self.is_answered then txn:done() else refuse(txn, 413) end
-  end
-
-  return class
-end)
-`;
-
 /** The page is in the run-time folder, so reading it does not block. */
 export const MAINTENANCE_PAGE = `
 core.register_service('maintenance_page', 'http', function(applet)

@@ -1,9 +1,10 @@
+import { once } from 'node:events';
 import http from 'node:http';
 import test from 'ava';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { PlanLab, type Question } from '#test/support/ingress/plan-lab.ts';
 import { servedRoute } from '#test/support/ingress/served-route.ts';
-import { waitFor } from '#test/support/wait-for.ts';
+import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /** The passwords are `secret` and `other`. */
 const ANN =
@@ -176,16 +177,50 @@ test('rate limit: each real client has its own', async (t) => {
 });
 
 test('body limit: a body of that size is admitted, and a larger Content-Length is refused', async (t) => {
-  const chunked = { method: 'POST', headers: { 'transfer-encoding': 'chunked' } };
-  for (const question of [{ method: 'POST' }, chunked])
-    t.is(
-      (await lab.echo('https://small.test/', { ...question, body: Buffer.alloc(100_000) })).bodyBytes,
-      100_000,
-    );
+  const body = Buffer.alloc(100_000);
+  t.is((await lab.echo('https://small.test/', { method: 'POST', body })).bodyBytes, body.length);
+  t.is(await lab.status('https://small.test/'), 200);
   t.is(
     await lab.status('https://small.test/', { method: 'POST', headers: { 'content-length': 100_001 } }),
     413,
   );
+});
+
+test('body limit: a chunked body is refused, also if it asks for an upgrade', async (t) => {
+  const chunked = {
+    method: 'POST',
+    headers: { 'transfer-encoding': 'chunked' },
+    body: Buffer.alloc(100_001),
+  };
+  const reply = await lab.ask('https://small.test/', chunked);
+  t.deepEqual([reply.status, `${reply.body}`], [411, '411 Length Required\n']);
+  const headers = { ...chunked.headers, connection: 'upgrade', upgrade: 'websocket' };
+  // HAProxy 3.0 refuses such a request itself.
+  t.regex(`${await lab.status('https://small.test/', { ...chunked, headers })}`, /^(411|400)$/);
+});
+
+async function http2Status(headers: http.OutgoingHttpHeaders, bodyBytes: number): Promise<unknown> {
+  const stream = (await lab.http2('small.test')).request(
+    { ':method': 'POST', ...headers },
+    { endStream: false },
+  );
+  stream.on('error', () => undefined).end(Buffer.alloc(bodyBytes));
+  const [response] = (await once(stream, 'response', { signal: timeLimit() })) as [http.IncomingHttpHeaders];
+  return response[':status'];
+}
+
+test('body limit: in HTTP/2, only an empty body needs no length', async (t) => {
+  t.is(await http2Status({}, 0), 200);
+  t.is(await http2Status({ 'content-length': 100_000 }, 100_000), 200);
+  t.is(await http2Status({ 'content-length': 100_001 }, 100_001), 413);
+  for (const method of ['POST', 'GET']) t.is(await http2Status({ ':method': method }, 100_001), 411);
+});
+
+test("body limit: in HTTP/2, headers that fill HAProxy's buffer hide no body", async (t) => {
+  for (let bytes = 14_000; bytes <= 16_200; bytes += 200) {
+    const filler = 'a'.repeat(bytes / 2);
+    t.is(await http2Status({ ':path': `/${filler}`, 'x-filler': filler }, 100_001), 411, `${bytes} bytes`);
+  }
 });
 
 test('maintenance: requests get status 503 and the page, and are not held', async (t) => {
