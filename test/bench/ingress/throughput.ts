@@ -1,8 +1,12 @@
 import { existsSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { askOnce } from '#agent/ingress/command-socket.ts';
+import { WORKER_SOCKET } from '#agent/ingress/folder.ts';
 import { daemonPid } from '#deploy/local/daemon.ts';
+import { systemClock } from '#proto/base/clock.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
-import { clusterSite, haproxyPids, untilServed } from '#test/support/e2e/https/routes.ts';
+import { runningTasks } from '#test/support/e2e/e2e-tasks.ts';
+import { clusterSite, haproxyPids, ingressFolder, untilServed } from '#test/support/e2e/https/routes.ts';
 import { selfSigned } from '#test/support/e2e/https/self-signed.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import type { Load } from '../network/load.ts';
@@ -136,11 +140,12 @@ async function createNginx(cluster: E2eCluster, nginx: string): Promise<void> {
   );
 }
 
-/** Returns the task's mesh address, which Shoal's HAProxy uses, too. */
+/** Returns the address that Shoal's HAProxy uses for the task. */
 async function taskTarget(cluster: E2eCluster): Promise<string> {
-  const container = await cluster.docker('m1', 'ps', '-q');
-  const addresses = await cluster.docker('m1', 'exec', container, 'ip', '-4', '-o', 'address');
-  const address = /inet (100\.[\d.]+)/.exec(addresses)?.[1];
-  if (address === undefined) throw new Error(`the task has no mesh address:\n${addresses}`);
+  const [task = ''] = await runningTasks(cluster, 'm1', 'web');
+  const socket = join(ingressFolder(cluster.node(NODE)), WORKER_SOCKET);
+  const servers = await askOnce(socket, 'show servers state', systemClock);
+  const address = new RegExp(` ${task}\\w* (\\S+) `).exec(servers)?.[1];
+  if (address === undefined) throw new Error(`HAProxy has no server for the task ${task}:\n${servers}`);
   return `${address}:${HTTP_PORT}`;
 }
