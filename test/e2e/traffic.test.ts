@@ -10,6 +10,7 @@ import type { LoadOrder } from '#test/support/e2e/load/client.ts';
 import { Load, loadedServer, PUBLISHED } from '#test/support/e2e/load/load.ts';
 import { Traffic } from '#test/support/e2e/traffic.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const MANAGERS = ['m1', 'm2', 'm3'] as const;
@@ -21,6 +22,8 @@ const SOAK_MINUTES = Number(process.env['SHOAL_SOAK_MINUTES'] ?? Number.POSITIVE
 /** Part of the highest possible rate at which requests are sent. */
 const SHARE = 0.8;
 const MEASURE_MS = 5_000;
+/** Clients and servers are several times slower until their code is compiled. */
+const WARM_UP_MS = 5_000;
 const HOST = 'web.test';
 /** Certificates are renewed every minute, and clients refuse one that has expired. */
 const CERTIFICATE_SECONDS = 90;
@@ -153,8 +156,10 @@ test('traffic: no request fails while a service is updated and each manager is k
 });
 
 const soak = SOAK_REQUESTS > 0 ? test.serial : test.serial.skip;
+/** Before a release, one round runs. */
+const soakOrRound = SOAK_REQUESTS > 0 ? test.serial : releaseTest;
 
-soak(
+soakOrRound(
   'soak: no request by HTTPS fails while services, routes, certificates, nodes and daemons change',
   async (t) => {
     t.timeout(24 * 60 * 60_000);
@@ -168,8 +173,8 @@ soak(
       const ofRoutes = [changeOtherRoute(site), renewal(site, first?.serial)].map((step) =>
         withWebSockets(site, step),
       );
-      const steps = MANAGERS.flatMap((_, i) => [...roundOf(i), killLeader, ...ofRoutes]);
-      await repeatUnderLoad(t, cluster, steps, { hosts: addressesOf(cluster), site });
+      const rounds = MANAGERS.map((_, i) => [...roundOf(i), killLeader, ...ofRoutes]);
+      await repeatUnderLoad(t, cluster, rounds, { hosts: addressesOf(cluster), site });
       t.log(`${authority.counts().certificates} certificates issued`);
     });
   },
@@ -179,7 +184,7 @@ soak('soak: no request to published ports fails while services, nodes and daemon
   t.timeout(24 * 60 * 60_000);
   await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
     await createLoadedWeb(cluster, PUBLISHED);
-    await repeatUnderLoad(t, cluster, SOAK_STEPS, { hosts: addressesOf(cluster) });
+    await repeatUnderLoad(t, cluster, [SOAK_STEPS], { hosts: addressesOf(cluster) });
   });
 });
 
@@ -189,19 +194,21 @@ async function createLoadedWeb(cluster: E2eCluster, options: readonly string[]):
   await cluster.docker('m1', 'service', 'create', '-q', ...args);
 }
 
-/** Runs every step once, and repeats them until SOAK_REQUESTS are answered. */
+/** Runs the whole first round, then the steps of all rounds in turn until SOAK_REQUESTS are answered. */
 async function repeatUnderLoad(
   t: ExecutionContext,
   cluster: E2eCluster,
-  steps: readonly Step[],
+  rounds: readonly (readonly Step[])[],
   order: LoadOrder,
 ): Promise<void> {
   await using load = new Load({ ...order, perSecond: SHARE * (await highestRate(order)) });
   const untilMs = performance.now() + SOAK_MINUTES * 60_000;
-  for (let i = 0; (i < steps.length || load.answered < SOAK_REQUESTS) && performance.now() < untilMs; i++) {
+  const [steps, stepsMin] = [rounds.flat(), rounds[0]?.length ?? 0];
+  for (let i = 0; (i < stepsMin || load.answered < SOAK_REQUESTS) && performance.now() < untilMs; i++) {
     const { name, run } = steps[i % steps.length] as Step;
+    const failedBefore = load.count.failures.length;
     await run(cluster);
-    report(name, load);
+    report(name, load, failedBefore);
   }
   const { answered, repeated, failures } = await load.stop();
   t.log({ ...answered, repeated });
@@ -217,6 +224,8 @@ function addressesOf(cluster: E2eCluster): string[] {
 async function highestRate(order: LoadOrder): Promise<number> {
   await using load = new Load(order);
   await waitFor('first answers', () => load.answered > 0);
+  const warmAtMs = performance.now() + WARM_UP_MS;
+  await waitFor('a warm-up', () => performance.now() > warmAtMs);
   const [before, startedAtMs] = [load.answered, performance.now()];
   await waitFor('a measurement', () => performance.now() - startedAtMs > MEASURE_MS);
   const perSecond = ((load.answered - before) * 1_000) / (performance.now() - startedAtMs);
@@ -224,8 +233,8 @@ async function highestRate(order: LoadOrder): Promise<number> {
   return perSecond;
 }
 
-function report(step: string, { answered, count }: Load): void {
+function report(step: string, { answered, count }: Load, failedBefore: number): void {
   const now = new Date().toISOString();
   console.log(`${now} ${step}: ${answered} requests answered, ${count.failures.length} failed`);
-  for (const failure of count.failures.slice(0, 3)) console.log(`  ${failure}`);
+  for (const failure of count.failures.slice(failedBefore, failedBefore + 5)) console.log(`  ${failure}`);
 }

@@ -16,7 +16,7 @@ export interface LoadOrder {
 export interface LoadCount {
   /** By the kind of client. */
   readonly answered: Readonly<Record<string, number>>;
-  /** Datagrams that were sent again because no answer came. */
+  /** Datagrams that were sent again because no answer came, and streams of HTTP/2 that crossed a GOAWAY. */
   readonly repeated: number;
   /** Time, kind, host and reason of each. */
   readonly failures: readonly string[];
@@ -59,8 +59,9 @@ async function run({ kind, ask }: Client, host: string, due: () => Promise<void>
 
 process.once('message', ({ hosts, site, perSecond }: LoadOrder) => {
   const due = pace(perSecond);
+  const onRepeat = (): void => void repeated++;
   const running = hosts.flatMap((host) => {
-    const clients = site === undefined ? portClients(host, () => repeated++) : httpsClients(host, site);
+    const clients = site === undefined ? portClients(host, onRepeat) : httpsClients(host, site, onRepeat);
     return clients.map((client) => run(client, host, due));
   });
   const report = (): void => void process.send?.({ answered, repeated, failures } satisfies LoadCount);

@@ -1,13 +1,19 @@
 import { once } from 'node:events';
 import type { Agent } from 'node:http';
-import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2';
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect,
+  constants,
+  type IncomingHttpHeaders,
+} from 'node:http2';
 import { text } from 'node:stream/consumers';
 import type { Site } from '#deploy/demo/site.ts';
 import { EchoSocket } from '../https/echo-socket.ts';
 import { ANSWER_MS_MAX, type Answer, ask, successful, trusting } from '../https/site.ts';
 import { type Ask, type Client, KEPT_MS_MAX } from './port-clients.ts';
 
-/* Clients of a route. None of them repeats a request, and only WebSockets are closed by the client. */
+/* Clients of a route. None of them repeats a request that the proxy has accepted, and only WebSockets are closed by the client. */
 
 /** One request in so many is a POST, which a proxy must not repeat. */
 const POST_EVERY = 3;
@@ -16,16 +22,16 @@ const LARGE_EVERY = 50;
 const LARGE_BYTES = 100_000;
 
 /** Returns the clients of one node. Few of them open a connection for each request, because a handshake costs ten requests. */
-export function httpsClients(address: string, site: Site): Client[] {
+export function httpsClients(address: string, site: Site, onRepeat: () => void): Client[] {
   const session = keptSession(address, site);
-  const several = (make: () => Client): Client[] => Array.from({ length: 4 }, make);
+  const several = (make: () => Client): Client[] => Array.from({ length: 8 }, make);
   return [
     { kind: 'https-new', ask: byHttp1(address, site.host, trusting(site.root)) },
     ...several(() => ({
       kind: 'https-kept',
       ask: byHttp1(address, site.host, trusting(site.root, { keepAlive: true })),
     })),
-    ...several(() => ({ kind: 'http2', ask: byHttp2(session, site.host) })),
+    ...several(() => ({ kind: 'http2', ask: byHttp2(session, site.host, onRepeat) })),
     { kind: 'websocket', ask: byWebSockets(address, site) },
   ];
 }
@@ -60,16 +66,32 @@ function keptSession(address: string, { host, root }: Site): () => ClientHttp2Se
   };
 }
 
-function byHttp2(session: () => ClientHttp2Session, host: string): Ask {
+/**
+ * A stream that crosses the GOAWAY of a reload is refused before it is processed. Browsers then send it on a new connection
+ * (RFC 9113, section 8.7). Node leaves that to its caller.
+ */
+function byHttp2(session: () => ClientHttp2Session, host: string, onRepeat: () => void): Ask {
   return checked(async (body) => {
-    const stream = session().request({ ':authority': host, ':method': body === undefined ? 'GET' : 'POST' });
-    stream.setTimeout(ANSWER_MS_MAX, () => stream.destroy(new Error(`no answer within ${ANSWER_MS_MAX} ms`)));
-    let headers: IncomingHttpHeaders = {};
-    stream.once('response', (found) => (headers = found));
-    if (body !== undefined) stream.end(body);
-    const [answer] = await Promise.all([text(stream), once(stream, 'close')]);
-    return { status: Number(headers[':status'] ?? 0), headers, body: answer };
+    const headers = { ':authority': host, ':method': body === undefined ? 'GET' : 'POST' };
+    const used = session();
+    const stream = used.request(headers);
+    try {
+      return await answerOf(stream, body);
+    } catch (error) {
+      if (stream.rstCode !== constants.NGHTTP2_REFUSED_STREAM || session() === used) throw error;
+      onRepeat();
+      return await answerOf(session().request(headers), body);
+    }
   });
+}
+
+async function answerOf(stream: ClientHttp2Stream, body: string | undefined): Promise<Answer> {
+  stream.setTimeout(ANSWER_MS_MAX, () => stream.destroy(new Error(`no answer within ${ANSWER_MS_MAX} ms`)));
+  let headers: IncomingHttpHeaders = {};
+  stream.once('response', (found) => (headers = found));
+  if (body !== undefined) stream.end(body);
+  const [answer] = await Promise.all([text(stream), once(stream, 'close')]);
+  return { status: Number(headers[':status'] ?? 0), headers, body: answer };
 }
 
 function byWebSockets(address: string, { host, root }: Site): Ask {
