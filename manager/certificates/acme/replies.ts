@@ -11,7 +11,7 @@ export interface Reply {
   readonly data: unknown;
 }
 
-export interface Problem {
+interface Problem {
   readonly type: string;
   readonly detail: string;
 }

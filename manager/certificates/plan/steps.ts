@@ -25,7 +25,7 @@ interface Timed<Kind> {
   readonly atMs: number;
 }
 
-export interface HostState {
+interface HostState {
   readonly host: string;
   readonly wanted: Wanted | undefined;
   readonly row: HostCertificate | undefined;

@@ -7,7 +7,7 @@
 export type RouteProtocol = 'http' | 'h2c' | 'tls';
 
 /** `redirect`: plain HTTP is redirected to HTTPS. `optional`: both are served. `off`: only plain HTTP, and no certificate. */
-export type HttpsMode = 'redirect' | 'optional' | 'off';
+type HttpsMode = 'redirect' | 'optional' | 'off';
 
 /** The value is any printable ASCII, with quotes, `%` and `\`. An empty one removes the header. */
 export interface Header {

@@ -1,6 +1,6 @@
 /* Reads the secret of basic authentication: lines USER:HASH, as htpasswd writes them. */
 
-export interface User {
+interface User {
   /** Letters, digits and the characters . _ @ + - */
   readonly name: string;
   /** In a form of crypt(3): letters, digits and the characters . / $ = */

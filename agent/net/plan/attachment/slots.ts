@@ -11,7 +11,7 @@ import type { SandboxRecord } from '../sandbox-record.ts';
 const UNOWNED_MIN = 16;
 
 /** The service with HTTP routes that last used each slot, the least recently used slot first. */
-export type SlotOwners = ReadonlyMap<number, string>;
+type SlotOwners = ReadonlyMap<number, string>;
 
 export interface SlotFacts {
   readonly sandboxes: ReadonlyMap<string, SandboxRecord>;
