@@ -1,0 +1,95 @@
+import test from 'ava';
+import { daemonPid } from '#deploy/local/daemon.ts';
+import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { createWeb, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
+import { startAuthority } from '#test/support/e2e/https/authority.ts';
+import { clusterSite, untilServed } from '#test/support/e2e/https/routes.ts';
+import { Load, loadedServer } from '#test/support/e2e/load/load.ts';
+import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/** Pebble's log messages during an issuance. */
+const STAGES = { ordered: 'Added order', validating: 'Attempting to validate', issued: 'Issued certificate' };
+
+test.serial(
+  'ACME: each name gets one order and one certificate, whenever the leader is killed during it',
+  async (t) => {
+    await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
+      await using authority = await startAuthority(cluster);
+      await buildWebImage(cluster, 'm1', '1');
+      await createWeb(cluster, 1, ['--label', 'shoal.http.host=first.test']);
+      await untilServed(cluster, { host: 'first.test', root: authority.root });
+      for (const [index, [stage, message]] of Object.entries(STAGES).entries()) {
+        const leader = await cluster.leader('m1');
+        const pid = (await daemonPid(cluster.node(leader))) as number;
+        authority.onNext(message, () => process.kill(pid, 'SIGKILL'));
+        const host = `${stage}.test`;
+        await cluster.docker(
+          'm1',
+          'service',
+          'update',
+          '-d',
+          `--label-add=shoal.http.${stage}.host=${host}`,
+          'web',
+        );
+        await waitFor(
+          'the leader is gone',
+          async () => (await daemonPid(cluster.node(leader))) === undefined,
+        );
+        await cluster.start(leader);
+        const answers = await untilServed(cluster, { host, root: authority.root });
+        t.is(new Set(answers.map(({ serial }) => serial)).size, 1, 'all nodes serve the same certificate');
+        t.deepEqual(authority.counts(), { orders: index + 2, certificates: index + 2 }, stage);
+        await waitFor('all nodes are ready', () => cluster.allReady('m1'));
+      }
+    });
+  },
+);
+
+test.serial(
+  'holding: no request fails while the only task is replaced, and while its volume moves',
+  async (t) => {
+    await withCluster(t, { managers: 1, workers: 2 }, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await cluster.docker(
+        ...['m1', 'service', 'create', '-q', '--name', 'web', '--label', 'shoal.http.host=web.localhost'],
+        ...['--mount', 'src=data,dst=/data', '--constraint', 'node.role==worker', ...loadedServer()],
+      );
+      const site = await clusterSite(cluster, 'web.localhost');
+      await untilServed(cluster, site);
+      const source = await nodeOfTask(cluster);
+      await inTask(cluster, 'sh', '-c', 'echo kept >/data/file');
+      await using load = new Load({
+        hosts: cluster.nodes.map(({ address }) => address),
+        site,
+        perSecond: 300,
+      });
+      await waitFor('first answers', () => load.answered > 0);
+      await replacedBy(cluster, 'service', 'update', '-d', '--force', 'web');
+      await replacedBy(cluster, 'node', 'update', '--availability', 'drain', source);
+      const before = load.answered;
+      await waitFor('the moved task answers', () => load.answered > before + 300);
+      t.not(await nodeOfTask(cluster), source);
+      t.is(await inTask(cluster, 'cat', '/data/file'), 'kept');
+      t.deepEqual((await load.stop()).failures, []);
+    });
+  },
+);
+
+/** Runs a command of docker, and waits until another task runs. */
+async function replacedBy(cluster: E2eCluster, ...command: readonly string[]): Promise<void> {
+  const [before] = await runningTasks(cluster, 'm1', 'web');
+  await cluster.docker('m1', ...command);
+  await waitFor('another task runs', async () =>
+    (await runningTasks(cluster, 'm1', 'web')).some((id) => id !== before),
+  );
+}
+
+function nodeOfTask(cluster: E2eCluster): Promise<string> {
+  return cluster.docker('m1', 'service', 'ps', '--filter=desired-state=running', '--format={{.Node}}', 'web');
+}
+
+async function inTask(cluster: E2eCluster, ...command: readonly string[]): Promise<string> {
+  const node = await nodeOfTask(cluster);
+  return await cluster.docker(node, 'exec', await cluster.docker(node, 'ps', '-q'), ...command);
+}
