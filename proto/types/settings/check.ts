@@ -68,10 +68,22 @@ export function valueProblem(kind: LabelledKind, name: string, value: string): s
 /** Also compares endings and single words of known names: `shoal.canary` is nearest to `shoal.update.canary`. */
 function nearestSetting(name: string): (typeof SETTINGS)[number] {
   const typed = name.slice('shoal.'.length, COMPARED_CHARS_MAX).toLowerCase();
+  const swapped = new Set(withSwappedLetters(typed));
+  // Two swapped letters are a likelier slip than a wrong one: `hots` means `host`, not `hsts`.
+  const distanceTo = (form: string): number =>
+    Math.min(editDistance(typed, form), swapped.has(form) ? 0.5 : Infinity);
   const ranked = SETTINGS.map((setting) => {
     const endings = setting.label.split('.').map((_word, at, words) => words.slice(at).join('.'));
     const forms = [...endings.slice(1), ...setting.label.split(/[.-]/)];
-    return { setting, distance: Math.min(...forms.map((form) => editDistance(typed, form))) };
+    return { setting, distance: Math.min(...forms.map(distanceTo)) };
   });
   return ranked.reduce((best, next) => (next.distance < best.distance ? next : best)).setting;
+}
+
+/** Returns the texts that differ from this one in the order of two neighbouring letters. */
+function withSwappedLetters(text: string): string[] {
+  return Array.from(
+    { length: text.length - 1 },
+    (_item, at) => text.slice(0, at) + text.charAt(at + 1) + text.charAt(at) + text.slice(at + 2),
+  );
 }

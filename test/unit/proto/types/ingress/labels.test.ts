@@ -152,6 +152,7 @@ test('labels that are unknown or do not fit together make their route invalid', 
   const cases: [LabelMap, RegExp][] = [
     [{ basicauth: 'users' }, /unknown service label shoal.http.basicauth: .* is shoal.http.basic-auth$/],
     [{ 'a.host': 'a.test', 'a.alow': '::1' }, /the nearest known name is shoal.http.a.allow$/],
+    [{ hots: 'a.test' }, /the nearest known name is shoal.http.host$/],
     [{ 'a.b.host': 'a.test' }, /expected the name of a route .* found "a.b"/],
     [{ 'a.port': '80' }, /shoal.http.a.port=80: needs the label shoal.http.a.host/],
     [{ key: 'key' }, /needs the label shoal.http.certificate/],
@@ -299,4 +300,17 @@ test('parseUsers: a problem names the line, and quotes nothing of it', (t) => {
     t.is(users.length, 1);
   }
   t.is(parseUsers('# nobody').problem, 'it has no line USER:HASH');
+});
+
+test('parseUsers: a damaged line gives a problem, or a user without characters that HAProxy interprets', (t) => {
+  const hashes = [BCRYPT, `$5$rounds=5000$salt$${'b'.repeat(43)}`, `$1$salt$${'c'.repeat(22)}`];
+  fc.assert(
+    fc.property(fc.constantFrom(...hashes), fc.nat(70), fc.nat(3), texts, (hash, at, removed, inserted) => {
+      const line = `ann:${hash}`;
+      const { users, problem } = parseUsers(line.slice(0, at) + inserted + line.slice(at + removed));
+      t.true(users.length > 0 || problem !== undefined);
+      for (const user of users) t.regex(`${user.name} ${user.hash}`, /^[\w.@+-]+ [A-Za-z\d./$=]+$/);
+    }),
+    { numRuns: 1_000 },
+  );
 });
