@@ -13,6 +13,7 @@ import { withBackupState } from '../backups/state.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
+import { checkAcceptedTerms } from '../certificates/plan/acme-settings.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
@@ -163,6 +164,7 @@ export function mergedSpec(
   if (Math.max(spec.electionTicks, spec.heartbeatTicks) > TICKS_MAX)
     throw invalid(`ElectionTick and HeartbeatTick can be at most ${TICKS_MAX}`);
   checkSettings('swarm', spec.labels, stored.labels);
+  checkAcceptedTerms(spec, stored);
   const { label } = SWARM_SETTINGS.backupSchedule;
   if (spec.labels?.[label] !== stored.labels?.[label]) parseBackupSchedule(spec.labels);
   return spec;

@@ -1,6 +1,8 @@
+import { invalid } from '#proto/base/errors.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import type { SecretOrConfig, Service } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isWildcard } from './wanted.ts';
 
@@ -65,10 +67,26 @@ export function obstacleFor(host: string, { obstacle, hook }: AcmeSettings): str
   return "a wildcard is validated through DNS: set the swarm's label shoal.acme.dns-hook to a service that sets TXT records";
 }
 
+/** Throws INVALID_ARGUMENT if the acceptance of one authority's terms would pass to another. */
+export function checkAcceptedTerms(spec: ClusterSpec, stored: ClusterSpec): void {
+  const [before, after] = [acceptedDirectoryOf(stored), acceptedDirectoryOf(spec)];
+  if (before === undefined || after === undefined || before === after) return;
+  throw invalid(
+    `the terms of ${authorityAt(before)} are accepted, not those of ${authorityAt(after)}: change shoal.acme.directory together with "--label-rm shoal.acme.accept-terms", then accept the new terms`,
+  );
+}
+
+function acceptedDirectoryOf(spec: ClusterSpec): string | undefined {
+  const { acmeAcceptsTerms, acmeDirectory = LETS_ENCRYPT } = swarmSettingsOf(spec);
+  return acmeAcceptsTerms ? acmeDirectory : undefined;
+}
+
+function authorityAt(directory: string): string {
+  return directory === LETS_ENCRYPT ? "Let's Encrypt (https://letsencrypt.org/repository/)" : directory;
+}
+
 function termsNotAccepted(directory: string): string {
-  const authority =
-    directory === LETS_ENCRYPT ? "Let's Encrypt (https://letsencrypt.org/repository/)" : directory;
-  return `the terms of ${authority} are not accepted: read them, then run "shoal swarm update --label-add shoal.acme.accept-terms=true"`;
+  return `the terms of ${authorityAt(directory)} are not accepted: read them, then run "shoal swarm update --label-add shoal.acme.accept-terms=true"`;
 }
 
 /** An invalid directory reads as the default, to which the operator may never have meant to send anything. */
