@@ -53,8 +53,13 @@ function ofRoutes(view: StoreView, { query, signal }: ApiRequest, { logs }: Mana
 }
 
 /** A name with a dot need not belong to a route, because requests for other hosts are logged, too. */
-function requestsOf(view: StoreView, name: string): Pick<AccessLogQuery, 'serviceId' | 'host'> {
-  if (name === '') return {};
+function requestsOf(view: StoreView, ref: string): Pick<AccessLogQuery, 'serviceId' | 'host'> {
+  if (ref === '') return {};
+  const name = /^https?:\/\/([^/:]+)(:\d+)?\/?$/.exec(ref)?.[1] ?? ref;
+  if (/[/,\s]/.test(name))
+    throw invalid(
+      `cannot select requests by ${ref}: expected one service or one host. Filter the lines by their fields "route" and "path"`,
+    );
   const routes = [...view.services.withRoutes.all()].flatMap(({ spec }) => routesOf(spec));
   const [host] = view.services.byName(name) ? [] : (HOSTS.parse(name) ?? []);
   const isHost =

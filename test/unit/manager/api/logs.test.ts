@@ -90,6 +90,9 @@ test('access log: a name selects a service or a host, and other input is refused
   const expected = { serviceId: id, follow: true, sinceNs: '1500000000', tail: 3 };
   t.deepEqual(JSON.parse((await ask('name=web&follow=1&since=1.5&tail=3')).text), expected);
   t.deepEqual(JSON.parse((await ask('name=Shop.test')).text), { host: 'shop.test', follow: false });
+  t.like(JSON.parse((await ask('name=https://shop.test:8443/')).text), { host: 'shop.test' });
+  for (const name of ['https://shop.test/api', 'web/admin', 'a.test,b.test'])
+    t.regex((await ask(`name=${name}`)).text, /expected one service or one host/);
   t.is((await ask('name=wbe')).status, 404);
   t.regex((await ask('tail=100001')).text, /expected at most 100000/);
 });
