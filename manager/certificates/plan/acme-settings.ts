@@ -17,6 +17,8 @@ export interface AcmeSettings {
   readonly root: SecretOrConfig | undefined;
   readonly eab: SecretOrConfig | undefined;
   readonly hook: Service | undefined;
+  /** Set also if no service has this name. */
+  readonly hookName: string | undefined;
   /** Empty for those of the machine. */
   readonly nameServers: readonly string[];
   /**
@@ -35,11 +37,12 @@ export function acmeSettingsOf(view: StoreView): AcmeSettings {
   const {
     acmeDirectory: directory = LETS_ENCRYPT,
     acmeEmail: email,
+    acmeDnsHook: hookName,
     acmeNameServers: nameServers = [],
   } = settings;
   const root = view.configs.byName(settings.acmeRootConfig ?? '');
   const eab = view.secrets.byName(settings.acmeEabSecret ?? '');
-  const hook = view.services.byName(settings.acmeDnsHook ?? '');
+  const hook = view.services.byName(hookName ?? '');
   const ownPort = nameServers.length > 0 ? settings.httpPort : undefined;
   const checkedPort = directory === LETS_ENCRYPT ? PUBLIC_HTTP_PORT : ownPort;
   const obstacle =
@@ -58,13 +61,16 @@ export function acmeSettingsOf(view: StoreView): AcmeSettings {
     obstacle,
   ];
   const inputs = deriveId(JSON.stringify(used));
-  return { directory, email, root, eab, hook, nameServers, checkedPort, obstacle, inputs };
+  return { directory, email, root, eab, hook, hookName, nameServers, checkedPort, obstacle, inputs };
 }
 
 /** Returns why no certificate can be ordered for a host with these settings; undefined if one can. */
-export function obstacleFor(host: string, { obstacle, hook }: AcmeSettings): string | undefined {
+export function obstacleFor(host: string, { obstacle, hook, hookName }: AcmeSettings): string | undefined {
   if (obstacle !== undefined || !isWildcard(host) || hook !== undefined) return obstacle;
-  return "a wildcard is validated through DNS: set the swarm's label shoal.acme.dns-hook to a service that sets TXT records";
+  return (
+    missing('service', hookName, hook, 'shoal.acme.dns-hook') ??
+    "a wildcard is validated through DNS: set the swarm's label shoal.acme.dns-hook to a service that sets TXT records"
+  );
 }
 
 /** Throws INVALID_ARGUMENT if the acceptance of one authority's terms would pass to another. */

@@ -105,6 +105,17 @@ test('terms not accepted: the host gets a provisional certificate, and status an
   t.is(lab.store.view().issuers.get('acme'), undefined);
 });
 
+test('a DNS hook that does not exist: the status of a wildcard names it', async (t) => {
+  const labels = {
+    'shoal.acme.directory': 'https://127.0.0.1:1/dir',
+    'shoal.acme.accept-terms': 'true',
+    'shoal.acme.dns-hook': 'hook',
+  };
+  await using lab = await CertificateLab.open(labels, routed('web', { host: '*.shop.test' }));
+  await lab.lead();
+  await t.notThrowsAsync(lab.says('*.shop.test', /^service hook, which .*dns-hook names, does not exist/));
+});
+
 test('a wildcard with one label after the star: is warned of, because clients refuse it', async (t) => {
   await using lab = await CertificateLab.open();
   const { spec } = routed('web', { host: '*.localhost' }).service;
