@@ -122,7 +122,8 @@ function bodyLimitRules({ bodyBytesMax }: HttpRoute): Lines {
   const mayHaveBody = `{ req.ver 2.0 } !${found('req.hdr(content-length)')}`;
   const fillsBuffer = `{ req.hdrs,length,add(txn.url_bytes) gt ${FULL_HEAD_BYTES} }`;
   return [
-    onRequest('deny deny_status 413', `{ req.hdr_val(content-length) gt ${bodyBytesMax} }`),
+    // `req.hdr_val` has only 32 bits.
+    onRequest('deny deny_status 413', `{ req.hdr(content-length) -m int gt ${bodyBytesMax} }`),
     onRequest(refusal, found('req.hdr(transfer-encoding)')),
     onRequest('wait-for-body time 10s at-least 1', mayHaveBody),
     onRequest('set-var(txn.url_bytes) url,length', mayHaveBody),

@@ -186,6 +186,14 @@ test('body limit: a body of that size is admitted, and a larger Content-Length i
   );
 });
 
+test('body limit: a Content-Length beyond 32 bits is refused', async (t) => {
+  for (const bytes of [2n ** 31n, 2n ** 32n + 1n, 2n ** 62n])
+    t.is(
+      await lab.status('https://small.test/', { method: 'POST', headers: { 'content-length': `${bytes}` } }),
+      413,
+    );
+});
+
 test('body limit: a chunked body is refused, also if it asks for an upgrade', async (t) => {
   const chunked = {
     method: 'POST',
