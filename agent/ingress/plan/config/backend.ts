@@ -48,7 +48,7 @@ function httpLines(route: HttpRoute, hasPage: boolean): Lines {
     'retry-on conn-failure empty-response',
     ...routeRules(route, hasPage),
     `http-request disable-l7-retry if !{ method ${IDEMPOTENT_METHODS} }`,
-    ...holdRules('http-request', route),
+    ...holdRules('http-request', 'hold_request', route),
     ...stickyRules(route),
     ...backupLines(`${SOCKETS.admitted}${isH2 ? ' proto h2' : ''}`),
     // A cookie could name the backup server.
@@ -63,15 +63,15 @@ function tlsLines(route: HttpRoute): Lines {
     `tcp-request inspect-delay ${route.holdMs + 1_000}`,
     ...subnetAcl('allowed', 'src', route.allow ?? []),
     route.allow && 'tcp-request content reject if !allowed',
-    ...holdRules('tcp-request content', route),
+    ...holdRules('tcp-request content', 'hold_connection', route),
     ...backupLines(SOCKETS.admittedTls),
   ];
 }
 
-function holdRules(ruleSet: string, { holdMs }: HttpRoute): Lines {
+function holdRules(ruleSet: string, action: string, { holdMs }: HttpRoute): Lines {
   return [
     `${ruleSet} track-sc1 ${ROUTE} table ${HELD_TABLE} if ${HAS_NO_TASK}`,
-    `${ruleSet} lua.hold ${holdMs} if ${HAS_NO_TASK}`,
+    `${ruleSet} lua.${action} ${holdMs} if ${HAS_NO_TASK}`,
   ];
 }
 

@@ -32,6 +32,8 @@ const HTTPS_PORT = 443;
 const TO_WILDCARD = quoted("regsub('^[a-z0-9_-]+[.]','*.')");
 /** A token has at least 128 bits, in base64url (RFC 8555, section 8.3). */
 const IS_CHALLENGE = "{ path -m reg '^/[.]well-known/acme-challenge/[A-Za-z0-9_-]{22,128}$' }";
+/** In an address that a task or forward authentication builds, `a.test:@b.test` would be the host `b.test`. */
+const IS_HOST_AND_PORT = "{ req.fhdr(host) -m reg '^[A-Za-z0-9._-]+(:[0-9]*)?$' }";
 /** Servers differ in how they read such a path. */
 const IS_UNUSUAL_PATH = String.raw`{ var(txn.path) -m reg '[%;#\\]|/[/.]' }`;
 
@@ -111,6 +113,7 @@ function routingRules({ settings: { httpsPort }, passesTls }: FrontendOpts): Lin
     lookUp('var(txn.host)'),
     `${lookUp(`var(txn.host),${TO_WILDCARD}`)} if !${found(ROUTE)}`,
     `http-request deny deny_status 404 if !${found(ROUTE)}`,
+    `http-request deny deny_status 400 if !${IS_HOST_AND_PORT}`,
     httpsPort !== HTTPS_PORT && `http-request set-var(txn.https_port) str(:${httpsPort}) if ${IS_PLAIN}`,
     ...(passesTls ? passedHostRules() : []),
   ];
@@ -188,6 +191,12 @@ function tlsSections(opts: FrontendOpts): string[] {
       // The frontend `https` applies the limits.
       'timeout tunnel 48h',
       opts.hasCertificate && `server https ${SOCKETS.decrypt} send-proxy-v2`,
+    ]),
+    section('frontend ticks', [
+      `bind ${SOCKETS.ticks} mode 600`,
+      'mode tcp',
+      'timeout client 10s',
+      'tcp-request content use-service lua.ticks',
     ]),
     section('frontend admitted_tls', [
       privateBind(SOCKETS.admittedTls),

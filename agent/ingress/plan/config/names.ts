@@ -42,6 +42,8 @@ export const SOCKETS = {
   admittedTls: socket('admitted-tls'),
   /** For the requests of forward authentication. */
   auth: socket('auth'),
+  /** Sends the lines that wake a held connection. */
+  ticks: socket('ticks'),
 } as const;
 
 function socket(name: string): string {

@@ -16,6 +16,8 @@ import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 /* A route passes TLS through, so all other connections here take the second hop. */
 
 const PAGE = '<p>text</p>'.repeat(1_000);
+/** Checking a password against it stops a thread of HAProxy for longer than a held connection sleeps. */
+const SLOW_USER = `ann:$2y$09$${'a'.repeat(53)}`;
 const pem = await selfSigned('task');
 const lab = new PlanLab();
 
@@ -58,7 +60,9 @@ test.before(async () => {
     servedRoute('grpc', [await lab.listen('grpc', grpcServer())], { protocol: 'grpc' }),
     servedRoute('passed', passed, { host: '*.passed.test', protocol: 'tls' }),
     servedRoute('private', passed, { protocol: 'tls', allow: '127.0.0.2' }),
-    servedRoute('later', [], { protocol: 'tls', hold: '8s' }),
+    servedRoute('slow', [], { 'basic-auth': 'users' }, { users: SLOW_USER }),
+    servedRoute('never', [], { protocol: 'tls', hold: '1s' }),
+    servedRoute('later', [], { protocol: 'tls', hold: '10m' }),
   ]);
 });
 
@@ -165,11 +169,17 @@ test('passthrough: the allow list closes the connections of other clients', asyn
   await t.throwsAsync(lab.ask('https://private.test/'), { code: 'ECONNRESET' });
 });
 
-test('passthrough: a connection is held until a task runs', async (t) => {
-  const reply = lab.ask('https://later.test/');
+test('passthrough: connections are held until a task runs, also while HAProxy is busy', async (t) => {
+  const replies = Promise.all(Array.from({ length: 10 }, () => lab.ask('https://later.test/')));
   await waitFor('the held line', () => lab.logLines.includes('held later/'));
+  const headers = { authorization: `Basic ${btoa('ann:wrong')}` };
+  await Promise.all(Array.from({ length: 10 }, () => lab.status('https://slow.test/', { headers })));
   await lab.addTasks(
-    servedRoute('later', [await lab.listen('later', tlsServer())], { protocol: 'tls', hold: '8s' }),
+    servedRoute('later', [await lab.listen('later', tlsServer())], { protocol: 'tls', hold: '10m' }),
   );
-  t.is((await reply).body.toString(), 'passed');
+  for (const { body } of await replies) t.is(body.toString(), 'passed');
+});
+
+test('passthrough: a held connection is closed if no task comes', async (t) => {
+  await t.throwsAsync(lab.ask('https://never.test/'), { code: 'ECONNRESET' });
 });

@@ -64,11 +64,11 @@ test('hosts: an exact host precedes a wildcard, which stands for one label', out
   'http://unknown.test/': '404',
 });
 
-test('hosts: case, port and a final dot are ignored, and a slash is no path', async (t) => {
+test('hosts: case, port and a final dot are ignored, and anything else is refused', async (t) => {
   for (const host of ['SHOP.test', 'shop.test:443', 'shop.test.'])
     t.is(await outcome('https://shop.test/admin', host), 'admin /admin');
-  // HAProxy 3.0 refuses such a host itself.
-  t.regex(await outcome('https://shop.test/admin', 'shop.test/api/v1'), /^(admin \/admin|400)$/);
+  for (const host of ['shop.test/api/v1', 'shop.test:@store.test', 'shop.test:1.store.test', '*.wild.test'])
+    t.is(await outcome('https://shop.test/admin', host), '400');
 });
 
 test('paths: the longest prefix of whole segments wins, and may be stripped', outcomes, {
