@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import http, { type IncomingHttpHeaders, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { buffer, text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
 import type { IngressPlan } from '#agent/ingress/plan/ingress-plan.ts';
 import { planIngress } from '#agent/ingress/plan/plan.ts';
 import {
@@ -68,16 +69,12 @@ export class PlanLab implements AsyncDisposable {
   #state: IngressState | undefined;
   #plan: IngressPlan | undefined;
 
-  async start(routes: readonly ServedRoute[], settings: Partial<IngressSettings> = {}): Promise<void> {
-    [this.httpPort, this.httpsPort] = [await freePort(), await freePort()];
-    const ports = { httpPort: this.httpPort, httpsPort: this.httpsPort };
-    this.#state = {
-      settings: { ...ports, trustedProxies: [], accessLog: true, ...settings },
-      routes,
-      certificates: new Map(),
-      defaultCertificate: await selfSigned('default'),
-    };
-    writePlan(this.folder, this.#replan(routes));
+  async start(
+    routes: readonly ServedRoute[],
+    settings: Partial<IngressSettings> = {},
+    certificates: IngressState['certificates'] = new Map(),
+  ): Promise<void> {
+    await this.#write(routes, settings, certificates);
     await this.#receiveLog();
     writeFileSync(
       join(this.folder, 'lab.cfg'),
@@ -87,6 +84,12 @@ export class PlanLab implements AsyncDisposable {
     this.#stack.defer(() => kill(child));
     const ended = text(child.stderr).then((output) => assertQuiet(output));
     await Promise.race([waitFor('haproxy', () => this.#command('show info')), ended]);
+  }
+
+  /** Throws unless `haproxy -c` accepts the plan for the routes without a warning. */
+  async check(routes: readonly ServedRoute[]): Promise<void> {
+    await this.#write(routes, {}, new Map());
+    await promisify(execFile)(HAPROXY, ['-c', '-dW', '-f', planPath(CONFIG_FILE)], { cwd: this.folder });
   }
 
   /** Gives a route that has no tasks its first ones, as the daemon does. */
@@ -183,6 +186,22 @@ export class PlanLab implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#stack.disposeAsync();
     rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  async #write(
+    routes: readonly ServedRoute[],
+    settings: Partial<IngressSettings>,
+    certificates: IngressState['certificates'],
+  ): Promise<void> {
+    [this.httpPort, this.httpsPort] = [await freePort(), await freePort()];
+    const ports = { httpPort: this.httpPort, httpsPort: this.httpsPort };
+    this.#state = {
+      settings: { ...ports, trustedProxies: [], accessLog: true, ...settings },
+      routes,
+      certificates,
+      defaultCertificate: await selfSigned('default'),
+    };
+    writePlan(this.folder, this.#replan(routes));
   }
 
   #replan(routes: readonly ServedRoute[]): IngressPlan {
