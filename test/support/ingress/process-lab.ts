@@ -23,9 +23,7 @@ import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { Conditions } from '#proto/base/conditions.ts';
 import { type Log, nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
-import type { ServiceId, TaskId } from '#proto/types/ids.ts';
-import { routesOf } from '#proto/types/ingress/labels.ts';
-import type { HttpRoute } from '#proto/types/ingress/route.ts';
+import type { TaskId } from '#proto/types/ids.ts';
 import type { IngressSettings, IngressState, RouteTask, ServedRoute } from '#proto/types/ingress/state.ts';
 import { freePort } from '../free-port.ts';
 import { timeLimit, waitFor } from '../wait-for.ts';
@@ -216,23 +214,6 @@ export class ProcessLab implements AsyncDisposable {
       config: `${plan.config}\n# release ${this.release}\n${isRejected ? 'nonsense' : this.moreConfig}`,
     };
   }
-}
-
-/** Returns the route of the service `name` for the host NAME.test. `keys` are labels without their prefix. */
-export function routeTo(
-  name: string,
-  tasks: readonly RouteTask[],
-  keys: Readonly<Record<string, string>> = {},
-): ServedRoute {
-  const entries = Object.entries({ host: `${name}.test`, ...keys });
-  const labels = Object.fromEntries(entries.map(([key, value]) => [`shoal.http.${key}`, value]));
-  const plain = tasks.map(({ id, address, port, isCanary }) => ({ id, address, port, isCanary }));
-  return {
-    serviceId: name as ServiceId,
-    serviceName: name,
-    route: routesOf({ labels })[0] as HttpRoute,
-    tasks: plain,
-  };
 }
 
 /** Returns a certificate with this common name, and its new key, in PEM. */

@@ -7,20 +7,21 @@ import { connect as connectTls } from 'node:tls';
 import test from 'ava';
 import { MAPS } from '#agent/ingress/plan/config/names.ts';
 import { planPath } from '#agent/ingress/plan/plan-files.ts';
-import { ProcessLab, routeTo, selfSigned } from '#test/support/ingress/process-lab.ts';
+import { ProcessLab, selfSigned } from '#test/support/ingress/process-lab.ts';
+import { servedRoute } from '#test/support/ingress/served-route.ts';
 import { SteadyRequests } from '#test/support/ingress/steady-requests.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 test.serial('tasks: are replaced under load without a reload or a failed request', async (t) => {
   await using lab = await ProcessLab.open();
   let task = await lab.task('t0');
-  await lab.apply([routeTo('web', [task])]);
+  await lab.apply([servedRoute('web', [task])]);
   await using load = new SteadyRequests(lab, 'web');
   for (let round = 1; round <= 5; round++) {
     const old = task;
     task = await lab.task(`t${round}`);
     await load.more(10);
-    await lab.apply([routeTo('web', [task])]);
+    await lab.apply([servedRoute('web', [task])]);
     t.is((await lab.ask('web')).body, `t${round}`);
     await waitFor('the end of the old task’s connections', () => old.connections.size === 0);
     old.stop();
@@ -33,25 +34,25 @@ test.serial(
   async (t) => {
     await using lab = await ProcessLab.open();
     const [a, b] = [await lab.task('a'), await lab.task('b')];
-    await lab.apply([routeTo('web', [a])]);
-    await lab.apply([routeTo('web', [b])]);
+    await lab.apply([servedRoute('web', [a])]);
+    await lab.apply([servedRoute('web', [b])]);
     const agent = new Agent({ keepAlive: true });
     t.teardown(() => agent.destroy());
     const slow = lab.ask('web', { path: '/slow', agent });
     const response = await waitFor('the slow request', () => b.slowRequests[0]);
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     t.deepEqual([...((await lab.daemon.haproxy.openRequests()) ?? [])], [['web', 1]]);
     response.end('late');
     t.is((await slow).body, 'late');
     await waitFor('the end of the connection', () => b.connections.size === 0);
-    await lab.apply([routeTo('web', [b])]);
+    await lab.apply([servedRoute('web', [b])]);
     t.is((await lab.ask('web')).body, 'b');
 
     const { worker } = await lab.status();
     const servers = async (): Promise<number> =>
       (await lab.master.askWorker(worker, 'show servers conn')).split('\n').length;
     const before = await servers();
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     lab.skippedMs += 3_600_000;
     await waitFor('the deletion of the server', async () => (await servers()) < before);
     t.deepEqual(lab.warnings, []);
@@ -61,10 +62,10 @@ test.serial(
 test.serial('routes: are added and removed without a reload', async (t) => {
   await using lab = await ProcessLab.open();
   const [a, b] = [await lab.task('a'), await lab.task('b')];
-  await lab.apply([routeTo('one', [a])]);
-  await lab.apply([routeTo('one', [a]), routeTo('two', [b])]);
+  await lab.apply([servedRoute('one', [a])]);
+  await lab.apply([servedRoute('one', [a]), servedRoute('two', [b])]);
   t.is((await lab.ask('two')).body, 'b');
-  await lab.apply([routeTo('two', [b])]);
+  await lab.apply([servedRoute('two', [b])]);
   t.is((await lab.ask('one')).status, 404);
   t.deepEqual([lab.warnings, (await lab.status()).reloads], [[], 0]);
 });
@@ -73,7 +74,7 @@ test.serial(
   'certificates: get new keys without a reload or a failed handshake, and survive a reload',
   async (t) => {
     await using lab = await ProcessLab.open();
-    const routes = [routeTo('web', [await lab.task('a')])];
+    const routes = [servedRoute('web', [await lab.task('a')])];
     await lab.apply(routes);
     await using load = new SteadyRequests(lab, 'web');
     const serve = async (name: string): Promise<void> => {
@@ -94,10 +95,10 @@ test.serial(
 test.serial('values of maps: stay text in commands', async (t) => {
   await using lab = await ProcessLab.open();
   const tasks = [await lab.task('a'), { ...(await lab.task('b')), isCanary: true }];
-  await lab.apply([routeTo('web', tasks)]);
+  await lab.apply([servedRoute('web', tasks)]);
   const { worker } = await lab.status();
   for (const value of ['x;help', 'a\\;b\\', '"#<<']) {
-    await lab.apply([{ ...routeTo('web', tasks), canary: { header: { name: 'x-canary', value } } }]);
+    await lab.apply([{ ...servedRoute('web', tasks), canary: { header: { name: 'x-canary', value } } }]);
     const entries = await lab.master.askWorker(worker, `show map ${planPath(MAPS.canaries)}`);
     t.true(entries.includes(` web/ x-canary ${value} b\n`), entries);
   }
@@ -106,7 +107,7 @@ test.serial('values of maps: stay text in commands', async (t) => {
 
 test.serial('reloads: lose no request, and keep a WebSocket', async (t) => {
   await using lab = await ProcessLab.open();
-  const routes = [routeTo('web', [await lab.task('a')])];
+  const routes = [servedRoute('web', [await lab.task('a')])];
   await lab.apply(routes);
   const socket = await lab.webSocket('web');
   await using load = new SteadyRequests(lab, 'web');
@@ -126,7 +127,7 @@ test.serial('reloads: lose no request, and keep a WebSocket', async (t) => {
 
 test.serial('reloads: changes that arrive together share one', async (t) => {
   await using lab = await ProcessLab.open();
-  const routes = [routeTo('web', [await lab.task('a')])];
+  const routes = [servedRoute('web', [await lab.task('a')])];
   await lab.apply(routes);
   await Promise.all(Array.from({ length: 10 }, () => lab.reload(routes)));
   t.is((await lab.status()).reloads, 1);
@@ -135,12 +136,14 @@ test.serial('reloads: changes that arrive together share one', async (t) => {
 test.serial('a pending reload: does not delay a change of tasks, nor acknowledge it early', async (t) => {
   await using lab = await ProcessLab.open();
   const [a, b] = [await lab.task('a'), await lab.task('b')];
-  await lab.apply([routeTo('web', [a])]);
+  await lab.apply([servedRoute('web', [a])]);
   const { pid } = await lab.status();
   process.kill(pid, 'SIGSTOP');
-  const reloaded = lab.reload([routeTo('web', [a]), routeTo('new', [a])]);
+  const reloaded = lab.reload([servedRoute('web', [a]), servedRoute('new', [a])]);
   let isApplied = false;
-  const applied = lab.apply([routeTo('web', [b]), routeTo('new', [a])]).then(() => (isApplied = true));
+  const applied = lab
+    .apply([servedRoute('web', [b]), servedRoute('new', [a])])
+    .then(() => (isApplied = true));
   await waitFor('the new task', async () => (await lab.ask('web')).body === 'b');
   t.false(isApplied);
   process.kill(pid, 'SIGCONT');
@@ -153,7 +156,7 @@ test.serial(
   async (t) => {
     await using lab = await ProcessLab.open();
     const [a, b] = [await lab.task('a'), await lab.task('b')];
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     const agent = new Agent({ keepAlive: true });
     const wire = connectTls(lab.settings.httpsPort, '127.0.0.1', {
       servername: 'web.test',
@@ -171,8 +174,8 @@ test.serial(
     // The client does not read the old worker's GOAWAY, as if that were still on its way.
     wire.unpipe(delayed);
 
-    await lab.reload([routeTo('web', [a])]);
-    await lab.apply([routeTo('web', [b])]);
+    await lab.reload([servedRoute('web', [a])]);
+    await lab.apply([servedRoute('web', [b])]);
     await waitFor('the end of the old task’s connections', () => a.connections.size === 0);
     a.stop();
     await lab.stopDaemon();
@@ -188,7 +191,7 @@ test.serial(
 test.serial('old workers: above their limit, the one with the fewest connections ends', async (t) => {
   await using lab = await ProcessLab.open();
   lab.oldWorkersMax = 2;
-  const routes = [routeTo('web', [await lab.task('a')])];
+  const routes = [servedRoute('web', [await lab.task('a')])];
   await lab.apply(routes);
   const kept = [];
   for (const connections of [3, 1, 1]) {

@@ -10,7 +10,8 @@ import { IngressFolder } from '#agent/ingress/folder.ts';
 import { drainHaproxy, removeIngress } from '#agent/ingress/remove.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { freePort } from '#test/support/free-port.ts';
-import { ProcessLab, REJECTED, routeTo, selfSigned } from '#test/support/ingress/process-lab.ts';
+import { ProcessLab, REJECTED, selfSigned } from '#test/support/ingress/process-lab.ts';
+import { servedRoute } from '#test/support/ingress/served-route.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /** Returns the path of a new program that every user can run. */
@@ -29,7 +30,7 @@ async function answers(lab: ProcessLab, body: string): Promise<void> {
 test.serial('no process runs as root, and removal waits for requests and leaves nothing', async (t) => {
   await using lab = await ProcessLab.open();
   const task = await lab.task('a');
-  await lab.apply([routeTo('web', [task])]);
+  await lab.apply([servedRoute('web', [task])]);
   const processes = haproxyProcesses(lab.place.folder);
   t.is(processes.length, 3, 'the restart loop, the master and the worker');
   for (const { pid } of processes) {
@@ -54,19 +55,19 @@ test.serial(
     await using lab = await ProcessLab.open();
     const [a, b] = [await lab.task('a'), await lab.task('b')];
     const certificates = new Map([['web.test', await selfSigned('own')]]);
-    await lab.apply([routeTo('old', [b]), routeTo('web', [a])], { certificates });
+    await lab.apply([servedRoute('old', [b]), servedRoute('web', [a])], { certificates });
     await lab.stopDaemon();
-    await lab.apply([routeTo('web', [b])], { certificates });
+    await lab.apply([servedRoute('web', [b])], { certificates });
     t.deepEqual(await lab.ask('web'), { status: 200, body: 'b', certificate: 'own' });
     t.deepEqual([(await lab.ask('old')).status, (await lab.status()).reloads], [404, 0]);
 
     await lab.stopDaemon();
     new IngressFolder(lab.place.folder).removeRecord();
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     t.deepEqual([(await lab.ask('web')).body, (await lab.status()).reloads], ['a', 1]);
 
     await lab.stopDaemon();
-    await lab.reload([routeTo('web', [b])]);
+    await lab.reload([servedRoute('web', [b])]);
     t.deepEqual([(await lab.ask('web')).body, (await lab.status()).reloads, lab.warnings], ['b', 2, []]);
   },
 );
@@ -76,8 +77,8 @@ test.serial(
   async (t) => {
     await using lab = await ProcessLab.open();
     const [a, b] = [await lab.task('a'), await lab.task('b')];
-    await lab.apply([routeTo('web', [a])]);
-    await lab.apply([routeTo('web', [b])], {
+    await lab.apply([servedRoute('web', [a])]);
+    await lab.apply([servedRoute('web', [b])], {
       certificates: new Map([['web.test', await selfSigned('own')]]),
     });
     await lab.stopDaemon();
@@ -88,7 +89,7 @@ test.serial(
       await waitFor('the end of the old worker', () => haproxyProcesses(lab.place.folder).length === 3);
       t.deepEqual(await lab.ask('web'), { status: 200, body: 'b', certificate: 'own' });
     }
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     t.is((await lab.ask('web')).body, 'a');
   },
 );
@@ -98,14 +99,14 @@ test.serial(
   async (t) => {
     await using lab = await ProcessLab.open();
     const [a, b] = [await lab.task('a'), await lab.task('b')];
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     const before = await lab.status();
     for (const { pid } of haproxyProcesses(lab.place.folder).filter(({ pid }) => pid !== before.worker))
       process.kill(pid, 'SIGKILL');
     await waitFor('another master', async () => (await lab.status()).pid !== before.pid);
     await answers(lab, 'a');
     process.kill((await lab.status()).worker, 'SIGKILL');
-    await lab.apply([routeTo('web', [b])]);
+    await lab.apply([servedRoute('web', [b])]);
     await answers(lab, 'b');
     await waitFor('the end of all conditions', () => lab.problems().length === 0);
     t.is((await lab.ask('web')).body, 'b');
@@ -119,28 +120,28 @@ test.serial(
     const [a, b] = [await lab.task('a'), await lab.task('b')];
     const real = lab.program;
     lab.program = undefined;
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     t.regex(
       lab.problems().join(),
       /^IngressDown: the program haproxy is missing: install the package haproxy/,
     );
     const old = script(t, 'echo HAProxy version 2.4.24-0ubuntu0.22.04.1');
     lab.program = old;
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     t.regex(lab.problems().join(), /is too old: it has version 2\.4: /);
     lab.program = script(t, '');
     chmodSync(dirname(lab.program), 0o700);
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     t.regex(lab.problems().join(), /cannot run without root: /);
     lab.program = real;
     await answers(lab, 'a');
 
     lab.program = old;
-    await lab.apply([routeTo('web', [b])]);
+    await lab.apply([servedRoute('web', [b])]);
     t.is((await lab.ask('web')).body, 'b', 'the running one still follows the tasks');
     const { worker } = await lab.status();
     lab.program = script(t, `exec ${real} "$@"`);
-    await lab.apply([routeTo('web', [b])]);
+    await lab.apply([servedRoute('web', [b])]);
     t.not((await lab.status()).worker, worker);
     t.deepEqual(lab.problems(), []);
   },
@@ -149,13 +150,13 @@ test.serial(
 test.serial('a taken port: is reported with its program, while the old port follows the tasks', async (t) => {
   await using lab = await ProcessLab.open();
   const [a, b] = [await lab.task('a'), await lab.task('b')];
-  await lab.apply([routeTo('web', [a])]);
+  await lab.apply([servedRoute('web', [a])]);
   const settings = { ...lab.settings, httpPort: await freePort() };
   const other = createServer().listen(settings.httpPort, '127.0.0.1').unref();
   await once(other, 'listening');
-  await lab.apply([routeTo('web', [a])], { settings });
+  await lab.apply([servedRoute('web', [a])], { settings });
   await lab.stopDaemon();
-  await lab.apply([routeTo('web', [b])], { settings });
+  await lab.apply([servedRoute('web', [b])], { settings });
   t.regex(
     lab.problems().join(),
     new RegExp(`^IngressDown: port ${settings.httpPort} is taken by .+ \\(pid ${process.pid}\\): `),
@@ -169,19 +170,22 @@ test.serial('a taken port: is reported with its program, while the old port foll
 test.serial('a rejected route: keeps its last form or answers 503, and stops no other', async (t) => {
   await using lab = await ProcessLab.open();
   const [a, b] = [await lab.task('a'), await lab.task('b')];
-  await lab.apply([routeTo('web', [a])]);
-  const admin = routeTo('admin', [a], { host: 'good.test', path: '/admin', ...REJECTED });
-  await lab.apply([admin, routeTo('good', [a]), routeTo('web', [a], REJECTED)]);
+  await lab.apply([servedRoute('web', [a])]);
+  const admin = servedRoute('admin', [a], { host: 'good.test', path: '/admin', ...REJECTED });
+  await lab.apply([admin, servedRoute('good', [a]), servedRoute('web', [a], REJECTED)]);
   await waitFor('the conditions', () => lab.problems().length === 2);
   t.regex(
     lab.problems().toSorted().join('\n'),
     /^RouteRejected: route admin: .*nonsense.*\nRouteRejected: route web: /,
   );
-  await lab.apply([admin, routeTo('good', [a]), routeTo('web', [b], REJECTED)]);
+  await lab.apply([admin, servedRoute('good', [a]), servedRoute('web', [b], REJECTED)]);
   t.deepEqual([(await lab.ask('good')).body, (await lab.ask('web')).body], ['a', 'b']);
   t.is((await lab.ask('good', { path: '/admin' })).status, 503);
 
-  await lab.apply([routeTo('admin', [b], { host: 'good.test', path: '/admin' }), routeTo('good', [a])]);
+  await lab.apply([
+    servedRoute('admin', [b], { host: 'good.test', path: '/admin' }),
+    servedRoute('good', [a]),
+  ]);
   await waitFor('the end of the conditions', () => lab.problems().length === 0);
   t.is((await lab.ask('good', { path: '/admin' })).body, 'b');
 });
@@ -191,7 +195,7 @@ test.serial(
   async (t) => {
     await using lab = await ProcessLab.open();
     const task = await lab.task('a');
-    const routes = ['bad', 'good', 'web'].map((name) => routeTo(name, [task]));
+    const routes = ['bad', 'good', 'web'].map((name) => servedRoute(name, [task]));
     const [old, good] = [await selfSigned('old'), await selfSigned('good')];
     const bad = `${old.split('\n\n')[0]}\n${good.split('\n\n')[1]}`;
     const served = (): Promise<string[]> =>
@@ -230,11 +234,11 @@ test.serial(
   async (t) => {
     await using lab = await ProcessLab.open();
     const [a, b] = [await lab.task('a'), await lab.task('b')];
-    await lab.apply([routeTo('web', [a])]);
+    await lab.apply([servedRoute('web', [a])]);
     const before = await lab.status();
     // The check creates no sockets.
     lab.moreConfig = 'frontend late\n  bind unix@missing/folder.sock';
-    await lab.apply([routeTo('web', [b])]);
+    await lab.apply([servedRoute('web', [b])]);
     t.regex(lab.problems().join(), /^IngressDown: haproxy cannot reload: .*missing\/folder/);
     t.deepEqual([(await lab.ask('web')).body, (await lab.status()).worker], ['b', before.worker]);
 
