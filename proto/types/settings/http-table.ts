@@ -69,8 +69,9 @@ export const ROUTE_SETTINGS = {
   },
   holdMs: {
     label: 'shoal.http.hold',
-    type: types.duration('0s', '10m', '1m'),
-    fallback: '30s',
+    type: types.duration('0s', '10m', '2m'),
+    // A single task may drain for 30 s and take 10 s to stop before its successor starts.
+    fallback: '1m',
     help: 'While no task runs, a request waits this long for one.',
     ...ROUTE,
   },

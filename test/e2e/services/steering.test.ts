@@ -126,3 +126,24 @@ releaseTest(
     });
   },
 );
+
+releaseTest(
+  'one replica: a WebSocket works until the end of the drain time, and held requests outlast it',
+  async (t) => {
+    t.timeout(TIMEOUT_MS);
+    await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
+      const { address } = cluster.node('m1');
+      await buildWebImage(cluster, 'm1', '1');
+      const api = await createApi(cluster);
+      using socket = new EchoSocket(address, api.host, trusting(api.root));
+      await socket.echo('before');
+      await cluster.docker('m1', 'service', 'update', '-d', '--force', 'api');
+      await waitFor('the drain', async () =>
+        (await cluster.shoal('m1', ['route', 'ls'])).includes('waiting'),
+      );
+      await socket.echo('during');
+      await visit(address, api);
+      await t.throwsAsync(socket.echo('after'));
+    });
+  },
+);

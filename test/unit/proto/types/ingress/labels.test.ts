@@ -30,7 +30,7 @@ test('routesOf: a host alone is a route, which is parsed once', (t) => {
       protocol: 'http',
       https: 'redirect',
       timeoutMs: 60_000,
-      holdMs: 30_000,
+      holdMs: 60_000,
       compresses: false,
       inMaintenance: false,
     },
