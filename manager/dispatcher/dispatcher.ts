@@ -17,6 +17,7 @@ import type {
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import { type NodeId, newId, type ServiceId, type TaskId } from '#proto/types/ids.ts';
+import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AgentSession } from './agent-session.ts';
@@ -238,10 +239,14 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     const { reporter, store } = this.#modules;
     if (heartbeat?.load) reporter.measured(nodeId, ownLoad(heartbeat.load));
     const requests = heartbeat?.requests;
+    if (!requests && !wake) return;
+    const { nodes, cluster, services } = store.view();
+    const node = nodes.get(nodeId);
+    if (node === undefined || !isIngressNode(node, cluster)) return;
     if (requests && requests.length <= REQUESTS_BYTES_MAX)
       reporter.measuredRequests(nodeId, new Uint8Array(requests));
     for (const id of (wake?.serviceIds ?? []) as ServiceId[])
-      if (store.view().services.get(id) !== undefined) reporter.wakeService(id);
+      if (services.get(id) !== undefined) reporter.wakeService(id);
   }
 
   #receiveReports(session: AgentSession, { serial, reports }: AgentMessageReports): void {

@@ -34,7 +34,7 @@ interface KnownRoute {
 }
 
 const NO_ROUTE: RouteLabels = { service: '', route: '' };
-/** HAProxy keeps lines while the daemon is away. Older ones would count as a burst of load. */
+/** HAProxy keeps lines while the daemon is busy. Older ones would count as a burst of load. */
 const MEASURED_AGE_MS_MAX = 2 * REQUESTS_EVERY_MS;
 
 /** Receives HAProxy's log lines, and makes the access log, the metrics and the measurements for the leader of them. */
@@ -48,6 +48,7 @@ export class RequestLog implements AsyncDisposable {
   #state: IngressState | undefined;
   #routes = new Map<string, KnownRoute>();
   #serial = 0;
+  #hasMissedRequests = false;
   #measuredAtMs: number;
   #cancelMeasure: () => void;
 
@@ -95,8 +96,13 @@ export class RequestLog implements AsyncDisposable {
       const line = parseLogLine(text);
       if (line?.kind === 'request') this.#record(line, text, line.atMs >= measuredSinceMs);
       else if (line?.kind === 'held') this.#wake(line.routeKey);
-      else if (line?.kind === 'dropped') this.#metrics.countLostLines(line.lines);
+      else if (line?.kind === 'dropped') this.#lose(line.lines);
     }
+  }
+
+  #lose(lines: number): void {
+    this.#metrics.countLostLines(lines);
+    this.#hasMissedRequests = true;
   }
 
   #record(request: RequestLine, text: string, isRecent: boolean): void {
@@ -104,7 +110,8 @@ export class RequestLog implements AsyncDisposable {
     const route = this.#routes.get(request.routeKey);
     const labels = route?.labels ?? NO_ROUTE;
     this.#metrics.count(labels, request);
-    if (route !== undefined && isRecent) this.#meter.count(route.serviceId, request);
+    if (!isRecent) this.#hasMissedRequests = true;
+    else if (route !== undefined) this.#meter.count(route.serviceId, request);
     if (this.#state?.settings.accessLog) this.#accessLog.add(request.atMs, labels.service, text);
   }
 
@@ -128,6 +135,8 @@ export class RequestLog implements AsyncDisposable {
     const open = await openRequests().catch(() => undefined);
     const periodMs = Math.round(clock.monotonicMs() - this.#measuredAtMs);
     this.#measuredAtMs += periodMs;
+    if (this.#hasMissedRequests) this.#serial++;
+    this.#hasMissedRequests = false;
     const measured = { serial: ++this.#serial, periodMs, services: this.#meter.take(open ?? new Map()) };
     if (open !== undefined && this.#socket?.isConnected) session.reportRequests(measured);
   }

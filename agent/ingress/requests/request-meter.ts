@@ -16,11 +16,13 @@ export class RequestMeter {
   #awaited = new Set<ServiceId>();
 
   /** Requests that HAProxy has answered by itself are not counted: a client that is refused must not keep a service running. */
-  count(serviceId: ServiceId, { taskId, status = 0, taskMs }: RequestLine): void {
+  count(serviceId: ServiceId, request: RequestLine): void {
+    const { taskId, status = 0 } = request;
     if (taskId === '') return;
     const counts = this.#countsOf(serviceId, taskId);
     counts.requests++;
     if (status >= 500) counts.serverErrors++;
+    const taskMs = waitedMs(request);
     if (taskMs === undefined) return;
     const bucket = latencyBucketOf(taskMs);
     while (counts.latencies.length <= bucket) counts.latencies.push(0);
@@ -54,4 +56,12 @@ export class RequestMeter {
     );
     return counts;
   }
+}
+
+/** The client has left (C) or the timeout has passed (s) while HAProxy waited for the headers of the answer (H). */
+const UNANSWERED = /^[Cs]H/;
+
+/** A task that never answers has taken at least as long as the request lasted. */
+function waitedMs({ taskMs, termination, durationMs }: RequestLine): number | undefined {
+  return taskMs ?? (UNANSWERED.test(termination) ? durationMs : undefined);
 }

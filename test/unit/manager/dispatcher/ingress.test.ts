@@ -2,9 +2,19 @@ import { deepStrictEqual } from 'node:assert';
 import test from 'ava';
 import { ingressStateOf } from '#agent/ingress/plan/assigned-state.ts';
 import { DEFAULT_HOST } from '#manager/certificates/served.ts';
+import { Dispatcher, type DispatcherModules } from '#manager/dispatcher/dispatcher.ts';
+import { LivenessClock } from '#manager/dispatcher/liveness-clock.ts';
+import { Sessions } from '#manager/dispatcher/sessions.ts';
 import { splitDiff } from '#manager/dispatcher/split-diff.ts';
 import { changedRows } from '#manager/dispatcher/touched.ts';
 import type { Change } from '#manager/store/changes.ts';
+import { nullLog } from '#proto/base/log.ts';
+import { nullMetrics } from '#proto/base/metrics.ts';
+import { seededRandom } from '#proto/base/random.ts';
+import { nodeDescription } from '#proto/convert/node.ts';
+import type { AgentMessage } from '#proto/gen/shoal.ts';
+import { decode, encode } from '#proto/rpc/codec.ts';
+import type { PeerIdentity } from '#proto/rpc/types.ts';
 import type { NetworkId, SecretOrConfigId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { IngressState } from '#proto/types/ingress/state.ts';
 import type { Cluster } from '#proto/types/objects.ts';
@@ -15,6 +25,7 @@ import fc from '../../../support/fast-check.ts';
 import type { TestStore } from '../../../support/local-log.ts';
 import {
   allocationOf,
+  descriptionOf,
   nodeReady,
   nodeState,
   placeTask,
@@ -299,4 +310,46 @@ test('ingress: after any changes, what a node has built from diffs equals its co
     deepStrictEqual({ ...n1.known, version: 0 }, { ...new Listener(at, 'n1').known, version: 0 });
   });
   await t.notThrowsAsync(fc.assert(property, { numRuns: 100 }));
+});
+
+test('ingress: only ingress nodes report requests and wake services', async (t) => {
+  await using at = await cluster(...NODES, ...routed('web', {}));
+  await commit(at, swarmLabels(at, { 'shoal.ingress.nodes': 'edge=yes' }));
+  const { store, clock } = at;
+  const heard: string[] = [];
+  const ignore = (): undefined => undefined;
+  const reporter = {
+    ...{
+      changed: ignore,
+      departed: ignore,
+      deliver: ignore,
+      measured: ignore,
+      appliedVersionChanged: ignore,
+    },
+    measuredRequests: (id: string) => void heard.push(`requests of ${id}`),
+    wakeService: (id: string) => void heard.push(`wake ${id}`),
+    contact: { reasonToAvoid: ignore, reasonToLeave: ignore } as DispatcherModules['reporter']['contact'],
+  };
+  using livenessClock = new LivenessClock(clock);
+  await using dispatcher = new Dispatcher({
+    ...{ store, clock, livenessClock, reporter, sessions: new Sessions(), periodMs: () => 5_000 },
+    ...{ random: seededRandom(1), log: nullLog, metrics: nullMetrics },
+  });
+  const sent = (message: object): AgentMessage => decode('AgentMessage', encode('AgentMessage', message));
+  async function* messages(nodeId: string): AsyncGenerator<AgentMessage> {
+    yield sent({ hello: { description: nodeDescription.toWire(descriptionOf(nodeId)) } });
+    await clock.sleep(100);
+    yield sent({ heartbeat: { requests: Uint8Array.of(8, 1) } });
+    yield sent({ wake: { serviceIds: ['web'] } });
+  }
+  for (const nodeId of ['n1', 'n2']) {
+    const call = {
+      peer: { nodeId } as PeerIdentity,
+      peerAddr: `${nodeId}:1`,
+      signal: new AbortController().signal,
+    };
+    void Array.fromAsync(dispatcher.session(messages(nodeId), call)).catch(ignore);
+  }
+  await clock.advance(3_000);
+  t.deepEqual(heard, ['requests of n1', 'wake web']);
 });

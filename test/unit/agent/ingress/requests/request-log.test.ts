@@ -42,7 +42,6 @@ test("requests: the leader gets each task's requests, errors and latencies, and 
     requestLine({ taskMs: 2, status: 500 }),
     requestLine({ taskMs: -1, status: 503, termination: 'CC' }),
     requestLine({ server: '<NOSRV>', taskMs: -1, status: 403, termination: 'PR' }),
-    requestLine({ atMs: NOW_MS - 60_000 }),
   );
   lab.open = new Map([['web' as ServiceId, 2]]);
   await measure(clock);
@@ -52,6 +51,32 @@ test("requests: the leader gets each task's requests, errors and latencies, and 
     { serviceId: 'api', open: 1, tasks: [] },
   ];
   t.deepEqual(lab.reports, [{ serial: 1, periodMs: REQUESTS_EVERY_MS, services }]);
+});
+
+test('requests: one that ends without an answer has the latency of its wait', async (t) => {
+  const clock = new VirtualClock(NOW_MS);
+  await using lab = await RequestLab.open(clock);
+  const unanswered = { taskMs: -1, transferMs: -1, durationMs: 3_000 };
+  await send(lab, ...['CH', 'sH', 'CC'].map((termination) => requestLine({ ...unanswered, termination })));
+  await measure(clock);
+  t.deepEqual(lab.reports[0]?.services[0]?.tasks[0]?.latencies, [
+    ...Array<number>(latencyBucketOf(3_000)).fill(0),
+    2,
+  ]);
+});
+
+test('requests: dropped and late lines leave out a serial number, which restarts the idle time', async (t) => {
+  const clock = new VirtualClock(NOW_MS);
+  await using lab = await RequestLab.open(clock);
+  for (const lines of [[], ['2 events dropped'], [], [requestLine({ atMs: NOW_MS - 60_000 })]]) {
+    await send(lab, ...lines);
+    await measure(clock);
+  }
+  t.deepEqual(
+    lab.reports.map(({ serial }) => serial),
+    [1, 3, 4, 6],
+  );
+  t.false(lab.reports.some(({ services }) => services.some(({ serviceId }) => serviceId === 'web')));
 });
 
 test('requests: while HAProxy is not connected or its open requests are unknown, measurements are left out', async (t) => {
