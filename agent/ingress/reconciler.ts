@@ -152,6 +152,14 @@ export class IngressReconciler implements AsyncDisposable {
     this.#served = undefined;
     const program = await requireUsable(programAt(this.#modules.findProgram()), signal);
     this.haproxy.requirePorts([state.settings.httpPort, state.settings.httpsPort]);
+    await this.#pace.run(() => this.#checkAndLoad(state, worker, program));
+  }
+
+  async #checkAndLoad(
+    state: IngressState,
+    worker: Worker | undefined,
+    program: HaproxyProgram,
+  ): Promise<void> {
     const isSameProgram = program.stamp === worker?.loaded?.program.stamp;
     const verified = isSameProgram ? this.#previous : undefined;
     await this.#rejections.check(state, verified, (some) => this.#check(some, program));
@@ -159,7 +167,7 @@ export class IngressReconciler implements AsyncDisposable {
     // Without its rejected parts, the state may need no reload.
     if (isSameProgram && worker.loaded !== undefined && !needsReload(worker.loaded.plan, plan))
       return this.#passLater(0);
-    await this.#pace.run(() => this.haproxy.load({ plan, program }, signal));
+    await this.haproxy.load({ plan, program }, this.#stopping.signal);
     this.#rejections.report(state);
   }
 
