@@ -3,6 +3,7 @@ import {
   chownSync,
   mkdirSync,
   mkdtempSync,
+  readlinkSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -18,7 +19,9 @@ import {
   filesOf,
   PLAN_FOLDER,
   planPath,
+  relaySocket,
   SOCKET_FOLDER,
+  VERSION_VARIABLE,
 } from './plan/plan-files.ts';
 import type { HaproxyProgram } from './program.ts';
 
@@ -30,7 +33,8 @@ export const MASTER_SOCKET = `${SOCKET_FOLDER}/master.sock`;
 /** HAProxy reads the files *.cfg of the plan's folder in the order of their names. */
 const PROCESS_FILE = '0-process.cfg';
 /** An old worker may keep its WebSockets for a day. HAProxy sizes its tables by the limit of descriptors. */
-const PROCESS_CONFIG = `global
+const processConfig = (version: string): string => `global
+  setenv ${VERSION_VARIABLE} ${version}
   stats socket unix@${WORKER_SOCKET} mode 600 level admin
   stats timeout 1h
   hard-stop-after 24h
@@ -39,7 +43,7 @@ const PROCESS_CONFIG = `global
 
 const VERSION_PREFIX = 'plan-';
 const RECORD = planPath('worker.json');
-/** Changes with the record's fields and PROCESS_CONFIG. A worker with another format is reloaded. */
+/** Changes with the record's fields and `processConfig`. A worker with another format is reloaded. */
 const RECORD_FORMAT = 1;
 
 /** What a worker runs. */
@@ -92,12 +96,27 @@ export class IngressFolder {
       this.#replace(path, pem);
       this.#certificates.set(path, pem);
     }
-    this.#switchTo(new Map([...filesOf(plan), [PROCESS_FILE, PROCESS_CONFIG]]), program);
+    this.#switchTo(filesOf(plan), program);
     for (const path of this.#certificates.keys()) {
       if (certificates.has(path)) continue;
       rmSync(join(this.path, path), { force: true });
       this.#certificates.delete(path);
     }
+  }
+
+  /** Call this when no worker from earlier files accepts connections. */
+  removeOldRelays(): void {
+    const current = this.#currentRelay();
+    for (const name of entryNames(join(this.path, SOCKET_FOLDER))) {
+      const path = `${SOCKET_FOLDER}/${name}`;
+      if (path.startsWith(relaySocket('')) && path !== current)
+        rmSync(join(this.path, path), { force: true });
+    }
+  }
+
+  /** Call this when no worker could start from the current files. */
+  removeCurrentRelay(): void {
+    rmSync(join(this.path, this.#currentRelay()), { force: true });
   }
 
   writeRecord({ plan, ...worker }: WorkerRecord): void {
@@ -132,10 +151,15 @@ export class IngressFolder {
     return { pid, leaving, program, plan };
   }
 
+  #currentRelay(): string {
+    return relaySocket(readlinkSync(join(this.path, PLAN_FOLDER)));
+  }
+
   #switchTo(files: ReadonlyMap<string, string>, program: HaproxyProgram): void {
     const version = mkdtempSync(join(this.path, VERSION_PREFIX));
     makeFolder(version, 0);
     for (const [name, text] of files) writeReadable(join(version, name), text);
+    writeReadable(join(version, PROCESS_FILE), processConfig(basename(version)));
     symlinkSync(program.path, join(version, basename(PROGRAM_LINK)));
     symlinkSync(basename(version), join(version, 'link'));
     renameSync(join(version, 'link'), join(this.path, PLAN_FOLDER));

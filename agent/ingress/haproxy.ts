@@ -74,7 +74,10 @@ export class Haproxy implements Disposable {
 
   /** Throws FAILED_PRECONDITION if another program has one of the ports. A reload would pause all ports to get it. */
   requirePorts(ports: readonly number[]): void {
-    const own = haproxyProcesses(this.#opts.folder).map(({ pid }) => pid);
+    // The newest worker has the ports. Old ones may have many descriptors to search.
+    const own = haproxyProcesses(this.#opts.folder)
+      .map(({ pid }) => pid)
+      .reverse();
     for (const port of ports) {
       const program = foreignListener(port, own);
       if (program === undefined) continue;
@@ -117,6 +120,7 @@ export class Haproxy implements Disposable {
     if (this.#use(worker.found)?.pid !== pid)
       throw failure(`has ended after its start: ${this.#lastAlert()}`);
     this.#worker?.started(loaded);
+    this.#folder.removeOldRelays();
     this.#modules.log.info(previous === undefined ? 'started haproxy' : 'reloaded haproxy', { worker: pid });
     await this.#limitOldWorkers();
   }
@@ -147,6 +151,7 @@ export class Haproxy implements Disposable {
   /** Returns the worker's pid. */
   async #start(write: () => void, signal: AbortSignal): Promise<number> {
     write();
+    this.#folder.removeOldRelays();
     const argv = [PROGRAM_LINK, '-W', '-db', '-S', `unix@${MASTER_SOCKET},mode,600`, '-f', PLAN_FOLDER];
     const loop = startHaproxy({ ...this.#opts, argv, log: this.#logFile }, this.#modules);
     let reason: string | undefined;
@@ -171,9 +176,9 @@ export class Haproxy implements Disposable {
       const status = await this.#master.status();
       return status?.reloads === before.reloads ? undefined : status;
     });
-    if (worker === undefined || worker === before.worker)
-      throw failure(`cannot reload: ${this.#lastAlert()}`);
-    return worker;
+    if (worker !== undefined && worker !== before.worker) return worker;
+    this.#folder.removeCurrentRelay();
+    throw failure(`cannot reload: ${this.#lastAlert()}`);
   }
 
   async #limitOldWorkers(): Promise<void> {

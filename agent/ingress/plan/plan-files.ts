@@ -10,6 +10,13 @@ export const CERTIFICATE_FOLDER = 'certificates';
 export const SOCKET_FOLDER = 'sockets';
 /** The stream socket on which the daemon receives log lines. */
 export const LOG_SOCKET = 'log.sock';
+/** The variable of HAProxy's environment that names the version of the files. It may be unset. */
+export const VERSION_VARIABLE = 'SHOAL_PLAN';
+
+/** Each worker needs its own relay for log lines: a connection to that of its predecessor would keep that running. */
+export function relaySocket(version: string): string {
+  return `${SOCKET_FOLDER}/log-${version}`;
+}
 export const CONFIG_FILE = 'haproxy.cfg';
 export const CERTIFICATE_LIST = 'certificates.list';
 

@@ -1,13 +1,13 @@
 import { LOG_LINE_BYTES_MAX } from '../log-format.ts';
 import { LUA_FILE } from '../lua/script.ts';
-import { LOG_SOCKET, planPath } from '../plan-files.ts';
+import { LOG_SOCKET, planPath, relaySocket, VERSION_VARIABLE } from '../plan-files.ts';
 import { type FrontendOpts, frontendSections } from './frontends.ts';
 import { CREDENTIALS_TABLE, HEADER_BYTES_MAX, HELD_TABLE, STATUS_TEXTS } from './names.ts';
 import { quoted, section } from './syntax.ts';
 
 /** For the headers that routes and forward authentication add. */
 const ADDED_HEADER_BYTES_MAX = 8_192;
-/** Log lines wait here while the daemon is away: about 50,000 of them. */
+/** Log lines wait here while the daemon is busy: about 50,000 of them. */
 const LOG_RING_BYTES = 8 * 1_024 * 1_024;
 
 const GLOBAL = section('global', [
@@ -22,11 +22,28 @@ const GLOBAL = section('global', [
   'ssl-load-extra-files none',
 ]);
 
+const RELAY_ADDRESS = `"unix@${relaySocket(`$\{${VERSION_VARIABLE}-only}`)}"`;
+
 const LOG_RING = section('ring requests', [
   'format raw',
   `maxlen ${LOG_LINE_BYTES_MAX}`,
   `size ${LOG_RING_BYTES}`,
   'timeout connect 1s',
+  'timeout server 24h',
+  `server relay ${RELAY_ADDRESS}`,
+]);
+
+/**
+ * A ring of HAProxy 2.6 connects again without a pause, which takes a whole processor while the daemon is away. This
+ * relay limits the attempts. It discards the lines that it cannot deliver.
+ */
+const LOG_RELAY = section('listen log-relay', [
+  'mode tcp',
+  `bind ${RELAY_ADDRESS} mode 600`,
+  'rate-limit sessions 10',
+  'retries 0',
+  'timeout client 24h',
+  'timeout client-fin 1s',
   'timeout server 24h',
   `server daemon unix@${LOG_SOCKET}`,
 ]);
@@ -63,5 +80,5 @@ const TABLES = [
 
 /** Returns the configuration without the backends of routes. */
 export function configText(opts: FrontendOpts): string {
-  return [GLOBAL, LOG_RING, DEFAULTS, ...TABLES, ...frontendSections(opts)].join('\n');
+  return [GLOBAL, LOG_RING, DEFAULTS, LOG_RELAY, ...TABLES, ...frontendSections(opts)].join('\n');
 }

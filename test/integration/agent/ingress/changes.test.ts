@@ -10,6 +10,7 @@ import { planPath } from '#agent/ingress/plan/plan-files.ts';
 import { ProcessLab, selfSigned } from '#test/support/ingress/process-lab.ts';
 import { servedRoute } from '#test/support/ingress/served-route.ts';
 import { SteadyRequests } from '#test/support/ingress/steady-requests.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 test.serial('tasks: are replaced under load without a reload or a failed request', async (t) => {
@@ -29,7 +30,7 @@ test.serial('tasks: are replaced under load without a reload or a failed request
   t.deepEqual([load.failures, lab.problems(), lab.warnings, (await lab.status()).reloads], [[], [], [], 0]);
 });
 
-test.serial(
+releaseTest(
   'a leaving task: finishes its request, loses its connection, may return, and is deleted later',
   async (t) => {
     await using lab = await ProcessLab.open();
@@ -125,7 +126,7 @@ test.serial('reloads: lose no request, and keep a WebSocket', async (t) => {
   );
 });
 
-test.serial('reloads: changes that arrive together share one', async (t) => {
+releaseTest('reloads: changes that arrive together share one', async (t) => {
   await using lab = await ProcessLab.open();
   const routes = [servedRoute('web', [await lab.task('a')])];
   await lab.apply(routes);
@@ -133,7 +134,7 @@ test.serial('reloads: changes that arrive together share one', async (t) => {
   t.is((await lab.status()).reloads, 1);
 });
 
-test.serial('a pending reload: does not delay a change of tasks, nor acknowledge it early', async (t) => {
+releaseTest('a pending reload: does not delay a change of tasks, nor acknowledge it early', async (t) => {
   await using lab = await ProcessLab.open();
   const [a, b] = [await lab.task('a'), await lab.task('b')];
   await lab.apply([servedRoute('web', [a])]);
@@ -151,7 +152,7 @@ test.serial('a pending reload: does not delay a change of tasks, nor acknowledge
   t.deepEqual([(await lab.ask('web')).body, (await lab.ask('new')).body], ['b', 'a']);
 });
 
-test.serial(
+releaseTest(
   'an old worker: passes requests of idle clients to tasks that it never knew, without the daemon',
   async (t) => {
     await using lab = await ProcessLab.open();
@@ -188,7 +189,7 @@ test.serial(
   },
 );
 
-test.serial('old workers: above their limit, the one with the fewest connections ends', async (t) => {
+releaseTest('old workers: above their limit, the one with the fewest connections ends', async (t) => {
   await using lab = await ProcessLab.open();
   lab.oldWorkersMax = 2;
   const routes = [servedRoute('web', [await lab.task('a')])];

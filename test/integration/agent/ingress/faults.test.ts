@@ -1,17 +1,29 @@
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { HAPROXY_ID, haproxyProcesses } from '#agent/core/linux/processes/haproxy.ts';
 import { isAlive } from '#agent/core/linux/processes/process.ts';
+import { infoNumber } from '#agent/ingress/command-socket.ts';
 import { IngressFolder } from '#agent/ingress/folder.ts';
+import { LOG_SOCKET, SOCKET_FOLDER } from '#agent/ingress/plan/plan-files.ts';
 import { drainHaproxy, removeIngress } from '#agent/ingress/remove.ts';
+import { LineSocket } from '#agent/ingress/requests/line-socket.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { freePort } from '#test/support/free-port.ts';
 import { ProcessLab, REJECTED, selfSigned } from '#test/support/ingress/process-lab.ts';
 import { servedRoute } from '#test/support/ingress/served-route.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /** Returns the path of a new program that every user can run. */
@@ -72,7 +84,7 @@ test.serial(
   },
 );
 
-test.serial(
+releaseTest(
   'a killed worker or master: starts again with the last changes while the daemon is away',
   async (t) => {
     await using lab = await ProcessLab.open();
@@ -82,6 +94,8 @@ test.serial(
       certificates: new Map([['web.test', await selfSigned('own')]]),
     });
     await lab.stopDaemon();
+    const log = join(lab.place.folder, 'haproxy.log');
+    writeFileSync(log, Buffer.alloc(1_024 * 1_024));
     for (const victim of ['worker', 'pid'] as const) {
       const before = await lab.status();
       process.kill(before[victim], 'SIGKILL');
@@ -89,12 +103,13 @@ test.serial(
       await waitFor('the end of the old worker', () => haproxyProcesses(lab.place.folder).length === 3);
       t.deepEqual(await lab.ask('web'), { status: 200, body: 'b', certificate: 'own' });
     }
+    t.is(readFileSync(log).length, 1_024 * 1_024, 'a full log does not grow');
     await lab.apply([servedRoute('web', [a])]);
     t.is((await lab.ask('web')).body, 'a');
   },
 );
 
-test.serial(
+releaseTest(
   'killed processes: the daemon starts them again, and its changes reach the new worker',
   async (t) => {
     await using lab = await ProcessLab.open();
@@ -113,7 +128,7 @@ test.serial(
   },
 );
 
-test.serial(
+releaseTest(
   'the program: is reported while it is missing or too old, and replaces a running one',
   async (t) => {
     await using lab = await ProcessLab.open();
@@ -147,7 +162,7 @@ test.serial(
   },
 );
 
-test.serial('a taken port: is reported with its program, while the old port follows the tasks', async (t) => {
+releaseTest('a taken port: is reported with its program, while the old port follows the tasks', async (t) => {
   await using lab = await ProcessLab.open();
   const [a, b] = [await lab.task('a'), await lab.task('b')];
   await lab.apply([servedRoute('web', [a])]);
@@ -182,6 +197,11 @@ test.serial('a rejected route: keeps its last form or answers 503, and stops no 
   t.deepEqual([(await lab.ask('good')).body, (await lab.ask('web')).body], ['a', 'b']);
   t.is((await lab.ask('good', { path: '/admin' })).status, 503);
 
+  await lab.stopDaemon();
+  await lab.apply([admin, servedRoute('good', [a]), servedRoute('web', [b], REJECTED)]);
+  await waitFor('the end of the last form', async () => (await lab.ask('web')).status === 503);
+  t.is((await lab.ask('good')).body, 'a');
+
   await lab.apply([
     servedRoute('admin', [b], { host: 'good.test', path: '/admin' }),
     servedRoute('good', [a]),
@@ -190,7 +210,7 @@ test.serial('a rejected route: keeps its last form or answers 503, and stops no 
   t.is((await lab.ask('good', { path: '/admin' })).body, 'b');
 });
 
-test.serial(
+releaseTest(
   'a certificate with another key: leaves the old one and all others in use, also in a reload',
   async (t) => {
     await using lab = await ProcessLab.open();
@@ -248,3 +268,66 @@ test.serial(
     await answers(lab, 'b');
   },
 );
+
+releaseTest(
+  'log lines: HAProxy pauses between attempts while the daemon is away, and finds it again',
+  async (t) => {
+    await using lab = await ProcessLab.open();
+    const routes = [servedRoute('web', [await lab.task('a')])];
+    const listen = async (): Promise<LineSocket> => {
+      const lines: string[] = [];
+      const socket = await LineSocket.listen(join(lab.place.folder, LOG_SOCKET), (some) =>
+        lines.push(...some),
+      );
+      t.teardown(() => socket[Symbol.asyncDispose]());
+      await waitFor('the connection', () => socket.isConnected);
+      await lab.ask('web');
+      await waitFor('the line', () => lines.some((line) => line.startsWith('request')));
+      return socket;
+    };
+    await lab.apply(routes);
+    await (await listen())[Symbol.asyncDispose]();
+    const { worker } = await lab.status();
+    const info = await waitFor('further attempts', async () => {
+      const text = await lab.master.askWorker(worker, 'show info');
+      return infoNumber(text, 'Uptime_sec') >= 2 ? text : undefined;
+    });
+    t.true(infoNumber(info, 'CumReq') < 200 * infoNumber(info, 'Uptime_sec'), info);
+
+    await listen();
+  },
+);
+
+test.serial(
+  'the relay of log lines: keeps no old worker running, and leaves no sockets behind',
+  async (t) => {
+    await using lab = await ProcessLab.open();
+    const routes = [servedRoute('web', [await lab.task('a')])];
+    await lab.apply(routes);
+    await using socket = await LineSocket.listen(join(lab.place.folder, LOG_SOCKET), () => undefined);
+    await waitFor('the connection', () => socket.isConnected);
+    await lab.reload(routes);
+    await waitFor('the end of the old worker', async () => (await lab.status()).oldWorkers.length === 0);
+    lab.moreConfig = 'frontend late\n  bind unix@missing/folder.sock';
+    await lab.apply(routes);
+    const sockets = readdirSync(join(lab.place.folder, SOCKET_FOLDER));
+    t.is(sockets.filter((name) => name.startsWith('log-')).length, 1);
+  },
+);
+
+test.serial('a check that fails: is repeated only after a pause', async (t) => {
+  await using lab = await ProcessLab.open();
+  const routes = [servedRoute('web', [await lab.task('a')])];
+  lab.moreConfig = 'nonsense';
+  await lab.apply(routes);
+  t.regex(lab.problems().join(), /rejects its configuration: .*nonsense/);
+  // The clock goes back, so the pause does not end.
+  lab.skippedMs = -3_600_000;
+  lab.moreConfig = 'rubbish';
+  await lab.apply(routes);
+  await lab.apply(routes);
+  t.regex(lab.problems().join(), /nonsense/);
+  lab.skippedMs = 3_600_000;
+  await lab.apply(routes);
+  t.regex(lab.problems().join(), /rubbish/);
+});
