@@ -134,7 +134,13 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: ['acme-client', '@peculiar/x509', 'reflect-metadata'],
   },
   'manager/certificates/plan': {
-    sees: ['manager/certificates/plan', 'manager/certificates/served.ts', 'manager/store', 'proto/types'],
+    sees: [
+      'manager/certificates/plan',
+      'manager/certificates/served.ts',
+      'manager/store',
+      'proto/types',
+      'proto/base',
+    ],
     packages: [],
     pure: true,
   },
