@@ -1,3 +1,4 @@
+import { existsSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { runCommand } from '#deploy/local/run.ts';
@@ -8,15 +9,17 @@ import { LanRegistry } from '#test/support/debian/lan-registry.ts';
 import { type DebianRelease, debianRoot } from '#test/support/debian/root-folder.ts';
 import { ServerLan } from '#test/support/debian/server-lan.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
+import { acmeOptions } from '#test/support/e2e/https/authority.ts';
 import { pageSteps } from '#test/support/page-steps.ts';
+import { startPebble } from '#test/support/servers/pebble.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /*
  * Runs the commands of docs/three-servers.md as they are, on three clean Debian servers with systemd. A registry in their network
- * has small images in place of the published ones.
+ * has small images in place of the published ones, and pebble stands in for Let's Encrypt.
  *
  *   SHOAL_TEST_DEBIAN=trixie       the release, by default bookworm
- *   SHOAL_TEST_TRAEFIK=PROGRAM     the real Traefik in place of a stand-in that only checks its files
+ *   SHOAL_TEST_TRAEFIK=PROGRAM     the real Traefik in place of a stand-in that only checks its socket
  */
 
 const REPO = join(import.meta.dirname, '../..');
@@ -27,7 +30,13 @@ const STEPS = new Map(pageSteps('three-servers.md'));
 
 const SERVE = `cd /bin && ./busybox mkdir /www && echo 'Welcome to nginx!' >/www/index.html && exec ./busybox httpd -f -h /www -p`;
 const LOOKUPS = 'while /bin/busybox usleep 20000; do /bin/busybox nslookup lookups 2>&1; done';
-const TRAEFIK_STAND_IN = `[ -S /var/run/docker.sock ] && [ -s /run/secrets/site.key ] && [ -s /certificates.yml ] && ${SERVE} 443`;
+const TRAEFIK_STAND_IN = `[ -S /var/run/docker.sock ] && ${SERVE} 80`;
+/** conda-forge's Traefik needs no library, but names the loader. */
+const LOADER = Object.fromEntries(
+  ['/lib64/ld-linux-x86-64.so.2', '/lib/ld-linux-aarch64.so.1']
+    .filter((path) => existsSync(path))
+    .map((path) => [path, realpathSync(path)]),
+);
 
 const closing = new AsyncDisposableStack();
 const servers: DebianServer[] = [];
@@ -37,13 +46,14 @@ let registry: LanRegistry;
 test.before(async () => {
   lan = closing.use(await ServerLan.open());
   registry = closing.use(await LanRegistry.open(lan));
-  await registry.add({ name: 'nginx:1.29-alpine', script: `${SERVE} 80` });
+  const files = { '/bin/sh': '/bin/busybox', '/bin/wget': '/bin/busybox' };
+  await registry.add({ name: 'nginx:1.29-alpine', script: `${SERVE} 80`, port: 80, files });
   await registry.add({ name: 'echo:1', script: 'exec /bin/busybox nc -ll -p 7000 -e /bin/busybox cat' });
   await registry.add({ name: 'lookups:1', script: LOOKUPS });
   await registry.add({
-    name: 'traefik:v3.6',
+    name: 'traefik:v3.7',
     script: TRAEFIK === undefined ? TRAEFIK_STAND_IN : 'exec /bin/traefik "$@"',
-    ...(TRAEFIK !== undefined && { files: { '/bin/traefik': TRAEFIK } }),
+    ...(TRAEFIK !== undefined && { files: { '/bin/traefik': TRAEFIK, ...LOADER } }),
   });
   const root = await debianRoot(RELEASE);
   const deb = buildDeb(REPO, lan.folder, { compression: 'none' });
@@ -109,21 +119,42 @@ test.serial('service: its port answers on every server', async (t) => {
   for (const { address } of servers) t.is(await ask(`http://${address}:8080`), 'Welcome to nginx!\n');
 });
 
-test.serial('TLS: the site answers on every server', async (t) => {
-  const [first] = servers as [DebianServer];
-  const at = (name: string): string => join(lan.folder, name);
-  await runCommand([
-    ...(['openssl', 'req', '-x509', '-nodes', '-newkey', 'rsa:2048', '-subj', `/CN=${SITE}`] as const),
-    ...['-addext', `subjectAltName=DNS:${SITE}`, '-keyout', at('privkey.pem'), '-out', at('fullchain.pem')],
-  ]);
-  for (const name of ['privkey.pem', 'fullchain.pem']) await first.copy(at(name), name);
-  await follow('TLS on the first server', [first]);
+test.serial('HTTPS: the site answers on every server, with a certificate of one order', async (t) => {
+  const [first, , third] = servers as [DebianServer, DebianServer, DebianServer];
+  const place = { netns: lan.netns, address: lan.address };
+  const pebble = closing.use(await startPebble({ ...place, hostAddress: third.address, httpPort: 80 }));
+  await first.write('pebble.pem', pebble.directoryRoot);
+  await first.run('shoal config create pebble pebble.pem');
+  await first.run(`shoal swarm update ${acmeOptions(pebble, 'pebble').join(' ')}`);
+  const [printed = ''] = await follow('HTTPS on the first server', [first]);
+  t.true(printed.includes(SITE));
+  const root = join(lan.folder, 'root.pem');
+  writeFileSync(root, pebble.root);
   for (const { address } of servers) {
-    const trusted = ['--cacert', at('fullchain.pem'), '--resolve', `${SITE}:443:${address}`];
+    const resolved = [80, 443].flatMap((port) => ['--resolve', `${SITE}:${port}:${address}`]);
     const answer = (): Promise<string> =>
-      TRAEFIK === undefined ? ask(`http://${address}:443`) : ask(`https://${SITE}`, ...trusted);
+      ask(`http://${SITE}`, '--location', '--proto-redir', '=https', '--cacert', root, ...resolved);
     t.is(await waitFor('the site answers', answer), 'Welcome to nginx!\n');
   }
+  t.deepEqual(pebble.counts(), { orders: 1, certificates: 1 });
+});
+
+test.serial('Traefik: its site answers on every server, also during an update', async (t) => {
+  const [first] = servers as [DebianServer];
+  await follow('Traefik instead of routes', [first]);
+  const askBlog = ({ address }: DebianServer): Promise<string> =>
+    ask(`http://${address}:8000`, '--header', 'Host: blog.example.com');
+  // The published port leads to each Traefik in turn, and each learns of the service at its own time.
+  await waitFor('every Traefik knows the site', () => Promise.all(servers.map(() => askBlog(first))));
+  await first.run('shoal service update --detach --force blog');
+  const failures: unknown[] = [];
+  await waitFor('the update has completed', async () => {
+    await Promise.all(servers.map((server) => askBlog(server).catch((error) => failures.push(error))));
+    return (await first.run('shoal service inspect blog')).includes('update completed');
+  });
+  t.deepEqual(failures, []);
+  // Its calls to the socket would start a daemon that the next test has stopped.
+  await first.run('shoal service rm traefik blog');
 });
 
 test.serial(
@@ -139,6 +170,7 @@ test.serial(
     await using connection = new HeldConnection(lan, first.address, 7000);
     t.is(await connection.echo('before'), 'before');
     const daemon = (): Promise<string> => first.run('systemctl show --property MainPID --value shoal');
+    const proxies = await first.run('pgrep haproxy');
     for (const change of [
       'systemctl restart shoal',
       'systemctl kill --signal KILL shoal',
@@ -151,6 +183,7 @@ test.serial(
       });
       t.is(await connection.echo(change), change);
     }
+    t.is(await first.run('pgrep haproxy'), proxies, 'HAProxy outlives the daemon');
     const answers = await cli.output(first.socket, ['logs', 'lookups']);
     t.regex(answers, /^Name:\s+lookups$/m);
     t.false(answers.includes('refused'), 'no query came when the sockets were closed');

@@ -13,6 +13,8 @@ export interface LanImage {
   readonly name: string;
   /** Script that busybox runs as the image's entrypoint, with the arguments of the container. */
   readonly script: string;
+  /** The TCP port that the image exposes. */
+  readonly port?: number;
   /** Files of this machine, by their path in the image. */
   readonly files?: Readonly<Record<string, string>>;
 }
@@ -47,7 +49,7 @@ export class LanRegistry {
   }
 
   /** Makes an image of busybox and a script, and stores it here. */
-  async add({ name, script, files = {} }: LanImage): Promise<void> {
+  async add({ name, script, port, files = {} }: LanImage): Promise<void> {
     const folder = join(this.#lan.folder, 'images');
     mkdirSync(folder, { recursive: true });
     const layout = join(folder, name.replace(/\W/g, '-'));
@@ -59,7 +61,8 @@ export class LanRegistry {
     const entrypoint = ['/bin/busybox', 'sh', '-c', script, 'sh'].map(
       (word) => `--config.entrypoint=${word}`,
     );
-    const settings = ['--config.stopsignal=SIGKILL', ...entrypoint];
+    const exposed = port === undefined ? [] : [`--config.exposedports=${port}/tcp`];
+    const settings = ['--config.stopsignal=SIGKILL', ...exposed, ...entrypoint];
     await runCommand(['umoci', 'config', '--image', image, ...settings]);
     const target = `docker://${this.#lan.address}:${PORT}/library/${name}`;
     await runCommand([

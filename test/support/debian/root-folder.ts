@@ -1,17 +1,18 @@
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand } from '#deploy/local/run.ts';
 
 const CACHE = join(import.meta.dirname, '../../../node_modules/.cache/debian');
 const MIRROR = 'http://deb.debian.org/debian';
-/** What Shoal's package depends on: fetched, but not installed, because the servers reach no mirror. */
-const FETCHED = 'crun conmon nftables iproute2 catatonit conntrack procps';
+/** What Shoal's package depends on or recommends: fetched, but not installed, because the servers reach no mirror. */
+const FETCHED = 'crun conmon nftables iproute2 catatonit conntrack procps haproxy';
 
 export type DebianRelease = 'bookworm' | 'trixie';
 
-/** Returns a folder with a small Debian and systemd. The first call fetches it from Debian's mirror. */
+/** Returns a folder with a small Debian and systemd. The first call with these packages fetches it from Debian's mirror. */
 export async function debianRoot(release: DebianRelease): Promise<string> {
-  const folder = join(CACHE, release);
+  const folder = join(CACHE, `${release}-${hash('sha256', FETCHED).slice(0, 8)}`);
   if (existsSync(folder)) return folder;
   const unfinished = `${folder}.${process.pid}`;
   mkdirSync(CACHE, { recursive: true });

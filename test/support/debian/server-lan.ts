@@ -49,9 +49,14 @@ export class ServerLan {
     return server;
   }
 
+  /** Path of the network namespace of the test's own programs. */
+  get netns(): string {
+    return `/run/netns/${this.#name}`;
+  }
+
   /** The beginning of a command that runs in this network, outside the servers. */
   get enter(): readonly ['nsenter', string] {
-    return ['nsenter', `--net=/run/netns/${this.#name}`];
+    return ['nsenter', `--net=${this.netns}`];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
