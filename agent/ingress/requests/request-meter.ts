@@ -58,8 +58,8 @@ export class RequestMeter {
   }
 }
 
-/** The client has left (C) or the timeout has passed (s) while HAProxy waited for the headers of the answer (H). */
-const UNANSWERED = /^[Cs]H/;
+/** The client has left (C) or the timeout has passed (s) after the request reached the task: phase H, or D with HTTP/2. */
+const UNANSWERED = /^[Cs][HD]/;
 
 /** A task that never answers has taken at least as long as the request lasted. */
 function waitedMs({ taskMs, termination, durationMs }: RequestLine): number | undefined {

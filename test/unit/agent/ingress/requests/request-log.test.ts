@@ -57,7 +57,7 @@ test('requests: one that ends without an answer has the latency of its wait', as
   const clock = new VirtualClock(NOW_MS);
   await using lab = await RequestLab.open(clock);
   const unanswered = { taskMs: -1, transferMs: -1, durationMs: 3_000 };
-  await send(lab, ...['CH', 'sH', 'CC'].map((termination) => requestLine({ ...unanswered, termination })));
+  await send(lab, ...['CD', 'sH', 'CC'].map((termination) => requestLine({ ...unanswered, termination })));
   await measure(clock);
   t.deepEqual(lab.reports[0]?.services[0]?.tasks[0]?.latencies, [
     ...Array<number>(latencyBucketOf(3_000)).fill(0),
