@@ -8,7 +8,10 @@ export interface Entrance {
 }
 
 /** CGI and its successors read an underscore as a hyphen, and take `Proxy` for the variable HTTP_PROXY. */
-const CLAIMS = "'^(x[-_]forwarded[-_].*|x[-_]real[-_]ip|forwarded|proxy)$'";
+const CLAIMS = [
+  ...['x-forwarded-', 'x-forwarded_', 'x_forwarded-', 'x_forwarded_'].map((prefix) => `${prefix} -m beg`),
+  ...['x-real-ip', 'x-real_ip', 'x_real-ip', 'x_real_ip', 'forwarded', 'proxy'],
+];
 /** How many trusted proxies in a row are looked through. */
 const PROXIES_MAX = 4;
 
@@ -18,7 +21,7 @@ export function forwardedRules(entrance: Entrance, trustedProxies: readonly stri
   if (trustedProxies.length > 0) return [plain, ...rulesWithProxies(entrance, trustedProxies)];
   return [
     plain,
-    `http-request del-header ${CLAIMS} -m reg`,
+    ...CLAIMS.map((claim) => `http-request del-header ${claim}`),
     'http-request add-header x-forwarded-for %[src]',
     'http-request add-header x-real-ip %[src]',
     ...originHeaders(entrance).map(([name, value]) => `http-request add-header ${name} ${value}`),
@@ -40,7 +43,7 @@ function rulesWithProxies(entrance: Entrance, trustedProxies: readonly string[])
     ...subnetAcl('trusted', 'src', trustedProxies),
     'http-request set-var(txn.peer) src',
     'http-request set-var(txn.proxy) src if trusted',
-    `http-request del-header ${CLAIMS} -m reg if !${isProxied}`,
+    ...CLAIMS.map((claim) => `http-request del-header ${claim} if !${isProxied}`),
     ...clientRules(isProxied),
     // Some servers read only one line of a header.
     "http-request replace-header x-forwarded-for ^(.*)$ '\\1, %[var(txn.peer)]' if { req.fhdr_cnt(x-forwarded-for) eq 1 }",

@@ -14,7 +14,10 @@ import {
 } from './names.ts';
 import { found, type Lines, quoted, section } from './syntax.ts';
 
-/* Frontends find a request's route, and its backend does the rest. No rule here depends on the number of routes. */
+/*
+ * Frontends find a request's route, and its backend does the rest. No rule here depends on the number of routes, and a plain
+ * request meets no regular expression, which costs HAProxy far more than a comparison.
+ */
 
 export interface FrontendOpts {
   readonly settings: IngressSettings;
@@ -31,11 +34,12 @@ const HTTPS_PORT = 443;
 /** Turns a host name into the wildcard that covers it. */
 const TO_WILDCARD = quoted("regsub('^[a-z0-9_-]+[.]','*.')");
 /** A token has at least 128 bits, in base64url (RFC 8555, section 8.3). */
-const IS_CHALLENGE = "{ path -m reg '^/[.]well-known/acme-challenge/[A-Za-z0-9_-]{22,128}$' }";
+const IS_CHALLENGE =
+  "{ path -m beg /.well-known/ } { path -m reg '^/[.]well-known/acme-challenge/[A-Za-z0-9_-]{22,128}$' }";
 /** In an address that a task or forward authentication builds, `a.test:@b.test` would be the host `b.test`. */
 const IS_HOST_AND_PORT = "{ req.fhdr(host) -m reg '^[A-Za-z0-9._-]+(:[0-9]*)?$' }";
 /** Servers differ in how they read such a path. */
-const IS_UNUSUAL_PATH = String.raw`{ var(txn.path) -m reg '[%;#\\]|/[/.]' }`;
+const IS_UNUSUAL_PATH = String.raw`{ var(txn.path) -m sub '%' ';' '#' '\' // /. }`;
 
 /** Otherwise the kernel delays parts of a stream, such as server-sent events, by up to 200 ms. */
 const NO_DELAY = 'option http-no-delay';
