@@ -17,8 +17,10 @@ const HEALTH =
  * A task may close a kept connection just as a request is sent on it, and a POST cannot be repeated. HAProxy has no limit
  * for the idle time of a connection, but it reuses one only for the same value of `sni`, also without TLS. With the current
  * second as that value, no request is sent on a connection that has been idle for a second. Common servers wait 2 s or more.
+ * The connections of earlier seconds stay in the pool until they are purged. Without `pool-low-conn` they would fill it, and
+ * each request would open a connection.
  */
-const FRESH_CONNECTIONS = 'sni date pool-purge-delay 500ms';
+const FRESH_CONNECTIONS = 'sni date pool-purge-delay 500ms pool-low-conn 1024';
 
 const OPTIONS: Readonly<Record<RouteProtocol, string>> = {
   http: `${HEALTH} ${FRESH_CONNECTIONS}`,
