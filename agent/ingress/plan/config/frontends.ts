@@ -37,7 +37,8 @@ const TO_WILDCARD = quoted("regsub('^[a-z0-9_-]+[.]','*.')");
 const IS_CHALLENGE =
   "{ path -m beg /.well-known/ } { path -m reg '^/[.]well-known/acme-challenge/[A-Za-z0-9_-]{22,128}$' }";
 /** In an address that a task or forward authentication builds, `a.test:@b.test` would be the host `b.test`. */
-const IS_HOST_AND_PORT = "{ req.fhdr(host) -m reg '^[A-Za-z0-9._-]+(:[0-9]*)?$' }";
+const IS_MALFORMED_HOST =
+  "{ req.fhdr(host) -m sub : / * } !{ req.fhdr(host) -m reg '^[A-Za-z0-9._-]+(:[0-9]*)?$' }";
 /** Servers differ in how they read such a path. */
 const IS_UNUSUAL_PATH = String.raw`{ var(txn.path) -m sub '%' ';' '#' '\' // /. }`;
 
@@ -117,7 +118,7 @@ function routingRules({ settings: { httpsPort }, passesTls }: FrontendOpts): Lin
     lookUp('var(txn.host)'),
     `${lookUp(`var(txn.host),${TO_WILDCARD}`)} if !${found(ROUTE)}`,
     `http-request deny deny_status 404 if !${found(ROUTE)}`,
-    `http-request deny deny_status 400 if !${IS_HOST_AND_PORT}`,
+    `http-request deny deny_status 400 if ${IS_MALFORMED_HOST}`,
     httpsPort !== HTTPS_PORT && `http-request set-var(txn.https_port) str(:${httpsPort}) if ${IS_PLAIN}`,
     ...(passesTls ? passedHostRules() : []),
   ];
