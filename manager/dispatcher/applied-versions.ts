@@ -144,6 +144,11 @@ export class AppliedVersions implements ReadonlyMap<NodeId, number> {
     this.#holders.delete(nodeId);
   }
 
+  /** Forgets the nodes of a manager. The common version of its next report holds only for nodes that it names again. */
+  forgetManager(managerId: NodeId): void {
+    for (const nodeId of this.#managers.get(managerId)?.nodes.keys() ?? []) this.forget(nodeId);
+  }
+
   clear(): void {
     this.#managers.clear();
     this.#holders.clear();

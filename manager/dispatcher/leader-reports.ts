@@ -88,6 +88,8 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     for (const node of report.nodes) this.#liveness.nodeReported(report.managerId, node, nowMs);
     for (const [nodeId, load] of report.loads ?? []) this.loads.report(nodeId, load);
     this.requests.report(report);
+    // A restarted manager has lost its sessions, and reports before its agents are back.
+    if (!known) this.appliedVersions.forgetManager(report.managerId);
     this.#updateAppliedVersions(report);
     for (const { nodeId, description, addr, reports } of report.nodes) {
       for (const [taskId, status] of reports) this.#statuses.addStatus(nodeId, taskId, status);

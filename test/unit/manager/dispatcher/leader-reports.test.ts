@@ -311,6 +311,14 @@ test('applied versions: stored per node, with a notification of each change', as
   stop();
 });
 
+test('applied versions: the version of a restarted manager does not count for its former nodes', async (t) => {
+  await using at = await leader(nodeReady('n1'), nodeReady('n2'));
+  await at.reports.receive({ managerId: id('m1'), process: 1, appliedVersion: 7, nodes: [alive('n1')] });
+  await at.reports.receive({ managerId: id('m2'), process: 1, appliedVersion: 7, nodes: [alive('n2')] });
+  await at.reports.receive({ managerId: id('m1'), process: 2, appliedVersion: 9, nodes: [] });
+  t.deepEqual([...at.reports.appliedVersions], [[id('n2'), 7]]);
+});
+
 test('manager report: unchanged after encoding and decoding', (t) => {
   const news: ManagerReport = {
     managerId: id('m1'),
