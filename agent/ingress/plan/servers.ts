@@ -22,8 +22,14 @@ const HEALTH =
  */
 const FRESH_CONNECTIONS = 'sni date pool-purge-delay 500ms pool-low-conn 1024';
 
+/**
+ * HAProxy 2.6 has this default only for the servers of its configuration: added ones would get a connection for each request.
+ * With HTTP/2 they do anyway, because `add server` refuses `max-reuse`.
+ */
+const REUSE = 'pool-max-conn -1';
+
 const OPTIONS: Readonly<Record<RouteProtocol, string>> = {
-  http: `${HEALTH} ${FRESH_CONNECTIONS}`,
+  http: `${HEALTH} ${REUSE} ${FRESH_CONNECTIONS}`,
   h2c: `${HEALTH} proto h2`,
   tls: HEALTH,
 };

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { Agent } from 'node:https';
+import type { Socket } from 'node:net';
 import { Duplex, PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
@@ -28,6 +29,24 @@ test.serial('tasks: are replaced under load without a reload or a failed request
     old.stop();
   }
   t.deepEqual([load.failures, lab.problems(), lab.warnings, (await lab.status()).reloads], [[], [], [], 0]);
+});
+
+test.serial('a task that is added without a reload: its connections are used again', async (t) => {
+  await using lab = await ProcessLab.open();
+  await lab.apply([servedRoute('web', [await lab.task('first')])]);
+  const added = await lab.task('added');
+  await lab.apply([servedRoute('web', [added])]);
+  const used = new Set<Socket | null>();
+  const requests = 20;
+  for (let i = 0; i < requests; i++) {
+    const answer = lab.ask('web', { path: '/slow' });
+    const response = await waitFor('the request', () => added.slowRequests[i]);
+    used.add(response.socket);
+    response.end();
+    await answer;
+  }
+  t.true(used.size < requests, `${used.size} connections`);
+  t.deepEqual([lab.warnings, (await lab.status()).reloads], [[], 0]);
 });
 
 releaseTest(
