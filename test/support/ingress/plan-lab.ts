@@ -47,6 +47,7 @@ export interface Question {
   readonly body?: string | Buffer;
   /** The client's address on loopback. */
   readonly from?: string;
+  readonly agent?: http.Agent;
 }
 
 export interface Reply {
@@ -134,10 +135,10 @@ export class PlanLab implements AsyncDisposable {
     return this.listen(id, server, port);
   }
 
-  /** Begins a request on a new connection. The path of `url` is sent as it is written. */
+  /** Begins a request on a new connection, unless it has an agent. The path of `url` is sent as it is written. */
   request(
     url: string,
-    { method = 'GET', headers = {}, from = '127.0.0.1' }: Question = {},
+    { method = 'GET', headers = {}, from = '127.0.0.1', agent }: Question = {},
   ): http.ClientRequest {
     const [, scheme, host = '', path] = /^(https?):\/\/([^/]+)(.*)$/.exec(url) ?? [];
     const [client, port] = scheme === 'http' ? [http, this.httpPort] : [https, this.httpsPort];
@@ -146,7 +147,7 @@ export class PlanLab implements AsyncDisposable {
         host: from === '::1' ? from : '127.0.0.1',
         port,
         localAddress: from,
-        agent: false,
+        agent: agent ?? false,
         signal: timeLimit(),
       },
       ...{

@@ -36,16 +36,16 @@ test.serial('a task that is added without a reload: its connections are used aga
   await lab.apply([servedRoute('web', [await lab.task('first')])]);
   const added = await lab.task('added');
   await lab.apply([servedRoute('web', [added])]);
-  const used = new Set<Socket | null>();
-  const requests = 20;
-  for (let i = 0; i < requests; i++) {
-    const answer = lab.ask('web', { path: '/slow' });
-    const response = await waitFor('the request', () => added.slowRequests[i]);
-    used.add(response.socket);
+  const [used, agent] = [new Set<Socket | null>(), new Agent({ keepAlive: true })];
+  t.teardown(() => agent.destroy());
+  await waitFor('a reused connection', async () => {
+    const answer = lab.ask('web', { path: '/slow', agent });
+    const response = await waitFor('the request', () => added.slowRequests.shift());
+    const isReused = used.size === used.add(response.socket).size;
     response.end();
     await answer;
-  }
-  t.true(used.size < requests, `${used.size} connections`);
+    return isReused;
+  });
   t.deepEqual([lab.warnings, (await lab.status()).reloads], [[], 0]);
 });
 

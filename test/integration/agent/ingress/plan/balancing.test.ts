@@ -1,4 +1,5 @@
 import http from 'node:http';
+import https from 'node:https';
 import test from 'ava';
 import { freePort } from '#test/support/free-port.ts';
 import { type ListeningTask, PlanLab, type Question, taskAt } from '#test/support/ingress/plan-lab.ts';
@@ -62,7 +63,11 @@ test('retries: a request that was sent is repeated only if it is idempotent', as
 });
 
 test('connections to a task: they are reused, but only within the same second', async (t) => {
-  const peerPort = async (): Promise<number> => (await lab.echo('https://kept.test/', POST)).peerPort;
+  // Each thread of HAProxy has a pool of its own, and a kept client stays with one thread.
+  const agent = new https.Agent({ keepAlive: true });
+  t.teardown(() => agent.destroy());
+  const peerPort = async (): Promise<number> =>
+    (await lab.echo('https://kept.test/', { ...POST, agent })).peerPort;
   await waitFor('a reused connection', async () => new Set([await peerPort(), await peerPort()]).size === 1);
   const ports = new Set<number>();
   const first = await peerPort();
