@@ -257,6 +257,9 @@ const usage = effect(
   },
 );
 
+/** Prints the terminal's size once it has one: crun sets it while the command of an exec is already starting. */
+const SIZE = 'until stty size 2>/dev/null | grep .; do :; done';
+
 const execSettings = effect(
   'exec: the command has its settings and the chosen streams',
   {
@@ -273,8 +276,8 @@ const execSettings = effect(
     t.is(await lab.exec(id, CAPABILITIES, { Privileged: true }), '4097');
     t.is(await lab.exec(id, 'echo out; echo err >&2', { AttachStdout: false }), 'err');
     t.is(await lab.exec(id, 'echo out; echo err >&2', { AttachStderr: false }), 'out');
-    t.is(await lab.exec(id, 'stty size', { Tty: true, ConsoleSize: [11, 22] }, { Tty: true }), '11 22');
-    t.is(await lab.exec(id, 'stty size', { Tty: true }, { Tty: true, ConsoleSize: [33, 44] }), '33 44');
+    t.is(await lab.exec(id, SIZE, { Tty: true, ConsoleSize: [11, 22] }, { Tty: true }), '11 22');
+    t.is(await lab.exec(id, SIZE, { Tty: true }, { Tty: true, ConsoleSize: [33, 44] }), '33 44');
     t.is(await lab.exec(id, 'echo out; sleep 1000', {}, { Detach: true }), '');
   },
 );

@@ -274,7 +274,9 @@ test.serial('export: has the same files whether the container runs or not, witho
 });
 
 test.serial('exec start: ConsoleSize is the size of the terminal', async (t) => {
-  const body = { Cmd: ['sh', '-c', 'stty size > /tmp/size; mv /tmp/size /size'], Tty: true };
+  // crun sets the size while the command is already starting.
+  const sized = 'until stty size 2>/dev/null | grep . > /tmp/size; do :; done';
+  const body = { Cmd: ['sh', '-c', `${sized}; mv /tmp/size /size`], Tty: true };
   const id = await api.run({ Cmd: ['sh', '-c', 'until cat /size 2>/dev/null; do sleep 0.05; done'] });
   const { Id } = await api.call<{ Id: string }>(`POST /containers/${id}/exec`, { body });
   await api.call(`POST /exec/${Id}/start`, { body: { Detach: true, ConsoleSize: [57, 123] } });
