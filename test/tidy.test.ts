@@ -128,6 +128,19 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'agent/session/assigned.ts': { sees: ['proto/types', 'proto/base'], packages: [], pure: true },
+  'manager/access/policy': {
+    sees: [
+      'manager/access/policy',
+      'manager/access/projects/ownership.ts',
+      'manager/store',
+      'proto/types',
+      'proto/base',
+    ],
+    packages: [],
+    pure: true,
+  },
+  'manager/access/login': { sees: ['proto', 'manager'], packages: ['@peculiar/x509'] },
+  'manager/access/oidc': { sees: ['proto', 'manager'], packages: ['jose', 'openid-client'] },
   'manager/ca': { sees: ['proto', 'manager'], packages: ['@peculiar/x509', 'reflect-metadata'] },
   'manager/certificates': {
     sees: ['proto', 'manager'],

@@ -1,5 +1,5 @@
 import { codeOf, type FailureCode } from '#proto/base/errors.ts';
-import type { Caller } from '#proto/http/access.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { NetworkView } from './network-views.ts';
 
 /** What the managers know about the users of a network. */

@@ -4,7 +4,7 @@ import { hostGatewaysOf } from '#agent/core/containers/bundle.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
-import { ADMINISTRATOR, administratorOnly } from '#proto/http/access.ts';
+import { ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
 import { serveApi } from '#proto/http/server.ts';
 import { builderModules, nodeRoutes } from './api.ts';
 import { grantedEntitlements } from './config/build-cache-rules.ts';
@@ -92,7 +92,7 @@ async function startNode(
   stack.use(writePidFile(given.pidFile));
   const opts = { ...withRemappedRoots(given, log) };
   const metrics = metricsWhenAsked();
-  const shared = { clock: systemClock, random: systemRandom, log, permits: administratorOnly };
+  const shared = { clock: systemClock, random: systemRandom, log, permits: mayTake };
   const peers = new PeersSwitch();
   let swarm: LazySwarm | undefined;
   const attachable = new AttachableSwitch(() => (swarm?.info().header ?? 'inactive') !== 'inactive');

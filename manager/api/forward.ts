@@ -2,6 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, FAILURES } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
+import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { HttpCall, HttpReply } from '#proto/gen/shoal.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { readAll, readJson } from '#proto/http/body.ts';
@@ -96,7 +97,7 @@ async function callOf({ method, target, caller, ...request }: ApiRequest): Promi
   const body = await readAll(request.body, LIMITS.httpBodyBytesMax);
   // A leader of an older release refuses newer API versions. These treat no change of the cluster differently.
   const accepted = withVersionAtMost(target, API_MINOR_OF_ALL_RELEASES);
-  return { method, target: accepted, headers, body, caller: caller.name };
+  return { method, target: accepted, headers, body, caller: callerConverter.toWire(caller) };
 }
 
 function replyOf({ status, headers, body }: HttpReply): Reply {
@@ -117,7 +118,7 @@ export function controlService(
   return {
     async call(call, { signal, peer }) {
       requireLeadership();
-      const caller = call.caller === '' ? ADMINISTRATOR : { name: call.caller };
+      const caller = call.caller ? callerConverter.fromWire(call.caller) : ADMINISTRATOR;
       // An empty body is not on the wire. The decoded message inherits a default, which a spread would drop.
       const body = Buffer.from(call.body);
       const reply = await callApi(api, { ...call, body, caller, forwardedBy: peer?.nodeId ?? '' }, signal);

@@ -1,7 +1,7 @@
 import { FAILURES, type FailureCode, ShoalError } from '#proto/base/errors.ts';
-import type { Caller } from '#proto/http/access.ts';
 import { dispatchCall } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 
 export interface LeaderApiRequest {
   readonly caller: Caller;

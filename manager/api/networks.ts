@@ -1,8 +1,8 @@
 import { codeOf } from '#proto/base/errors.ts';
-import type { Caller } from '#proto/http/access.ts';
 import { pruneFilter } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { isPredefined } from '#proto/types/specs.ts';

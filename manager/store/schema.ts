@@ -1,3 +1,5 @@
+import { ACCESS } from '#proto/convert/access/caller.ts';
+import { owner, project } from '#proto/convert/access/project.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { CERTIFICATES, certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
 import { cluster } from '#proto/convert/cluster.ts';
@@ -10,6 +12,7 @@ import { type Converter, since } from '#proto/convert/shape.ts';
 import { task } from '#proto/convert/task.ts';
 import { volume } from '#proto/convert/volume.ts';
 import type { SnapshotRecord } from '#proto/gen/shoal.ts';
+import type { Owner, Project } from '#proto/types/access/project.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
@@ -130,6 +133,8 @@ export const SCHEMA = {
     waitsFor: 'managers',
     notifies: ['dispatcher'],
   },
+  project: { converter: project, rows: RowTable<Project>, since: ACCESS, waitsFor: 'managers', notifies: [] },
+  owner: { converter: owner, rows: RowTable<Owner>, since: ACCESS, waitsFor: 'managers', notifies: [] },
 } as const satisfies { readonly [Table in WireTable]: Declaration<NonNullable<SnapshotRecord[Table]>> };
 
 type Schema = typeof SCHEMA;

@@ -1,26 +1,58 @@
-/** The sender of a request. It is determined by the listener, never by the request's path, headers or body. */
-export interface Caller {
-  readonly name: string;
+import type { Caller } from '../types/access/caller.ts';
+import { hasRole, type Role } from '../types/access/rights.ts';
+
+/** The caller on the daemon's own listeners, and of what the daemon does by itself. */
+export const ADMINISTRATOR: Caller = {
+  name: 'administrator',
+  credential: '',
+  address: '',
+  rights: { isAdministrator: true, grants: [] },
+};
+
+interface ActionRule {
+  /** The lowest role that has the right. */
+  readonly role: Role | 'administrator';
+  readonly changesNothing?: true;
+  /** For docs/api.md. */
+  readonly text: string;
 }
 
-export const ADMINISTRATOR: Caller = { name: 'administrator' };
-
-/** The rights that a route can need, with their text in docs/api.md. */
+/** The rights that a route can need. */
 export const ACTIONS = {
-  ping: 'read the version and the description of a node, which every client needs',
-  view: 'list and inspect objects; read events, metrics and the live page',
-  logs: 'read the output of containers',
-  deploy: 'change services, networks, secrets and configs; ask registries about images',
-  exec: 'run commands in containers, attach to them, and read or write their files',
-  engine: 'change the containers, images and volumes of one node; export images',
-  build: 'build images',
-  administer: 'change nodes and the swarm; read join tokens, the unlock key and backups',
-} as const;
+  ping: {
+    role: 'viewer',
+    changesNothing: true,
+    text: 'read the version and the description of a node, which every client needs',
+  },
+  view: { role: 'viewer', changesNothing: true, text: 'list and inspect objects; read events and metrics' },
+  logs: { role: 'deployer', changesNothing: true, text: 'read the output of containers' },
+  deploy: {
+    role: 'deployer',
+    text: 'change services, networks, secrets and configs; ask registries about images',
+  },
+  build: { role: 'deployer', text: 'build images' },
+  exec: {
+    role: 'operator',
+    text: 'run commands in containers, attach to them, and read or write their files',
+  },
+  engine: {
+    role: 'administrator',
+    text: 'change the containers, images and volumes of one node; export images',
+  },
+  administer: {
+    role: 'administrator',
+    text: 'change nodes and the swarm; read join tokens, the unlock key and backups',
+  },
+} as const satisfies Record<string, ActionRule>;
 
 export type Action = keyof typeof ACTIONS;
 
 /** Returns whether a caller may take an action. */
 export type AccessCheck = (caller: Caller, action: Action) => boolean;
 
-/** The access check that all daemons use. Other callers, which a manager of a later release may forward, are refused. */
-export const administratorOnly: AccessCheck = ({ name }) => name === ADMINISTRATOR.name;
+/** Whether a caller may take an action in a project. Without `project`: in at least one. */
+export function mayTake({ rights }: Caller, action: Action, project?: string): boolean {
+  const { role, changesNothing }: ActionRule = ACTIONS[action];
+  if (rights.isReadOnly && !changesNothing) return false;
+  return role === 'administrator' ? rights.isAdministrator : hasRole(rights, role, project);
+}

@@ -31,6 +31,7 @@ export async function dispatch({ routes, lazyRoutes, permits }: Api, raw: RawReq
   return handle({
     ...raw,
     ref: found.ref,
+    action,
     query: new URLSearchParams(target.slice(pathname.length)),
     version: answeredVersion(version, headers['user-agent']),
     json: <T>() => readJson<T>(headers, raw.body),

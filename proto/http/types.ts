@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
-import type { Caller } from './access.ts';
+import type { Caller } from '../types/access/caller.ts';
+import type { Action } from './access.ts';
 
 /** A version of the Engine API from 1.24. Versions are compared by the minor number. */
 export interface ApiVersion {
@@ -40,6 +41,8 @@ export type UpgradeEvent = readonly [request: IncomingMessage, socket: Duplex, e
 export interface ApiRequest extends RawRequest {
   /** The id or name of the object in the path, decoded; empty if the route names none. */
   readonly ref: string;
+  /** The action of the route. The caller may take it in at least one project. */
+  readonly action: Action;
   readonly query: URLSearchParams;
   /** The version in the path; without one, the newest supported version. */
   readonly version: ApiVersion;

@@ -60,7 +60,10 @@ function ownSections(routes: readonly Route[]): string[] {
   return [
     '## Actions\n',
     'Every request needs the right to one action. Whoever reaches the API is the administrator, who has all of them.\n',
-    ...table(['action', 'permits to'], Object.entries(ACTIONS)),
+    ...table(
+      ['action', 'lowest role', 'permits to'],
+      Object.entries(ACTIONS).map(([action, { role, text }]) => [action, role, text]),
+    ),
     '## Shoal’s own requests\n',
     'With `?stale=1`, a manager answers a `GET` of cluster objects from its last known state, without a quorum. The reply has the header',
     '`Shoal-Stale: true`.\n',

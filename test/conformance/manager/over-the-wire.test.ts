@@ -12,7 +12,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { testCa } from '#test/support/certificates.ts';
 import { openTestStore } from '#test/support/local-log.ts';
-import { recordingCheck } from '#test/support/routes.ts';
+import { callerOf, recordingCheck } from '#test/support/routes.ts';
 import { descriptionOf, placeTask, service, taskStatusIs } from '#test/support/store-changes.ts';
 import { ApiLab, web } from '../../unit/manager/api/lab.ts';
 
@@ -77,7 +77,7 @@ test('forwarded request: the leader checks the caller that the other manager nam
   net.server.add('Control', 'manager', controlService(leader.manager, { ...leader.api, permits }));
   const client = net.dialer.client('Control', net.addr, 'manager');
   const request = { method: 'DELETE', target: '/services/web' };
-  t.like(await client.call({ ...request, caller: 'ann' }), { status: 403 });
+  t.like(await client.call({ ...request, caller: callerOf('ann') }), { status: 403 });
   // A manager of release 0.3.0 names no caller.
   t.like(await client.call(request), { status: 403 });
   t.deepEqual(asked, ['ann deploy', 'administrator deploy']);

@@ -8,7 +8,7 @@ import type { ServicePaths } from '#manager/dashboard/service-paths.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
-import { administratorOnly } from '#proto/http/access.ts';
+import { mayTake } from '#proto/http/access.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
 import { recordingCheck } from '#test/support/routes.ts';
@@ -40,7 +40,7 @@ const CLUSTER: readonly Change[] = [
 ];
 
 /** A dashboard on a free port of loopback, over a store with one node and one service. */
-async function open(permits = administratorOnly) {
+async function open(permits = mayTake) {
   const { store } = await openTestStoreWith(CLUSTER);
   const feed = new Feed({ clock: systemClock, store, leader: () => NODE });
   const dashboard = await serveDashboard(

@@ -11,7 +11,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
-import { administratorOnly } from '#proto/http/access.ts';
+import { mayTake } from '#proto/http/access.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import type { ProcessState } from '../group/manager.ts';
 import type { CallProcess, SimCalls } from './calls.ts';
@@ -50,7 +50,7 @@ export function startControlPlane(
   const control = openControl({ pinImages: false }, { ...shared, images, identity: rootsOnlyIdentity('') });
   // Reports of volumes need no logs, loads or copies of the store.
   const manager = { nodeId, store, consensus, dialer, control } as unknown as ManagerApiModules;
-  const api = { manager: () => manager, clock: process.owner.clock, permits: administratorOnly };
+  const api = { manager: () => manager, clock: process.owner.clock, permits: mayTake };
   const Control = controlService(manager, { ...api, routes: volumeCallRoutes(handlersOf(api)) });
   calls.serve(addr, process, { Dispatcher, LeaderReports, Control, Volumes: volumeService(api) });
   return { store, control };

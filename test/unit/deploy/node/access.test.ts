@@ -9,16 +9,18 @@ import { operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes, leaderRoutes } from '#manager/api/routes.ts';
 import { repositoryRoutes } from '#manager/api/volumes/backup-routes.ts';
 import { nullLog } from '#proto/base/log.ts';
-import { type AccessCheck, administratorOnly } from '#proto/http/access.ts';
+import { type AccessCheck, mayTake } from '#proto/http/access.ts';
 import { route } from '#proto/http/router.ts';
 import { serveApi } from '#proto/http/server.ts';
 import { json } from '#proto/http/types.ts';
-import { recordingCheck } from '#test/support/routes.ts';
+import { callerOf, recordingCheck } from '#test/support/routes.ts';
 
 /** Stands for all modules: refused requests reach none of them. */
 const unused: never = new Proxy(() => undefined, { get: () => unused, apply: () => unused }) as never;
 
-const whoAmI = route('GET /me', 'ping', ({ caller, forwardedBy }) => json({ caller, forwardedBy }));
+const whoAmI = route('GET /me', 'ping', ({ caller, forwardedBy }) =>
+  json({ caller: caller.name, forwardedBy }),
+);
 const routes = [...nodeRoutes(unused), whoAmI];
 const swarmRoutes = [...clusterRoutes(unused), ...repositoryRoutes(unused), ...operatorRoutes(unused)];
 
@@ -34,7 +36,7 @@ async function send(
   const path = join(folder, 'api.sock');
   const api = { routes, lazyRoutes: () => Promise.resolve(swarmRoutes), permits };
   await using _server = await serveApi(
-    { ...api, listen: [{ kind: 'unix', path }], caller: { name: 'ann' } },
+    { ...api, listen: [{ kind: 'unix', path }], caller: callerOf('ann') },
     { log: nullLog },
   );
   const socket = connect({ path, signal: AbortSignal.timeout(30_000) });
@@ -67,11 +69,11 @@ test("headers and query of a client change neither the caller nor the request's 
   const names = ['caller', 'Shoal-Caller', 'Shoal-Forwarded', 'forwardedBy', 'Authorization'];
   const headers = [PLAIN, ...names.map((name) => `${name}: administrator`)].join('\r\n');
   const response = await send(t, () => true, 'GET /me?caller=administrator&forwardedBy=m1', headers);
-  t.true(response.endsWith('\r\n\r\n{"caller":{"name":"ann"}}\n'), response);
+  t.true(response.endsWith('\r\n\r\n{"caller":"ann"}\n'), response);
 });
 
-test("a daemon's check refuses every caller but the administrator", async (t) => {
-  t.regex(await send(t, administratorOnly, 'GET /me', PLAIN), /^HTTP\/1\.1 403 /);
+test("a daemon's check refuses a caller without a role", async (t) => {
+  t.regex(await send(t, mayTake, 'GET /me', PLAIN), /^HTTP\/1\.1 403 /);
 });
 
 test('route for an upgrade: a request for no or another protocol is told which one it needs', async (t) => {

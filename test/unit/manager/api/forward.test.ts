@@ -7,7 +7,7 @@ import { decode, encode } from '#proto/rpc/codec.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import { callRoutes, recordingCheck } from '#test/support/routes.ts';
+import { callerOf, callRoutes, recordingCheck } from '#test/support/routes.ts';
 import { ApiLab, web } from './lab.ts';
 
 const LEADER = {
@@ -215,7 +215,7 @@ test('follower: refuses forwarded requests and names the leader', async (t) => {
   await using lab = await follower(dialerTo({}), LATER);
   const service = controlService(lab.manager, lab.api);
   const info = { peerAddr: 'x', signal: new AbortController().signal };
-  const call = { method: 'GET', target: '/', headers: {}, caller: '', body: new Uint8Array() };
+  const call = { method: 'GET', target: '/', headers: {}, body: new Uint8Array() };
   const error = await t.throwsAsync(service.call(call, info), { instanceOf: NotLeaderError });
   t.is((error as NotLeaderError).leaderAddr, 'later:2377');
 });
@@ -226,7 +226,7 @@ test("forwarded request: the leader's check sees the caller, whatever the client
   const { permits, asked } = recordingCheck();
   leader.permits = permits;
   lab.permits = () => true;
-  lab.caller = { name: 'ann' };
+  lab.caller = callerOf('ann');
   const headers = { caller: 'administrator', 'shoal-forwarded': 'other' };
   t.like(await lab.call('POST', '/services/create', web(), headers), { status: 403 });
   await t.throwsAsync(lab.networks.create({ Name: 'front' }), { code: 'FORBIDDEN' });
@@ -239,7 +239,7 @@ test("plan: each of its requests is checked with the plan's caller", async (t) =
   await using lab = await ApiLab.open();
   const { permits, asked } = recordingCheck(2);
   lab.permits = permits;
-  lab.caller = { name: 'ann' };
+  lab.caller = callerOf('ann');
   const Requests = [
     { Method: 'GET', Path: '/nodes' },
     { Method: 'POST', Path: '/nodes/w1/update' },

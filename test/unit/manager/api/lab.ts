@@ -11,7 +11,7 @@ import type { Store, StoreView } from '#manager/store/view.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
-import { type AccessCheck, ADMINISTRATOR, administratorOnly } from '#proto/http/access.ts';
+import { type AccessCheck, ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
 import { callApi } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
@@ -89,7 +89,7 @@ export class ApiLab implements AsyncDisposable {
   readonly modules: ClusterApiModules;
   readonly api: Api;
   caller = ADMINISTRATOR;
-  permits: AccessCheck = administratorOnly;
+  permits: AccessCheck = mayTake;
   noManager: NoManager | undefined;
 
   constructor(more: LabModules = {}, pinImages = true) {

@@ -1,0 +1,26 @@
+import type * as wire from '../../gen/shoal.ts';
+import type { Caller } from '../../types/access/caller.ts';
+import type { Grant, Rights, Role } from '../../types/access/rights.ts';
+import type { Need } from '../../types/version.ts';
+import { flag, list, messageConverter, optional, text, word } from '../shape.ts';
+
+export const ACCESS: Need = { release: '0.4.0', what: 'users and projects' };
+
+const grant = messageConverter<Grant, wire.Grant>('grant', {
+  project: text,
+  role: word<Role>('role', { viewer: true, deployer: true, operator: true }),
+});
+
+export const rights = messageConverter<Rights, wire.Rights>('rights', {
+  isAdministrator: flag,
+  grants: list(grant),
+  isReadOnly: optional(flag),
+});
+
+export const caller = messageConverter<Caller, wire.Caller>('caller', {
+  name: text,
+  credential: text,
+  address: text,
+  rights,
+  project: optional(text),
+});

@@ -1,0 +1,30 @@
+/** The roles in a project. Each has the rights of those before it. */
+export const ROLES = ['viewer', 'deployer', 'operator'] as const;
+export type Role = (typeof ROLES)[number];
+
+/** Owns all objects that no other project owns. It exists without a row. */
+export const DEFAULT_PROJECT = 'default';
+/** In a grant: all projects, also those that are created later. */
+export const ALL_PROJECTS = '*';
+
+export interface Grant {
+  /** The name of a project, or ALL_PROJECTS. */
+  readonly project: string;
+  readonly role: Role;
+}
+
+export interface Rights {
+  /** An administrator may do everything, whatever `grants` says. */
+  readonly isAdministrator: boolean;
+  readonly grants: readonly Grant[];
+  /** Only the rights that change nothing apply. */
+  readonly isReadOnly?: boolean;
+}
+
+/** Whether the rights include a role in a project. Without `project`: in at least one. */
+export function hasRole({ isAdministrator, grants }: Rights, role: Role, project?: string): boolean {
+  const covers = (grant: Grant): boolean =>
+    project === undefined || grant.project === project || grant.project === ALL_PROJECTS;
+  const includes = (grant: Grant): boolean => ROLES.indexOf(grant.role) >= ROLES.indexOf(role);
+  return isAdministrator || grants.some((grant) => covers(grant) && includes(grant));
+}
