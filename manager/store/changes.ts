@@ -214,6 +214,8 @@ export interface Transaction {
 
 /** A transaction as a caller gives it to the store, which adds the time. */
 export interface Update {
+  /** The name of the caller whose request makes the changes; absent for what the managers do by themselves. */
+  readonly author?: string;
   readonly expects?: readonly Expectation[];
   readonly changes: readonly Change[];
 }

@@ -32,6 +32,7 @@ export async function dispatch({ routes, lazyRoutes, permits }: Api, raw: RawReq
     ...raw,
     ref: found.ref,
     action,
+    note: raw.note ?? (() => undefined),
     query: new URLSearchParams(target.slice(pathname.length)),
     version: answeredVersion(version, headers['user-agent']),
     json: <T>() => readJson<T>(headers, raw.body),

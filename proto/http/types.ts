@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
+import type { AuditFacts } from '../types/access/audit.ts';
 import type { Caller } from '../types/access/caller.ts';
 import type { Action } from './access.ts';
 
@@ -14,6 +15,8 @@ export interface RawRequest {
   readonly caller: Caller;
   /** Node id of the manager that has forwarded the request. Only the RPC service sets it. */
   readonly forwardedBy?: string;
+  /** Receives the facts for the audit record, if this request is part of another one, which is recorded. */
+  readonly note?: (facts: AuditFacts) => void;
   readonly method: string;
   /** Path and query as received, with the version prefix. */
   readonly target: string;
@@ -43,6 +46,8 @@ export interface ApiRequest extends RawRequest {
   readonly ref: string;
   /** The action of the route. The caller may take it in at least one project. */
   readonly action: Action;
+  /** Adds facts to the request's audit record; later ones replace earlier ones. */
+  readonly note: (facts: AuditFacts) => void;
   readonly query: URLSearchParams;
   /** The version in the path; without one, the newest supported version. */
   readonly version: ApiVersion;
