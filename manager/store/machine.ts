@@ -106,6 +106,8 @@ export class StoreMachine implements StateMachine {
       tables.put('secret', { ...secret, spec: { ...secret.spec, data: new Uint8Array() } });
     for (const table of ['certificate', 'issuer'] as const)
       for (const { id } of [...tables.all(table)]) tables.remove(table, id);
+    for (const provider of [...tables.all('ssoProvider')])
+      if (provider.clientSecret !== undefined) tables.put('ssoProvider', { ...provider, clientSecret: '' });
     yield* writeSnapshot(tables, this.#version);
   }
 

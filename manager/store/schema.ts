@@ -1,4 +1,5 @@
 import { ACCESS } from '#proto/convert/access/caller.ts';
+import { ssoProvider, trustRule } from '#proto/convert/access/oidc.ts';
 import { owner, project } from '#proto/convert/access/project.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { CERTIFICATES, certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
@@ -12,6 +13,7 @@ import { type Converter, since } from '#proto/convert/shape.ts';
 import { task } from '#proto/convert/task.ts';
 import { volume } from '#proto/convert/volume.ts';
 import type { SnapshotRecord } from '#proto/gen/shoal.ts';
+import type { SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
 import type { Owner, Project } from '#proto/types/access/project.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
@@ -135,6 +137,20 @@ export const SCHEMA = {
   },
   project: { converter: project, rows: RowTable<Project>, since: ACCESS, waitsFor: 'managers', notifies: [] },
   owner: { converter: owner, rows: RowTable<Owner>, since: ACCESS, waitsFor: 'managers', notifies: [] },
+  ssoProvider: {
+    converter: ssoProvider,
+    rows: RowTable<SsoProvider>,
+    since: ACCESS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  trustRule: {
+    converter: trustRule,
+    rows: RowTable<TrustRule>,
+    since: ACCESS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
 } as const satisfies { readonly [Table in WireTable]: Declaration<NonNullable<SnapshotRecord[Table]>> };
 
 type Schema = typeof SCHEMA;

@@ -93,6 +93,7 @@ const SECRET_FIELDS: readonly string[] = [
   'unlockKey',
   'secret',
   'registryAuth',
+  'clientSecret',
 ];
 
 function withoutSecrets(field: string, value: unknown): unknown {

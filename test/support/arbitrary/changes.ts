@@ -33,6 +33,7 @@ import {
   anyTaskStatus,
   anyUpdateStatus,
 } from './objects.ts';
+import { anySsoProvider, anyTrustRule } from './oidc.ts';
 import { anyServiceSpec, flag } from './specs.ts';
 import { anyVolume } from './volumes.ts';
 
@@ -123,6 +124,8 @@ const puts: fc.Arbitrary<Change>[] = [
   fc
     .tuple(anyCertificate, name)
     .map(([row, id]) => ({ kind: 'putCertificate', certificate: { ...unstored(row), id } })),
+  anySsoProvider.map((row) => ({ kind: 'putSsoProvider', ssoProvider: unstored(row) })),
+  anyTrustRule.map((row) => ({ kind: 'putTrustRule', trustRule: unstored(row) })),
   anyIssuer.map((row) => ({ kind: 'putIssuer', issuer: unstored(row) })),
 ];
 
