@@ -13,7 +13,8 @@ import { parseSchedule } from '../orchestrator/schedules/settings.ts';
  * Unknown or misplaced labels with these prefixes are refused; other labels only cause a warning. A warning is not enough
  * here: `docker stack deploy` hides it for new services, and 0.3.0 managers refuse every update of such a service.
  */
-const STRICT_NAMES = /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|https?(\.|$))/;
+const STRICT_NAMES =
+  /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|(https?|api)(\.|$))/;
 
 const NEED_REQUESTS = [
   'canaryPercent',

@@ -106,16 +106,19 @@ const routeLabels = since(ROUTES, textMap, (labels) =>
   Object.keys(labels).some((label) => label.startsWith(ROUTE_PREFIX)),
 );
 
+const TASK_SOCKETS: Need = { release: '0.4.0', what: 'sockets for tasks' };
+const nodeLabels = since(TASK_SOCKETS, routeLabels, (labels) => SERVICE_SETTINGS.apiRole.label in labels);
+
 /**
  * Converts service labels and marks those that need a newer release. An older leader would run a scheduled job at once,
  * skip the canary phase of an update, drop a schedule that has `suspend=no`, or accept conflicting routes. An older node
- * would neither serve a route nor make its tasks reachable.
+ * would neither serve a route nor make its tasks reachable, and would run a task without its socket.
  */
 const serviceLabels = since(
   SUSPEND_WORDS,
   since(
     SCHEDULES,
-    since(CANARIES, routeLabels, (labels) => SERVICE_SETTINGS.canaryTasks.label in labels),
+    since(CANARIES, nodeLabels, (labels) => SERVICE_SETTINGS.canaryTasks.label in labels),
     (labels) => SERVICE_SETTINGS.schedule.label in labels,
   ),
   (labels) => !['true', 'false', undefined].includes(labels[SERVICE_SETTINGS.suspended.label]),

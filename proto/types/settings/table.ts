@@ -3,6 +3,7 @@ import { REPOSITORY, RETENTION } from './backup-types.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
 import type { Setting } from './setting.ts';
+import { SOCKET_SETTINGS } from './socket-table.ts';
 import * as types from './value-types.ts';
 
 /* Every `shoal.*` label that users set. Settings are labels because Docker's client drops unknown fields of a spec. */
@@ -239,6 +240,7 @@ export const SERVICE_SETTINGS = {
     since: '0.4.0',
     modes: ['replicated-job'],
   },
+  ...SOCKET_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
