@@ -97,17 +97,18 @@ export class StoreMachine implements StateMachine {
   }
 
   /**
-   * Like snapshot(), but with empty secrets, and without the certificates of routes and the keys that issue them. Leaves out
+   * Like snapshot(), but with empty secrets, and without certificates, their issuers' keys, credentials and passwords. Leaves out
    * the parts of an unfinished transaction, which may contain a secret; a new cluster would drop them anyway.
    */
   async *snapshotWithoutSecrets(): AsyncGenerator<Uint8Array> {
     const tables = this.#tables.copy();
     for (const secret of [...tables.all('secret')])
       tables.put('secret', { ...secret, spec: { ...secret.spec, data: new Uint8Array() } });
-    for (const table of ['certificate', 'issuer'] as const)
+    for (const table of ['certificate', 'issuer', 'accessPort', 'credential'] as const)
       for (const { id } of [...tables.all(table)]) tables.remove(table, id);
     for (const provider of [...tables.all('ssoProvider')])
       if (provider.clientSecret !== undefined) tables.put('ssoProvider', { ...provider, clientSecret: '' });
+    for (const { secret: _secret, ...user } of [...tables.all('user')]) tables.put('user', user);
     yield* writeSnapshot(tables, this.#version);
   }
 

@@ -1,4 +1,5 @@
 import { ACCESS } from '#proto/convert/access/caller.ts';
+import { accessPort, credential, user } from '#proto/convert/access/login.ts';
 import { ssoProvider, trustRule } from '#proto/convert/access/oidc.ts';
 import { owner, project } from '#proto/convert/access/project.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
@@ -13,6 +14,7 @@ import { type Converter, since } from '#proto/convert/shape.ts';
 import { task } from '#proto/convert/task.ts';
 import { volume } from '#proto/convert/volume.ts';
 import type { SnapshotRecord } from '#proto/gen/shoal.ts';
+import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
 import type { SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
 import type { Owner, Project } from '#proto/types/access/project.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
@@ -147,6 +149,21 @@ export const SCHEMA = {
   trustRule: {
     converter: trustRule,
     rows: RowTable<TrustRule>,
+    since: ACCESS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  accessPort: {
+    converter: accessPort,
+    rows: RowTable<AccessPort>,
+    since: ACCESS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  user: { converter: user, rows: RowTable<User>, since: ACCESS, waitsFor: 'managers', notifies: [] },
+  credential: {
+    converter: credential,
+    rows: RowTable<Credential>,
     since: ACCESS,
     waitsFor: 'managers',
     notifies: [],

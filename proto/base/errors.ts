@@ -17,6 +17,8 @@ export const FAILURES = {
   OUT_OF_SEQUENCE: { http: 500, grpc: 'ABORTED', retry: true },
   NOT_IMPLEMENTED: { http: 501, grpc: 'UNIMPLEMENTED', retry: false },
   RESOURCE_EXHAUSTED: { http: 500, grpc: 'RESOURCE_EXHAUSTED', retry: true },
+  /** The caller has failed to log in too often. */
+  TOO_MANY_REQUESTS: { http: 429, grpc: 'RESOURCE_EXHAUSTED', retry: true },
   /** No leader, no quorum, an unreachable peer, or a node that is stopping. */
   UNAVAILABLE: { http: 503, grpc: 'UNAVAILABLE', retry: true },
   /** This node is not a manager, or its store is locked (Engine API: 503). */

@@ -1,3 +1,4 @@
+import { ShoalError } from '../base/errors.ts';
 import type { Caller } from '../types/access/caller.ts';
 import { hasRole, type Role } from '../types/access/rights.ts';
 
@@ -9,9 +10,26 @@ export const ADMINISTRATOR: Caller = {
   rights: { isAdministrator: true, grants: [] },
 };
 
+/** Returns the caller of a request to the HTTPS port that has no valid credential. */
+export function anonymousAt(address: string): Caller {
+  return { name: 'anonymous', credential: '', address, rights: { isAdministrator: false, grants: [] } };
+}
+
+export function isAnonymous({ name, credential }: Caller): boolean {
+  return name === 'anonymous' && credential === '';
+}
+
+/** Returns the one refusal of all bad credentials, which does not tell what is wrong with them. */
+export function unauthenticated(): ShoalError {
+  return new ShoalError(
+    'UNAUTHENTICATED',
+    'the credential is missing, wrong, expired or revoked: log in with "shoal login HOST", or ask an administrator for a new one',
+  );
+}
+
 interface ActionRule {
-  /** The lowest role that has the right. */
-  readonly role: Role | 'administrator';
+  /** The lowest role that has the right. `anyone` needs no credential, `any user` no role. */
+  readonly role: Role | 'administrator' | 'anyone' | 'any user';
   readonly changesNothing?: true;
   /** For docs/api.md. */
   readonly text: string;
@@ -19,6 +37,8 @@ interface ActionRule {
 
 /** The rights that a route can need. */
 export const ACTIONS = {
+  login: { role: 'anyone', text: 'exchange a password or another proof for a credential' },
+  account: { role: 'any user', text: 'see and change one’s own credentials' },
   ping: {
     role: 'viewer',
     changesNothing: true,
@@ -51,8 +71,11 @@ export type Action = keyof typeof ACTIONS;
 export type AccessCheck = (caller: Caller, action: Action) => boolean;
 
 /** Whether a caller may take an action in a project. Without `project`: in at least one. */
-export function mayTake({ rights }: Caller, action: Action, project?: string): boolean {
+export function mayTake(caller: Caller, action: Action, project?: string): boolean {
+  const { rights } = caller;
   const { role, changesNothing }: ActionRule = ACTIONS[action];
   if (rights.isReadOnly && !changesNothing) return false;
+  if (role === 'anyone') return true;
+  if (role === 'any user') return !isAnonymous(caller);
   return role === 'administrator' ? rights.isAdministrator : hasRole(rights, role, project);
 }

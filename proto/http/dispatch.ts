@@ -1,5 +1,5 @@
 import { codeOf, FAILURES, messageOf, ShoalError } from '../base/errors.ts';
-import type { AccessCheck } from './access.ts';
+import { type AccessCheck, isAnonymous, unauthenticated } from './access.ts';
 import { readJson } from './body.ts';
 import { findRoute, type Route } from './router.ts';
 import type { RawRequest, Reply } from './types.ts';
@@ -15,7 +15,7 @@ export interface Api {
 
 /**
  * Finds the route of a request, checks that its caller may take the route's action, and calls the handler. Requests from all
- * entry points pass through here. Throws NOT_FOUND, FORBIDDEN or the handler's failure.
+ * entry points pass through here. Throws UNAUTHENTICATED, NOT_FOUND, FORBIDDEN or the handler's failure.
  */
 export async function dispatch({ routes, lazyRoutes, permits }: Api, raw: RawRequest): Promise<Reply> {
   const { method, target, headers, caller } = raw;
@@ -24,6 +24,7 @@ export async function dispatch({ routes, lazyRoutes, permits }: Api, raw: RawReq
   const { path, version } = splitVersion(pathname);
   const line = `${method} ${path}`;
   const found = findRoute(routes, line) ?? findRoute((await lazyRoutes?.()) ?? [], line);
+  if (isAnonymous(caller) && found?.route.action !== 'login') throw unauthenticated();
   if (found === undefined) throw new ShoalError('NOT_FOUND', 'page not found');
   const { action, handle } = found.route;
   if (!permits(caller, action))

@@ -15,6 +15,7 @@ import { TaskState } from '#proto/types/states.ts';
 import fc from '#test/support/fast-check.ts';
 import { anyCertificate, anyIssuer } from './certificates.ts';
 import { anyDeployment, anyDeploymentStatus } from './deployments.ts';
+import { anyAccessPort, anyCredential, anyUser } from './logins.ts';
 import {
   anyAttachment,
   anyCluster,
@@ -127,6 +128,9 @@ const puts: fc.Arbitrary<Change>[] = [
   anySsoProvider.map((row) => ({ kind: 'putSsoProvider', ssoProvider: unstored(row) })),
   anyTrustRule.map((row) => ({ kind: 'putTrustRule', trustRule: unstored(row) })),
   anyIssuer.map((row) => ({ kind: 'putIssuer', issuer: unstored(row) })),
+  anyAccessPort.map((row) => ({ kind: 'putAccessPort', accessPort: unstored(row) })),
+  anyUser.map((row) => ({ kind: 'putUser', user: unstored(row) })),
+  anyCredential.map((row) => ({ kind: 'putCredential', credential: unstored(row) })),
 ];
 
 const taskChanges: fc.Arbitrary<Change>[] = [

@@ -1,0 +1,32 @@
+import type * as wire from '../../gen/shoal.ts';
+import type { AccessPort, Credential, User } from '../../types/access/login.ts';
+import { rowConverter } from '../common.ts';
+import { flag, list, optional, text, uint32, uint64, word } from '../shape.ts';
+import { rights } from './caller.ts';
+import { externalIdentity } from './oidc.ts';
+
+export const accessPort = rowConverter<AccessPort, wire.AccessPort>('access port', {
+  id: text,
+  isEnabled: flag,
+  port: uint32,
+  hosts: list(text),
+  source: word<AccessPort['source']>('source', { authority: true, acme: true, secret: true }),
+  secretName: optional(text),
+  root: text,
+  key: text,
+});
+
+export const user = rowConverter<User, wire.User>('user', { id: text, rights, secret: optional(text) });
+
+export const credential = rowConverter<Credential, wire.Credential>('credential', {
+  id: text,
+  kind: word<Credential['kind']>('kind of credential', { certificate: true, token: true, invitation: true }),
+  name: text,
+  user: optional(text),
+  rights: optional(rights),
+  external: optional(externalIdentity),
+  project: optional(text),
+  origin: text,
+  secret: text,
+  expiresAtMs: uint64,
+});

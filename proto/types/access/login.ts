@@ -1,0 +1,54 @@
+import type { Stored } from '../objects.ts';
+import type { ExternalIdentity } from './oidc.ts';
+import type { Rights } from './rights.ts';
+
+export const DEFAULT_ACCESS_PORT = 2443;
+/** The id of the only row of its table. */
+export const ACCESS_PORT_ID = 'port';
+
+/** The HTTPS port on which every manager serves the API to users. */
+export interface AccessPort extends Stored {
+  readonly id: string;
+  /** The row stays while the port is off, so that logins work again when it is turned on. */
+  readonly isEnabled: boolean;
+  readonly port: number;
+  /** The names and addresses by which clients reach the managers, apart from the managers' own. */
+  readonly hosts: readonly string[];
+  /** Where the certificate that clients get for the host names comes from. */
+  readonly source: 'authority' | 'acme' | 'secret';
+  /** With the source `secret`: the name of the secret that holds chain and key. */
+  readonly secretName?: string;
+  /** The root certificate of the users' authority, in PEM. It signs the certificates of users and of the port. */
+  readonly root: string;
+  /** The root's key, in PEM. */
+  readonly key: string;
+}
+
+export interface User extends Stored {
+  /** The user's name. */
+  readonly id: string;
+  readonly rights: Rights;
+  /** The hash of the password, in the PHC string format. */
+  readonly secret?: string;
+}
+
+/** A proof of identity. It is valid while its row exists, until `expiresAtMs`. */
+export interface Credential extends Stored {
+  readonly id: string;
+  readonly kind: 'certificate' | 'token' | 'invitation';
+  /** The caller's name. */
+  readonly name: string;
+  /** The user whose rights apply. */
+  readonly user?: string;
+  /** The credential's own rights. With `user`, only those apply that the user has, too. */
+  readonly rights?: Rights;
+  /** An identity at another issuer, whose rules give the rights. */
+  readonly external?: ExternalIdentity;
+  /** The project of new objects. */
+  readonly project?: string;
+  /** What the credential was issued for, such as `password` or `token/ID`. */
+  readonly origin: string;
+  /** The SHA-256 digest of a token or invitation, or of a certificate's public key. */
+  readonly secret: string;
+  readonly expiresAtMs: number;
+}

@@ -1,0 +1,42 @@
+import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
+import { type Grant, type Rights, ROLES } from '#proto/types/access/rights.ts';
+import fc from '#test/support/fast-check.ts';
+import { count, flag, object, text } from './specs.ts';
+
+const stored = { version: count, createdAtMs: count, updatedAtMs: count };
+const id = fc.constantFrom('a', 'b', 'c');
+
+const grant = object<Grant>({ project: fc.constantFrom('*', 'a', 'b'), role: fc.constantFrom(...ROLES) }, {});
+export const anyRights = object<Rights>(
+  { isAdministrator: flag, grants: fc.array(grant, { maxLength: 3 }) },
+  {},
+);
+
+export const anyAccessPort = object<AccessPort>(
+  {
+    ...stored,
+    id,
+    isEnabled: flag,
+    port: fc.nat({ max: 65_535 }),
+    hosts: fc.array(text, { maxLength: 2 }),
+    source: fc.constantFrom('authority', 'acme', 'secret'),
+    root: text,
+    key: text,
+  },
+  { secretName: text },
+);
+
+export const anyUser = object<User>({ ...stored, id, rights: anyRights }, { secret: text });
+
+export const anyCredential = object<Credential>(
+  {
+    ...stored,
+    id,
+    kind: fc.constantFrom('certificate', 'token', 'invitation'),
+    name: text,
+    origin: text,
+    secret: text,
+    expiresAtMs: count,
+  },
+  { user: text, rights: anyRights, project: text },
+);
