@@ -132,6 +132,8 @@ const MODULES: Readonly<Record<string, Module>> = {
     sees: [
       'manager/access/policy',
       'manager/access/projects/ownership.ts',
+      'manager/orchestrator/deployments/versions.ts',
+      'manager/orchestrator/placement.ts',
       'manager/store',
       'proto/types',
       'proto/base',

@@ -6,6 +6,24 @@ import { parseBoolean } from '../base/text.ts';
  * The messages are Docker's.
  */
 
+/** Docker's documented default capabilities. */
+export const DEFAULT_CAPABILITIES = [
+  'CAP_CHOWN',
+  'CAP_DAC_OVERRIDE',
+  'CAP_FSETID',
+  'CAP_FOWNER',
+  'CAP_MKNOD',
+  'CAP_NET_RAW',
+  'CAP_SETGID',
+  'CAP_SETUID',
+  'CAP_SETFCAP',
+  'CAP_SETPCAP',
+  'CAP_NET_BIND_SERVICE',
+  'CAP_SYS_CHROOT',
+  'CAP_KILL',
+  'CAP_AUDIT_WRITE',
+];
+
 type NamespaceModes = Partial<Record<'PidMode' | 'IpcMode' | 'UTSMode' | 'CgroupnsMode', string>>;
 
 const MODES: readonly (readonly [key: keyof NamespaceModes, RegExp, string])[] = [

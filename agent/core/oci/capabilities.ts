@@ -1,26 +1,9 @@
 import { invalid } from '#proto/base/errors.ts';
+import { DEFAULT_CAPABILITIES } from '#proto/types/container-rules.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import { CAPABILITIES } from '../linux/security/capability-names.ts';
 
 const ALL = CAPABILITIES.map((name) => `CAP_${name}`);
-
-/** Docker's documented default capabilities. */
-const DEFAULT = [
-  'CAP_CHOWN',
-  'CAP_DAC_OVERRIDE',
-  'CAP_FSETID',
-  'CAP_FOWNER',
-  'CAP_MKNOD',
-  'CAP_NET_RAW',
-  'CAP_SETGID',
-  'CAP_SETUID',
-  'CAP_SETFCAP',
-  'CAP_SETPCAP',
-  'CAP_NET_BIND_SERVICE',
-  'CAP_SYS_CHROOT',
-  'CAP_KILL',
-  'CAP_AUDIT_WRITE',
-];
 
 /**
  * Returns the capabilities that a container requests, whether or not this machine has them. Throws INVALID_ARGUMENT
@@ -31,7 +14,7 @@ export function requestedCapabilities(hostConfig: HostConfig): string[] {
   const dropped = normalized('CapDrop', hostConfig.CapDrop ?? []);
   if (hostConfig.Privileged) return ALL;
   if (added.includes('ALL')) return ALL.filter((name) => !dropped.includes(name));
-  const base = dropped.includes('ALL') ? [] : DEFAULT.filter((name) => !dropped.includes(name));
+  const base = dropped.includes('ALL') ? [] : DEFAULT_CAPABILITIES.filter((name) => !dropped.includes(name));
   return [...new Set([...base, ...added])];
 }
 

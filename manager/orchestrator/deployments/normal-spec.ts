@@ -1,3 +1,4 @@
+import { capabilityName } from '#proto/types/access/exceptions.ts';
 import { RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS, UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import {
   type ContainerSpec,
@@ -78,10 +79,6 @@ function normalContainerOf({ registryAuth: _, ...container }: ContainerSpec): Co
     image: container.image,
     stopGracePeriodNs: container.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS,
   };
-}
-
-function capabilityName(name: string): string {
-  return name.toUpperCase().replace(/^CAP_/, '');
 }
 
 /** `createMountpoint` is left out: Compose sets it by default, and it makes no difference to a task that runs. */

@@ -14,7 +14,7 @@ import type { StoreView } from '../../store/view.ts';
 export type SecretOrConfigKind = 'secret' | 'config';
 
 /** The label of a version that is not the current one; its value is the name of the secret or config. */
-const VERSION_OF = 'shoal.version-of';
+export const VERSION_OF = 'shoal.version-of';
 const NAME_CHARS_MAX = 64;
 
 /** Returns the name of which this is a version; undefined for a current version. */

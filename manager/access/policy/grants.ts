@@ -1,0 +1,67 @@
+import { ShoalError } from '#proto/base/errors.ts';
+import { READ_ONLY, valuesOf } from '#proto/types/access/exceptions.ts';
+import { isAnyManager } from '../../store/row-tables.ts';
+import type { StoreView } from '../../store/view.ts';
+import { mayUseManagers } from './placement.ts';
+import { exceptionsOf } from './rules.ts';
+import { allowCommand } from './violations.ts';
+
+/* Checks an administrator's change of a project. `view` has the change applied. */
+
+/** Throws FAILED_PRECONDITION if the project's exceptions give away more than they say. */
+export function checkProjectPolicy(view: StoreView, project: string): void {
+  checkNestedBinds(view, project);
+}
+
+interface Bind {
+  readonly project: string;
+  readonly path: string;
+  readonly isWritable: boolean;
+}
+
+/** A task that writes to a folder can replace every path below it by a symbolic link to any path of the node. */
+function checkNestedBinds(view: StoreView, project: string): void {
+  const binds = [...view.projects.all()].flatMap(({ id, exceptions }) =>
+    valuesOf(exceptions, 'bind').map((value): Bind => {
+      const isWritable = !value.endsWith(READ_ONLY);
+      return { project: id, path: isWritable ? value : value.slice(0, -READ_ONLY.length), isWritable };
+    }),
+  );
+  for (const own of binds.filter((bind) => bind.project === project))
+    for (const other of binds) {
+      refuseNested(own, other);
+      refuseNested(other, own);
+    }
+}
+
+function refuseNested(outer: Bind, inner: Bind): void {
+  if (!outer.isWritable || !inner.path.startsWith(`${outer.path}/`)) return;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    `bind=${inner.path} of project ${inner.project} is below the writable bind=${outer.path} of project ${outer.project}, whose tasks could replace it by a link to any path of the node: allow folders side by side, or the outer one with ${READ_ONLY}`,
+  );
+}
+
+/** Paths below which a task can become root of its node, or read its keys. */
+const SYSTEM_PATH =
+  /^\/($|:|(boot|dev|etc|proc|root|run|sys|usr|var(?=$|:)|var\/run|var\/lib(?=$|:)|var\/lib\/shoal)($|[/:]))/;
+const ROOT_EXCEPTION =
+  /^(privileged|volume-driver=local|network=host|capability=(ALL|SYS_ADMIN|SYS_MODULE|SYS_RAWIO|DAC_READ_SEARCH|BPF))$/;
+
+/** Returns what an administrator should know about a project as it is now. */
+export function projectPolicyWarnings(view: StoreView, project: string): string[] {
+  const subject = { view, project };
+  const hasOnlyManagers = [...view.nodes.all()].every(isAnyManager);
+  const isRisky = (exception: string): boolean =>
+    ROOT_EXCEPTION.test(exception) || valuesOf([exception], 'bind').some((path) => SYSTEM_PATH.test(path));
+  return [
+    ...(hasOnlyManagers && !mayUseManagers(subject)
+      ? [
+          `the cluster has no worker, and the tasks of project ${project} stay off managers: add a worker, or run ${allowCommand(project, ['managers'])}`,
+        ]
+      : []),
+    ...exceptionsOf(subject)
+      .filter(isRisky)
+      .map((each) => `with ${each}, the deployers of project ${project} may be able to take over a node`),
+  ];
+}

@@ -1,0 +1,112 @@
+import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
+import type { NetworkId } from '#proto/types/ids.ts';
+import type { Network } from '#proto/types/objects.ts';
+import {
+  type IpamConfig,
+  type IpamOptions,
+  isPredefined,
+  type NetworkAttachmentConfig,
+  type NetworkSpec,
+  networkIdsOf,
+  type ServiceSpec,
+} from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { projectOf } from '../projects/ownership.ts';
+import {
+  allowed,
+  exceptionsOf,
+  type Finding,
+  list,
+  needs,
+  object,
+  onlyOptions,
+  quoted,
+  rule,
+  type Subject,
+} from './rules.ts';
+import { labels } from './settings.ts';
+
+/** Not among them: the VXLAN id, which may be that of a network outside the cluster. */
+const OVERLAY_OPTIONS = [ENCRYPTED_OPTION, 'com.docker.network.driver.mtu'];
+
+export const NETWORK = object<NetworkSpec>(
+  {
+    name: allowed,
+    labels: labels(),
+    driver: allowed,
+    options: allowed,
+    ipv6: allowed,
+    internal: allowed,
+    // Only administrators can run plain containers.
+    attachable: allowed,
+    ingress: rule('false', (isIngress) => (isIngress ? [{ found: 'an ingress network' }] : [])),
+    // Each overlay network has its own routing table, so its subnet changes no route of a node.
+    ipam: object<IpamOptions>({
+      driver: allowed,
+      options: onlyOptions(),
+      configs: list(
+        object<IpamConfig>({ subnet: allowed, range: allowed, gateway: allowed, auxiliary: allowed }),
+      ),
+    }),
+    // Overlay networks cannot have it.
+    configFrom: allowed,
+  },
+  rule(
+    `the driver \`overlay\` with the options ${quoted(OVERLAY_OPTIONS)}; other drivers need \`network-driver\``,
+    ({ driver = 'overlay', options = {} }) =>
+      driver === 'overlay'
+        ? Object.keys(options)
+            .filter((name) => !OVERLAY_OPTIONS.includes(name))
+            .map((name) => ({ found: `the option ${name}` }))
+        : [needs(`the driver ${driver}`, 'network-driver', driver)],
+  ),
+);
+
+/** Whether an exception lets a project attach services to a network that is not its own. */
+export function isSharedWith(subject: Pick<Subject, 'view' | 'project'>, { spec }: Network): boolean {
+  return exceptionsOf(subject).includes(`network=${spec.name}`);
+}
+
+function isOwn({ view, project }: Subject, network: Network): boolean {
+  return !isPredefined(network.spec) && projectOf(view, 'network', network) === project;
+}
+
+function networkOf({ view }: Subject, target: string): Network | undefined {
+  return view.networks.get(target as NetworkId) ?? view.networks.byName(target);
+}
+
+export const ATTACHMENT = object<NetworkAttachmentConfig>({
+  target: rule('networks of the project; else `network`', (target, subject) => {
+    const network = networkOf(subject, target);
+    if (network === undefined || isOwn(subject, network)) return [];
+    return [needs(`the network ${network.spec.name}`, 'network', network.spec.name)];
+  }),
+  aliases: allowed,
+  driverOpts: onlyOptions('com.docker.network.endpoint.ifname'),
+});
+
+/** The name servers answer with a task's address for its aliases and its host name, so these could take others' requests. */
+export const NAMES_ON_SHARED_NETWORKS = rule<ServiceSpec>(
+  "on a network of another project, the service's own name as its only alias and host name",
+  (spec, subject) =>
+    (spec.task.networks ?? []).flatMap(({ target, aliases = [] }): Finding[] => {
+      const network = networkOf(subject, target);
+      if (network === undefined || isPredefined(network.spec) || isOwn(subject, network)) return [];
+      return [...aliases, spec.task.container.hostname ?? '']
+        .filter((name) => name !== '' && !isOwnName(subject, network, spec, name))
+        .map((name) => ({
+          found: `the alias or host name ${name} on the shared network ${network.spec.name}`,
+          advice: `use the name ${spec.name}`,
+        }));
+    }),
+);
+
+/** Clients add the name that a service has in its stack file as an alias on each network. */
+function isOwnName({ view, project }: Subject, network: Network, spec: ServiceSpec, name: string): boolean {
+  if (name === spec.name) return true;
+  const stack = spec.labels?.[STACK_LABEL];
+  if (stack === undefined || `${stack}_${name}` !== spec.name) return false;
+  const other = view.services.byName(name);
+  if (other === undefined || projectOf(view, 'service', other) === project) return true;
+  return !networkIdsOf(other.spec.task).includes(network.id);
+}

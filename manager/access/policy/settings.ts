@@ -1,0 +1,144 @@
+import { valuesOf } from '#proto/types/access/exceptions.ts';
+import { hasRole } from '#proto/types/access/rights.ts';
+import { ROUTE_SETTINGS, splitRouteLabel } from '#proto/types/settings/http-table.ts';
+import type { Setting } from '#proto/types/settings/setting.ts';
+import { SERVICE_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import { allowed, exceptionsOf, needs, owned, type Rule, rule } from './rules.ts';
+
+/* The `shoal.*` labels that a project may set. Those of nodes and of the swarm need the administrator's routes. */
+
+type SettingRules<Table> = { readonly [Key in keyof Table]: Rule<string> };
+
+const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
+  affinity: allowed,
+  prefer: allowed,
+  drainMs: allowed,
+  proxyProtocol: allowed,
+  strategy: allowed,
+  placeWith: owned('services'),
+  placeApartFrom: owned('services'),
+  rebalance: allowed,
+  placementLoad: allowed,
+  updateDeadlineMs: allowed,
+  canaryTasks: allowed,
+  canaryHoldMs: allowed,
+  canaryErrorsMax: allowed,
+  canaryPercent: allowed,
+  canaryHeader: allowed,
+  canaryServerErrorsMax: allowed,
+  canaryLatencyFactorMax: allowed,
+  replicasMax: allowed,
+  replicasMin: allowed,
+  cpuTarget: allowed,
+  memoryTarget: allowed,
+  connectionsTarget: allowed,
+  requestsTarget: allowed,
+  idleMs: allowed,
+  stabilisationMs: allowed,
+  schedule: allowed,
+  timeZone: allowed,
+  concurrency: allowed,
+  runDeadlineMs: allowed,
+  suspended: allowed,
+  dependsOn: owned('services'),
+  deployRun: allowed,
+  oneOffOf: owned('a service'),
+  apiRole: rule("at most the caller's own role", (text, { caller, project }) => {
+    const role = SERVICE_SETTINGS.apiRole.type.parse(text);
+    return role !== undefined && hasRole(caller.rights, role, project)
+      ? []
+      : [{ found: `a socket with the role ${text}, which you do not have` }];
+  }),
+  apiProjects: rule('never', () => [{ found: 'a socket for other projects' }]),
+  isApiReadOnly: allowed,
+};
+
+/** No label of a route is raw configuration or an address: HAProxy connects only to tasks. */
+const ROUTE: SettingRules<typeof ROUTE_SETTINGS> = {
+  hosts: owned('host names'),
+  port: allowed,
+  path: allowed,
+  stripsPath: allowed,
+  protocol: allowed,
+  https: allowed,
+  redirectTo: allowed,
+  timeoutMs: allowed,
+  holdMs: allowed,
+  certificateSecret: owned('a secret'),
+  keySecret: owned('a secret'),
+  issuer: allowed,
+  sticky: allowed,
+  allow: allowed,
+  basicAuthSecret: owned('a secret'),
+  forwardAuth: owned('a service'),
+  forwardAuthHeaders: allowed,
+  rateLimit: allowed,
+  bodyBytesMax: allowed,
+  requestHeaders: allowed,
+  responseHeaders: allowed,
+  hsts: allowed,
+  compresses: allowed,
+  inMaintenance: allowed,
+  maintenanceConfig: owned('a config'),
+  allowsUnencrypted: allowed,
+};
+
+/** With the swarm's repository, a project's password could become that of all backups. */
+const backupSecret = rule<string>('a secret of the project, with `backup-repository`', (name, subject) =>
+  valuesOf(exceptionsOf(subject), 'backup-repository').length > 0 && !name.includes('{{')
+    ? []
+    : [{ found: `the secret ${name}`, advice: "leave it out to use the swarm's repository" }],
+);
+
+const VOLUME: SettingRules<typeof VOLUME_SETTINGS> = {
+  follows: allowed,
+  allowsOverlap: allowed,
+  // It runs in the task.
+  backupCommand: allowed,
+  onNodeLoss: allowed,
+  nodeLossDelayMs: allowed,
+  moveBytesPerSecondMax: allowed,
+  backupRepository: rule('needs `backup-repository`', (text) => [
+    needs('a repository of its own', 'backup-repository', text),
+  ]),
+  backupPasswordSecret: backupSecret,
+  backupKeysSecret: backupSecret,
+  backupSchedule: allowed,
+  backupKeep: allowed,
+  backupMode: allowed,
+};
+
+function byLabel<Table extends Record<keyof Table, Setting>>(
+  table: Table,
+  rules: SettingRules<Table>,
+): Record<string, Rule<string>> {
+  const keys = Object.keys(table) as (keyof Table)[];
+  return Object.fromEntries(keys.map((key) => [table[key].label, rules[key]]));
+}
+
+/** A later release could give an unknown label a meaning, and would not check the stored ones. */
+const UNKNOWN = rule<string>('', () => [
+  { found: 'a label that is no setting of this kind of object', advice: 'see docs/labels.md' },
+]);
+
+/** Returns the rule of an object's labels. Shoal gives no meaning to those outside `shoal.*`. */
+export function labels(settings: Readonly<Record<string, Rule<string>>> = {}): Rule<LabelMap> {
+  return {
+    limit: 'no unknown `shoal.*` label',
+    fields: settings,
+    check: (map, field, subject) =>
+      Object.entries(map)
+        .filter(([name]) => name.startsWith('shoal.'))
+        .flatMap(([name, value]) => {
+          const known = settings[splitRouteLabel(name)?.unnamed ?? name];
+          return (known ?? UNKNOWN).check(value, `${field}.${name}`, subject);
+        }),
+  };
+}
+
+export const SERVICE_LABELS = labels({
+  ...byLabel(SERVICE_SETTINGS, SERVICE),
+  ...byLabel(ROUTE_SETTINGS, ROUTE),
+});
+export const VOLUME_LABELS = labels(byLabel(VOLUME_SETTINGS, VOLUME));

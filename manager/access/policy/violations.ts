@@ -1,0 +1,120 @@
+import { ShoalError } from '#proto/base/errors.ts';
+import type { NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { versionOf } from '../../orchestrator/deployments/versions.ts';
+import { isAnyManager } from '../../store/row-tables.ts';
+import { projectOf } from '../projects/ownership.ts';
+import { NETWORK } from './networks.ts';
+import { managerViolations, mayUseManagers } from './placement.ts';
+import type { Subject, Violation } from './rules.ts';
+import { SECRET_OR_CONFIG } from './secrets.ts';
+import { SERVICE } from './service.ts';
+
+/* Judges complete specs for callers who are not administrators. */
+
+/** Returns what a service's spec has beyond the allowed fields and the project's exceptions. */
+export function serviceViolations(subject: Subject, spec: ServiceSpec): Violation[] {
+  return [
+    ...SERVICE.check(spec, '', subject),
+    ...managerViolations(subject, spec.task),
+    ...volumesOf(subject, spec).flatMap((volume) => privilegedUse(subject, volume, spec.name)),
+  ];
+}
+
+export function networkViolations(subject: Subject, spec: NetworkSpec): Violation[] {
+  return NETWORK.check(spec, '', subject);
+}
+
+export function secretOrConfigViolations(
+  subject: Subject,
+  kind: 'secret' | 'config',
+  spec: SecretOrConfigSpec,
+): Violation[] {
+  const { view, project } = subject;
+  const current = view[`${kind}s`].byName(versionOf(spec) ?? '');
+  const isForeign = current !== undefined && projectOf(view, kind, current) !== project;
+  return [
+    ...SECRET_OR_CONFIG.check(spec, '', subject),
+    ...(isForeign ? [{ field: 'labels', found: `a version of a ${kind} that is not the project's` }] : []),
+  ];
+}
+
+/** Returns why the project may not start the operation that this row of one of its volumes has. */
+export function volumeViolations(
+  subject: Subject,
+  volume: Pick<Volume, 'id' | 'users' | 'operation'>,
+): Violation[] {
+  const target = volume.operation?.kind === 'move' && subject.view.nodes.get(volume.operation.nodeId);
+  const isKeptOff = !mayUseManagers(subject);
+  return [
+    ...privilegedUse(subject, volume),
+    ...(target && isAnyManager(target) && isKeptOff
+      ? [{ field: 'node', found: 'a move to a manager', exception: 'managers' }]
+      : []),
+  ];
+}
+
+/** Returns the stored volumes that tasks of a spec can mount. */
+function volumesOf({ view }: Subject, { task }: ServiceSpec): Volume[] {
+  const mounts = (task.container.mounts ?? []).filter(({ type }) => type === 'volume');
+  const patterns = mounts.map(({ source = '' }) => source);
+  const exact = patterns.flatMap((source) => view.volumes.get(source) ?? []);
+  // A template can expand to every name that begins with the text before it. `{{-` trims spaces.
+  const prefixes = patterns.flatMap((source) => /^(.*?)\s*\{\{/s.exec(source)?.[1] ?? []);
+  if (prefixes.length === 0) return exact;
+  return [
+    ...exact,
+    ...[...view.volumes.all()].filter(({ id }) => prefixes.some((each) => id.startsWith(each))),
+  ];
+}
+
+/** Files and backup commands of a volume reach all its users, so a service with more rights must not be among them. */
+function privilegedUse(
+  subject: Subject,
+  { id, users }: Pick<Volume, 'id' | 'users'>,
+  self?: string,
+): Violation[] {
+  const { view, project } = subject;
+  return users
+    .flatMap(({ serviceId }) => view.services.get(serviceId) ?? [])
+    .filter((user) => user.spec.name !== self && projectOf(view, 'service', user) === project)
+    .filter(({ spec }) => SERVICE.check(spec, '', subject).length > 0)
+    .map(({ spec }) => ({
+      field: 'task.container.mounts',
+      found: `the volume ${id}, which service ${spec.name} uses with rights that the project lacks`,
+    }));
+}
+
+const SHOWN_MAX = 10;
+const TEXT_CHARS_MAX = 300;
+
+/** Throws FORBIDDEN if there are violations. `object` is the kind and name, such as `service web`. */
+export function refuseViolations(project: string, object: string, violations: readonly Violation[]): void {
+  if (violations.length === 0) return;
+  const texts = [...new Set(violations.map(textOf))];
+  const more = texts.length > SHOWN_MAX ? [`and ${texts.length - SHOWN_MAX} more`] : [];
+  const listed = [...texts.slice(0, SHOWN_MAX), ...more].join('; ');
+  throw new ShoalError(
+    'FORBIDDEN',
+    `${object}: not allowed in project ${project}: ${listed}. ${remedyOf(project, violations)}`,
+  );
+}
+
+function textOf({ field, found, advice }: Violation): string {
+  const text = (field === '' ? found : `${field}: ${found}`).slice(0, TEXT_CHARS_MAX);
+  return advice === undefined ? text : `${text} (${advice})`;
+}
+
+function remedyOf(project: string, violations: readonly Violation[]): string {
+  const exceptions = [...new Set(violations.flatMap(({ exception }) => exception ?? []))];
+  if (exceptions.length === 0) return 'Only an administrator can do this';
+  const part = violations.every(({ exception }) => exception !== undefined) ? 'this' : 'a part of this';
+  return `An administrator can allow ${part}: ${allowCommand(project, exceptions.slice(0, SHOWN_MAX))}`;
+}
+
+/** An administrator will paste the command, so a value from a spec must stay one word of the shell. */
+export function allowCommand(project: string, exceptions: readonly string[]): string {
+  const word = (text: string): string =>
+    /^[\w=/:.+-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+  return `shoal project update ${project} ${exceptions.map((each) => `--allow ${word(each)}`).join(' ')}`;
+}
