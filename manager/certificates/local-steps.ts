@@ -2,13 +2,12 @@ import { invalid, messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
-import type { Update } from '../store/changes.ts';
 import { type AuthorityModules, type ClusterAuthority, openClusterAuthority } from './cluster-authority.ts';
 import { checkOwnCertificate } from './own.ts';
 import { failureAfter } from './plan/retries.ts';
 import type { LocalStep } from './plan/steps.ts';
 import type { WantedFromSecret } from './plan/wanted.ts';
-import { type CertificatePatch, certificateUpdate } from './rows.ts';
+import { type CertificatePatch, type CheckedUpdate, certificateUpdate } from './rows.ts';
 
 interface LocalModules extends AuthorityModules {
   readonly log: Log;
@@ -21,7 +20,7 @@ const SETTLED: CertificatePatch = { order: undefined, failure: undefined, isRene
 export async function takeLocalSteps(steps: readonly LocalStep[], modules: LocalModules): Promise<void> {
   let opened: Promise<ClusterAuthority> | undefined;
   const authority = (): Promise<ClusterAuthority> => (opened ??= openClusterAuthority(modules));
-  const updates: Required<Update>[] = [];
+  const updates: CheckedUpdate[] = [];
   // One at a time: the event loop runs while a certificate is signed.
   for (const step of steps) updates.push(await updateOf(step, authority, modules));
   await modules.store.update({
@@ -34,7 +33,7 @@ async function updateOf(
   step: LocalStep,
   authority: () => Promise<ClusterAuthority>,
   { clock, log }: LocalModules,
-): Promise<Required<Update>> {
+): Promise<CheckedUpdate> {
   const { kind, host, row, wanted } = step;
   const nowMs = Math.floor(clock.wallMs());
   switch (kind) {

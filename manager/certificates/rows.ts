@@ -11,13 +11,14 @@ export type RowStore = Pick<Store, 'view' | 'update'>;
 /** New values of some fields; undefined removes a field. */
 type Patch<Row> = { readonly [Field in Exclude<keyof Row, keyof Stored | 'id'>]?: Row[Field] | undefined };
 export type CertificatePatch = Patch<HostCertificate>;
+export type CheckedUpdate = Required<Omit<Update, 'author'>>;
 
 /** Returns the update that changes a host's row, or creates it. */
 export function certificateUpdate(
   host: string,
   row: HostCertificate | undefined,
   patch: CertificatePatch,
-): Required<Update> {
+): CheckedUpdate {
   return {
     expects: [{ table: 'certificate', id: host, version: row?.version ?? 0 }],
     changes: [{ kind: 'putCertificate', certificate: patched({ ...row, id: host }, patch) }],

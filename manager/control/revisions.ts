@@ -1,4 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { AUTOMATIC } from '#proto/types/access/audit.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { servicesOfStack } from '../orchestrator/deployments/stack.ts';
@@ -17,6 +18,8 @@ export interface ServiceRevision {
   readonly outcome?: string;
   /** The stack's deployment that wrote this spec. For an automatic rollback, the one whose update has failed. */
   readonly deployment?: number;
+  /** The caller who has written this spec, or AUTOMATIC. Absent if a manager ran release 0.3.0 then. */
+  readonly author?: string;
   /** The leader has written this spec, because the update to the one before had failed. */
   readonly isRollback: boolean;
 }
@@ -40,12 +43,14 @@ export function revisionsOf(view: StoreView, service: Service): readonly Service
     // The store gives a rollback the next number, as it must for managers of release 0.3.0.
     const deployment = (isRollback ? revisions.at(-1) : row)?.deployment;
     const outcome = isCurrent ? currentOutcome(service) : row.outcome;
+    const author = row.author ?? (isRollback ? AUTOMATIC : undefined);
     revisions.push({
       number: row.number ?? 1,
       specVersion,
       createdAtMs,
       spec,
       isRollback,
+      ...(author !== undefined && { author }),
       ...(outcome !== undefined && { outcome }),
       ...(deployment !== undefined && { deployment }),
     });

@@ -78,7 +78,10 @@ type TaskDefaults = Pick<ClusterSpec, 'defaultLogDriver'>;
 // Memoized, so that all nodes get the same object, which is converted for the wire only once.
 const pinnedRevision = memoize(
   new WeakMap<Revision, Revision>(),
-  ({ settings: _settings, outcome: _outcome, ...rest }) => ({ ...rest, task: withPinnedImage(rest.task) }),
+  ({ settings: _settings, outcome: _outcome, author: _author, ...rest }) => ({
+    ...rest,
+    task: withPinnedImage(rest.task),
+  }),
 );
 const withLogDriver = memoize(
   new WeakMap<NonNullable<TaskDefaults['defaultLogDriver']>, (revision: Revision) => Revision>(),

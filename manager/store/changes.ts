@@ -124,6 +124,8 @@ export type Change =
       readonly serviceId: ServiceId;
       /** The stack's deployment that the revision belongs to, instead of the one that the store derives. */
       readonly deployment?: number;
+      /** The author of the revision, instead of the transaction's. */
+      readonly author?: string;
       /** The spec of a job starts no run. */
       readonly withoutRun?: boolean;
       /** The status of the update to the new spec. The store sets its targetVersion. */
@@ -208,6 +210,8 @@ export interface Expectation {
 /** A transaction is applied completely, or not at all if an expectation fails. */
 export interface Transaction {
   readonly atMs: number;
+  /** See `Update`. The revisions and deployments that the transaction creates keep it. */
+  readonly author?: string;
   readonly expects: readonly Expectation[];
   readonly changes: readonly Change[];
 }

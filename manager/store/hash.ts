@@ -11,8 +11,11 @@ import { keyOf, type Tables } from './tables.ts';
 export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PARTS): string {
   const hash = createHash('sha256');
   for (const table of TABLES) {
-    for (const row of tables.all(table))
-      hash.update(`${table} ${keyOf(table, row)} ${JSON.stringify(row, sorted)}\n`);
+    for (const row of tables.all(table)) {
+      // Release 0.3.0 reads revisions without their authors.
+      const hashed = table === 'revision' ? { ...row, author: undefined } : row;
+      hash.update(`${table} ${keyOf(table, row)} ${JSON.stringify(hashed, sorted)}\n`);
+    }
   }
   for (const { proposer, serial, number, count, data } of parts)
     hash.update(`part ${term} ${proposer} ${serial} ${number} ${count} ${data.length}\n`).update(data);

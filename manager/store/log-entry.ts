@@ -131,6 +131,7 @@ const bodies: Bodies<Kind> = {
     messageConverter('annotate spec', {
       serviceId,
       deployment: optional(uint64),
+      author: optional(text),
       withoutRun: optional(flag),
       update: optional(updateStatus),
     }),
@@ -203,6 +204,7 @@ const transaction = messageConverter<LoggedTransaction, Omit<wire.Transaction, '
   proposer: uint64,
   serial: uint64,
   atMs: uint64,
+  author: optional(text),
   expects: list(expectation),
   changes: list(change),
 });

@@ -101,4 +101,5 @@ export const deployment = rowConverter<types.Deployment, wire.Deployment>('deplo
   number: uint64,
   spec,
   status: deploymentStatus,
+  author: optional(text),
 });

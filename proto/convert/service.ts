@@ -230,4 +230,6 @@ export const revision = rowConverter<Revision, wire.Revision>('revision', {
   settings: optional(since(REVISIONS, serviceSettings)),
   outcome: optional(text),
   deployment: optional(uint64),
+  // Without `since`: an upgrade can be undone at the price of the authors.
+  author: optional(text),
 });

@@ -38,6 +38,8 @@ export interface Deployment extends Stored {
   readonly number: number;
   readonly spec: DeploymentSpec;
   readonly status: DeploymentStatus;
+  /** The caller who has stored it. */
+  readonly author?: string;
 }
 
 export interface DeploymentSpec {

@@ -277,6 +277,8 @@ export interface Revision extends Stored {
   readonly outcome?: string;
   /** Number of the stack deployment that wrote this spec, from 1. Changes in quick succession form one deployment. */
   readonly deployment?: number;
+  /** The caller who has written this spec. No decision may depend on it: a manager that ran release 0.3.0 has lost it. */
+  readonly author?: string;
 }
 
 /** The fields of a service's spec that its tasks do not need. */

@@ -6,18 +6,23 @@ import type { EngineClient } from '../engine-client.ts';
 import { parseWhole } from '../option-values.ts';
 import { humanAge, printJson, printTable } from '../output.ts';
 import { followProgress } from '../progress.ts';
+import { harmless } from '../stack/terminal.ts';
 import { differenceLines, differenceSummary } from './spec-difference.ts';
 
 /** `shoal service history`, `diff` and `promote`. */
 export function addRevisions(service: Command): void {
   service
     .command('history <service>')
-    .description('List the specs that a service had, with what changed and how the update went')
+    .description('List the specs that a service had, with who changed what, and how the update went')
     .option('--json', 'print the reply of the API', false)
     .action(async (name: string, opts: { json: boolean }, command: Command) => {
       const revisions = await revisionsOf(clientFor(command), name);
       if (opts.json) printJson(revisions);
-      else printTable(['REVISION', 'CREATED', 'CHANGED', 'UPDATE'], historyRows(revisions, Date.now()));
+      else
+        printTable(
+          ['REVISION', 'CREATED', 'AUTHOR', 'CHANGED', 'UPDATE'],
+          historyRows(revisions, Date.now()),
+        );
     });
   service
     .command('diff <service> <revision> [other]')
@@ -52,12 +57,13 @@ function revisionsOf(client: EngineClient, name: string): Promise<readonly Revis
 /** Returns a row for each revision, the newest first. */
 export function historyRows(revisions: readonly RevisionView[], nowMs: number): string[][] {
   return revisions
-    .map(({ Revision, CreatedAt, Outcome = '', Spec }, index) => {
+    .map(({ Revision, CreatedAt, Author = '', Outcome = '', Spec }, index) => {
       const before = revisions[index - 1];
       const first = Revision === 1 ? 'created' : 'oldest kept';
       const changed =
         before === undefined ? first : differenceSummary(specDifference(before.Spec, Spec)) || 'nothing';
-      return [String(Revision), `${humanAge(Date.parse(CreatedAt), nowMs)} ago`, changed, Outcome];
+      const created = `${humanAge(Date.parse(CreatedAt), nowMs)} ago`;
+      return [String(Revision), created, harmless(Author), changed, Outcome];
     })
     .reverse();
 }

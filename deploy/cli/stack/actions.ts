@@ -45,15 +45,19 @@ export async function showHistory(name: string, { json }: Opts, command: Command
   const stack = new StackClient(name, clientFor(command));
   const deployments = await stack.call<readonly DeploymentView[]>('GET', 'deployments');
   if (json) return printJson(deployments);
-  printTable(['DEPLOYMENT', 'ENDED', 'RESULT', 'NOTE', 'CHANGED'], deployments.map(historyRow).reverse());
+  printTable(
+    ['DEPLOYMENT', 'ENDED', 'AUTHOR', 'RESULT', 'NOTE', 'CHANGED'],
+    deployments.map(historyRow).reverse(),
+  );
 }
 
 function historyRow(view: DeploymentView): string[] {
-  const { Deployment, EndedAt, Result, Stage, Restores, Changed, Removed = [] } = view;
+  const { Deployment, EndedAt, Result, Stage, Restores, Changed, Authors = [], Removed = [] } = view;
   const restores = Restores === undefined ? '' : `rollback to ${Restores}`;
   return [
     String(Deployment),
     Result === undefined && Stage !== undefined ? '' : ago(EndedAt),
+    harmless(Authors.join(', ')),
     Result ?? Stage ?? '',
     [restores, noteOf(view)].filter(Boolean).join(' '),
     [

@@ -12,6 +12,8 @@ import type { ManagerApiModules } from '../manager.ts';
 export interface RevisionView {
   readonly Revision: number;
   readonly CreatedAt: string;
+  /** The caller who has written the spec, or `(automatic)`; absent if unknown. */
+  readonly Author?: string;
   /** The last message of the update to this spec; absent if no tasks were updated. */
   readonly Outcome?: string;
   readonly Spec: unknown;
@@ -49,10 +51,11 @@ export function revisionRoutes({ reads, writes }: Handlers): Route[] {
   ];
 }
 
-function revisionView({ number, createdAtMs, outcome, spec }: ServiceRevision): RevisionView {
+function revisionView({ number, createdAtMs, author, outcome, spec }: ServiceRevision): RevisionView {
   return {
     Revision: number,
     CreatedAt: timestamp(createdAtMs),
+    ...(author !== undefined && { Author: author }),
     ...(outcome !== undefined && { Outcome: outcome }),
     Spec: serviceSpec.encode(spec),
   };

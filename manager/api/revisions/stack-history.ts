@@ -18,6 +18,8 @@ export interface DeploymentView {
   readonly CreatedAt: string;
   /** The time of its last change, unless `shoal deploy` or a rollback has stored it and it has ended. */
   readonly EndedAt: string;
+  /** The callers who have made it: several, if their updates of single services followed each other closely. */
+  readonly Authors?: readonly string[];
   readonly Changed: readonly { readonly Service: string; readonly Revision: number }[];
   /** The services that it has removed, if it has succeeded. */
   readonly Removed?: readonly string[];
@@ -74,11 +76,13 @@ export function stackHistoryRoutes(
 function deploymentView(entry: HistoryEntry): DeploymentView {
   const { number, createdAtMs, endedAtMs, changed, result, failure, stored } = entry;
   const { message, gitCommit, restores } = stored?.spec ?? {};
+  const authors = stored ? [stored.author] : changed.map(({ revision }) => revision.author);
   const removed = stored?.status.changed.filter(({ action }) => action === 'remove') ?? [];
   return {
     Deployment: number,
     CreatedAt: timestamp(createdAtMs),
     EndedAt: timestamp(endedAtMs),
+    Authors: [...new Set(authors)].filter((author) => author !== undefined),
     Changed: changed.map(({ service, revision }) => ({
       Service: service.spec.name,
       Revision: revision.number,

@@ -1,3 +1,4 @@
+import { AUTOMATIC } from '#proto/types/access/audit.ts';
 import { deriveId, type ServiceId } from '#proto/types/ids.ts';
 import type { DnsRecord } from '#proto/types/ingress/certificate.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
@@ -30,6 +31,7 @@ export async function runHook(
   if (store.view().services.get(id) === undefined) {
     const { spec } = oneOffOf(store.view(), hook, { args }, id.slice(0, SUFFIX_CHARS));
     await store.update({
+      author: AUTOMATIC,
       expects: [{ table: 'service', id, version: 0 }],
       changes: [{ kind: 'putService', service: { id, spec } }],
     });

@@ -1,3 +1,4 @@
+import { AUTOMATIC } from '#proto/types/access/audit.ts';
 import type { ChangedService, DeploymentStatus } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import type { Service, UpdateStatus } from '#proto/types/objects.ts';
@@ -94,7 +95,11 @@ function restoreService(input: StepInput, given: ChangedService, surroundings: S
   if (service !== undefined)
     return { entry, changes: changesToRestore(input, stateOf(view, service), before) };
   const serviceId = deriveId<'service'>(`${deployment.id}/${deployment.number}/${name}/again`);
-  const changes = specWriteChanges(serviceId, before, { deployment: deployment.number, withoutRun: true });
+  const changes = specWriteChanges(serviceId, before, {
+    deployment: deployment.number,
+    author: AUTOMATIC,
+    withoutRun: true,
+  });
   return { entry: { ...entry, serviceId, action: 'update' }, changes };
 }
 
@@ -103,7 +108,12 @@ function changesToRestore(input: StepInput, state: ServiceState, before: Service
   const spec = specToWrite(service, before);
   const update = rollbackStatus(input, service, before);
   const write = (): Change[] =>
-    specWriteChanges(service.id, spec, { deployment: input.deployment.number, withoutRun: true, update });
+    specWriteChanges(service.id, spec, {
+      deployment: input.deployment.number,
+      author: AUTOMATIC,
+      withoutRun: true,
+      update,
+    });
   if (spec !== service.spec) return write();
   // A write without a run stops the run in progress.
   if (isJob(spec.mode)) return resultOfRun(state, input.nowMs) === undefined ? write() : [];

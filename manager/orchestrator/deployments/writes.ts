@@ -106,7 +106,11 @@ function writeMember(input: StepInput, member: Member, runs: boolean): Write {
     changes: [
       ...(isSame
         ? []
-        : specWriteChanges(serviceId, spec, { deployment: deployment.number, withoutRun: !runs })),
+        : specWriteChanges(serviceId, spec, {
+            deployment: deployment.number,
+            author: deployment.author,
+            withoutRun: !runs,
+          })),
       ...(state === undefined ? [] : resumeChanges(state)),
     ],
   };
@@ -151,7 +155,8 @@ function maybeGiveUpPorts(
   const present = spec.endpoint?.ports ?? [];
   const ports = present.filter((port) => !isPublishedBy(takers, port) || isPublishedBy([wanted], port));
   if (ports.length === present.length) return [];
-  const write = { deployment: input.deployment.number, withoutRun: true };
+  const { number, author } = input.deployment;
+  const write = { deployment: number, author, withoutRun: true };
   const changes = specWriteChanges(id, { ...spec, endpoint: { ...spec.endpoint, ports } }, write);
   return [{ entry: { ...entryOf(input, state.service, 'update'), isPending: true }, changes }];
 }

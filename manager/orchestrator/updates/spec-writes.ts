@@ -10,6 +10,8 @@ import { stableVersionOf, withStableRevision } from './stable-revision.ts';
 interface SpecWrite {
   /** The number of the deployment, which the revision gets. */
   readonly deployment: number;
+  /** The author of the deployment, or AUTOMATIC while it goes back. */
+  readonly author?: string | undefined;
   /** A job gets the spec without running, and counts as completed. A run in progress is stopped. */
   readonly withoutRun?: boolean;
   /** The status with which the update of a service begins, such as `rollback_started`. Its targetVersion is ignored. */
@@ -21,13 +23,14 @@ interface SpecWrite {
  * has the spec already, they have no effect; a job then runs again, unless `withoutRun` is set.
  */
 export function specWriteChanges(id: ServiceId, spec: ServiceSpec, write: SpecWrite): Change[] {
-  const { deployment, withoutRun, update } = write;
+  const { deployment, author, withoutRun, update } = write;
   return [
     { kind: 'putService', service: { id, spec } },
     {
       kind: 'annotateSpec',
       serviceId: id,
       deployment,
+      ...(author !== undefined && { author }),
       ...(withoutRun && isJob(spec.mode) && !isScheduled(spec) && { withoutRun }),
       ...(update && !isJob(spec.mode) && { update }),
     },

@@ -8,7 +8,8 @@ import type { Writer } from './writer.ts';
 export function putDeployment(writer: Writer, { deployment }: ChangeOf<'putDeployment'>): void {
   for (const other of writer.tables.deployments.unfinishedOf(deployment.stack))
     writer.put('deployment', other);
-  writer.put('deployment', deployment);
+  const { author } = writer;
+  writer.put('deployment', { ...deployment, ...(author !== undefined && { author }) });
 }
 
 export function setDeploymentStatus(writer: Writer, change: ChangeOf<'setDeploymentStatus'>): void {

@@ -43,6 +43,7 @@ export function putRevision(
     serviceName: spec.name,
     ...(spec.labels === undefined ? {} : { serviceLabels: spec.labels }),
     ...(spec.endpoint?.ports === undefined ? {} : { ports: spec.endpoint.ports }),
+    ...(writer.author !== undefined && { author: writer.author }),
     ...(keepsRevisions(writer) && {
       number: nextNumber(writer, spec, replaced),
       ...maybeDeployment(writer, id, spec),

@@ -94,7 +94,7 @@ export function rollBackService(writer: Writer, change: ChangeOf<'rollBackServic
 }
 
 export function annotateSpec(writer: Writer, change: ChangeOf<'annotateSpec'>): void {
-  const { serviceId, deployment, withoutRun, update } = change;
+  const { serviceId, deployment, author, withoutRun, update } = change;
   const service = writer.get('service', serviceId);
   if (service?.specVersion !== writer.version) return;
   writer.put('service', {
@@ -102,8 +102,11 @@ export function annotateSpec(writer: Writer, change: ChangeOf<'annotateSpec'>): 
     ...(withoutRun && { withoutRun }),
     ...(update && { update: { ...update, targetVersion: writer.version } }),
   });
-  if (deployment !== undefined)
-    writer.change('revision', revisionKey(serviceId, writer.version), (row) => ({ ...row, deployment }));
+  writer.change('revision', revisionKey(serviceId, writer.version), (row) => ({
+    ...row,
+    ...(deployment !== undefined && { deployment }),
+    ...(author !== undefined && { author }),
+  }));
 }
 
 export function allocateService(writer: Writer, { serviceId, endpoint }: ChangeOf<'allocateService'>): void {

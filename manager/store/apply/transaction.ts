@@ -48,7 +48,7 @@ export type Outcome = { readonly events: readonly StoreEvent[] } | { readonly re
 export function applyTransaction(tables: Tables, transaction: Transaction, version: number): Outcome {
   if (!transaction.expects.every((expected) => holds(tables, expected)))
     return { refused: new ShoalError('OUT_OF_SEQUENCE', 'update out of sequence') };
-  const writer = new Writer(tables, version, transaction.atMs);
+  const writer = new Writer(tables, version, transaction);
   try {
     for (const change of transaction.changes) applyChange(writer, change);
   } catch (error) {

@@ -1,5 +1,6 @@
 import type { Service, Stored, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import type { Transaction } from '../changes.ts';
 import type { RowOf, TableName } from '../schema.ts';
 import { keyOf, type Tables } from '../tables.ts';
 import type { StoreEvent } from '../view.ts';
@@ -39,15 +40,17 @@ export class Writer {
   /** The version of all rows written by this transaction. */
   readonly version: number;
   readonly atMs: number;
+  readonly author: string | undefined;
   /** In the order of the first write. */
   readonly #written: WrittenRow[] = [];
   readonly #byKey: { [Table in TableName]?: Map<string, WrittenRow> } = {};
   #deferred: WrittenRow[] = [];
 
-  constructor(tables: Tables, version: number, atMs: number) {
+  constructor(tables: Tables, version: number, { atMs, author }: Pick<Transaction, 'atMs' | 'author'>) {
     this.#tables = tables;
     this.version = version;
     this.atMs = atMs;
+    this.author = author;
   }
 
   /** The tables with all writes so far. */

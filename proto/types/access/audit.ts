@@ -1,3 +1,6 @@
+/** The author of a spec that the managers have written by themselves. No caller's name has brackets. */
+export const AUTOMATIC = '(automatic)';
+
 /** What only a request's handler knows for its audit record. Names only: never a value that may be secret. */
 export interface AuditFacts {
   /** Who logs in, or tries to, on a route that needs no credential. */

@@ -64,5 +64,5 @@ export const anyDeployment = object<types.Deployment>(
     spec,
     status: anyDeploymentStatus,
   },
-  {},
+  { author: text },
 );

@@ -128,6 +128,7 @@ export const anyRevision = object<Revision>(
     settings: anyServiceSettings,
     outcome: text,
     deployment: count,
+    author: text,
   },
 );
 

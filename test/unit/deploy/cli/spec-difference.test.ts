@@ -43,10 +43,22 @@ test('difference of specs: a summary names the first settings and counts the oth
 test('history: shows the newest revision first, with what changed and the outcome of its update', (t) => {
   const revisions = [
     { Revision: 1, CreatedAt: '2026-01-01T00:00:00.000Z', Spec: BEFORE },
-    { Revision: 2, CreatedAt: '2026-01-01T01:00:00.000Z', Spec: AFTER, Outcome: 'update completed' },
+    {
+      Revision: 2,
+      CreatedAt: '2026-01-01T01:00:00.000Z',
+      Author: 'alice',
+      Spec: AFTER,
+      Outcome: 'update completed',
+    },
   ];
   t.deepEqual(historyRows(revisions, Date.parse('2026-01-01T03:00:00.000Z')), [
-    ['2', '2 hours ago', 'image web:1 to web:2, replicas 2 to 3, labels and 2 more', 'update completed'],
-    ['1', '3 hours ago', 'created', ''],
+    [
+      '2',
+      '2 hours ago',
+      'alice',
+      'image web:1 to web:2, replicas 2 to 3, labels and 2 more',
+      'update completed',
+    ],
+    ['1', '3 hours ago', '', 'created', ''],
   ]);
 });
