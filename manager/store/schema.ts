@@ -1,6 +1,6 @@
 import { ACCESS } from '#proto/convert/access/caller.ts';
 import { accessPort, credential, user } from '#proto/convert/access/login.ts';
-import { ssoProvider, trustRule } from '#proto/convert/access/oidc.ts';
+import { spentToken, ssoProvider, trustRule } from '#proto/convert/access/oidc.ts';
 import { owner, project } from '#proto/convert/access/project.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { CERTIFICATES, certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
@@ -15,7 +15,7 @@ import { task } from '#proto/convert/task.ts';
 import { volume } from '#proto/convert/volume.ts';
 import type { SnapshotRecord } from '#proto/gen/shoal.ts';
 import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
-import type { SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
+import type { SpentToken, SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
 import type { Owner, Project } from '#proto/types/access/project.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
@@ -164,6 +164,13 @@ export const SCHEMA = {
   credential: {
     converter: credential,
     rows: RowTable<Credential>,
+    since: ACCESS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  spentToken: {
+    converter: spentToken,
+    rows: RowTable<SpentToken>,
     since: ACCESS,
     waitsFor: 'managers',
     notifies: [],

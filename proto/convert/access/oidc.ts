@@ -3,6 +3,7 @@ import type {
   ClaimValue,
   ExternalIdentity,
   GroupRights,
+  SpentToken,
   SsoProvider,
   TrustRule,
 } from '../../types/access/oidc.ts';
@@ -39,6 +40,12 @@ export const trustRule = rowConverter<TrustRule, wire.TrustRule>('rule', {
   nameClaim: text,
   actorClaim: text,
   rights,
+});
+
+export const spentToken = rowConverter<SpentToken, wire.SpentToken>('token', {
+  id: text,
+  rule: text,
+  expiresAtMs: uint64,
 });
 
 export const externalIdentity = messageConverter<ExternalIdentity, wire.ExternalIdentity>('identity', {

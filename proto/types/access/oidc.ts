@@ -57,6 +57,16 @@ export interface ClaimValue {
   readonly value: string;
 }
 
+/** A job's token that has been exchanged. The row outlives the credential, so that a logout does not free the token. */
+export interface SpentToken extends Stored {
+  /** The digest of the token's signed part. */
+  readonly id: string;
+  /** The name of the rule that accepted it. */
+  readonly rule: string;
+  /** From then on the token is refused for its age. */
+  readonly expiresAtMs: number;
+}
+
 /** The holder of a credential that was issued for a provider's token. Its rights are looked up for each request. */
 export interface ExternalIdentity {
   /** The random id of a provider or rule. One that is removed and added again has another, so no old credential revives. */

@@ -34,7 +34,7 @@ import {
   anyTaskStatus,
   anyUpdateStatus,
 } from './objects.ts';
-import { anySsoProvider, anyTrustRule } from './oidc.ts';
+import { anySpentToken, anySsoProvider, anyTrustRule } from './oidc.ts';
 import { anyServiceSpec, flag } from './specs.ts';
 import { anyVolume } from './volumes.ts';
 
@@ -127,6 +127,7 @@ const puts: fc.Arbitrary<Change>[] = [
     .map(([row, id]) => ({ kind: 'putCertificate', certificate: { ...unstored(row), id } })),
   anySsoProvider.map((row) => ({ kind: 'putSsoProvider', ssoProvider: unstored(row) })),
   anyTrustRule.map((row) => ({ kind: 'putTrustRule', trustRule: unstored(row) })),
+  anySpentToken.map((row) => ({ kind: 'putSpentToken', spentToken: unstored(row) })),
   anyIssuer.map((row) => ({ kind: 'putIssuer', issuer: unstored(row) })),
   anyAccessPort.map((row) => ({ kind: 'putAccessPort', accessPort: unstored(row) })),
   anyUser.map((row) => ({ kind: 'putUser', user: unstored(row) })),

@@ -1,4 +1,10 @@
-import type { ClaimValue, GroupRights, SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
+import type {
+  ClaimValue,
+  GroupRights,
+  SpentToken,
+  SsoProvider,
+  TrustRule,
+} from '#proto/types/access/oidc.ts';
 import { type Grant, type Rights, ROLES } from '#proto/types/access/rights.ts';
 import fc from '#test/support/fast-check.ts';
 import { count, flag, object, text } from './specs.ts';
@@ -37,4 +43,16 @@ export const anyTrustRule = object<TrustRule>(
     rights,
   },
   { ca: text },
+);
+
+export const anySpentToken = object<SpentToken>(
+  {
+    version: count,
+    createdAtMs: count,
+    updatedAtMs: count,
+    id: fc.constantFrom('a', 'b'),
+    rule: text,
+    expiresAtMs: count,
+  },
+  {},
 );
