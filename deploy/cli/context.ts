@@ -1,18 +1,21 @@
 import type { Command } from 'commander';
 import { messageOf } from '#proto/base/errors.ts';
-import { endpointOf } from './endpoint.ts';
+import { currentLogin, endpointOf } from './endpoint.ts';
 import { ApiError, EngineClient } from './engine-client.ts';
 
 export const DEFAULT_HOST = 'unix:///run/shoal/docker.sock';
 
-/** Returns the daemon's address or Docker context from --host, SHOAL_HOST, DOCKER_HOST or the default, in this order. */
+/** Returns the daemon's address or Docker context from --host, SHOAL_HOST, DOCKER_HOST, `shoal login` or the default, in this order. */
 export function addressFor(command: Command): { readonly from: string; readonly address: string } {
   const opts = command.optsWithGlobals<{ host?: string }>();
   const given = [
     ['--host', opts.host] as const,
     ...['SHOAL_HOST', 'DOCKER_HOST'].map((name) => [name, process.env[name]] as const),
   ];
-  const [from, address = DEFAULT_HOST] = given.find(([, value]) => value) ?? [''];
+  const [from, address = DEFAULT_HOST] = given.find(([, value]) => value) ?? [
+    'the Docker context',
+    currentLogin(),
+  ];
   return { from, address };
 }
 

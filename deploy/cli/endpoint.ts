@@ -15,6 +15,8 @@ export interface TlsSettings {
   readonly cert?: string;
   readonly key?: string;
   readonly rejectUnauthorized: boolean;
+  /** Empty: the server is not told which name the client asks for. */
+  readonly servername?: string;
 }
 
 /** The TLS options of docker's client, without dashes. */
@@ -26,7 +28,7 @@ export interface TlsFlags {
   readonly tlskey?: string;
 }
 
-type Environment = Readonly<Record<string, string | undefined>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
  * Returns the endpoint of `--from`, which is an address or the name of a Docker context. As in docker's client, TLS is
@@ -70,14 +72,11 @@ function settingsOf(
 
 /** Reads a context from the files of `docker context create`. */
 function storedContext(name: string, environment: Environment): Endpoint | undefined {
-  const folder = join(configFolder(environment), 'contexts');
-  const id = process.getBuiltinModule('node:crypto').createHash('sha256').update(name).digest('hex');
-  const text = readIfPresent(join(folder, 'meta', id, 'meta.json'));
-  if (text === undefined) return undefined;
-  const { Endpoints } = JSON.parse(text) as ContextFile;
-  const { Host, SkipTLSVerify = false } = Endpoints?.docker ?? {};
+  const stored = readContext(name, environment);
+  if (stored === undefined) return undefined;
+  const { Host, SkipTLSVerify = false } = stored.Endpoints?.docker ?? {};
   if (!Host) throw new Error(`the Docker context ${name} has no address of a daemon`);
-  const files = join(folder, 'tls', id, 'docker');
+  const files = join(contextFolders(name, environment).tls, 'docker');
   if (!SkipTLSVerify && !existsSync(files)) return { host: Host };
   const read = (file: string): string | undefined => readIfPresent(join(files, file));
   const tls = settingsOf(
@@ -87,7 +86,35 @@ function storedContext(name: string, environment: Environment): Endpoint | undef
   return { host: Host, tls };
 }
 
-interface ContextFile {
+/** Returns the folders in which docker's client keeps the description and the certificates of a context. */
+export function contextFolders(name: string, environment: Environment): Record<'meta' | 'tls', string> {
+  const folder = join(configFolder(environment), 'contexts');
+  const id = process.getBuiltinModule('node:crypto').createHash('sha256').update(name).digest('hex');
+  return { meta: join(folder, 'meta', id), tls: join(folder, 'tls', id) };
+}
+
+export function readContext(name: string, environment: Environment): ContextFile | undefined {
+  const text = readIfPresent(join(contextFolders(name, environment).meta, 'meta.json'));
+  return text === undefined ? undefined : (JSON.parse(text) as ContextFile);
+}
+
+/** Returns the name of docker's current context, if `shoal login` has written it. Others may be of any engine. */
+export function currentLogin(environment: Environment = process.env): string | undefined {
+  try {
+    const config = readIfPresent(join(configFolder(environment), 'config.json')) ?? '{}';
+    const name =
+      environment['DOCKER_CONTEXT'] || (JSON.parse(config) as { currentContext?: string }).currentContext;
+    return name && readContext(name, environment)?.Metadata?.ShoalCredential ? name : undefined;
+  } catch {
+    // The Unix socket must work whatever docker's configuration is.
+    return undefined;
+  }
+}
+
+export interface ContextFile {
+  readonly Name?: string;
+  /** `ShoalCredential` is the id of the credential that `shoal login` has stored. */
+  readonly Metadata?: { readonly Description?: string; readonly ShoalCredential?: string };
   readonly Endpoints?: {
     readonly docker?: { readonly Host?: string; readonly SkipTLSVerify?: boolean };
   };

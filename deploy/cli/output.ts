@@ -53,3 +53,8 @@ export function humanSize(bytes: number): string {
   const power = bytes < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log10(bytes) / 3));
   return `${Number((bytes / 1_000 ** power).toPrecision(3))}${units[power]}`;
 }
+
+/** Formats a time of the API to the minute; empty if there is none. */
+export function minuteOf(time: string | undefined): string {
+  return time === undefined ? '' : `${time.slice(0, 'YYYY-MM-DDTHH:MM'.length).replace('T', ' ')} UTC`;
+}

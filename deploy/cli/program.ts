@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
+import { accessCommands } from './access/commands.ts';
 import { certificateCommand } from './certificate/certificate.ts';
 import { completionCommand } from './completion/completion.ts';
 import { doctorCommand } from './doctor/doctor.ts';
@@ -44,6 +45,7 @@ export function clientCommand(): Command {
     volumeCommand(),
     secretOrConfigCommand('secret'),
     secretOrConfigCommand('config'),
+    ...accessCommands(),
     raftCommand(),
     ...machineCommands(),
     doctorCommand(),

@@ -5,6 +5,7 @@ import { systemClock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
+import type { Api } from '#proto/http/dispatch.ts';
 import { serveApi } from '#proto/http/server.ts';
 import { builderModules, nodeRoutes } from './api.ts';
 import { grantedEntitlements } from './config/build-cache-rules.ts';
@@ -100,7 +101,8 @@ async function startNode(
   const machine = stack.use(await openContainerCore(opts, { ...shared, peers, attachable, dataPathAddr }));
   // If the start fails, unblock containers that wait for a cluster network: disposing of the engine waits for them.
   stack.defer(() => attachable.resumed());
-  const modules = { ...shared, machine, metrics, onFailure, peers, attachable };
+  const wholeApi = Promise.withResolvers<Api>();
+  const modules = { ...shared, machine, metrics, onFailure, peers, attachable, wholeApi: wholeApi.promise };
   swarm = stack.use(new LazySwarm(opts, modules));
   await swarm.resume();
   attachable.resumed();
@@ -120,6 +122,7 @@ async function startNode(
     permits: shared.permits,
   };
   stack.use(await serveApi({ ...api, listen: listensOf(opts), caller: ADMINISTRATOR }, { log }));
+  wholeApi.resolve(api);
   await maybeServeDashboard(opts, { ...modules, swarm, cleanup }, stack);
   stack.use(keepMemorySmall(log));
   const running = stack.move();

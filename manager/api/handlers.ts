@@ -52,7 +52,7 @@ function markedStale(reply: Reply): Reply {
 /** Interval at which a waiting read checks whether it can still succeed. */
 const CHECK_EVERY_MS = 500;
 
-interface FreshViewModules extends QuorumModules, Pick<ManagerApiModules, 'diskFull'> {
+export interface FreshViewModules extends QuorumModules, Pick<ManagerApiModules, 'diskFull'> {
   readonly store: Pick<ManagerApiModules['store'], 'view' | 'readBarrier'>;
   readonly consensus: Pick<ManagerApiModules['consensus'], 'status' | 'leadership'>;
 }

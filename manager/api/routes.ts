@@ -1,4 +1,5 @@
 import type { Route } from '#proto/http/router.ts';
+import { accessRoutes } from '../access/login/routes.ts';
 import { attachmentCallRoutes } from './attachments.ts';
 import { certificateRoutes } from './certificates/routes.ts';
 import { deploymentRoutes } from './deployments/routes.ts';
@@ -72,6 +73,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...volumeRoutes(handlers, modules),
     ...managersBackupRoutes(handlers),
     ...certificateRoutes(handlers, modules.clock),
+    ...accessRoutes(handlers, modules),
     ...planRoutes(handlers, modules, plannedRoutes),
   ];
 }

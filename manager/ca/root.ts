@@ -15,7 +15,7 @@ export interface IssuerModules {
 }
 
 /** Returns a new root certificate: ECDSA P-256, self-signed, valid for 20 years. */
-export async function createRootCa(modules: IssuerModules): Promise<RootCa> {
+export async function createRootCa(modules: IssuerModules, name = 'swarm-ca'): Promise<RootCa> {
   const x509 = await loadX509();
   const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
   const pem = key.export({ type: 'pkcs8', format: 'pem' }).toString();
@@ -23,8 +23,8 @@ export async function createRootCa(modules: IssuerModules): Promise<RootCa> {
   const nowMs = modules.clock.wallMs();
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: serialNumber(modules.random),
-    subject: [{ CN: ['swarm-ca'] }],
-    issuer: [{ CN: ['swarm-ca'] }],
+    subject: [{ CN: [name] }],
+    issuer: [{ CN: [name] }],
     notBefore: new Date(Math.max(0, nowMs - BACKDATED_MS)),
     notAfter: new Date(nowMs + ROOT_LIFETIME_MS),
     publicKey,

@@ -14,7 +14,14 @@ const RETRY_MS = 1_000;
 const WARN_EVERY_MS = 24 * 3_600_000;
 /** The certificates of one transaction. They take about a tenth of a second to issue. */
 const LOCAL_STEPS_MAX = 25;
-const READ_TABLES: readonly StoreEvent['table'][] = ['certificate', 'issuer', 'cluster', 'secret', 'config'];
+const READ_TABLES: readonly StoreEvent['table'][] = [
+  'certificate',
+  'issuer',
+  'cluster',
+  'secret',
+  'config',
+  'accessPort',
+];
 
 /** Gets and renews the certificates of routes while this manager leads. Runs until the signal aborts. */
 export async function keepCertificates(modules: CertificateModules, signal: AbortSignal): Promise<void> {
@@ -47,8 +54,9 @@ export async function keepCertificates(modules: CertificateModules, signal: Abor
   }
 }
 
-function hasWork({ services, certificates, issuers }: StoreView): boolean {
-  return services.withRoutes.size + certificates.size + issuers.size > 0;
+function hasWork({ services, certificates, issuers, accessPorts }: StoreView): boolean {
+  const isPortPublic = [...accessPorts.all()].some(({ source }) => source !== 'authority');
+  return isPortPublic || services.withRoutes.size + certificates.size + issuers.size > 0;
 }
 
 /** Returns the time until the next check. */

@@ -3,6 +3,7 @@ import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { IdentitySource } from '#proto/rpc/types.ts';
+import { Logins } from '../access/login/logins.ts';
 import { Certificates } from '../certificates/control.ts';
 import type { Store } from '../store/view.ts';
 import { Attachments } from './attachments.ts';
@@ -25,7 +26,7 @@ export interface ControlModules {
   readonly images: ImageResolver;
   /** This manager's identity, with which it authenticates to external CAs. */
   readonly identity: Pick<IdentitySource, 'current'>;
-  readonly clock: Pick<Clock, 'timer' | 'wallMs'>;
+  readonly clock: Pick<Clock, 'timer' | 'wallMs' | 'monotonicMs'>;
   readonly random: Random;
   readonly log: Log;
 }
@@ -47,6 +48,7 @@ export interface Control {
   readonly certificates: Certificates;
   readonly nodes: Nodes;
   readonly cluster: ClusterSettings;
+  readonly logins: Logins;
 }
 
 export function openControl(opts: ServicesOpts, modules: ControlModules): Control {
@@ -73,5 +75,6 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
     certificates: new Certificates(shared),
     nodes: new Nodes(shared),
     cluster: new ClusterSettings(shared),
+    logins: new Logins(modules),
   };
 }

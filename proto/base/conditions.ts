@@ -12,6 +12,7 @@ export const ConditionKind = {
   ShuttingDown: 'ShuttingDown',
   IngressDown: 'IngressDown',
   RouteRejected: 'RouteRejected',
+  AccessPortFailed: 'AccessPortFailed',
 } as const;
 export type ConditionKind = (typeof ConditionKind)[keyof typeof ConditionKind];
 

@@ -14,9 +14,11 @@ import { LIMITS } from '../base/limits.ts';
 import type { Log } from '../base/log.ts';
 import type { Caller } from '../types/access/caller.ts';
 import { API_MINOR_MAX, ENGINE_VERSION } from '../types/version.ts';
+import { isAnonymous } from './access.ts';
+import { readAll } from './body.ts';
 import { type Api, dispatch, failureReply } from './dispatch.ts';
 import { takeOver, Upgrade } from './takeover.ts';
-import type { RawRequest, UpgradeEvent } from './types.ts';
+import type { RawRequest, Reply, UpgradeEvent } from './types.ts';
 import { writeReply } from './write-reply.ts';
 
 /** Certificate and key in PEM. If `ca` is given, clients need a certificate signed by it. */
@@ -37,6 +39,8 @@ export type Listen =
       /** 0 selects a free port. */
       readonly port: number;
       readonly tls?: ServerTls;
+      /** Creates the server, if it needs more than `tls`. */
+      readonly makeServer?: (opts: ServerOptions) => Server;
     };
 
 interface ServerLimits {
@@ -48,10 +52,13 @@ interface ServerLimits {
   readonly closeGraceMs: number;
 }
 
+/** Determines the caller of a request. `ended` aborts when the request, or the connection that it took over, has ended. */
+export type CallerOf = (request: IncomingMessage, ended: AbortSignal) => Caller | Promise<Caller>;
+
 export interface ServeOpts extends Api {
   readonly listen: readonly Listen[];
   /** The caller of every request that arrives at these addresses. */
-  readonly caller: Caller;
+  readonly caller: Caller | CallerOf;
   /** Headers of every response. Default: those of the Engine API. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly limits?: Partial<ServerLimits>;
@@ -65,6 +72,8 @@ export interface ApiServer extends AsyncDisposable {
 /** How long an idle connection stays open between requests. Clients such as Traefik poll every 15 s. */
 const KEEP_ALIVE_MS = 65_000;
 const CLOSE_GRACE_MS = 5_000;
+/** Enough for a login with a provider's token that lists many groups. */
+const ANONYMOUS_BODY_BYTES_MAX = 64 * 1024;
 const ENGINE_LIMITS: ServerLimits = {
   headersMsMax: 30_000,
   headerBytesMax: LIMITS.httpHeaderBytesMax,
@@ -116,6 +125,7 @@ async function makeServer(
     shouldUpgradeCallback: ({ url = '', headers: { upgrade = '' } }) =>
       /^(tcp|websocket)$/i.test(upgrade) || (/^h2c$/i.test(upgrade) && BUILD_CONNECTION.test(url)),
   };
+  if (listen.kind === 'tcp' && listen.makeServer !== undefined) return listen.makeServer(opts);
   if (listen.kind === 'unix' || listen.tls === undefined) return createServer(opts);
   const { cert, key, ca } = listen.tls;
   const clients = ca === undefined ? {} : { ca, requestCert: true, rejectUnauthorized: true };
@@ -266,16 +276,18 @@ class Handler {
   }
 
   async #answer(
-    { method = 'GET', url: target = '/', headers }: IncomingMessage,
+    request: IncomingMessage,
     respond: () => ServerResponse,
     connection: Pick<RawRequest, 'body' | 'signal' | 'hijack' | 'upgrade'>,
   ): Promise<void> {
-    const raw = { ...connection, method, target, headers, caller: this.#opts.caller };
-    const reply = await dispatch(this.#opts, raw).catch((err: unknown) => {
-      if (codeOf(err) === 'INTERNAL' && !raw.signal.aborted)
-        this.#log.warn('request failed', { method, target, err });
-      return failureReply(err);
-    });
+    const { method = 'GET', url: target = '/', headers } = request;
+    const reply = await this.#dispatch(request, { ...connection, method, target, headers }).catch(
+      (err: unknown) => {
+        if (codeOf(err) === 'INTERNAL' && !connection.signal.aborted)
+          this.#log.warn('request failed', { method, target, err });
+        return failureReply(err);
+      },
+    );
     if (reply.kind === 'hijacked') return;
     try {
       const response = respond();
@@ -285,6 +297,17 @@ class Handler {
       this.#log.debug('response aborted', { method, target, err });
     }
   }
+
+  async #dispatch(request: IncomingMessage, raw: Omit<RawRequest, 'caller'>): Promise<Reply> {
+    const given = this.#opts.caller;
+    const caller = typeof given === 'function' ? await given(request, raw.signal) : given;
+    const body = isAnonymous(caller) ? anonymousBody(raw.body) : raw.body;
+    return dispatch(this.#opts, { ...raw, body, caller });
+  }
+}
+
+async function* anonymousBody(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield await readAll(body, ANONYMOUS_BODY_BYTES_MAX);
 }
 
 function closeSignal(stream: ServerResponse | Duplex): AbortSignal {

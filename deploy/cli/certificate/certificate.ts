@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import type { RootView } from '#manager/api/certificates/routes.ts';
 import type { CertificateView } from '#manager/api/certificates/view.ts';
 import { clientFor, runForEachName } from '../context.ts';
-import { printJson, printTable } from '../output.ts';
+import { minuteOf, printJson, printTable } from '../output.ts';
 
 /** `shoal certificate …`. */
 export function certificateCommand(): Command {
@@ -46,8 +46,4 @@ function rowOf({
   Message = '',
 }: CertificateView): string[] {
   return [Host, Source, State, Provisional ? '' : minuteOf(NotAfter), minuteOf(RetryAt ?? RenewAt), Message];
-}
-
-function minuteOf(time: string | undefined): string {
-  return time === undefined ? '' : `${time.slice(0, 'YYYY-MM-DDTHH:MM'.length).replace('T', ' ')} UTC`;
 }

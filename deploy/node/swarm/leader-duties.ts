@@ -1,3 +1,4 @@
+import { removeExpiredCredentials } from '#manager/access/login/expiry.ts';
 import { keepCertificates } from '#manager/certificates/keeper.ts';
 import type { Consensus, Leadership, Membership } from '#manager/consensus/consensus.ts';
 import type { RunningDispatcher } from '#manager/dispatcher/open.ts';
@@ -79,6 +80,7 @@ export function leadWhenElected(
         syncRaftMembership({ ...modules, store, consensus, membership }, signal),
         modules.keepBackedUp?.(signal),
         keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
+        removeExpiredCredentials({ ...modules, store }, signal),
         advanceRootRotations({ ...modules, store }, signal),
         rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
       ]);

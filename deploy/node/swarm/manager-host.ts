@@ -14,6 +14,8 @@ import type { SwarmFolder, SwarmSettings } from './swarm-settings.ts';
 export interface RunningManager {
   readonly manager: LocalManager;
   readonly lock: Pick<ManagerLock, 'rotateKey'> & AsyncDisposable;
+  /** The HTTPS port for users. A simulation has none. */
+  readonly port?: AsyncDisposable;
 }
 
 /** Starts managers, on this machine or in a simulation. */
@@ -26,6 +28,7 @@ export interface ManagerHost {
 export interface MachineHostModules extends ManagerModules {
   readonly identity: NodeIdentity;
   readonly folder: SwarmFolder;
+  readonly keepPort: (manager: LocalManager) => AsyncDisposable;
 }
 
 /** Returns a host that starts managers on this machine, with their state in the node's folder. */
@@ -50,7 +53,11 @@ export function machineHost(
         ...(release && { release }),
       };
       const manager = await startManager({ ...place, beginning, ...(lock && { lock }) }, modules, signal);
-      return { manager, lock: new ManagerLock(folder.raft, { ...modules, ...manager, identity }) };
+      return {
+        manager,
+        lock: new ManagerLock(folder.raft, { ...modules, ...manager, identity }),
+        port: modules.keepPort(manager),
+      };
     },
   };
 }

@@ -207,6 +207,7 @@ export class ManagerSwitch implements AsyncDisposable {
   async #stop(): Promise<void> {
     const running = this.#running;
     this.#running = undefined;
+    await running?.port?.[Symbol.asyncDispose]();
     await running?.lock[Symbol.asyncDispose]();
     await running?.manager[Symbol.asyncDispose]();
   }

@@ -13,10 +13,12 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { Api } from '#proto/http/dispatch.ts';
 import { openDialer, type RpcDialerModules } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
+import { AccessPortKeeper } from '../access/keeper.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import type { Machine } from '../machine.ts';
 import { type AgentModules, type RunningAgent, startAgent } from './agent.ts';
@@ -51,6 +53,8 @@ export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'>
   readonly folder: SwarmFolder;
   readonly machine: Machine;
   readonly repositories: Repositories;
+  /** The daemon's whole API. Resolves when the daemon has started. */
+  readonly wholeApi: Promise<Api>;
   /** Set to the other nodes, as a source of images, while this node is in a swarm. */
   readonly peers: Pick<PeersSwitch, 'set'>;
   /** Set to the cluster's attachable networks while this node is in a swarm. */
@@ -94,7 +98,12 @@ export async function startSwarmServices(
       dialer,
       host: machineHost(
         { ...settings, ...(daemon.release && { release: daemon.release }) },
-        { ...modules, dialer, onEvent },
+        {
+          ...modules,
+          dialer,
+          onEvent,
+          keepPort: (started) => keepPort(started, opts, modules),
+        },
       ),
       onStarted: modules.onManager,
       onRefused: () => agent?.membership.renewNow(),
@@ -124,6 +133,29 @@ export async function startSwarmServices(
   stack.use(offerPeers(agent, leases, modules));
   const running = stack.move();
   return { agent, manager, [Symbol.asyncDispose]: () => running.disposeAsync() };
+}
+
+/** Serves users on the HTTPS port while the store says so. */
+function keepPort(
+  { nodeId, store, consensus, leadWatch, health }: LocalManager,
+  { daemon, settings }: SwarmServicesOpts,
+  { wholeApi, machine, random, log }: SwarmServicesModules,
+): AsyncDisposable {
+  return new AccessPortKeeper({
+    manager: {
+      nodeId,
+      store,
+      consensus,
+      leaderless: () => leadWatch.leaderless(),
+      diskFull: () => health.diskFull,
+    },
+    api: wholeApi,
+    ownHosts: [settings.advertiseHost, daemon.hostname],
+    conditions: machine.conditions,
+    clock: store.clock,
+    random,
+    log: log.child('access'),
+  });
 }
 
 /** Lets managers read the output of this node's tasks, and its access log. */

@@ -1,3 +1,5 @@
+import { isIpv4, isIpv6 } from '#proto/base/ip.ts';
+import { ACCESS_PORT_ID } from '#proto/types/access/login.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
@@ -48,13 +50,30 @@ export function isWildcard(host: string): boolean {
 /** If the routes of one host disagree, a secret wins, and then the source that a label has chosen. */
 function wantedByAll(view: StoreView): Map<string, Wanted> {
   const services = [...view.services.withRoutes.all()];
-  const hosts = new Map<string, Wanted>(services.length > 0 ? [[DEFAULT_HOST, { source: 'cluster' }]] : []);
+  const ofPort = wantedByPort(view);
+  const hosts = new Map<string, Wanted>(
+    services.length + ofPort.length > 0 ? [[DEFAULT_HOST, { source: 'cluster' }]] : [],
+  );
   for (const [host, wanted] of services.flatMap(({ spec }) => wantedBy(view, spec))) {
     const known = hosts.get(host)?.source;
     const wins = known !== 'secret' && wanted.source !== defaultSourceOf(view, host);
     if (known === undefined || wins) hosts.set(host, wanted);
   }
-  return hosts;
+  // The administrator's choice for the port wins over those of routes.
+  return new Map([...hosts, ...ofPort]);
+}
+
+/** Returns the host names of the port for users that need a public certificate. */
+function wantedByPort({ accessPorts, secrets }: StoreView): [string, Wanted][] {
+  const port = accessPorts.get(ACCESS_PORT_ID);
+  if (!port?.isEnabled || port.source === 'authority') return [];
+  const { source, secretName = '', hosts } = port;
+  const secret = secrets.byName(secretName);
+  const wanted: Wanted =
+    source === 'acme'
+      ? { source }
+      : { source, origin: secret?.id ?? secretName, secrets: [secret ?? secretName] };
+  return hosts.filter((host) => !isIpv4(host) && !isIpv6(host)).map((host) => [host, wanted]);
 }
 
 function wantedFor(view: StoreView, spec: ServiceSpec, route: HttpRoute, host: string): Wanted {

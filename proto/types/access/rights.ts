@@ -28,3 +28,25 @@ export function hasRole({ isAdministrator, grants }: Rights, role: Role, project
   const includes = (grant: Grant): boolean => ROLES.indexOf(grant.role) >= ROLES.indexOf(role);
   return isAdministrator || grants.some((grant) => covers(grant) && includes(grant));
 }
+
+/** Whether `rights` allow all that `other` allows. */
+export function includesRights(rights: Rights, other: Rights): boolean {
+  if (rights.isReadOnly && !other.isReadOnly) return false;
+  if (other.isAdministrator) return rights.isAdministrator;
+  return other.grants.every(({ role, project }) => hasRole(rights, role, project));
+}
+
+/** Returns the rights that allow what both `a` and `b` allow. */
+export function commonRights(a: Rights, b: Rights): Rights {
+  const projects = new Set([...a.grants, ...b.grants].map(({ project }) => project));
+  const grants = [...projects].flatMap((project) => {
+    const role = ROLES.findLast((each) => hasRole(a, each, project) && hasRole(b, each, project));
+    return role === undefined ? [] : [{ project, role }];
+  });
+  const isReadOnly = a.isReadOnly === true || b.isReadOnly === true;
+  return {
+    isAdministrator: a.isAdministrator && b.isAdministrator,
+    grants,
+    ...(isReadOnly && { isReadOnly }),
+  };
+}

@@ -1,4 +1,5 @@
 import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
+import type { ExternalIdentity } from '#proto/types/access/oidc.ts';
 import { type Grant, type Rights, ROLES } from '#proto/types/access/rights.ts';
 import fc from '#test/support/fast-check.ts';
 import { count, flag, object, text } from './specs.ts';
@@ -9,7 +10,7 @@ const id = fc.constantFrom('a', 'b', 'c');
 const grant = object<Grant>({ project: fc.constantFrom('*', 'a', 'b'), role: fc.constantFrom(...ROLES) }, {});
 export const anyRights = object<Rights>(
   { isAdministrator: flag, grants: fc.array(grant, { maxLength: 3 }) },
-  {},
+  { isReadOnly: flag },
 );
 
 export const anyAccessPort = object<AccessPort>(
@@ -28,6 +29,11 @@ export const anyAccessPort = object<AccessPort>(
 
 export const anyUser = object<User>({ ...stored, id, rights: anyRights }, { secret: text });
 
+const external = object<ExternalIdentity>(
+  { source: text, subject: text, groups: fc.array(text, { maxLength: 2 }) },
+  {},
+);
+
 export const anyCredential = object<Credential>(
   {
     ...stored,
@@ -38,5 +44,5 @@ export const anyCredential = object<Credential>(
     secret: text,
     expiresAtMs: count,
   },
-  { user: text, rights: anyRights, project: text },
+  { user: text, rights: anyRights, external, project: text },
 );

@@ -1,0 +1,19 @@
+import type { Command } from 'commander';
+import { credentialCommand, tokenCommand } from './credentials.ts';
+import { loginCommand } from './login.ts';
+import { portCommand } from './port.ts';
+import { logoutCommand, whoamiCommand } from './session.ts';
+import { userCommand } from './users.ts';
+
+/** Returns the commands for the HTTPS port, logins, users and credentials. */
+export function accessCommands(): Command[] {
+  return [
+    portCommand(),
+    loginCommand(),
+    logoutCommand(),
+    whoamiCommand(),
+    userCommand(),
+    tokenCommand(),
+    credentialCommand(),
+  ];
+}

@@ -1,0 +1,78 @@
+import { Command } from 'commander';
+import type { CodeView, CredentialView } from '#manager/access/login/views.ts';
+import { clientFor, runForEachName } from '../context.ts';
+import { minuteOf, printJson, printTable } from '../output.ts';
+import { expiresOption, type RoleOpts, rightsOf, rolesText, withRoleOptions } from './roles.ts';
+
+const CREDENTIALS = '/shoal/access/credentials';
+
+/** `shoal token …`. */
+export function tokenCommand(): Command {
+  const token = new Command('token').description('Manage tokens for scripts');
+  withRoleOptions(token.command('create <name>'))
+    .description('Create a token with at most your own roles, and print it once')
+    .addOption(expiresOption('90d'))
+    .action(async (name: string, opts: RoleOpts & { expires?: number }) => {
+      const body = { Name: name, ...rightsOf(opts), LifetimeSeconds: opts.expires };
+      const { Code, ExpiresAt, Address } = await clientFor(token).call<CodeView>(
+        'POST',
+        '/shoal/access/tokens',
+        { body },
+      );
+      console.log(Code);
+      console.error(
+        `The token is shown only now, and is valid until ${minuteOf(ExpiresAt)}. A job puts it into SHOAL_TOKEN and runs "shoal login ${Address}".`,
+      );
+    });
+  addList(token, 'List your tokens; for an administrator, all', ({ Kind }) => Kind === 'token');
+  addRemoval(token, 'rm <name...>', 'Revoke tokens, and the logins that were made with them');
+  return token;
+}
+
+/** `shoal credential …`. */
+export function credentialCommand(): Command {
+  const credential = new Command('credential').description('Manage logins, tokens and invitations');
+  addList(credential, 'List your credentials; for an administrator, all', () => true);
+  addRemoval(credential, 'rm <id...>', 'Revoke credentials, such as the login of a lost laptop');
+  return credential;
+}
+
+function addList(parent: Command, description: string, isShown: (row: CredentialView) => boolean): void {
+  parent
+    .command('ls')
+    .description(description)
+    .option('--json', 'print JSON', false)
+    .action(async ({ json }: { json: boolean }) => {
+      const rows = (await clientFor(parent).call<CredentialView[]>('GET', CREDENTIALS)).filter(isShown);
+      if (json) printJson(rows);
+      else printTable(['ID', 'KIND', 'NAME', 'ROLES', 'ORIGIN', 'CREATED', 'EXPIRES'], rows.map(rowOf));
+    });
+}
+
+function addRemoval(parent: Command, usage: string, description: string): void {
+  parent
+    .command(usage)
+    .description(description)
+    .action((refs: string[]) =>
+      runForEachName(refs.map(withoutSecret), (ref) =>
+        clientFor(parent).call('DELETE', `${CREDENTIALS}/${encodeURIComponent(ref)}`),
+      ),
+    );
+}
+
+/** A leaked token can be revoked by its text. Only its id is sent, because paths are recorded. */
+function withoutSecret(ref: string): string {
+  return /^shoal_(?:token|invitation)_([0-9a-z]{25})_/.exec(ref)?.[1] ?? ref;
+}
+
+function rowOf(row: CredentialView): string[] {
+  return [
+    row.ID,
+    row.Kind,
+    row.Name,
+    rolesText(row),
+    row.Origin,
+    minuteOf(row.CreatedAt),
+    minuteOf(row.ExpiresAt),
+  ];
+}

@@ -1,0 +1,103 @@
+import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { LoginView } from '#manager/access/login/views.ts';
+import { messageOf } from '#proto/base/errors.ts';
+import {
+  type ContextFile,
+  configFolder,
+  contextFolders,
+  type Environment,
+  readContext,
+  readIfPresent,
+} from '../endpoint.ts';
+import { publicRoots } from './first-contact.ts';
+
+/* Writes the files of `docker context create` and `docker context use`, so that a login needs no docker client. */
+
+/** Docker's rule. */
+const CONTEXT_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]+$/;
+
+export interface StoredLogin {
+  /** HOST:PORT. */
+  readonly address: string;
+  readonly login: LoginView;
+  /** The private key of the login's certificate, in PEM. */
+  readonly key: string;
+}
+
+/** Throws unless a context of this name can be written. Called before an invitation is used up. */
+export function checkContext(name: string, environment: Environment): void {
+  if (!CONTEXT_NAME.test(name) || name === 'default')
+    throw new Error(
+      `invalid context name ${JSON.stringify(name)}: expected two or more letters, digits and _ . + -, other than "default"`,
+    );
+  const stored = readContext(name, environment);
+  if (stored !== undefined && stored.Metadata?.ShoalCredential === undefined)
+    throw new Error(`the Docker context ${name} exists and is no login: choose another name with --context`);
+  readConfig(environment);
+  mkdirSync(join(configFolder(environment), 'contexts'), { recursive: true, mode: 0o700 });
+}
+
+export function writeContext(
+  name: string,
+  { address, login, key }: StoredLogin,
+  environment: Environment,
+): void {
+  const { meta, tls } = contextFolders(name, environment);
+  const roots = [login.Authority, ...(login.HasPublicCertificate ? publicRoots() : [])];
+  const files = { 'ca.pem': roots.join('\n'), 'cert.pem': login.Certificate, 'key.pem': key };
+  for (const [file, content] of Object.entries(files)) writePrivate(join(tls, 'docker', file), content);
+  const context: ContextFile = {
+    Name: name,
+    Metadata: { Description: `Shoal, as ${login.Name}`, ShoalCredential: login.Credential },
+    Endpoints: { docker: { Host: `tcp://${address}`, SkipTLSVerify: false } },
+  };
+  writePrivate(join(meta, 'meta.json'), JSON.stringify(context));
+}
+
+export function useContext(name: string, environment: Environment): void {
+  writeConfig({ ...readConfig(environment), currentContext: name }, environment);
+}
+
+export function removeContext(name: string, environment: Environment): void {
+  const { currentContext, ...rest } = readConfig(environment);
+  if (currentContext === name) writeConfig(rest, environment);
+  for (const folder of Object.values(contextFolders(name, environment)))
+    rmSync(folder, { recursive: true, force: true });
+}
+
+/** Returns the fingerprint of the cluster to which this user has last logged in at HOST:PORT. It outlasts a logout. */
+export function knownFingerprint(address: string, environment: Environment): string | undefined {
+  return readIfPresent(fingerprintFile(address, environment))?.trim();
+}
+
+export function rememberFingerprint(address: string, fingerprint: string, environment: Environment): void {
+  writePrivate(fingerprintFile(address, environment), `${fingerprint}\n`);
+}
+
+function fingerprintFile(address: string, environment: Environment): string {
+  return join(configFolder(environment), 'shoal', 'fingerprints', encodeURIComponent(address));
+}
+
+function readConfig(environment: Environment): Record<string, unknown> {
+  const file = join(configFolder(environment), 'config.json');
+  try {
+    return JSON.parse(readIfPresent(file)?.trim() || '{}') as Record<string, unknown>;
+  } catch (error) {
+    throw new Error(`cannot read ${file}: ${messageOf(error)}`, { cause: error });
+  }
+}
+
+function writeConfig(config: object, environment: Environment): void {
+  const file = join(configFolder(environment), 'config.json');
+  // Like docker's client, keep a link to the file a link.
+  writePrivate(existsSync(file) ? realpathSync(file) : file, `${JSON.stringify(config, null, '\t')}\n`);
+}
+
+/** Replaces a file in one step. Only its owner can read it. */
+function writePrivate(file: string, content: string): void {
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  const staged = `${file}.${process.pid}`;
+  writeFileSync(staged, content, { mode: 0o600 });
+  renameSync(staged, file);
+}

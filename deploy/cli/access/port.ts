@@ -1,0 +1,117 @@
+import { Command, Option } from 'commander';
+import type { CodeView, PortView } from '#manager/access/login/views.ts';
+import { systemClock } from '#proto/base/clock.ts';
+import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
+import { clientFor, collectValues } from '../context.ts';
+import type { EngineClient } from '../engine-client.ts';
+import { parseWhole } from '../option-values.ts';
+import { printJson, printTable } from '../output.ts';
+import { invitationText } from './users.ts';
+
+const PATH = '/shoal/access/port';
+/** A manager reports a taken port with its next description. */
+const SETTLE_MS_MAX = 10_000;
+const POLL_MS = 100;
+
+interface EnableOpts {
+  readonly host?: readonly string[];
+  readonly port?: number;
+  readonly certificate?: 'authority' | 'acme';
+  readonly certificateSecret?: string;
+  readonly user?: string;
+}
+
+/** `shoal access …`. */
+export function portCommand(): Command {
+  const access = new Command('access').description('Manage the HTTPS port on which the managers serve users');
+  access
+    .command('enable')
+    .description('Turn the port on or change it, and print how the first administrator logs in')
+    .option(
+      '--host <name>',
+      'a name or address by which users reach the managers; replaces the list (repeatable)',
+      collectValues,
+    )
+    .option('--port <number>', `the TCP port (default: ${DEFAULT_ACCESS_PORT})`, parseWhole)
+    .addOption(
+      new Option(
+        '--certificate <source>',
+        "for the host names: one of the users' authority (default), or a public one",
+      )
+        .choices(['authority', 'acme'])
+        .conflicts('certificateSecret'),
+    )
+    .option('--certificate-secret <name>', 'for the host names: the chain and key in this secret')
+    .option('--user <name>', 'invite this administrator (default: admin, the first time)')
+    // The client is that of `access`, for which --host is the daemon's address.
+    .action((opts: EnableOpts) => enable(clientFor(access), opts));
+  access
+    .command('disable')
+    .description('Turn the port off; users and credentials stay')
+    .action(async () => {
+      await clientFor(access).call('POST', `${PATH}/disable`);
+      console.log('The port for users is off.');
+    });
+  access
+    .command('status')
+    .description('Show the port, the fingerprint, and whether each manager listens')
+    .option('--json', 'print JSON', false)
+    .action(async ({ json }: { json: boolean }) => {
+      const status = await clientFor(access).call<PortView>('GET', PATH);
+      if (json) printJson(status);
+      else printStatus(status);
+    });
+  return access;
+}
+
+async function enable(client: EngineClient, opts: EnableOpts): Promise<void> {
+  const { host, port, certificate, certificateSecret, user } = opts;
+  const source = certificateSecret === undefined ? certificate : 'secret';
+  const body = { Hosts: host, Port: port, Source: source, Secret: certificateSecret, User: user };
+  const { Invitation } = await client.call<{ Invitation?: CodeView }>('POST', `${PATH}/enable`, { body });
+  try {
+    const status = await settledStatus(client).catch((cause: unknown) => {
+      const message =
+        'the port is set, but its state cannot be read here: run "shoal access status" on a manager';
+      throw new Error(message, { cause });
+    });
+    printStatus(status);
+    const failed = status.Managers.filter(({ State }) => State !== 'listening').map(
+      ({ Hostname }) => Hostname,
+    );
+    if (failed.length > 0)
+      throw new Error(
+        `the port is on, but does not answer on ${failed.join(', ')}. Managers keep trying to listen`,
+      );
+  } finally {
+    // It is shown only once.
+    if (Invitation !== undefined) console.log(`\n${invitationText(Invitation)}`);
+  }
+}
+
+/** Waits until each manager listens, or has said why it does not. */
+async function settledStatus(client: EngineClient): Promise<PortView> {
+  const untilMs = systemClock.monotonicMs() + SETTLE_MS_MAX;
+  for (;;) {
+    const status = await client.call<PortView>('GET', PATH);
+    const isSettled = status.Managers.every(({ State }) => State !== 'unreachable');
+    if (isSettled || systemClock.monotonicMs() >= untilMs) return status;
+    await systemClock.sleep(POLL_MS);
+  }
+}
+
+function printStatus({ Enabled, Port, Hosts = [], Source, Secret, Fingerprint, Managers }: PortView): void {
+  if (!Enabled) {
+    console.log('The port for users is off: "shoal access enable" turns it on.');
+    return;
+  }
+  const source = Source === 'acme' ? 'by ACME' : `from the secret ${Secret}`;
+  console.log(`Port:         ${Port}`);
+  if (Hosts.length > 0) console.log(`Hosts:        ${Hosts.join(', ')}`);
+  if (Source !== 'authority') console.log(`Certificate:  ${source}; "shoal certificate ls" shows its state`);
+  console.log(`Fingerprint:  ${Fingerprint}\n`);
+  printTable(
+    ['MANAGER', 'ADDRESS', 'STATE', 'MESSAGE'],
+    Managers.map(({ Hostname, Address, State, Message = '' }) => [Hostname, Address, State, Message]),
+  );
+}

@@ -1,0 +1,59 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { RightsView } from '#manager/access/login/views.ts';
+import { parseDuration } from '#proto/base/duration.ts';
+import { ROLES, type Role } from '#proto/types/access/rights.ts';
+import { collectValues } from '../context.ts';
+
+/* Options and texts that the commands for users and tokens share. */
+
+export interface RoleOpts {
+  readonly role?: Role | 'administrator';
+  readonly project?: readonly string[];
+}
+
+/** Adds `--role` and `--project`. */
+export function withRoleOptions(command: Command): Command {
+  return command
+    .addOption(new Option('--role <role>', 'the role').choices([...ROLES, 'administrator']))
+    .option(
+      '--project <name>',
+      "a project in which the role applies, or '*' for all (repeatable)",
+      collectValues,
+    );
+}
+
+/** Returns the fields of a request for `--role` and `--project`; none without these options. */
+export function rightsOf({ role, project = [] }: RoleOpts): Partial<RightsView> {
+  if (role === undefined) {
+    if (project.length > 0) throw new Error(`--project needs --role: ${ROLES.join(', ')}`);
+    return {};
+  }
+  if (role === 'administrator') {
+    if (project.length > 0)
+      throw new Error('an administrator has all rights in all projects: leave out --project');
+    return { Administrator: true };
+  }
+  if (project.length === 0) throw new Error(`--role ${role} needs --project NAME, or --project '*' for all`);
+  return { Grants: project.map((name) => ({ Project: name, Role: role })) };
+}
+
+export function rolesText({ Administrator, Grants }: RightsView): string {
+  const roles = Grants.map(({ Project, Role }) => `${Role} in ${Project === '*' ? 'all projects' : Project}`);
+  return [...(Administrator ? ['administrator'] : []), ...roles].join(', ') || 'none';
+}
+
+/** Returns the option `--expires`, whose value is in seconds. */
+export function expiresOption(usual: string): Option {
+  return new Option(
+    '--expires <duration>',
+    `how long it is valid, such as 12h or 30d (default: ${usual})`,
+  ).argParser(parseLifetime);
+}
+
+function parseLifetime(text: string): number {
+  const days = /^(\d{1,5})d$/.exec(text)?.[1];
+  const ms = days === undefined ? parseDuration(text) : Number(days) * 86_400_000;
+  if (ms === undefined || ms < 1_000)
+    throw new InvalidArgumentError('a duration of at least a second is expected, such as 12h or 30d.');
+  return Math.floor(ms / 1_000);
+}

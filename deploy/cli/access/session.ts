@@ -1,0 +1,72 @@
+import { Command } from 'commander';
+import type { IdentityView } from '#manager/access/login/views.ts';
+import { addressFor, clientFor, errorText } from '../context.ts';
+import { endpointOf, readContext } from '../endpoint.ts';
+import { ApiError, EngineClient } from '../engine-client.ts';
+import { minuteOf, printJson } from '../output.ts';
+import { removeContext } from './docker-context.ts';
+import { rolesText } from './roles.ts';
+
+const REVOKE_MS_MAX = 10_000;
+
+interface Login {
+  readonly credential: string;
+  /** Ends the credential on the cluster. Works also after the context's files were replaced. */
+  revoke(): Promise<void>;
+}
+
+/** Returns the login in a Docker context; undefined if `shoal login` has not written the context. */
+export function storedLogin(context: string): Login | undefined {
+  const credential = readContext(context, process.env)?.Metadata?.ShoalCredential;
+  if (credential === undefined) return undefined;
+  const { host, tls } = endpointOf(context);
+  const path = `/shoal/access/credentials/${encodeURIComponent(credential)}`;
+  return {
+    credential,
+    async revoke() {
+      const signal = AbortSignal.timeout(REVOKE_MS_MAX);
+      await new EngineClient(host, undefined, tls)
+        .call('DELETE', path, { signal })
+        .catch((error: unknown) => {
+          const hasEnded = error instanceof ApiError && error.status === 401;
+          if (!hasEnded) throw error;
+        });
+    },
+  };
+}
+
+/** `shoal logout`. */
+export function logoutCommand(): Command {
+  return new Command('logout')
+    .description('Revoke the certificate of a login, and remove its Docker context')
+    .argument('[context]', 'the Docker context (default: the current one)')
+    .option('-f, --force', 'remove the context also if the cluster cannot be reached', false)
+    .action(async (name: string | undefined, { force }: { force: boolean }, command: Command) => {
+      const context = name ?? addressFor(command).address;
+      const login = storedLogin(context);
+      if (login === undefined)
+        throw new Error(`${context} is no context of "shoal login": "docker context ls" lists the contexts`);
+      await login.revoke().catch((error: unknown) => {
+        const failure = `cannot revoke the credential ${login.credential}: ${errorText(error)}`;
+        if (!force) throw new Error(`${failure}\nTry again, or remove only the context with --force.`);
+        console.error(`${failure}\nIt stays valid until it expires, or "shoal credential rm" revokes it.`);
+      });
+      removeContext(context, process.env);
+      console.log(`Logged out, and removed the context ${context}.`);
+    });
+}
+
+/** `shoal whoami`. */
+export function whoamiCommand(): Command {
+  return new Command('whoami')
+    .description('Show as whom the cluster knows you, and your roles')
+    .option('--json', 'print JSON', false)
+    .action(async ({ json }: { json: boolean }, command: Command) => {
+      const identity = await clientFor(command).call<IdentityView>('GET', '/shoal/access/whoami');
+      if (json) return printJson(identity);
+      const { Name, Project, Credential, ExpiresAt } = identity;
+      console.log(`Name:        ${Name}\nRoles:       ${rolesText(identity)}`);
+      if (Project !== undefined) console.log(`Project:     ${Project}`);
+      if (ExpiresAt !== undefined) console.log(`Credential:  ${Credential}, until ${minuteOf(ExpiresAt)}`);
+    });
+}

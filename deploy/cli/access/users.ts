@@ -1,0 +1,114 @@
+import { Command } from 'commander';
+import type { CodeView, UserView } from '#manager/access/login/views.ts';
+import { clientFor, collectValues, runForEachName } from '../context.ts';
+import { minuteOf, printJson, printTable } from '../output.ts';
+import { expiresOption, type RoleOpts, rightsOf, rolesText, withRoleOptions } from './roles.ts';
+import { askHidden, askNewPassword, inputLines } from './secret-input.ts';
+
+const USERS = '/shoal/access/users';
+
+interface InviteOpts {
+  readonly expires?: number;
+  readonly reset?: boolean;
+  readonly quiet?: boolean;
+}
+
+/** `shoal user …`. */
+export function userCommand(): Command {
+  const user = new Command('user').description('Manage users and their roles');
+  addInvitations(user);
+  addRoles(user);
+  user
+    .command('ls')
+    .description('List the users with their roles')
+    .option('--json', 'print JSON', false)
+    .action(async ({ json }: { json: boolean }) => {
+      const users = await clientFor(user).call<UserView[]>('GET', USERS);
+      users.sort((a, b) => a.Name.localeCompare(b.Name));
+      if (json) printJson(users);
+      else printTable(['NAME', 'ROLES', 'PASSWORD', 'CREATED'], users.map(rowOf));
+    });
+  user
+    .command('rm <name...>')
+    .description('Remove users, with their logins and tokens')
+    .action((names: string[]) =>
+      runForEachName(names, (name) => clientFor(user).call('DELETE', userPath(name))),
+    );
+  user
+    .command('password')
+    .description('Change your own password, and end your other logins')
+    .option('--password-stdin', 'read the current and the new password as two lines of the standard input')
+    .action(async ({ passwordStdin }: { passwordStdin?: boolean }) => {
+      const [Password, NewPassword] = passwordStdin
+        ? await inputLines()
+        : [await askHidden('Current password', '--password-stdin'), await askNewPassword('New password')];
+      await clientFor(user).call('POST', '/shoal/access/password', { body: { Password, NewPassword } });
+      console.log('The password is changed.');
+    });
+  return user;
+}
+
+export function invitationText({ Name, Address, Code, ExpiresAt }: CodeView): string {
+  // Shells read brackets as a pattern.
+  const host = Address.startsWith('[') ? `'${Address}'` : Address;
+  return `${Name} logs in with this command, which works once, until ${minuteOf(ExpiresAt)}:\n\n    shoal login ${host} --invitation ${Code}`;
+}
+
+function addInvitations(user: Command): void {
+  const invite = async (path: string, fields: object, { expires, quiet }: InviteOpts): Promise<void> => {
+    const body = { ...fields, LifetimeSeconds: expires };
+    const invitation = await clientFor(user).call<CodeView>('POST', path, { body });
+    console.log(quiet ? invitation.Code : invitationText(invitation));
+  };
+  withRoleOptions(user.command('create <name>'))
+    .description('Create a user, and print an invitation')
+    .addOption(expiresOption('3d'))
+    .option('-q, --quiet', 'print only the invitation')
+    .action((name: string, opts: RoleOpts & InviteOpts) =>
+      invite(USERS, { Name: name, ...rightsOf(opts) }, opts),
+    );
+  user
+    .command('invite <name>')
+    .description('Print a new invitation for a user, as for a forgotten password')
+    .option('--reset', "end the user's password, logins and tokens now")
+    .addOption(expiresOption('3d'))
+    .option('-q, --quiet', 'print only the invitation')
+    .action((name: string, opts: InviteOpts) =>
+      invite(`${userPath(name)}/invite`, { Reset: opts.reset }, opts),
+    );
+}
+
+function addRoles(user: Command): void {
+  const change = async (name: string, body: object): Promise<void> => {
+    const changed = await clientFor(user).call<UserView>('POST', `${userPath(name)}/roles`, { body });
+    console.log(`Roles of ${name}: ${rolesText(changed)}`);
+  };
+  withRoleOptions(user.command('grant <name>'))
+    .description("Give a user a role; it replaces the user's role in those projects")
+    .action(async (name: string, opts: RoleOpts) => {
+      if (opts.role === undefined)
+        throw new Error('expected --role ROLE --project NAME, or --role administrator');
+      await change(name, rightsOf(opts));
+    });
+  user
+    .command('revoke <name>')
+    .description('Take roles from a user')
+    .option('--project <name>', 'the role in this project (repeatable)', collectValues)
+    .option('--administrator', 'the role administrator')
+    .action(
+      async (name: string, { project, administrator }: { project?: string[]; administrator?: true }) => {
+        if (project === undefined && !administrator)
+          throw new Error('expected --project NAME or --administrator');
+        await change(name, { RemoveProjects: project, ...(administrator && { Administrator: false }) });
+      },
+    );
+}
+
+function userPath(name: string): string {
+  if (name === '') throw new Error('an empty name was given: name a user');
+  return `${USERS}/${encodeURIComponent(name)}`;
+}
+
+function rowOf(user: UserView): string[] {
+  return [user.Name, rolesText(user), user.HasPassword ? 'set' : 'none', minuteOf(user.CreatedAt)];
+}

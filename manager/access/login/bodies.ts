@@ -1,0 +1,107 @@
+import { invalid } from '#proto/base/errors.ts';
+import type { ApiRequest } from '#proto/http/types.ts';
+import { type Grant, ROLES } from '#proto/types/access/rights.ts';
+import {
+  booleanField,
+  decodeBody,
+  type Field,
+  givenBooleanField,
+  givenCountField,
+  listField,
+  mappedField,
+  objectField,
+  type RequiredField,
+  textField,
+  textListField,
+  withDefault,
+  word,
+} from '../../api/convert/fields.ts';
+import type { EnableRequest } from './port-settings.ts';
+import type { InvitationOpts, RightsChange } from './users.ts';
+
+/* The bodies of the requests under /shoal/access. */
+
+export async function bodyOf<T>(request: ApiRequest, field: Field<T>): Promise<T> {
+  return decodeBody(field, await request.json());
+}
+
+function required<T>({ decode, encode }: Field<T>): RequiredField<T> {
+  return {
+    encode,
+    decode(json, path) {
+      const value = decode(json, path);
+      if (value === undefined) throw invalid(`invalid JSON: ${path} is missing`);
+      return value;
+    },
+  };
+}
+
+function oneOf<Word extends string>(what: string, words: readonly Word[]): Field<Word> {
+  return word(words, (given) => `invalid ${what} ${JSON.stringify(given)}: expected ${words.join(', ')}`);
+}
+
+const grant = objectField<Grant>({
+  project: ['Project', required(textField)],
+  role: ['Role', required(oneOf('role', ROLES))],
+});
+
+const rightsFields = {
+  isAdministrator: ['Administrator', givenBooleanField],
+  grants: ['Grants', listField(grant)],
+} as const;
+
+const lifetimeMs = [
+  'LifetimeSeconds',
+  mappedField(givenCountField, { decode: (seconds) => seconds * 1_000, encode: (ms: number) => ms / 1_000 }),
+] as const;
+
+export const enableBody = objectField<EnableRequest>({
+  port: ['Port', givenCountField],
+  hosts: ['Hosts', textListField],
+  source: ['Source', oneOf('source', ['authority', 'acme', 'secret'])],
+  secretName: ['Secret', textField],
+  user: ['User', textField],
+});
+
+/** A new user or token. */
+interface Creation extends Omit<RightsChange, 'removedProjects'> {
+  readonly name: string;
+  readonly lifetimeMs?: number;
+}
+
+export const creationBody = objectField<Creation>({
+  name: ['Name', withDefault(textField, '')],
+  ...rightsFields,
+  lifetimeMs,
+});
+
+export const rightsBody = objectField<RightsChange>({
+  ...rightsFields,
+  removedProjects: ['RemoveProjects', textListField],
+});
+
+export const invitationBody = objectField<InvitationOpts>({ lifetimeMs, resets: ['Reset', booleanField] });
+
+export interface LoginRequest {
+  readonly publicKey: string;
+  readonly project?: string;
+  readonly user?: string;
+  /** With an invitation: the new password. */
+  readonly password?: string;
+  readonly invitation?: string;
+  readonly token?: string;
+}
+
+export const loginBody = objectField<LoginRequest>({
+  publicKey: ['PublicKey', required(textField)],
+  project: ['Project', textField],
+  user: ['User', textField],
+  password: ['Password', textField],
+  invitation: ['Invitation', textField],
+  token: ['Token', textField],
+});
+
+export const passwordBody = objectField<{ readonly current: string; readonly next: string }>({
+  current: ['Password', withDefault(textField, '')],
+  next: ['NewPassword', withDefault(textField, '')],
+});

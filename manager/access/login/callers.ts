@@ -1,0 +1,63 @@
+import type { Caller } from '#proto/types/access/caller.ts';
+import { ACCESS_PORT_ID, type Credential } from '#proto/types/access/login.ts';
+import { commonRights, type Rights } from '#proto/types/access/rights.ts';
+import type { Stored } from '#proto/types/objects.ts';
+import type { StoreView } from '../../store/view.ts';
+import { externalRights } from '../oidc/rights.ts';
+import { type CodeKind, codeDigest, parseCode, sameDigest } from './codes.ts';
+
+/* Finds the caller that a credential stands for. Nothing is cached, so a change of the store applies to the next request. */
+
+/** What a client has shown: a code, or a certificate whose key it holds. */
+export interface Proof extends Pick<Credential, 'kind' | 'id'> {
+  readonly digest: string;
+}
+
+export type NewCredential = Omit<Credential, keyof Stored>;
+
+/** Returns undefined if the text is no code of this kind. */
+export function proofOfCode(kind: CodeKind, text: string): Proof | undefined {
+  const code = parseCode(text);
+  return code?.kind === kind ? { kind, id: code.id, digest: codeDigest(text) } : undefined;
+}
+
+/** Returns the credential of a proof; undefined if it is wrong, expired or revoked, or the port is off. */
+export function credentialOf(
+  view: StoreView,
+  proof: Proof | undefined,
+  nowMs: number,
+): Credential | undefined {
+  if (proof === undefined || !view.accessPorts.get(ACCESS_PORT_ID)?.isEnabled) return undefined;
+  const row = view.credentials.get(proof.id);
+  const isValid = row?.kind === proof.kind && sameDigest(row.secret, proof.digest) && row.expiresAtMs > nowMs;
+  return isValid ? row : undefined;
+}
+
+/** Returns undefined if the credential's user, or the rule that gave its rights, is gone. */
+export function callerOf(view: StoreView, credential: NewCredential, address: string): Caller | undefined {
+  const { id, name, project } = credential;
+  const rights = rightsOf(view, credential);
+  return rights && { name, credential: id, address, rights, ...(project !== undefined && { project }) };
+}
+
+export function rightsOf(view: StoreView, { user, rights, external }: NewCredential): Rights | undefined {
+  if (external !== undefined) return externalRights(view, external);
+  if (user === undefined) return rights;
+  const ofUser = view.users.get(user)?.rights;
+  return ofUser && rights ? commonRights(ofUser, rights) : ofUser;
+}
+
+/** Returns the user who has logged in as this caller; undefined for a token, which must not extend or outlive itself. */
+export function userOf(view: StoreView, caller: Caller): string | undefined {
+  const row = view.credentials.get(caller.credential);
+  return row?.rights === undefined ? row?.user : undefined;
+}
+
+/** Whether a caller may see and revoke a credential. */
+export function ownerCheck(view: StoreView, caller: Caller): (credential: Credential) => boolean {
+  const user = userOf(view, caller);
+  return (row) =>
+    caller.rights.isAdministrator ||
+    row.id === caller.credential ||
+    (user !== undefined && row.user === user);
+}

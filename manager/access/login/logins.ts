@@ -1,0 +1,207 @@
+import { ShoalError } from '#proto/base/errors.ts';
+import { Mutex } from '#proto/base/mutex.ts';
+import { unauthenticated } from '#proto/http/access.ts';
+import { keyDigest } from '#proto/rpc/certificates.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import type { Credential, User } from '#proto/types/access/login.ts';
+import { hasRole } from '#proto/types/access/rights.ts';
+import { newId } from '#proto/types/ids.ts';
+import type { Change } from '../../store/changes.ts';
+import { parseClientKey, signClient } from './authority.ts';
+import { callerOf, credentialOf, type NewCredential, proofOfCode, userOf } from './callers.ts';
+import { checkProject, DAY_MS } from './checks.ts';
+import type { CodeKind } from './codes.ts';
+import { FailedLogins } from './failed-logins.ts';
+import { Passwords } from './passwords.ts';
+import { disablePort, type EnableRequest, enablePort } from './port-settings.ts';
+import {
+  additionOf,
+  type LoginModules,
+  type Minted,
+  originOf,
+  removalOf,
+  requirePort,
+  revocationsOf,
+} from './rows.ts';
+import { createToken, revoke, type TokenRequest } from './tokens.ts';
+import { requireUser, Users } from './users.ts';
+import { identityView, type LoginView } from './views.ts';
+
+const LOGIN_MS = 30 * DAY_MS;
+/** CI jobs log in anew each time, and seldom log out. */
+const TOKEN_LOGIN_MS = DAY_MS;
+const CHANGES_WAITING_MAX = 1_000;
+
+/** What every login names. */
+export interface ClientKey {
+  /** PEM. */
+  readonly publicKey: string;
+  readonly project?: string | undefined;
+}
+
+export type CertificateRequest = Omit<NewCredential, 'id' | 'kind' | 'secret' | 'project'> & ClientKey;
+
+/** The port, users and credentials. Works only on the leader, so the limits on failed logins hold for the whole cluster. */
+export class Logins {
+  readonly users: Users;
+  readonly #modules: LoginModules;
+  readonly #passwords: Passwords;
+  readonly #failures: FailedLogins;
+
+  constructor(modules: Omit<LoginModules, 'mutex'>) {
+    // Not the mutex of other changes: a revocation must not wait for a deployment.
+    this.#modules = { ...modules, mutex: new Mutex({ callsMax: CHANGES_WAITING_MAX }) };
+    this.users = new Users(this.#modules);
+    this.#passwords = new Passwords(modules.random);
+    this.#failures = new FailedLogins(modules.clock);
+  }
+
+  enable(request: EnableRequest): Promise<Minted | undefined> {
+    return enablePort(request, this.#modules);
+  }
+
+  disable(): Promise<void> {
+    return disablePort(this.#modules);
+  }
+
+  createToken(request: TokenRequest, caller: Caller): Promise<Minted> {
+    return createToken(request, caller, this.#modules);
+  }
+
+  revoke(ref: string, caller: Caller): Promise<Credential> {
+    return revoke(ref, caller, this.#modules);
+  }
+
+  /** Stores a credential, in one transaction with `changes`, and certifies the client's key for it. */
+  issue(request: CertificateRequest, changes: readonly Change[] = []): Promise<LoginView> {
+    return this.#modules.mutex.run(() => this.#issue(request, changes));
+  }
+
+  async byPassword(name: string, password: string, key: ClientKey, address: string): Promise<LoginView> {
+    const { store, mutex } = this.#modules;
+    requirePort(store.view());
+    const hash = await this.#verify(name, password, address);
+    return await mutex.run(() => this.#logIn(this.#unchanged(name, hash), 'password', key, []));
+  }
+
+  /** Uses up an invitation. A password replaces the user's, and ends the user's other logins. */
+  async byInvitation(code: string, password: string | undefined, key: ClientKey): Promise<LoginView> {
+    const { store, mutex } = this.#modules;
+    // Checked first, so that a wrong invitation costs no hash.
+    this.#require('invitation', code);
+    const secret = password === undefined ? undefined : await this.#passwords.hash(password);
+    return await mutex.run(() => {
+      const invitation = this.#require('invitation', code);
+      const user = requireUser(store.view(), invitation.name);
+      const changes = secret === undefined ? [] : this.#passwordChanges(user, secret, '');
+      return this.#logIn(user, 'invitation', key, [removalOf(invitation), ...changes]);
+    });
+  }
+
+  byToken(code: string, key: ClientKey): Promise<LoginView> {
+    const { clock, mutex } = this.#modules;
+    return mutex.run(() => {
+      const token = this.#require('token', code);
+      const { name, user, rights } = token;
+      const holder = { name, ...(user !== undefined && { user }), ...(rights && { rights }) };
+      const expiresAtMs = Math.min(token.expiresAtMs, clock.wallMs() + TOKEN_LOGIN_MS);
+      return this.#issue({ ...key, ...holder, origin: originOf(token), expiresAtMs }, []);
+    });
+  }
+
+  /** Replaces the caller's password, and ends the user's other logins. The first password comes with an invitation. */
+  async changePassword(caller: Caller, current: string, next: string): Promise<void> {
+    const { store, mutex } = this.#modules;
+    const name = userOf(store.view(), caller);
+    if (name === undefined || store.view().users.get(name)?.secret === undefined)
+      throw new ShoalError(
+        'FAILED_PRECONDITION',
+        `${caller.name} has no password: a user sets one with an invitation, which an administrator creates with "shoal user invite NAME"`,
+      );
+    const hash = await this.#verify(name, current, caller.address);
+    const secret = await this.#passwords.hash(next);
+    await mutex.run(() =>
+      store.update({
+        changes: this.#passwordChanges(this.#unchanged(name, hash), secret, caller.credential),
+      }),
+    );
+  }
+
+  /** Returns the hash that the password matches. */
+  async #verify(name: string, password: string, address: string): Promise<string> {
+    const hash = this.#modules.store.view().users.get(name)?.secret;
+    const matches = await this.#failures.attempt(address, name, () =>
+      this.#passwords.matches(password, hash),
+    );
+    if (!matches || hash === undefined) throw unauthenticated();
+    return hash;
+  }
+
+  /** Returns the user, unless the password was replaced while it was verified. */
+  #unchanged(name: string, hash: string): User {
+    const user = this.#modules.store.view().users.get(name);
+    if (user?.secret !== hash) throw unauthenticated();
+    return user;
+  }
+
+  #passwordChanges(user: User, secret: string, keptCredential: string): Change[] {
+    const isEnded = (row: Credential): boolean =>
+      row.user === user.id &&
+      row.kind === 'certificate' &&
+      row.rights === undefined &&
+      row.id !== keptCredential;
+    return [
+      ...revocationsOf(this.#modules.store.view(), isEnded),
+      { kind: 'putUser', user: { ...user, secret } },
+    ];
+  }
+
+  #require(kind: CodeKind, code: string): Credential {
+    const { store, clock } = this.#modules;
+    const credential = credentialOf(store.view(), proofOfCode(kind, code), clock.wallMs());
+    if (credential === undefined) throw unauthenticated();
+    return credential;
+  }
+
+  #logIn({ id }: User, origin: string, key: ClientKey, changes: readonly Change[]): Promise<LoginView> {
+    const expiresAtMs = this.#modules.clock.wallMs() + LOGIN_MS;
+    return this.#issue({ ...key, name: id, user: id, origin, expiresAtMs }, changes);
+  }
+
+  async #issue(
+    { publicKey: pem, project, ...fields }: CertificateRequest,
+    changes: readonly Change[],
+  ): Promise<LoginView> {
+    const { store, random } = this.#modules;
+    const view = store.view();
+    const port = requirePort(view);
+    const publicKey = parseClientKey(pem);
+    const [id, expiresAtMs] = [newId(random), Math.floor(fields.expiresAtMs)];
+    const credential: NewCredential = {
+      ...{ ...fields, id, kind: 'certificate', secret: keyDigest(publicKey), expiresAtMs },
+      ...(project !== undefined && { project }),
+    };
+    const caller = callerOf(view, credential, '');
+    if (caller === undefined) throw unauthenticated();
+    if (project !== undefined) {
+      refuseWithoutRole(caller, project);
+      checkProject(view, project);
+    }
+    const certificate = await signClient(port, { name: id, publicKey, expiresAtMs }, this.#modules);
+    await store.update({ changes: [...changes, ...additionOf(view, credential)] });
+    return {
+      ...identityView(caller, credential),
+      Certificate: certificate,
+      Authority: port.root,
+      HasPublicCertificate: port.source !== 'authority',
+    };
+  }
+}
+
+function refuseWithoutRole({ name, rights }: Caller, project: string): void {
+  if (hasRole(rights, 'viewer', project)) return;
+  throw new ShoalError(
+    'FORBIDDEN',
+    `${name} has no role in project ${project}: an administrator can grant one`,
+  );
+}

@@ -1,0 +1,80 @@
+import { once } from 'node:events';
+import { connect } from 'node:tls';
+import { ConditionKind } from '#proto/base/conditions.ts';
+import { messageOf } from '#proto/base/errors.ts';
+import { ACCESS_PORT_ID, type AccessPort, DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
+import { conditionsOf } from '#proto/types/conditions.ts';
+import type { Node } from '#proto/types/objects.ts';
+import type { StoreView } from '../../store/view.ts';
+import { fingerprintOf } from './codes.ts';
+import type { ManagerPortView, PortView } from './views.ts';
+
+const PROBE_MS_MAX = 2_000;
+
+/** Returns the settings of the port, and what a connection to each manager has shown. */
+export async function portStatus(view: StoreView): Promise<PortView> {
+  const port = view.accessPorts.get(ACCESS_PORT_ID);
+  if (port === undefined) return { Enabled: false, Managers: [] };
+  const managers = port.isEnabled ? runningManagers(view) : [];
+  return {
+    Enabled: port.isEnabled,
+    Port: port.port,
+    Hosts: port.hosts,
+    Source: port.source,
+    ...(port.secretName !== undefined && { Secret: port.secretName }),
+    Fingerprint: fingerprintOf(port.root),
+    Authority: port.root,
+    Managers: await Promise.all(managers.map((node) => managerStatus(node, port))),
+  };
+}
+
+/** Returns the argument of `shoal login`: the first host, or else a manager's address. */
+export function loginAddressOf(view: StoreView): string {
+  const { hosts = [], port = DEFAULT_ACCESS_PORT } = { ...view.accessPorts.get(ACCESS_PORT_ID) };
+  const [host = 'HOST'] = [...hosts, ...runningManagers(view).map(hostOf)];
+  const name = host.includes(':') ? `[${host}]` : host;
+  return port === DEFAULT_ACCESS_PORT ? name : `${name}:${port}`;
+}
+
+/** The beginning of the condition of a manager that cannot listen. */
+export function cannotListenText(port: number): string {
+  return `cannot serve users on port ${port}:`;
+}
+
+function runningManagers(view: StoreView): Node[] {
+  const managers = [...view.nodes.managers.all()].filter(({ manager }) => manager !== undefined);
+  return managers.sort((a, b) => hostnameOf(a).localeCompare(hostnameOf(b)));
+}
+
+function hostnameOf({ description, id }: Node): string {
+  return description?.hostname ?? id;
+}
+
+function hostOf({ manager }: Node): string {
+  return manager?.addr.replace(/:\d+$/, '').replace(/^\[|\]$/g, '') ?? '';
+}
+
+async function managerStatus(node: Node, port: AccessPort): Promise<ManagerPortView> {
+  const manager = { Hostname: hostnameOf(node), Address: hostOf(node) };
+  const failure = await probe(manager.Address, port);
+  if (failure === undefined) return { ...manager, State: 'listening' };
+  const condition = conditionsOf(node).find(
+    ({ kind, message }) =>
+      kind === ConditionKind.AccessPortFailed && message.startsWith(cannotListenText(port.port)),
+  );
+  return { ...manager, State: condition ? 'failed' : 'unreachable', Message: condition?.message ?? failure };
+}
+
+/** Returns why no server with a certificate of the authority answers; undefined if one does. */
+async function probe(host: string, { port, root }: AccessPort): Promise<string | undefined> {
+  const socket = connect({ host, port, ca: root });
+  const late = AbortSignal.timeout(PROBE_MS_MAX);
+  try {
+    await once(socket, 'secureConnect', { signal: late });
+    return undefined;
+  } catch (error) {
+    return late.aborted ? `no answer on port ${port}: check the firewall` : messageOf(error);
+  } finally {
+    socket.destroy();
+  }
+}

@@ -1,0 +1,215 @@
+import { invalid } from '#proto/base/errors.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiHandler, type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import type { Handlers } from '../../api/handlers.ts';
+import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
+import type { StoreView } from '../../store/view.ts';
+import {
+  bodyOf,
+  creationBody,
+  enableBody,
+  invitationBody,
+  loginBody,
+  passwordBody,
+  rightsBody,
+} from './bodies.ts';
+import { ownerCheck } from './callers.ts';
+import type { Logins } from './logins.ts';
+import { loginAddressOf, portStatus } from './port-status.ts';
+import { credentialsWhere, type Minted } from './rows.ts';
+import { requireUser } from './users.ts';
+import { type CodeView, codeView, credentialView, identityView, type LoginView, userView } from './views.ts';
+
+type Modules = Pick<ClusterApiModules, 'manager' | 'clock'>;
+
+/** Like `Handlers`, but with the whole store for every caller: users and credentials belong to no project. */
+interface AccessHandlers {
+  reads(handle: (view: StoreView, request: ApiRequest) => Promise<Reply> | Reply): ApiHandler;
+  writes(handle: (logins: Logins, request: ApiRequest) => Promise<Reply>): ApiHandler;
+  shown(minted: Minted): CodeView;
+}
+
+/** Returns the logins of this manager, for the handlers of `writes`. */
+export function loginsOf(modules: Pick<Modules, 'manager'>): Logins {
+  return requireManager(modules).control.logins;
+}
+
+/** Returns the routes of the HTTPS port, of users and of credentials. */
+export function accessRoutes({ reads, writes }: Handlers, modules: Modules): Route[] {
+  const view = (): StoreView => requireManager(modules).store.view();
+  const handlers: AccessHandlers = {
+    reads: (handle) => reads((_scoped, request) => handle(view(), request)),
+    writes: (handle) => writes((_scoped, request) => handle(loginsOf(modules), request)),
+    shown: (minted) => codeView(minted, loginAddressOf(view())),
+  };
+  return [
+    ...portRoutes(handlers),
+    ...loginRoutes(handlers, view),
+    ...userRoutes(handlers),
+    ...credentialRoutes(handlers, modules),
+  ];
+}
+
+function portRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
+  return [
+    route(
+      'GET /shoal/access/port',
+      'administer',
+      reads(async (view) => json(await portStatus(view))),
+      'Returns the settings of the HTTPS port, and whether each manager listens.',
+    ),
+    route(
+      'POST /shoal/access/port/enable',
+      'administer',
+      writes(async (logins, request) => {
+        const invitation = await logins.enable(await bodyOf(request, enableBody));
+        return json(invitation ? { Invitation: shown(invitation) } : {});
+      }),
+      'Turns the HTTPS port on, or changes it. Returns an invitation if no administrator can log in.',
+    ),
+    route(
+      'POST /shoal/access/port/disable',
+      'administer',
+      writes(async (logins) => {
+        await logins.disable();
+        return emptyReply();
+      }),
+      'Turns the HTTPS port off. Users and credentials stay.',
+    ),
+  ];
+}
+
+function loginRoutes({ reads, writes }: AccessHandlers, view: () => StoreView): Route[] {
+  return [
+    route(
+      'POST /shoal/access/login',
+      'login',
+      writes(async (logins, request) => {
+        const login = await logIn(logins, request, view());
+        request.note({ user: login.Name, credential: login.Credential });
+        return json(login);
+      }),
+      'Certifies `PublicKey` in exchange for `User` and `Password`, an `Invitation` or a `Token`.',
+    ),
+    route(
+      'GET /shoal/access/whoami',
+      'account',
+      reads(({ credentials }, { caller }) => json(identityView(caller, credentials.get(caller.credential)))),
+      'Returns the name and the roles of the caller.',
+    ),
+    route(
+      'POST /shoal/access/password',
+      'account',
+      writes(async (logins, request) => {
+        const { current, next } = await bodyOf(request, passwordBody);
+        await logins.changePassword(request.caller, current, next);
+        return emptyReply();
+      }),
+      'Replaces the caller’s `Password` by `NewPassword`, and ends the user’s other logins.',
+    ),
+  ];
+}
+
+async function logIn(logins: Logins, request: ApiRequest, { users }: StoreView): Promise<LoginView> {
+  const { user, password, invitation, token, ...key } = await bodyOf(request, loginBody);
+  if ([user, invitation, token].filter((each) => each !== undefined).length > 1)
+    throw invalid('expected only one of User, Invitation and Token');
+  if (token !== undefined) return logins.byToken(token, key);
+  if (invitation !== undefined) return logins.byInvitation(invitation, password, key);
+  // An unknown name may be a password in the wrong field.
+  if (user !== undefined && users.get(user) !== undefined) request.note({ user });
+  return logins.byPassword(user ?? '', password ?? '', key, request.caller.address);
+}
+
+function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
+  return [
+    route(
+      'GET /shoal/access/users',
+      'administer',
+      reads(({ users }) => json([...users.all()].map(userView))),
+      'Lists the users with their roles.',
+    ),
+    route(
+      'GET /shoal/access/users/{name}',
+      'administer',
+      reads((view, { ref }) => json(userView(requireUser(view, ref)))),
+      'Returns a user.',
+    ),
+    route(
+      'POST /shoal/access/users',
+      'administer',
+      writes(async ({ users }, request) => {
+        const body = await bodyOf(request, creationBody);
+        const invitation = await users.create(body.name, body, body);
+        request.note({ object: body.name });
+        return json(shown(invitation), 201);
+      }),
+      'Creates a user, and returns an invitation.',
+    ),
+    route(
+      'POST /shoal/access/users/{name}/roles',
+      'administer',
+      writes(async ({ users }, request) => {
+        return json(userView(await users.changeRights(request.ref, await bodyOf(request, rightsBody))));
+      }),
+      'Grants or revokes roles of a user, and returns the user.',
+    ),
+    route(
+      'POST /shoal/access/users/{name}/invite',
+      'administer',
+      writes(async ({ users }, request) =>
+        json(shown(await users.invite(request.ref, await bodyOf(request, invitationBody))), 201),
+      ),
+      'Returns a new invitation. With `Reset`, the user’s password and credentials end.',
+    ),
+    route(
+      'DELETE /shoal/access/users/{name}',
+      'administer',
+      writes(async ({ users }, { ref }) => {
+        await users.remove(ref);
+        return emptyReply();
+      }),
+      'Removes a user with all credentials.',
+    ),
+  ];
+}
+
+function credentialRoutes({ reads, writes, shown }: AccessHandlers, { clock }: Modules): Route[] {
+  return [
+    route(
+      'POST /shoal/access/tokens',
+      'account',
+      writes(async (logins, request) => {
+        const { isAdministrator = false, grants = [], ...body } = await bodyOf(request, creationBody);
+        const token = await logins.createToken(
+          { ...body, rights: { isAdministrator, grants } },
+          request.caller,
+        );
+        request.note({ object: token.credential.name });
+        return json(shown(token), 201);
+      }),
+      'Creates a token with at most the caller’s roles. Only this reply contains it.',
+    ),
+    route(
+      'GET /shoal/access/credentials',
+      'account',
+      reads((view, { caller }) => {
+        const valid = credentialsWhere(view, ownerCheck(view, caller)).filter(
+          ({ expiresAtMs }) => expiresAtMs > clock.wallMs(),
+        );
+        return json(valid.sort((a, b) => a.version - b.version).map((row) => credentialView(view, row)));
+      }),
+      'Lists the caller’s certificates, tokens and invitations; for an administrator, all.',
+    ),
+    route(
+      'DELETE /shoal/access/credentials/{id}',
+      'account',
+      writes(async (logins, request) => {
+        const { kind, id, name } = await logins.revoke(request.ref, request.caller);
+        request.note({ object: `${kind} ${id} of ${name}` });
+        return emptyReply();
+      }),
+      'Revokes a credential by its id, or a token by its name.',
+    ),
+  ];
+}

@@ -1,0 +1,88 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { Mutex } from '#proto/base/mutex.ts';
+import type { Random } from '#proto/base/random.ts';
+import { ACCESS_PORT_ID, type AccessPort, type Credential } from '#proto/types/access/login.ts';
+import { newId } from '#proto/types/ids.ts';
+import type { Change } from '../../store/changes.ts';
+import type { Store, StoreView } from '../../store/view.ts';
+import type { NewCredential } from './callers.ts';
+import { type CodeKind, codeDigest, fingerprintOf, newCode } from './codes.ts';
+
+/* The changes of the table `credential`. */
+
+export interface LoginModules {
+  readonly store: Pick<Store, 'view' | 'update'>;
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
+  readonly random: Random;
+  /** Held from a check to its write. Only the leader writes. */
+  readonly mutex: Mutex;
+}
+
+/** A token or invitation, as it is shown once. */
+export interface Minted {
+  readonly code: string;
+  readonly credential: NewCredential;
+}
+
+const CREDENTIALS_MAX = 20_000;
+/** A matrix of GitHub Actions has up to 256 jobs. */
+const CERTIFICATES_PER_HOLDER_MAX = 256;
+
+export function requirePort(view: StoreView): AccessPort {
+  const port = view.accessPorts.get(ACCESS_PORT_ID);
+  if (port?.isEnabled) return port;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    'the HTTPS port for users is off: an administrator turns it on with "shoal access enable"',
+  );
+}
+
+export function mint(
+  fields: Omit<NewCredential, 'id' | 'secret'> & { readonly kind: CodeKind },
+  { root }: Pick<AccessPort, 'root'>,
+  random: Random,
+): Minted {
+  const id = newId(random);
+  const code = newCode({ kind: fields.kind, id, fingerprint: fingerprintOf(root) }, random);
+  return { code, credential: { ...fields, id, secret: codeDigest(code) } };
+}
+
+/** Returns the changes that store a credential. A holder with too many certificates loses the oldest. */
+export function additionOf(view: StoreView, credential: NewCredential): Change[] {
+  const holder = holderOf(credential);
+  const others = credentialsWhere(view, (row) => row.kind === 'certificate' && holderOf(row) === holder);
+  const replaced =
+    credential.kind === 'certificate'
+      ? others.sort((a, b) => b.version - a.version).slice(CERTIFICATES_PER_HOLDER_MAX - 1)
+      : [];
+  if (view.credentials.size - replaced.length >= CREDENTIALS_MAX)
+    throw new ShoalError(
+      'RESOURCE_EXHAUSTED',
+      `the cluster has ${CREDENTIALS_MAX} credentials, which is the limit: an administrator removes some with "shoal credential rm"`,
+    );
+  return [...replaced.map(removalOf), { kind: 'putCredential', credential }];
+}
+
+function holderOf({ user, name }: NewCredential): string {
+  return user ?? name;
+}
+
+export function credentialsWhere(view: StoreView, holds: (row: Credential) => boolean): Credential[] {
+  return [...view.credentials.all()].filter(holds);
+}
+
+/** Returns the changes that revoke credentials, with the certificates that were issued for the tokens among them. */
+export function revocationsOf(view: StoreView, holds: (row: Credential) => boolean): Change[] {
+  const origins = new Set(credentialsWhere(view, holds).map(originOf));
+  return credentialsWhere(view, (row) => holds(row) || origins.has(row.origin)).map(removalOf);
+}
+
+/** Returns the `origin` of the certificates that are issued for a token. */
+export function originOf({ id }: Credential): string {
+  return `token/${id}`;
+}
+
+export function removalOf({ id }: Credential): Change {
+  return { kind: 'delete', table: 'credential', id };
+}
