@@ -1,5 +1,5 @@
-import type { Service } from '#proto/types/objects.ts';
 import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
+import { registryOf } from '../orchestrator/images/image-name.ts';
 
 /** The source of registry credentials for an update that contains none: the service's current or previous spec. */
 export type AuthSource = 'spec' | 'previous-spec';
@@ -13,10 +13,10 @@ export function withAuth(spec: ServiceSpec, auth: RegistryAuth | undefined): Ser
   };
 }
 
-/** Returns the credentials stored with the service. */
-export function keptAuth(
-  { spec, previousSpec }: Pick<Service, 'spec' | 'previousSpec'>,
-  from: AuthSource,
-): RegistryAuth | undefined {
-  return (from === 'spec' ? spec : previousSpec)?.task.container.registryAuth;
+/** Returns the credentials of a stored spec, unless the next image is from another registry, which must not get them. */
+export function keptAuth(stored: ServiceSpec | undefined, next: ServiceSpec): RegistryAuth | undefined {
+  const was = stored?.task.container;
+  return was && registryOf(was.image) === registryOf(next.task.container.image)
+    ? was.registryAuth
+    : undefined;
 }

@@ -141,7 +141,8 @@ export class Services {
     const { store, numbering } = this.#modules;
     const view = store.view();
     const service = findService(view, ref);
-    const auth = by.auth ?? keptAuth(service, by.authFrom ?? 'spec');
+    const auth =
+      by.auth ?? keptAuth(by.authFrom === 'previous-spec' ? service.previousSpec : service.spec, requested);
     const named = withAuth(withNetworkIds(view, requested), auth);
     checkServiceSpec(named);
     checkChange(service.spec, named);

@@ -1,11 +1,11 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import type { Mount, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
-import { parseImageName, pinnedName, registryOf } from '../../orchestrator/images/image-name.ts';
+import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
+import { parseImageName, pinnedName } from '../../orchestrator/images/image-name.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type ImageResolver, type PinModules, pinExistingImage } from '../image-pin.ts';
-import { withAuth } from '../registry-auth.ts';
+import { keptAuth, withAuth } from '../registry-auth.ts';
 import { Findings } from './problems.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 
@@ -28,7 +28,10 @@ export async function withPinnedImages(
     const named = view.services.byName(requested.name);
     const before = named && ownerOf(named.spec) === request.stack ? named : undefined;
     const planned = request.unbuilt.length > 0 ? withLastMounts(requested, before) : requested;
-    const spec = withAuth(planned, requested.task.container.registryAuth ?? keptAuth(before, requested));
+    const spec = withAuth(
+      planned,
+      requested.task.container.registryAuth ?? keptAuth(before?.spec, requested),
+    );
     if (request.unbuilt.includes(spec.name)) return { spec: withLastBuild(spec, before) };
     try {
       const { task, warnings } = await pinExistingImage(before, spec.task, shared, signal, pin);
@@ -88,14 +91,6 @@ function isBuildOf(image: string, tag: string): boolean {
 
 function notFound({ task }: ServiceSpec, error: unknown): string {
   return `image ${task.container.image} was not found on the nodes or in its registry: ${messageOf(error)}. Check its name, build it, or log in to its registry`;
-}
-
-/** Returns the credentials that a service has, unless its new image is from another registry. */
-function keptAuth(before: Service | undefined, spec: ServiceSpec): RegistryAuth | undefined {
-  const was = before?.spec.task.container;
-  return was && registryOf(was.image) === registryOf(spec.task.container.image)
-    ? was.registryAuth
-    : undefined;
 }
 
 /** Returns a resolver that looks each name up once, so that all services with one tag get the same digest. */

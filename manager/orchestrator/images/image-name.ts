@@ -48,8 +48,8 @@ function isHost(part: string): boolean {
 
 /** Returns the host of an image's registry; empty for Docker Hub. */
 export function registryOf(image: string): string {
-  const [first = '', ...rest] = image.replace(HUB, '').split('/');
-  return rest.length > 0 && isHost(first) ? first : '';
+  const [first = '', ...rest] = image.split('/');
+  return !HUB.test(image) && rest.length > 0 && isHost(first) ? first : '';
 }
 
 /** Returns `name:tag@digest` in Docker's short form: with the tag, without docker.io/library. */
