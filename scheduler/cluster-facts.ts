@@ -4,13 +4,11 @@ import type { Node, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { hostPortsOf } from './demand.ts';
 import type { DemandFacts } from './demands.ts';
-import type { Services } from './neighbours.ts';
 
 /** The nodes, tasks and revisions that placement reads. Every StoreView has this form. */
 export interface ClusterFacts extends DemandFacts {
   readonly version: number;
   readonly nodes: { all(): Iterable<Node> };
-  readonly services: Services;
   readonly tasks: {
     lazyByService(serviceId: ServiceId): readonly LazyTask[];
     /** The tasks that a draft has changed; may include others. */

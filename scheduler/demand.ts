@@ -21,6 +21,8 @@ export interface Demand {
   readonly specVersion: number;
   readonly amounts: Amounts;
   readonly constraints: readonly Constraint[];
+  /** The task's project, if it keeps the task off managers. */
+  readonly offManagersIn?: string | undefined;
   readonly platforms: readonly Platform[];
   /** Host ports such as `tcp/80`. Two tasks on a node cannot publish the same one. */
   readonly hostPorts: readonly string[];

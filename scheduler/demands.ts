@@ -1,12 +1,15 @@
 import { messageOf } from '#proto/base/errors.ts';
+import { type ProjectFacts, projectOffManagers } from '#proto/types/access/confinement.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type { Network, Revision, Task } from '#proto/types/objects.ts';
 import { isPerNode, networkIdsOf, PER_NODE_NETWORKS } from '#proto/types/specs.ts';
 import { type Need, newestNeed } from '#proto/types/version.ts';
 import { type Demand, demandOf } from './demand.ts';
+import type { Services } from './neighbours.ts';
 
-export interface DemandFacts {
+export interface DemandFacts extends ProjectFacts {
+  readonly services: Services;
   readonly networks: { get(id: NetworkId): Network | undefined };
   revision(serviceId: ServiceId, specVersion: number): Revision | undefined;
   /** Returns the features of a revision that older releases do not know, and the release that they need. */
@@ -40,13 +43,14 @@ export class Demands {
   }
 }
 
-/** Like `demandOf`, with the requirements that follow from the revision's networks and from older releases. */
+/** Like `demandOf`, with the requirements that follow from the revision's networks, its project and older releases. */
 export function demandInCluster(facts: DemandFacts, revision: Revision): Demand {
   const networks = networkIdsOf(revision.task).flatMap((id) => facts.networks.get(id) ?? []);
   const hasIngress = revision.ports?.some(({ publishMode }) => publishMode === 'ingress') === true;
   const hasPerNode = networks.some(({ spec }) => isPerNode(spec));
   return {
     ...demandOf(revision),
+    offManagersIn: projectOffManagers(facts, facts.services.get(revision.serviceId)),
     encrypted: networks.flatMap(({ encryption, spec }) =>
       encryption ? { name: spec.name, mode: encryption.mode } : [],
     ),

@@ -50,6 +50,12 @@ export const explanations = {
     ]),
   }),
 
+  managers: ({ loads, demand: { offManagersIn: project } }) => ({
+    summary: `manager role on ${counted(loads.length)}`,
+    details: `the tasks of project ${project} stay off managers`,
+    remedy: `add a worker, or let an administrator run "shoal project update ${project} --allow managers"`,
+  }),
+
   resources: ({ loads, demand, closest }) => ({
     summary: `insufficient resources on ${counted(loads.length)}`,
     details: joined(

@@ -1,3 +1,4 @@
+import { countsAsManager } from '#proto/types/access/confinement.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import { avoidedConditions, barringConditions } from './conditions.ts';
 import { meetsConstraints, meetsPlatforms } from './constraints.ts';
@@ -18,6 +19,10 @@ const FILTERS: readonly Filter[] = [
     meetsRequirements: ({ node }, { ignoresAvailability = false }) =>
       node.status.state === 'ready' && (ignoresAvailability || node.spec.availability === 'active'),
     explain: explanations.ready,
+  },
+  {
+    meetsRequirements: ({ node }, { offManagersIn }) => offManagersIn === undefined || !countsAsManager(node),
+    explain: explanations.managers,
   },
   {
     meetsRequirements: (load, { amounts }) => load.hasFree(amounts),

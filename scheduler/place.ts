@@ -29,7 +29,7 @@ export interface Pin {
   readonly required?: { readonly reason: string; readonly remedy: string };
   /** The node may be drained or paused. */
   readonly ignoresAvailability?: boolean;
-  /** The node need not satisfy constraints and affinities. */
+  /** The node need not satisfy constraints and affinities, and may be a manager. */
   readonly ignoresPlacement?: boolean;
 }
 
@@ -132,7 +132,7 @@ class PlacementPass {
     const demand = {
       ...own,
       ignoresAvailability,
-      ...(ignoresPlacement && { constraints: [], neighbours: [] }),
+      ...(ignoresPlacement && { constraints: [], neighbours: [], offManagersIn: undefined }),
     };
     const isAvoided = required === undefined && failed.some(({ nodeId }) => nodeId === pin.nodeId);
     if (!isAvoided && fits(load, demand)) this.#assign(task, load, own);

@@ -1,3 +1,4 @@
+import { mayHaveAliases } from '#proto/types/access/confinement.ts';
 import type { NetworkId, ServiceId } from '#proto/types/ids.ts';
 import type { NetworkAttachment, Service, Task } from '#proto/types/objects.ts';
 import type { NetworkAttachmentConfig } from '#proto/types/specs.ts';
@@ -51,12 +52,13 @@ class Attachments {
   /** The network attachments of a task, or the reason why it cannot have them yet. */
   choose(task: Task): NetworkAttachment[] | string {
     const service = this.#view.services.get(task.serviceId);
-    const why = service === undefined ? `service ${task.serviceId} not found` : this.#whyNot(service);
+    if (service === undefined) return `service ${task.serviceId} not found`;
+    const why = this.#whyNot(service);
     if (why !== '') return why;
     const revision = this.#view.revision(task.serviceId, task.specVersion);
     const attached: NetworkAttachment[] = [];
     for (const config of revision?.task.networks ?? []) {
-      const attachment = this.#attachTo(config);
+      const attachment = this.#attachTo(config, service);
       if (typeof attachment === 'string') {
         this.#giveBack(attached);
         return attachment;
@@ -87,11 +89,11 @@ class Attachments {
     return why ?? `service ${service.spec.name} has no endpoint yet`;
   }
 
-  #attachTo({ target, aliases }: NetworkAttachmentConfig): NetworkAttachment | string {
+  #attachTo({ target, aliases }: NetworkAttachmentConfig, service: Service): NetworkAttachment | string {
     const networkId = target as NetworkId;
     const network = this.#view.networks.get(networkId);
     if (network === undefined) return `network ${networkId} not found`;
-    const named = aliases === undefined ? {} : { aliases };
+    const named = aliases && mayHaveAliases(this.#view, service, network) ? { aliases } : {};
     if (!isOverlay(network)) return { networkId, addresses: [], ...named };
     const why = whyUnallocated(this.#view, network);
     if (why !== undefined) return why;

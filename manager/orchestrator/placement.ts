@@ -1,4 +1,5 @@
-import type { Node } from '#proto/types/objects.ts';
+import { countsAsManager, type ProjectFacts, projectOffManagers } from '#proto/types/access/confinement.ts';
+import type { Node, Service } from '#proto/types/objects.ts';
 import { type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import {
   type Constraint,
@@ -9,6 +10,17 @@ import {
 
 /** Whether a node has the platform and meets the constraints of a spec. Resources are not checked. */
 export type PlacementCheck = (node: Node) => boolean;
+
+/** Returns the check for one of a service's specs. It also refuses managers, if the service must stay off them. */
+export function serviceCheckOf(
+  facts: ProjectFacts,
+  service: Service,
+  task = service.spec.task,
+): PlacementCheck {
+  const check = placementCheckOf(task);
+  if (projectOffManagers(facts, service) === undefined) return check;
+  return (node) => !countsAsManager(node) && check(node);
+}
 
 /** Returns the check for a spec. It remembers its results, because controllers ask several times for each task. */
 export function placementCheckOf(task: TaskSpec): PlacementCheck {

@@ -21,7 +21,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { isWrittenInOrder } from './dependencies/origin.ts';
-import { type PlacementCheck, placementCheckOf } from './placement.ts';
+import { type PlacementCheck, serviceCheckOf } from './placement.ts';
 import { decodeSlot, endedByItself, groupBySlot, isGone, lastToLeave, newestOf, type Slot } from './slots.ts';
 import { Deadline } from './updates/deadline.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
@@ -272,7 +272,7 @@ export class ServiceState {
     if (known !== undefined) return known(node);
     const { service, view } = this;
     const revision = specVersion === service.specVersion ? undefined : view.revision(service.id, specVersion);
-    const check = placementCheckOf(revision?.task ?? service.spec.task);
+    const check = serviceCheckOf(view, service, revision?.task);
     this.#placementChecks.set(specVersion, check);
     return check(node);
   }

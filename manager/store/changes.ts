@@ -64,13 +64,13 @@ export function replacedRow(change: Change): { table: PutTable | 'service'; id: 
 export type Change =
   | Put
   /**
-   * Creates a service or changes its spec. An existing row keeps its endpoint, update status, task count and, if not given,
+   * Creates a service or changes its spec. An existing row keeps its endpoint, update status, task count, isConfined and, if not given,
    * pendingDelete. A different spec adds a revision, and the stored spec becomes previousSpec. A revision is removed unless
    * a task runs it, it is the service's current or previous revision, or it is kept for rollbacks (see `keepRevisions`).
    */
   | {
       readonly kind: 'putService';
-      readonly service: Pick<Service, 'id' | 'spec'> & Partial<Pick<Service, 'pendingDelete'>>;
+      readonly service: Pick<Service, 'id' | 'spec'> & Partial<Pick<Service, 'pendingDelete' | 'isConfined'>>;
     }
   /** Stores the address of an attachment, in CIDR notation. */
   | { readonly kind: 'allocateAttachment'; readonly attachmentId: AttachmentId; readonly address: string }

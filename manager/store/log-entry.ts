@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { ACCESS } from '#proto/convert/access/caller.ts';
 import { REVISIONS } from '#proto/convert/cluster.ts';
 import { deploymentStatus } from '#proto/convert/deployment.ts';
 import { ipamConfigs } from '#proto/convert/network.ts';
@@ -78,10 +79,12 @@ const { cluster: _cluster, revision: _revision, ...deletable } = tableNames;
 type PutService = ChangeOf<'putService'>['service'];
 
 /** The fields of a service that `putService` sets; the store keeps the others. */
-const putService = messageConverter<PutService, Pick<wire.Service, 'id' | 'spec' | 'pendingDelete'>>(
-  'service',
-  { id: serviceId, spec: serviceSpec, pendingDelete: optional(flag) },
-) as Converter<PutService, wire.Service>;
+const putService = messageConverter<PutService, Pick<wire.Service, keyof PutService>>('service', {
+  id: serviceId,
+  spec: serviceSpec,
+  pendingDelete: optional(flag),
+  isConfined: optional(since(ACCESS, flag)),
+}) as Converter<PutService, wire.Service>;
 
 /** Converts a change whose only field is the protobuf message itself. */
 function wrapped<Key extends string, Domain, Wire>(

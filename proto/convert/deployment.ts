@@ -47,6 +47,7 @@ const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deploy
   restores: optional(uint64),
   message: optional(text),
   gitCommit: optional(text),
+  isConfined: optional(flag),
 });
 
 const changedService = messageConverter<types.ChangedService, wire.ChangedService>('changed service', {

@@ -28,6 +28,7 @@ import {
 import type { UpdateState } from '../types/states.ts';
 import type { Need } from '../types/version.ts';
 import { STABLE_REVISIONS } from '../types/version.ts';
+import { ACCESS } from './access/caller.ts';
 import { REVISIONS } from './cluster.ts';
 import { portItems, ports, rowConverter } from './common.ts';
 import {
@@ -217,6 +218,7 @@ export const service = rowConverter<Service, wire.Service>('service', {
   schedule: optional(jobSchedule),
   withoutRun: optional(since(DEPLOYMENTS, flag)),
   asleep: optional(since(SLEEP, flag)),
+  isConfined: optional(since(ACCESS, flag)),
 });
 
 export const revision = rowConverter<Revision, wire.Revision>('revision', {

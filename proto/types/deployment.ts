@@ -61,6 +61,8 @@ export interface DeploymentSpec {
   readonly restores?: number;
   readonly message?: string;
   readonly gitCommit?: string;
+  /** Its author is not an administrator, so the services that it writes become confined. */
+  readonly isConfined?: boolean;
 }
 
 export interface DeploymentStatus {

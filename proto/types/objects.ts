@@ -187,6 +187,8 @@ export interface Service extends Stored {
   readonly withoutRun?: boolean;
   /** The tasks were stopped because no requests came (label `shoal.autoscale.idle`). A request or a write of the spec ends that. */
   readonly asleep?: boolean;
+  /** Someone other than an administrator has written one of its specs. It is never cleared. See access/confinement.ts. */
+  readonly isConfined?: boolean;
 }
 
 export interface ServiceScaling {

@@ -7,6 +7,7 @@ import { composePage } from './compose-page.ts';
 import { configurationPage } from './configuration.ts';
 import { labelsPage } from './labels-page.ts';
 import { metricsPage } from './metrics-page.ts';
+import { policyPage } from './policy-page.ts';
 
 const DOCS = join(import.meta.dirname, '../../../docs');
 
@@ -17,6 +18,7 @@ for (const [name, text] of Object.entries({
   'cli.md': cliPage(),
   'compose.md': composePage(),
   'metrics.md': metricsPage(),
+  'policy.md': policyPage(),
 })) {
   const file = join(DOCS, name);
   if (!process.argv.includes('--check')) writeFileSync(file, text);

@@ -1,8 +1,12 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { mayUseManagers } from '#proto/types/access/confinement.ts';
 import { READ_ONLY, valuesOf } from '#proto/types/access/exceptions.ts';
-import { isAnyManager } from '../../store/row-tables.ts';
+import { projectOf } from '#proto/types/access/owners.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
+import { networkIdsOf } from '#proto/types/specs.ts';
+import { isAskedToStop } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
-import { mayUseManagers } from './placement.ts';
+import { hasWorker } from './placement.ts';
 import { exceptionsOf } from './rules.ts';
 import { allowCommand } from './violations.ts';
 
@@ -11,6 +15,23 @@ import { allowCommand } from './violations.ts';
 /** Throws FAILED_PRECONDITION if the project's exceptions give away more than they say. */
 export function checkProjectPolicy(view: StoreView, project: string): void {
   checkNestedBinds(view, project);
+  for (const name of valuesOf(exceptionsOf({ view, project }), 'network')) checkSharing(view, project, name);
+}
+
+/** On a shared network, confined services get no aliases. Those that have some there could no longer find each other. */
+function checkSharing(view: StoreView, project: string, name: string): void {
+  const network = view.networks.byName(name);
+  if (network === undefined || projectOf(view, 'network', network) === project) return;
+  const hasAliases = ({ task }: LazyTask): boolean =>
+    task.networks.some(({ networkId, aliases = [] }) => networkId === network.id && aliases.length > 0);
+  const user = [...view.services.all()]
+    .filter(({ isConfined, spec }) => isConfined && networkIdsOf(spec.task).includes(network.id))
+    .find(({ id }) => view.tasks.lazyByService(id).some((task) => !isAskedToStop(task) && hasAliases(task)));
+  if (user === undefined || (network.spec.driver ?? 'overlay') !== 'overlay') return;
+  throw new ShoalError(
+    'FAILED_PRECONDITION',
+    `network ${name} cannot be shared, because service ${user.spec.name} would lose its short name and aliases there: create another network for the services that are to meet`,
+  );
 }
 
 interface Bind {
@@ -51,13 +72,12 @@ const ROOT_EXCEPTION =
 /** Returns what an administrator should know about a project as it is now. */
 export function projectPolicyWarnings(view: StoreView, project: string): string[] {
   const subject = { view, project };
-  const hasOnlyManagers = [...view.nodes.all()].every(isAnyManager);
   const isRisky = (exception: string): boolean =>
     ROOT_EXCEPTION.test(exception) || valuesOf([exception], 'bind').some((path) => SYSTEM_PATH.test(path));
   return [
-    ...(hasOnlyManagers && !mayUseManagers(subject)
+    ...(!hasWorker(view) && !mayUseManagers(view, project)
       ? [
-          `the cluster has no worker, and the tasks of project ${project} stay off managers: add a worker, or run ${allowCommand(project, ['managers'])}`,
+          `the members of project ${project} cannot deploy, because their tasks stay off managers and the cluster has no worker: add a worker, or run ${allowCommand(project, ['managers'])}`,
         ]
       : []),
     ...exceptionsOf(subject)

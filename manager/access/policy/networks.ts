@@ -1,3 +1,5 @@
+import { isSharedNetwork } from '#proto/types/access/confinement.ts';
+import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
@@ -7,11 +9,9 @@ import {
   isPredefined,
   type NetworkAttachmentConfig,
   type NetworkSpec,
-  networkIdsOf,
   type ServiceSpec,
 } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { projectOf } from '../projects/ownership.ts';
 import {
   allowed,
   exceptionsOf,
@@ -85,28 +85,38 @@ export const ATTACHMENT = object<NetworkAttachmentConfig>({
   driverOpts: onlyOptions('com.docker.network.endpoint.ifname'),
 });
 
-/** The name servers answer with a task's address for its aliases and its host name, so these could take others' requests. */
+/** Name servers answer with a task's address for its service's name, its aliases and its host name. */
 export const NAMES_ON_SHARED_NETWORKS = rule<ServiceSpec>(
-  "on a network of another project, the service's own name as its only alias and host name",
+  'on a shared network, a name that begins with `STACK_` or `PROJECT_`, and no other alias or host name',
   (spec, subject) =>
     (spec.task.networks ?? []).flatMap(({ target, aliases = [] }): Finding[] => {
       const network = networkOf(subject, target);
-      if (network === undefined || isPredefined(network.spec) || isOwn(subject, network)) return [];
-      return [...aliases, spec.task.container.hostname ?? '']
-        .filter((name) => name !== '' && !isOwnName(subject, network, spec, name))
-        .map((name) => ({
-          found: `the alias or host name ${name} on the shared network ${network.spec.name}`,
-          advice: `use the name ${spec.name}`,
-        }));
+      if (network === undefined || isPredefined(network.spec)) return [];
+      if (!isSharedNetwork(subject.view, subject.project, network)) return [];
+      return nameFindings(subject, spec, aliases).map(({ found, advice }) => ({
+        found: `${found} on the shared network ${network.spec.name}`,
+        advice,
+      }));
     }),
 );
 
-/** Clients add the name that a service has in its stack file as an alias on each network. */
-function isOwnName({ view, project }: Subject, network: Network, spec: ServiceSpec, name: string): boolean {
-  if (name === spec.name) return true;
-  const stack = spec.labels?.[STACK_LABEL];
-  if (stack === undefined || `${stack}_${name}` !== spec.name) return false;
-  const other = view.services.byName(name);
-  if (other === undefined || projectOf(view, 'service', other) === project) return true;
-  return !networkIdsOf(other.spec.task).includes(network.id);
+function nameFindings(subject: Subject, spec: ServiceSpec, aliases: readonly string[]) {
+  const { name, labels, task } = spec;
+  // Clients add the name that a service has in its stack file as an alias. Its tasks do not get it here.
+  const added = aliases.filter((alias) => `${labels?.[STACK_LABEL]}_${alias}` !== name);
+  const others = [...added, task.container.hostname ?? ''].filter((each) => each !== '' && each !== name);
+  const advice = `deploy it in a stack, or call it ${subject.project}_${name}`;
+  return [
+    ...(isOwnName(subject, spec) ? [] : [{ found: `the name ${name}`, advice }]),
+    ...others.map((each) => ({ found: `the alias or host name ${each}`, advice: `use the name ${name}` })),
+  ];
+}
+
+/** Whether a name begins with that of the project or of one of its stacks, so that no other project asks for it. */
+function isOwnName({ view, project }: Subject, { name, labels }: ServiceSpec): boolean {
+  const isOwnPrefix = (prefix: string): boolean =>
+    prefix === project ||
+    prefix === labels?.[STACK_LABEL] ||
+    projectOfName(view, 'stack', prefix) === project;
+  return [...name.matchAll(/_/g)].some(({ index }) => isOwnPrefix(name.slice(0, index)));
 }

@@ -1,34 +1,35 @@
-import type { Node } from '#proto/types/objects.ts';
-import type { ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
+import { countsAsManager, mayUseManagers } from '#proto/types/access/confinement.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
 import { placementCheckOf } from '../../orchestrator/placement.ts';
-import { isAnyManager } from '../../store/row-tables.ts';
-import { exceptionsOf, type Subject, type Violation } from './rules.ts';
+import type { Change } from '../../store/changes.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { Subject, Violation } from './rules.ts';
 
-/* A project's spec must exclude managers by a constraint, which also moves its tasks from a node that is promoted. */
+/* The scheduler keeps confined services off managers (proto/types/access/confinement.ts). */
 
-type InProject = Pick<Subject, 'view' | 'project'>;
-
-const WORKERS_ONLY = /^\s*node\.role\s*(==\s*worker|!=\s*manager)\s*$/i;
-const ON_MANAGERS = { field: 'task.placement', exception: 'managers' };
-
-export function mayUseManagers(subject: InProject): boolean {
-  return exceptionsOf(subject).includes('managers');
+/** Returns the changes of a caller who is not an administrator, with the services that they write marked as confined. */
+export function confined(changes: readonly Change[]): Change[] {
+  return changes.map((change) => {
+    if (change.kind === 'putService') return { ...change, service: { ...change.service, isConfined: true } };
+    if (change.kind !== 'putDeployment') return change;
+    const { deployment } = change;
+    return { ...change, deployment: { ...deployment, spec: { ...deployment.spec, isConfined: true } } };
+  });
 }
 
-/** Returns a violation if the tasks of a service could run on managers. */
-export function managerViolations(subject: InProject, { placement }: TaskSpec): Violation[] {
-  if (mayUseManagers(subject)) return [];
-  if (placement?.constraints?.some((constraint) => WORKERS_ONLY.test(constraint))) return [];
-  return [{ ...ON_MANAGERS, found: 'tasks on managers', advice: 'add the constraint node.role==worker' }];
+export function hasWorker({ nodes }: StoreView): boolean {
+  return ![...nodes.all()].every(countsAsManager);
 }
 
-/** Returns a violation if only managers could run the tasks of a spec, and the project may not use them. */
-export function placementViolations(subject: InProject, { task }: Pick<ServiceSpec, 'task'>): Violation[] {
-  if (mayUseManagers(subject)) return [];
-  const nodes: Node[] = [...subject.view.nodes.all()];
-  if (nodes.length > 0 && nodes.every(isAnyManager))
-    return [{ ...ON_MANAGERS, found: 'tasks on managers, and the cluster has no worker' }];
-  const suitable = nodes.filter(placementCheckOf(task));
-  if (suitable.length === 0 || !suitable.every(isAnyManager)) return [];
-  return [{ ...ON_MANAGERS, found: 'a placement that only managers meet' }];
+/** Returns a violation if only managers could run the tasks of a new spec, and the project may not use them. */
+export function placementViolations(
+  { view, project }: Pick<Subject, 'view' | 'project'>,
+  { task }: Pick<ServiceSpec, 'task'>,
+): Violation[] {
+  if (mayUseManagers(view, project)) return [];
+  const onManagers = { field: 'task.placement', exception: 'managers' };
+  if (!hasWorker(view)) return [{ ...onManagers, found: 'tasks on managers, and the cluster has no worker' }];
+  const suitable = [...view.nodes.all()].filter(placementCheckOf(task));
+  if (suitable.length === 0 || !suitable.every(countsAsManager)) return [];
+  return [{ ...onManagers, found: 'a placement that only managers meet' }];
 }

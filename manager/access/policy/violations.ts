@@ -1,11 +1,11 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { countsAsManager, mayUseManagers } from '#proto/types/access/confinement.ts';
+import { projectOf } from '#proto/types/access/owners.ts';
+import type { Node } from '#proto/types/objects.ts';
 import type { NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { versionOf } from '../../orchestrator/deployments/versions.ts';
-import { isAnyManager } from '../../store/row-tables.ts';
-import { projectOf } from '../projects/ownership.ts';
 import { NETWORK } from './networks.ts';
-import { managerViolations, mayUseManagers } from './placement.ts';
 import type { Subject, Violation } from './rules.ts';
 import { SECRET_OR_CONFIG } from './secrets.ts';
 import { SERVICE } from './service.ts';
@@ -16,9 +16,18 @@ import { SERVICE } from './service.ts';
 export function serviceViolations(subject: Subject, spec: ServiceSpec): Violation[] {
   return [
     ...SERVICE.check(spec, '', subject),
-    ...managerViolations(subject, spec.task),
     ...volumesOf(subject, spec).flatMap((volume) => privilegedUse(subject, volume, spec.name)),
   ];
+}
+
+/** Returns why the project may not run commands in a task of this spec on this node, nor use its files. */
+export function entryViolations(subject: Subject, spec: ServiceSpec, node: Node | undefined): Violation[] {
+  return [...serviceViolations(subject, spec), ...onManager(subject, node, 'a task on a manager')];
+}
+
+function onManager({ view, project }: Subject, node: Node | undefined, found: string): Violation[] {
+  const isRefused = node !== undefined && countsAsManager(node) && !mayUseManagers(view, project);
+  return isRefused ? [{ field: 'node', found, exception: 'managers' }] : [];
 }
 
 export function networkViolations(subject: Subject, spec: NetworkSpec): Violation[] {
@@ -44,14 +53,9 @@ export function volumeViolations(
   subject: Subject,
   volume: Pick<Volume, 'id' | 'users' | 'operation'>,
 ): Violation[] {
-  const target = volume.operation?.kind === 'move' && subject.view.nodes.get(volume.operation.nodeId);
-  const isKeptOff = !mayUseManagers(subject);
-  return [
-    ...privilegedUse(subject, volume),
-    ...(target && isAnyManager(target) && isKeptOff
-      ? [{ field: 'node', found: 'a move to a manager', exception: 'managers' }]
-      : []),
-  ];
+  const { operation } = volume;
+  const target = operation?.kind === 'move' ? subject.view.nodes.get(operation.nodeId) : undefined;
+  return [...privilegedUse(subject, volume), ...onManager(subject, target, 'a move to a manager')];
 }
 
 /** Returns the stored volumes that tasks of a spec can mount. */

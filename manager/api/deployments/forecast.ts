@@ -65,6 +65,7 @@ async function forecastWrites(
   const write = ({ id, spec, runsJob }: ServiceWrite): Change[] =>
     specWriteChanges(id, withoutWaiting(spec), {
       deployment: outline.deployment.number,
+      isConfined: outline.deployment.spec.isConfined,
       withoutRun: !runsJob,
     });
   const changes = [

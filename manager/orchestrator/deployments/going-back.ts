@@ -98,6 +98,8 @@ function restoreService(input: StepInput, given: ChangedService, surroundings: S
   const changes = specWriteChanges(serviceId, before, {
     deployment: deployment.number,
     author: AUTOMATIC,
+    // The removed row may have been confined.
+    isConfined: deployment.spec.isConfined,
     withoutRun: true,
   });
   return { entry: { ...entry, serviceId, action: 'update' }, changes };

@@ -109,6 +109,7 @@ function writeMember(input: StepInput, member: Member, runs: boolean): Write {
         : specWriteChanges(serviceId, spec, {
             deployment: deployment.number,
             author: deployment.author,
+            isConfined: deployment.spec.isConfined,
             withoutRun: !runs,
           })),
       ...(state === undefined ? [] : resumeChanges(state)),

@@ -1,3 +1,4 @@
+import { projectOffManagers } from '#proto/types/access/confinement.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node, Revision, Service } from '#proto/types/objects.ts';
@@ -30,12 +31,13 @@ export interface FetchTarget {
 export function fetchTargets(view: StoreView, { spec }: Deployment, usage: CountedNodes): FetchTarget[] {
   const loads = new NodeLoads(view.nodes.all(), usage);
   const spreader = new Spreader(loads);
+  const { isConfined = false } = spec;
   const targets = new Map<string, FetchTarget>();
   for (const wanted of spec.services) {
     const service = view.services.byName(wanted.name);
     if (service !== undefined && isUnchanged(service, wanted)) continue;
     const { container } = wanted.task;
-    const nodes = likelyNodes(view, service, wanted, { loads, spreader }).filter(takesImageCalls);
+    const nodes = likelyNodes(view, service, wanted, { loads, spreader, isConfined }).filter(takesImageCalls);
     for (const image of imagesOf(wanted.task)) {
       const auth = registryOf(image) === registryOf(container.image) ? container.registryAuth : undefined;
       for (const node of nodes) {
@@ -51,6 +53,7 @@ export function fetchTargets(view: StoreView, { spec }: Deployment, usage: Count
 interface Placing {
   readonly loads: NodeLoads;
   readonly spreader: Spreader;
+  readonly isConfined: boolean;
 }
 
 function likelyNodes(
@@ -59,7 +62,10 @@ function likelyNodes(
   wanted: ServiceSpec,
   placing: Placing,
 ): Node[] {
-  const demand = demandOf(revisionOf(service, wanted));
+  const revision = revisionOf(service, wanted);
+  const isConfined = placing.isConfined || service?.isConfined === true;
+  const offManagersIn = projectOffManagers(view, { id: revision.serviceId, spec: wanted, isConfined });
+  const demand = { ...demandOf(revision), offManagersIn };
   const fitsIfEmpty = (node: Node): boolean => fits(new NodeLoad(node, undefined), demand);
   const count = tasksAtOnce(wanted.mode);
   if (count === undefined) return [...view.nodes.all()].filter(fitsIfEmpty);

@@ -12,6 +12,7 @@ interface SpecWrite {
   readonly deployment: number;
   /** The author of the deployment, or AUTOMATIC while it goes back. */
   readonly author?: string | undefined;
+  readonly isConfined?: boolean | undefined;
   /** A job gets the spec without running, and counts as completed. A run in progress is stopped. */
   readonly withoutRun?: boolean;
   /** The status with which the update of a service begins, such as `rollback_started`. Its targetVersion is ignored. */
@@ -23,9 +24,9 @@ interface SpecWrite {
  * has the spec already, they have no effect; a job then runs again, unless `withoutRun` is set.
  */
 export function specWriteChanges(id: ServiceId, spec: ServiceSpec, write: SpecWrite): Change[] {
-  const { deployment, author, withoutRun, update } = write;
+  const { deployment, author, isConfined, withoutRun, update } = write;
   return [
-    { kind: 'putService', service: { id, spec } },
+    { kind: 'putService', service: { id, spec, ...(isConfined && { isConfined }) } },
     {
       kind: 'annotateSpec',
       serviceId: id,

@@ -7,7 +7,7 @@ import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { compareAge, runningSinceMs } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
-import { placementCheckOf } from '../placement.ts';
+import { serviceCheckOf } from '../placement.ts';
 import { isLost } from '../slots.ts';
 import { isOnNode } from './bindings.ts';
 import type { Use } from './uses.ts';
@@ -49,7 +49,7 @@ function mayAdopt({ wasRemoved, data }: Row): boolean {
 /** Among several folders, the services' constraints decide. If they do not, no folder is chosen. */
 function onlyFolder(view: StoreView, row: Row, uses: readonly Use[]): NodeId | undefined {
   const all = nodesWithFolder(row);
-  const checks = uses.map(({ service }) => placementCheckOf(service.spec.task));
+  const checks = uses.map(({ service }) => serviceCheckOf(view, service));
   const suits = (id: NodeId): boolean => {
     const node = view.nodes.get(id);
     return node !== undefined && checks.every((check) => check(node));

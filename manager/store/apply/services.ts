@@ -14,10 +14,10 @@ import type { NewRow, Writer } from './writer.ts';
 export function putService(writer: Writer, { service: given }: ChangeOf<'putService'>): void {
   const current = writer.get('service', given.id);
   const pendingDelete = given.pendingDelete ?? current?.pendingDelete ?? false;
-  const next = withPendingDelete(
-    current ? awake(current) : { id: given.id, spec: given.spec, specVersion: writer.version, tasksMade: 0 },
-    pendingDelete,
-  );
+  const row = current
+    ? awake(current)
+    : { id: given.id, spec: given.spec, specVersion: writer.version, tasksMade: 0 };
+  const next = withPendingDelete({ ...row, ...(given.isConfined && { isConfined: true }) }, pendingDelete);
   refuseTakenName(writer, 'service', { ...given, pendingDelete });
   if (current === undefined) create(writer, next);
   else if (sameValue(current.spec, given.spec) && !startsJob(given, current)) writer.put('service', next);

@@ -50,6 +50,8 @@ export function clusterOf({ nodes, services, replicas, specs, labels }: Shape): 
     },
     networks: { get: () => undefined },
     revision: (id) => byId.get(id),
+    owners: new Map(),
+    projects: { get: () => undefined, all: () => [] },
     needOf: () => undefined,
   };
 }

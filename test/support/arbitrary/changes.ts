@@ -104,7 +104,7 @@ const puts: fc.Arbitrary<Change>[] = [
   })),
   fc.tuple(anyNode, nodeId).map(([node, id]) => ({ kind: 'putNode', node: { ...unstored(node), id } })),
   fc
-    .tuple(serviceId, spec, maybe({ pendingDelete: flag }))
+    .tuple(serviceId, spec, maybe({ pendingDelete: flag, isConfined: flag }))
     .map(([id, of, rest]) => ({ kind: 'putService', service: { id, spec: of, ...rest } })),
   fc.tuple(anyNetwork, networkId, name).map(([network, id, as]) => ({
     kind: 'putNetwork',

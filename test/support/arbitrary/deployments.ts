@@ -20,6 +20,7 @@ const spec = object<types.DeploymentSpec>(
     restores: count,
     message: text,
     gitCommit: text,
+    isConfined: fc.boolean(),
   },
 );
 

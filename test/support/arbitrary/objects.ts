@@ -114,6 +114,7 @@ export const anyService = object<Service>(
     rebalancing: flag,
     withoutRun: flag,
     asleep: flag,
+    isConfined: flag,
     scaling: object({ atMs: count, from: count, to: count, reason: text }, {}),
     schedule: anyJobSchedule,
   },

@@ -8,6 +8,9 @@ function needOn(spec: NetworkSpec) {
   const facts = {
     networks: { get: () => ({ spec }) as Network },
     revision: () => undefined,
+    owners: new Map(),
+    projects: { get: () => undefined, all: () => [] },
+    services: { get: () => undefined, byName: () => undefined },
     needOf: () => undefined,
   };
   return demandInCluster(facts, revision as unknown as Revision).need;

@@ -82,6 +82,8 @@ class ChangingCluster {
       },
       networks: { get: () => undefined },
       revision: (id) => this.revisions.get(id),
+      owners: new Map(),
+      projects: { get: () => undefined, all: () => [] },
       needOf: () => undefined,
     };
   }

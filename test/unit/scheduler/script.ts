@@ -153,6 +153,8 @@ export class Script {
       },
       networks: { get: networkOf },
       revision: (serviceId, specVersion) => this.#revisions.get(`${serviceId}/${specVersion}`),
+      owners: new Map(),
+      projects: { get: () => undefined, all: () => [] },
       needOf: (revision) => revisionConverter.needOf?.(revision),
     };
   }

@@ -2,7 +2,7 @@ import { isJob } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { stateOf } from '../../in-scope.ts';
-import { placementCheckOf } from '../../placement.ts';
+import { serviceCheckOf } from '../../placement.ts';
 import { isPaused, type ServiceState } from '../../service-state.ts';
 import { lastToLeave, nodeNameOf } from '../../slots.ts';
 import { outdatedSlots, replaceableSlots } from '../../update-progress.ts';
@@ -29,7 +29,7 @@ export function reasonToLeave(view: StoreView, volume: Placed): string | undefin
   for (const { serviceId, specVersion, slot } of nextTasksOf(view, [volume])) {
     const service = view.services.get(serviceId);
     const revision = view.revision(serviceId, specVersion);
-    if (service === undefined || placementCheckOf((revision ?? service.spec).task)(node)) continue;
+    if (service === undefined || serviceCheckOf(view, service, revision?.task)(node)) continue;
     if (!isHeldBack(stateOf(view, service), slot, volume))
       return `node ${nodeNameOf(view.nodes, nodeId)} does not meet the placement of service ${service.spec.name}`;
   }

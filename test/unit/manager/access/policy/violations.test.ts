@@ -1,26 +1,17 @@
 import test from 'ava';
 import type { Subject } from '#manager/access/policy/rules.ts';
 import { networkViolations, refuseViolations, serviceViolations } from '#manager/access/policy/violations.ts';
-import type { StoreView } from '#manager/store/view.ts';
 import { parseException } from '#proto/types/access/exceptions.ts';
 import type { ContainerSpec, ServiceSpec } from '#proto/types/specs.ts';
+import { ShopCluster, specOf } from './shop.ts';
 
-function subjectWith(...exceptions: string[]): Subject {
-  const view = { projects: new Map([['shop', { exceptions }]]), volumes: new Map() } as unknown as StoreView;
-  const rights = { isAdministrator: false, grants: [{ project: 'shop', role: 'deployer' as const }] };
-  return { view, project: 'shop', caller: { name: 'alice', credential: 'c', address: '', rights } };
-}
-
-function specWith(container: Partial<ContainerSpec>, constraints = ['node.role==worker']): ServiceSpec {
-  const task = { container: { image: 'web', ...container }, placement: { constraints } };
-  return { name: 'web', mode: { kind: 'global' }, task };
-}
+const subjectWith = (...exceptions: string[]): Subject => new ShopCluster(...exceptions).subject();
+const specWith = (container: Partial<ContainerSpec>): ServiceSpec => specOf('shop_web', container);
 
 const bindOf = (source: string, readOnly = false): ServiceSpec =>
   specWith({ mounts: [{ type: 'bind', source, target: '/data', readOnly }] });
 
 const EXCEPTED: readonly (readonly [string, ServiceSpec])[] = [
-  ['managers', specWith({}, [])],
   ['privileged', specWith({ privileged: true })],
   ['capability=NET_ADMIN', specWith({ capabilityAdd: ['cap_net_admin'] })],
   ['device=/dev/dri', specWith({ devices: [{ pathOnHost: '/dev/dri' }] })],

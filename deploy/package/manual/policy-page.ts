@@ -1,0 +1,63 @@
+import { NETWORK } from '#manager/access/policy/networks.ts';
+import type { Rule } from '#manager/access/policy/rules.ts';
+import { SECRET_OR_CONFIG } from '#manager/access/policy/secrets.ts';
+import { SERVICE } from '#manager/access/policy/service.ts';
+import { EXCEPTION_NAMES, EXCEPTIONS, formOf } from '#proto/types/access/exceptions.ts';
+import { code, table } from './configuration.ts';
+
+const INTRODUCTION = `<!-- Generated from manager/access/policy by \`npm run gen\`. Do not edit. -->
+# What projects may deploy
+
+A member of a project, which is everyone but an administrator, may use only fields that affect the project's own tasks. A refusal names the
+field, and the command with which an administrator allows it:
+
+\`\`\`
+shoal project update shop --allow bind=/srv/shop
+\`\`\`
+
+The whole resulting spec is checked, also in rollbacks, rotations and plans. If an administrator has given a service more than its project
+may have, members cannot change it, run commands in it, or mount its volumes.
+
+## Managers
+
+A task that escapes on a manager takes the cluster. So once a member has written a service, its tasks run only on workers, unless the project
+has the exception \`managers\`. The Compose file needs no constraint, and \`shoal service explain\` names the reason.
+
+- **If all servers are managers**, create the project with \`--allow managers\`. Without it, a deployment is refused at once.
+- Services that only administrators have written run where they did. At a member's first change, also of the number of replicas, their tasks
+  leave the managers, and [followed volumes](volumes.md) move with them. Bind mounts do not.
+- Granting or withdrawing the exception, and promoting a node, act on running services.
+
+## Shared networks
+
+\`--allow network=NAME\` lets a project attach services to a network that is not its own. On such an overlay network, the services that members have
+written answer only to their full names, such as \`shop_db\`, so that no project gets another's requests for \`db\`. The same holds for the
+project that owns the network. Services of one stack use its own network to reach each other by their short names.
+
+## Exceptions
+`;
+
+/** Returns docs/policy.md: the exceptions, and each field that members cannot set freely. */
+export function policyPage(): string {
+  const exceptions = EXCEPTION_NAMES.map((name) => [
+    code(formOf(name)),
+    EXCEPTIONS[name].allows,
+    EXCEPTIONS[name].risk,
+  ]);
+  const roots = { service: SERVICE, network: NETWORK, 'secret or config': SECRET_OR_CONFIG };
+  return [
+    INTRODUCTION,
+    ...table(['exception', 'the project may', 'risk'], exceptions),
+    ...Object.entries(roots).flatMap(([kind, rule]) => [
+      `## Limited fields of a ${kind}\n`,
+      ...table(['field', 'allowed values'], limitsOf(rule, [])),
+    ]),
+  ].join('\n');
+}
+
+function limitsOf({ limit, fields = {} }: Rule<never>, path: readonly string[]): string[][] {
+  return [
+    ...(limit === undefined ? [] : [[path.length === 0 ? 'the whole spec' : code(path.join('.')), limit]]),
+    ...Object.entries(fields).flatMap(([name, rule]) => limitsOf(rule, [...path, name])),
+  ];
+}
