@@ -143,3 +143,27 @@ test('worker images: the label is checked and told to nodes; like numbers beyond
   t.regex(JSON.stringify((await setPeriod(10)).body), /HeartbeatPeriod.*upgrade old first/);
   t.is((await setPeriod(1e9)).status, 200);
 });
+
+test('registry credentials: an update to an image of another registry drops them', async (t) => {
+  await using lab = await ApiLab.open();
+  const auth = Buffer.from(JSON.stringify({ username: 'me', password: 'pw' })).toString('base64url');
+  const userAfter = async (Image: string, option: string, headers = {}): Promise<unknown> => {
+    const version = lab.view.services.byName('web')?.version;
+    const path = `/services/web/update?version=${version}&${option}`;
+    t.is(
+      (await lab.call('POST', path, { Name: 'web', TaskTemplate: { ContainerSpec: { Image } } }, headers))
+        .status,
+      200,
+    );
+    return lab.view.services.byName('web')?.spec.task.container.registryAuth?.username;
+  };
+  await lab.create({ Name: 'web', TaskTemplate: { ContainerSpec: { Image: 'app' } } });
+  for (const other of ['other.test/app', 'app', 'docker.io/own.test/app', 'own.test:5000/app']) {
+    await userAfter('own.test/app:1', '', { 'x-registry-auth': auth });
+    t.is(await userAfter('own.test/app:2', ''), 'me');
+    t.is(await userAfter(other, ''), undefined, other);
+    t.is(await userAfter(other, 'registryAuthFrom=previous-spec'), undefined, other);
+  }
+  const sent = lab.images.asked.filter((lookup) => lookup.auth !== undefined);
+  t.true(sent.every(({ reference }) => reference.startsWith('own.test/')));
+});

@@ -206,29 +206,6 @@ test('registry credentials: sent to nodes, kept by updates and never returned to
     t.false(JSON.stringify((await lab.get(path)).body).includes('pw'), path);
 });
 
-test('registry credentials: an update to an image of another registry drops them', async (t) => {
-  await using lab = await ApiLab.open();
-  const auth = Buffer.from(JSON.stringify({ username: 'me', password: 'pw' })).toString('base64url');
-  const userAfter = async (Image: string, option: string, headers = {}): Promise<unknown> => {
-    const { Version, Spec } = await shown(lab, 'web');
-    const path = `/services/web/update?version=${Version.Index}&${option}`;
-    t.is(
-      (await lab.call('POST', path, { ...Spec, TaskTemplate: { ContainerSpec: { Image } } }, headers)).status,
-      200,
-    );
-    return lab.view.services.byName('web')?.spec.task.container.registryAuth?.username;
-  };
-  await lab.create(web());
-  for (const other of ['other.test/app', 'app', 'docker.io/own.test/app', 'own.test:5000/app']) {
-    await userAfter('own.test/app:1', '', { 'x-registry-auth': auth });
-    t.is(await userAfter('own.test/app:2', ''), 'me');
-    t.is(await userAfter(other, ''), undefined, other);
-    t.is(await userAfter(other, 'registryAuthFrom=previous-spec'), undefined, other);
-  }
-  const sent = lab.images.asked.filter((lookup) => lookup.auth !== undefined);
-  t.true(sent.every(({ reference }) => reference.startsWith('own.test/')));
-});
-
 test("create: an image that cannot be resolved stays unpinned, with Docker's warning", async (t) => {
   await using lab = await ApiLab.open();
   const made = await lab.call(
