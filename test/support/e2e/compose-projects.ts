@@ -11,6 +11,7 @@ export interface ComposeProject {
   readonly folder: string;
   readonly answers: Readonly<Record<string, string>>;
   readonly otherPorts: readonly number[];
+  readonly exceptions: readonly string[];
   readonly jobs: readonly string[];
   readonly running: Readonly<Record<string, readonly string[]>>;
 }
@@ -20,7 +21,7 @@ export function composeProjects(): ComposeProject[] {
   return names.map((name) => {
     const folder = join(FOLDER, name);
     const expected = parse(readFileSync(join(folder, 'expected.yaml'), 'utf8')) as Partial<ComposeProject>;
-    return { name, folder, answers: {}, otherPorts: [], jobs: [], running: {}, ...expected };
+    return { name, folder, answers: {}, otherPorts: [], exceptions: [], jobs: [], running: {}, ...expected };
   });
 }
 

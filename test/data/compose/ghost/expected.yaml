@@ -1,4 +1,6 @@
 answers: {8012: ghost}
+# MySQL may raise its priority.
+exceptions: [capability=SYS_NICE]
 running:
   ghost:
     - reach "$database__connection__host:3306"

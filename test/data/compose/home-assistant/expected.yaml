@@ -1,4 +1,6 @@
 answers: {8123: home-assistant, 1883: mosquitto}
+# It asks for the whole node.
+exceptions: [bind=/srv/homeassistant, network=host, privileged]
 running:
   homeassistant:
     - touch /config/configuration.yaml && test -c /dev/kmsg

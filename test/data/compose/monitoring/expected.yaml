@@ -1,4 +1,6 @@
 answers: {9090: prometheus, 3006: grafana}
+# The exporter reads the node.
+exceptions: ['bind=/proc:ro', 'bind=/sys:ro']
 running:
   prometheus:
     - reach node-exporter:9100 && reach alertmanager:9093

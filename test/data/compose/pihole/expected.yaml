@@ -1,4 +1,6 @@
 answers: {53: pihole, 8017: pihole}
+# It adds capabilities.
+exceptions: [capability=NET_ADMIN, capability=SYS_NICE]
 running:
   pihole:
     - test "$(hostname)" = pihole && has /etc/resolv.conf lan

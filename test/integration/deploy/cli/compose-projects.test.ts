@@ -1,7 +1,15 @@
 import test from 'ava';
 import { loadStack } from '#deploy/cli/compose/load.ts';
+import {
+  networkViolations,
+  secretOrConfigViolations,
+  serviceViolations,
+} from '#manager/access/policy/violations.ts';
+import type { StackJson } from '#manager/api/deployments/json.ts';
+import { decodeStackRequest } from '#manager/api/deployments/request.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { composeProjects, machineVariables } from '#test/support/e2e/compose-projects.ts';
+import { ShopCluster } from '#test/unit/manager/access/policy/shop.ts';
 
 /* test/release/compose-projects.test.ts deploys these projects. */
 
@@ -10,8 +18,23 @@ const SOCKET = '/nonexistent/docker.sock';
 const docker = new DockerCli('projects');
 test.after.always(() => docker[Symbol.dispose]());
 
+/** Returns what a member of a project needs to deploy a stack: exceptions, and the values that no exception allows. */
+function exceptionsFor(name: string, stack: StackJson): string[] {
+  const { services, networks, secrets, configs } = decodeStackRequest(name, stack);
+  const subject = new ShopCluster().subject();
+  const violations = [
+    ...services.flatMap((spec) => serviceViolations(subject, spec)),
+    ...networks.flatMap((spec) => networkViolations(subject, spec)),
+    ...secrets.flatMap((spec) => secretOrConfigViolations(subject, 'secret', spec)),
+    ...configs.flatMap((spec) => secretOrConfigViolations(subject, 'config', spec)),
+  ];
+  return [
+    ...new Set(violations.map(({ exception, field, found }) => exception ?? `${field}: ${found}`)),
+  ].sort();
+}
+
 for (const project of composeProjects())
-  test(`Compose project ${project.name}: is translated without problems, with all its services`, async (t) => {
+  test(`Compose project ${project.name}: is translated without problems, with all its services, and needs only the listed exceptions`, async (t) => {
     const env = {
       ...docker.env(SOCKET),
       ...machineVariables(project, { dataRoot: '/srv', socket: SOCKET }),
@@ -21,4 +44,8 @@ for (const project of composeProjects())
     t.is(name, project.name);
     const names = stack.Services.map(({ Name }) => Name.slice(name.length + 1));
     t.deepEqual(names.sort(), [...project.jobs, ...Object.keys(project.running)].sort());
+    t.deepEqual(
+      exceptionsFor(name, stack),
+      project.exceptions.map((each) => each.replace('$PWD', project.folder)),
+    );
   });
