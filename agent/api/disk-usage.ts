@@ -1,7 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
 import { type ApiRequest, type ApiVersion, boolQuery } from '#proto/http/types.ts';
-import type { Engine } from '../core/open-engine.ts';
-import { listView } from './containers/container-list.ts';
+import { type ListedEngine, listView } from './containers/container-list.ts';
 import type { ImageStoreInfo } from './images/image-facts.ts';
 import { volumeView } from './volumes.ts';
 
@@ -10,8 +9,12 @@ const SUMMARIES_SINCE_MINOR = 52;
 
 const TYPES = ['container', 'image', 'volume', 'build-cache'];
 
+type VolumeRecords = ReturnType<ListedEngine['modules']['volumes']['list']>;
+
 interface UsageModules {
-  readonly engine: Engine;
+  readonly engine: ListedEngine;
+  /** Default: all local volumes. */
+  readonly volumes?: VolumeRecords;
   readonly images?: ImageStoreInfo;
 }
 
@@ -40,7 +43,10 @@ export async function diskUsage(modules: UsageModules, request: ApiRequest): Pro
   return { ...summaries(usages, verbose), ...(!verbose && lists(usages)) };
 }
 
-async function measure({ engine, images }: UsageModules, { query, version }: ApiRequest): Promise<Usages> {
+async function measure(
+  { engine, images, volumes }: UsageModules,
+  { query, version }: ApiRequest,
+): Promise<Usages> {
   const types = query.getAll('type');
   const unknown = types.find((type) => !TYPES.includes(type));
   if (unknown !== undefined) throw invalid(`unknown object type: ${unknown}`);
@@ -48,7 +54,7 @@ async function measure({ engine, images }: UsageModules, { query, version }: Api
   return {
     images: wants('image') ? imageUsage(images, version) : undefined,
     containers: wants('container') ? usageOf(await containerItems(engine)) : undefined,
-    volumes: wants('volume') ? usageOf(await volumeItems(engine)) : undefined,
+    volumes: wants('volume') ? usageOf(await volumeItems(engine, volumes)) : undefined,
     buildCache: wants('build-cache') ? usageOf(await cacheItems(images)) : undefined,
   };
 }
@@ -98,7 +104,7 @@ function imageUsage(images: ImageStoreInfo | undefined, version: ApiVersion): Us
   return { items, bytes: LayersSize };
 }
 
-function containerItems({ containers, modules }: Engine): Promise<Item[]> {
+function containerItems({ containers, modules }: ListedEngine): Promise<Item[]> {
   const nowMs = modules.clock.wallMs();
   return Promise.all(
     containers.all().map(async (container) => {
@@ -111,9 +117,12 @@ function containerItems({ containers, modules }: Engine): Promise<Item[]> {
   );
 }
 
-function volumeItems({ modules: { volumes, volumeDrivers } }: Engine): Promise<Item[]> {
+function volumeItems(
+  { modules: { volumes, volumeDrivers } }: ListedEngine,
+  records = volumes.list(),
+): Promise<Item[]> {
   return Promise.all(
-    volumes.list().map(async (record) => {
+    records.map(async (record) => {
       const UsageData = {
         RefCount: volumes.users(record.name).length,
         Size: await volumes.bytes(record.name),

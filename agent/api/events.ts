@@ -42,8 +42,13 @@ const STREAM_TYPES = ['application/jsonl', 'application/x-ndjson', JSON_SEQUENCE
 /** Begins each text of a JSON sequence (RFC 7464). */
 const RECORD_SEPARATOR = '\x1e';
 
-function events({ modules }: Engine, { query, headers, version, signal }: ApiRequest): Reply {
-  const wanted = wantedEvents(query, modules.clock.wallMs());
+/** Handles GET /events. Without `isVisible`, the caller sees all events. */
+export function events(
+  { modules }: Engine,
+  { query, headers, version, signal }: ApiRequest,
+  isVisible?: Wanted['isVisible'],
+): Reply {
+  const wanted = { ...wantedEvents(query, modules.clock.wallMs()), isVisible };
   const isOld = version.minor < FORMATS_SINCE_MINOR;
   const type = (isOld ? undefined : preferredType(headers.accept, STREAM_TYPES)) ?? 'application/json';
   const prefix = type === JSON_SEQUENCE ? RECORD_SEPARATOR : '';
@@ -56,6 +61,7 @@ interface Wanted {
   readonly since: number | undefined;
   readonly until: number | undefined;
   readonly filters: Filters;
+  readonly isVisible?: ((event: EngineEvent) => Promise<boolean>) | undefined;
 }
 
 function wantedEvents(query: URLSearchParams, nowMs: number): Wanted {
@@ -68,7 +74,7 @@ function wantedEvents(query: URLSearchParams, nowMs: number): Wanted {
 
 async function* lines(
   { events, clock }: Pick<Engine['modules'], 'events' | 'clock'>,
-  { since, until, filters }: Wanted,
+  { since, until, filters, isVisible }: Wanted,
   format: (event: EngineEvent) => string,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
@@ -82,7 +88,8 @@ async function* lines(
     fitsFilters(event, filters) && (until === undefined || Number(event.timeNs) / NS_PER_MS <= until);
   try {
     const source = past ? events.since(fromNs ?? 0n) : events.stream(fromNs, stop);
-    for await (const event of source) if (chosen(event)) yield format(event);
+    for await (const event of source)
+      if (chosen(event) && (isVisible === undefined || (await isVisible(event)))) yield format(event);
   } finally {
     cancel?.();
   }

@@ -10,6 +10,7 @@ import { machineLimitWarnings } from '../core/oci/missing-limits.ts';
 import { NO_SECCOMP } from '../core/oci/security.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { type ProxyOpts, withoutPassword } from '../core/registry/proxies.ts';
+import type { ListedEngine } from './containers/container-list.ts';
 
 /** Daemon options that are used only for `docker info` and pings. */
 export interface InfoOpts {
@@ -165,7 +166,7 @@ function addressPools({ addressPools: pools = [] }: EngineDefaults = {}): object
   return { DefaultAddressPools: pools.map(({ base, size }) => ({ Base: base, Size: size })) };
 }
 
-function containerCounts({ containers }: Engine): Record<string, number> {
+export function containerCounts({ containers }: Pick<ListedEngine, 'containers'>): Record<string, number> {
   const statuses = containers.all().map(({ run }) => run.status);
   const count = (chosen: (status: string) => boolean): number => statuses.filter(chosen).length;
   return {

@@ -9,14 +9,22 @@ import {
   selectByRegExp,
 } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import {
+  type ApiHandler,
+  type ApiRequest,
+  boolQuery,
+  emptyReply,
+  json,
+  type Reply,
+} from '#proto/http/types.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { EndpointConfig } from '../core/containers/container-types.ts';
 import { clusterNetworkOf } from '../core/networks/network-membership.ts';
 import { optionsWarning } from '../core/networks/network-options.ts';
 import { type CreateNetworkBody, localRequest } from '../core/networks/network-request.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { checkedBody } from './body-shape.ts';
-import { askCluster, NO_MANAGER_CODES } from './cluster-networks.ts';
+import { askCluster, type ClusterNetworks, NO_MANAGER_CODES } from './cluster-networks.ts';
 import { NETWORK, NETWORK_MEMBER } from './containers/container-shape.ts';
 import { findClusterNetworkByName, findLocal, findShared, type KnownCluster } from './find-network.ts';
 import { networkStatus } from './network-status.ts';
@@ -24,23 +32,34 @@ import { balancerName, clusterContainersView, localNetworkView, type NetworkView
 
 export interface NetworkModules {
   readonly engine: Engine;
-  readonly cluster?: KnownCluster;
+  /** Returns the cluster's networks that a caller may see; undefined if this node has no access to them. */
+  readonly cluster?: (caller: Caller) => ClusterNetworks | undefined;
+}
+
+/** The networks of one request. */
+interface Networks {
+  readonly engine: Engine;
+  readonly cluster: KnownCluster;
 }
 
 const NOT_MANAGER =
   'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect this node to swarm and try again.';
 
 /** Routes for the networks of this machine and of the cluster. */
-export function networkRoutes(modules: NetworkModules): Route[] {
+export function networkRoutes({ engine, cluster }: NetworkModules): Route[] {
+  const on =
+    (handle: (networks: Networks, request: ApiRequest) => Promise<Reply>): ApiHandler =>
+    (request) =>
+      handle({ engine, cluster: () => cluster?.(request.caller) }, request);
   return [
-    route('GET /networks', 'view', (request) => list(modules, request)),
-    route('GET /networks/', 'view', (request) => list(modules, request), 'The same as `GET /networks`.'),
-    route('GET /networks/{id}', 'view', (request) => inspect(modules, request)),
-    route('POST /networks/create', 'deploy', (request) => create(modules, request)),
-    route('POST /networks/prune', 'deploy', (request) => prune(modules, request)),
-    route('POST /networks/{id}/connect', 'engine', (request) => connect(modules, request)),
-    route('POST /networks/{id}/disconnect', 'engine', (request) => disconnect(modules, request)),
-    route('DELETE /networks/{id}', 'deploy', (request) => remove(modules, request)),
+    route('GET /networks', 'view', on(list)),
+    route('GET /networks/', 'view', on(list), 'The same as `GET /networks`.'),
+    route('GET /networks/{id}', 'view', on(inspect)),
+    route('POST /networks/create', 'deploy', on(create)),
+    route('POST /networks/prune', 'deploy', on(prune)),
+    route('POST /networks/{id}/connect', 'engine', on(connect)),
+    route('POST /networks/{id}/disconnect', 'engine', on(disconnect)),
+    route('DELETE /networks/{id}', 'deploy', on(remove)),
   ];
 }
 
@@ -51,7 +70,7 @@ const STATUS_MINOR = 52;
 
 const KEYS = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'];
 
-async function list({ engine, cluster }: NetworkModules, { query, version }: ApiRequest): Promise<Reply> {
+async function list({ engine, cluster }: Networks, { query, version }: ApiRequest): Promise<Reply> {
   const members = version.minor <= MEMBERS_MINOR_MAX;
   const filters = parseFilters(query, KEYS);
   const local = engine.modules.networks
@@ -83,7 +102,7 @@ function isOfType(type: string, builtIn: boolean): boolean {
   throw invalid(`invalid filter: 'type'='${type}'`);
 }
 
-async function inspect(modules: NetworkModules, request: ApiRequest): Promise<Reply> {
+async function inspect(modules: Networks, request: ApiRequest): Promise<Reply> {
   const { engine, cluster } = modules;
   const { ref: id, query, version } = request;
   const scope = query.get('scope') ?? '';
@@ -111,7 +130,7 @@ function addressesOn({ membership }: Engine, networkId: string): string[] {
 
 /** Returns the fields of a cluster network that only managers know. */
 async function usersView(
-  { cluster }: NetworkModules,
+  { cluster }: Networks,
   network: NetworkView,
   { query, version }: ApiRequest,
 ): Promise<object> {
@@ -131,13 +150,13 @@ async function usersView(
 
 const SCOPES = ['', 'local', 'swarm', 'global'];
 
-async function create({ engine, cluster }: NetworkModules, request: ApiRequest): Promise<Reply> {
+async function create({ engine, cluster }: Networks, request: ApiRequest): Promise<Reply> {
   const body = checkedBody(await request.json<CreateNetworkBody>(), NETWORK);
   const { networks, opts } = engine.modules;
   const defaultOptions = opts.defaults?.networkOptions;
   if (!SCOPES.includes(body.Scope ?? ''))
     throw invalid(`invalid scope ${body.Scope}: expected local or swarm`);
-  if (!body.ConfigOnly && (body.Driver === 'overlay' || body.Scope === 'swarm')) {
+  if (isForCluster(body)) {
     const shared = cluster?.();
     if (shared === undefined) throw new ShoalError('NOT_MANAGER', NOT_MANAGER);
     if (networks.list().some(({ name }) => name === body.Name && !networks.isBuiltIn(name)))
@@ -153,11 +172,15 @@ async function create({ engine, cluster }: NetworkModules, request: ApiRequest):
   return json({ Id: record.id, Warning: optionsWarning(record.options) }, 201);
 }
 
+export function isForCluster({ ConfigOnly, Driver, Scope }: CreateNetworkBody): boolean {
+  return !ConfigOnly && (Driver === 'overlay' || Scope === 'swarm');
+}
+
 function nameTaken(name = ''): ShoalError {
   return new ShoalError('CONFLICT', `network with name ${name} already exists`);
 }
 
-async function remove({ engine, cluster }: NetworkModules, { ref: id, caller }: ApiRequest): Promise<Reply> {
+async function remove({ engine, cluster }: Networks, { ref: id, caller }: ApiRequest): Promise<Reply> {
   const local = await findLocal(engine.modules.networks, cluster, id);
   if (local) {
     await engine.modules.networks.remove(
@@ -181,7 +204,7 @@ async function membershipBody(request: ApiRequest): Promise<MembershipBody> {
   return checkedBody(await request.json<MembershipBody>(), NETWORK_MEMBER);
 }
 
-async function connect({ engine, cluster }: NetworkModules, request: ApiRequest): Promise<Reply> {
+async function connect({ engine, cluster }: Networks, request: ApiRequest): Promise<Reply> {
   const id = request.ref;
   const { Container = '', EndpointConfig: config = null } = await membershipBody(request);
   const local = await findLocal(engine.modules.networks, cluster, id);
@@ -190,7 +213,7 @@ async function connect({ engine, cluster }: NetworkModules, request: ApiRequest)
   return emptyReply(200);
 }
 
-async function disconnect({ engine, cluster }: NetworkModules, request: ApiRequest): Promise<Reply> {
+async function disconnect({ engine, cluster }: Networks, request: ApiRequest): Promise<Reply> {
   const id = request.ref;
   const { Container = '' } = await membershipBody(request);
   const local = await findLocal(engine.modules.networks, cluster, id);
@@ -212,7 +235,7 @@ function sharedNetwork(view: NetworkView | undefined) {
   return view && { id: view.Id, name: view.Name, driver: view.Driver };
 }
 
-async function prune({ engine, cluster }: NetworkModules, { query, caller }: ApiRequest): Promise<Reply> {
+async function prune({ engine, cluster }: Networks, { query, caller }: ApiRequest): Promise<Reply> {
   const { networks, clock } = engine.modules;
   const isPruned = pruneFilter(query, clock.wallMs());
   const deleted: string[] = [];

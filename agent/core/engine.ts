@@ -24,6 +24,8 @@ export interface MemoryInputs {
   readonly files?: readonly MemoryFile[];
   /** Environment variables of all its processes, as `NAME=value`. */
   readonly variables?: readonly string[];
+  /** Creates the API socket of a task in an empty folder of the machine, before the container has a process. */
+  readonly serveSocket?: (folder: string) => Promise<void>;
 }
 
 export type { RegistryAuth };

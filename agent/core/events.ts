@@ -23,6 +23,14 @@ export interface EngineEvent {
   readonly attributes: Readonly<Record<string, string>>;
   readonly scope: 'local' | 'swarm';
   readonly timeNs: bigint;
+  /** Decides which callers get the event, also after its object is gone. Clients do not see it. */
+  readonly owner?: EventOwner;
+}
+
+/** The project of an object of the cluster, or the service of a task's container. */
+interface EventOwner {
+  readonly project?: string | undefined;
+  readonly serviceId?: string | undefined;
 }
 
 /**
@@ -52,8 +60,9 @@ export class EventBus {
     id: string,
     attributes: Readonly<Record<string, string>>,
     scope: EngineEvent['scope'] = 'local',
+    owner?: EventOwner,
   ): void {
-    const event = { type, action, id, attributes, scope, timeNs: this.#nextNs() };
+    const event = { type, action, id, attributes, scope, timeNs: this.#nextNs(), ...(owner && { owner }) };
     this.#kept.push(event);
     if (this.#kept.length > LIMITS.eventsKept) this.#kept.shift();
     for (const listener of this.#listeners) listener(event);

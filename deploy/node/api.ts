@@ -1,5 +1,6 @@
 import { statfsSync } from 'node:fs';
 import { join } from 'node:path';
+import { guardedRoutes } from '#agent/api/access/guard.ts';
 import { connectionRoutes } from '#agent/api/connections.ts';
 import { commitRoutes } from '#agent/api/containers/commit.ts';
 import { containerFileRoutes } from '#agent/api/containers/container-files.ts';
@@ -10,6 +11,7 @@ import { buildRoutes } from '#agent/api/images/build.ts';
 import { distributionRoutes } from '#agent/api/images/distribution.ts';
 import { imageStoreInfo } from '#agent/api/images/image-facts.ts';
 import { imageRoutes } from '#agent/api/images/images.ts';
+import { metricsRoutes } from '#agent/api/metrics.ts';
 import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
 import { networkRoutes } from '#agent/api/networks.ts';
 import { systemRoutes } from '#agent/api/system.ts';
@@ -22,13 +24,16 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Route } from '#proto/http/router.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import { type BuilderSetting, buildCacheRules } from './config/build-cache-rules.ts';
 import type { Machine } from './machine.ts';
 import type { LazySwarm } from './swarm/lazy-swarm.ts';
 
 export interface NodeApiModules {
   readonly machine: Machine;
-  readonly swarm: Pick<LazySwarm, 'info' | 'networks'>;
+  readonly swarm: Pick<LazySwarm, 'info' | 'networks' | 'ownership'>;
+  /** Returns the metrics in Prometheus' text format. */
+  readonly scrape: () => Promise<string>;
   readonly builder: BuilderModules;
   readonly log: Log;
   readonly buildkit: Parameters<typeof buildkitRoutes>[1];
@@ -49,9 +54,10 @@ export function builderModules(
 }
 
 /** Returns the routes of this machine. Those of the cluster are loaded with the swarm. */
-export function nodeRoutes({ machine, swarm, builder, buildkit, log }: NodeApiModules): Route[] {
+export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: NodeApiModules): Route[] {
   const { engine, images, registries } = machine;
-  return [
+  const cluster = (caller: Caller) => swarm.networks(caller);
+  const ofMachine = [
     ...systemRoutes({
       engine,
       swarm: () => swarm.info(),
@@ -60,18 +66,22 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log }: NodeApiMo
         return machine.info;
       },
     }),
-    ...missingFeatureRoutes(),
     ...containerRoutes({ engine }),
     ...containerFileRoutes({ engine }),
     ...commitRoutes({ engine, store: images.store }),
     ...execRoutes({ engine }),
     ...volumeRoutes({ engine }),
     ...eventRoutes({ engine }),
+    ...metricsRoutes(scrape),
+    ...connectionRoutes(engine.modules.net),
+    ...networkRoutes({ engine, cluster }),
+  ];
+  return [
+    ...missingFeatureRoutes(),
+    ...guardedRoutes(ofMachine, { engine, cluster, ownership: () => swarm.ownership() }),
     ...imageRoutes({ images, registries }),
     ...buildRoutes(builder, buildkit),
     ...buildkitRoutes({ log }, buildkit),
     ...distributionRoutes({ images, registries }),
-    ...connectionRoutes(engine.modules.net),
-    ...networkRoutes({ engine, cluster: () => swarm.networks() }),
   ];
 }

@@ -18,7 +18,7 @@ import { explainedStartFailure, withRoomForRemovals } from './data-root/full-dis
 import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { type DaemonLog, openLog } from './log.ts';
-import { openContainerCore } from './machine.ts';
+import { type Machine, openContainerCore } from './machine.ts';
 import { keepMemorySmall } from './memory.ts';
 import type { MetricsRegistry } from './metrics.ts';
 import { writePidFile } from './pid-file.ts';
@@ -116,16 +116,27 @@ async function startNode(
     entitlements: grantedEntitlements(opts.builder),
     hostGateway: () => hostGatewaysOf(machine.engine.modules)[0],
   });
+  const scrape = scraperOf(metrics, machine, cleanup);
   const api = {
-    routes: withRoomForRemovals(nodeRoutes({ machine, swarm, builder, buildkit, log }), machine.reserve),
+    routes: withRoomForRemovals(
+      nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }),
+      machine.reserve,
+    ),
     lazyRoutes: () => swarm.routes(),
     permits: shared.permits,
   };
   stack.use(await serveApi({ ...api, listen: listensOf(opts), caller: ADMINISTRATOR }, { log }));
   wholeApi.resolve(api);
-  await maybeServeDashboard(opts, { ...modules, swarm, cleanup }, stack);
+  await maybeServeDashboard(opts, { ...modules, swarm, scrape }, stack);
   stack.use(keepMemorySmall(log));
-  const running = stack.move();
+  return runningNode(opts, { machine, log }, stack.move());
+}
+
+function runningNode(
+  opts: DaemonOpts,
+  { machine, log }: { readonly machine: Machine; readonly log: DaemonLog },
+  running: AsyncDisposableStack,
+): RunningNode {
   return {
     reload: (next) => {
       applyReload(opts, next);
@@ -148,27 +159,44 @@ function metricsWhenAsked(): () => Promise<MetricsRegistry> {
   };
 }
 
+/** Returns a function that returns all metrics of the node in Prometheus' text format. */
+function scraperOf(
+  metrics: () => Promise<MetricsRegistry>,
+  { conditions }: Machine,
+  cleanup: DiskCleanup,
+): () => Promise<string> {
+  let observed: Promise<MetricsRegistry> | undefined;
+  const observe = async (): Promise<MetricsRegistry> => {
+    const [registry, { observeCleanup, observeConditions }] = await Promise.all([
+      metrics(),
+      import('./metrics.ts'),
+    ]);
+    observeConditions(registry, conditions);
+    observeCleanup(registry, cleanup);
+    return registry;
+  };
+  return async () => {
+    observed ??= observe();
+    return await (await observed).scrape();
+  };
+}
+
 async function maybeServeDashboard(
   opts: DaemonOpts,
   {
-    metrics,
+    scrape,
     swarm,
     machine,
     permits,
     log,
-    cleanup,
-  }: LazySwarmModules & { readonly swarm: LazySwarm; readonly cleanup: DiskCleanup },
+  }: LazySwarmModules & { readonly swarm: LazySwarm; readonly scrape: () => Promise<string> },
   stack: AsyncDisposableStack,
 ): Promise<void> {
   if (opts.metricsAddr === undefined) return;
   const where = hostPortOf(opts.metricsAddr);
   const { serveDashboard } = await import('#manager/dashboard/server.ts');
-  const registry = await metrics();
-  const { observeCleanup, observeConditions } = await import('./metrics.ts');
-  stack.defer(observeConditions(registry, machine.conditions));
-  stack.defer(observeCleanup(registry, cleanup));
   const feed = () => swarm.node?.manager?.feed;
   const connections = (serviceId: string) => connectionsOf(machine.engine.modules.net, serviceId);
-  const modules = { metrics: () => registry.scrape(), feed, hostname: opts.hostname, connections };
+  const modules = { metrics: scrape, feed, hostname: opts.hostname, connections };
   stack.use(await serveDashboard(where, { ...modules, permits, log }));
 }

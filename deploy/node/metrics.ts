@@ -43,24 +43,24 @@ export function openMetrics(): MetricsRegistry {
   };
 }
 
-/** Exports the conditions of this node. The returned function ends this. */
-export function observeConditions(metrics: Metrics, conditions: Pick<Conditions, 'list'>): () => void {
+/** Exports the conditions of this node. */
+export function observeConditions(metrics: Metrics, conditions: Pick<Conditions, 'list'>): void {
   const gauge = metrics.gauge('shoal_node_condition', '1 while this node has the condition', ['kind']);
-  return metrics.onScrape(() => {
+  metrics.onScrape(() => {
     const kinds = conditions.list().map(({ kind }) => kind);
     for (const kind of Object.values(ConditionKind)) gauge.set(Number(kinds.includes(kind)), { kind });
   });
 }
 
-/** Exports what the clean-up of the disk has removed. The returned function ends this. */
-export function observeCleanup(metrics: Metrics, cleanup: Pick<DiskCleanup, 'removed'>): () => void {
+/** Exports what the clean-up of the disk has removed. */
+export function observeCleanup(metrics: Metrics, cleanup: Pick<DiskCleanup, 'removed'>): void {
   const counter = metrics.counter(
     'shoal_disk_cleanup_removed_total',
     'Images and records of the build cache that this node has removed to free disk space',
     ['kind'],
   );
   let counted: Removed = { images: 0, cacheRecords: 0 };
-  return metrics.onScrape(() => {
+  metrics.onScrape(() => {
     const { removed } = cleanup;
     counter.inc(removed.images - counted.images, { kind: 'image' });
     counter.inc(removed.cacheRecords - counted.cacheRecords, { kind: 'build-cache' });

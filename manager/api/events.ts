@@ -1,14 +1,17 @@
 import type { Clock } from '#proto/base/clock.ts';
+import { type Owners, projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { Network, Node, SecretOrConfig, Service } from '#proto/types/objects.ts';
 import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
-import { type EventBatch, notifies, type Store, type StoreEvent } from '../store/view.ts';
+import { type EventBatch, notifies, type Store, type StoreEvent, type StoreView } from '../store/view.ts';
 import { type StackEvent, stackEvents } from './deployments/events.ts';
 import { type VolumeEvent, volumeEvents } from './volumes/events.ts';
 
-/** An event of the cluster in GET /events (scope `swarm`). */
-export type ClusterEvent = ObjectEvent | VolumeEvent | StackEvent;
+/** An event of the cluster in GET /events (scope `swarm`). Those of nodes have no project. */
+export type ClusterEvent = (ObjectEvent | VolumeEvent | StackEvent) & {
+  readonly project?: string | undefined;
+};
 
 interface ObjectEvent {
   readonly type: 'service' | 'node' | 'network' | 'secret' | 'config';
@@ -66,13 +69,36 @@ export class ClusterEvents implements AsyncDisposable {
 
   #take({ events }: EventBatch): void {
     const { store, tell } = this.#modules;
-    for (const event of events) {
-      if (event.table === 'volume') for (const each of volumeEvents(event, store.view())) tell(each);
-      if (event.table === 'deployment') for (const each of stackEvents(event)) tell(each);
-      const objectEvent = objectEventOf(event);
-      if (objectEvent !== undefined) tell(objectEvent);
-    }
+    let owners: Owners | undefined;
+    for (const event of events)
+      for (const each of clusterEventsOf(event, store)) {
+        owners ??= ownersWithRemoved(store.view(), events);
+        tell({ ...each, project: projectOfEvent(owners, event, each.id) });
+      }
   }
+}
+
+function clusterEventsOf(event: StoreEvent, store: Pick<Store, 'view'>): readonly ClusterEvent[] {
+  if (event.table === 'volume') return volumeEvents(event, store.view());
+  if (event.table === 'deployment') return stackEvents(event);
+  const objectEvent = objectEventOf(event);
+  return objectEvent === undefined ? [] : [objectEvent];
+}
+
+/** An object's owner is removed with it. Without that row, the event of the removal would go to the default project. */
+function ownersWithRemoved({ owners }: StoreView, events: readonly StoreEvent[]): Owners {
+  const before = new Map(
+    events.flatMap((each) => (each.table === 'owner' ? [[each.id, each.previous]] : [])),
+  );
+  return { owners: { get: (key) => owners.get(key) ?? before.get(key) } };
+}
+
+function projectOfEvent(owners: Owners, event: StoreEvent, id: string): string | undefined {
+  if (event.table === 'volume') return projectOfName(owners, 'volume', id);
+  if (event.table === 'deployment') return projectOfName(owners, 'stack', id);
+  if (!notifies('clients', event) || event.table === 'node') return undefined;
+  const row = event.row ?? event.previous;
+  return row && projectOf(owners, event.table, row);
 }
 
 function objectEventOf(event: StoreEvent): ObjectEvent | undefined {

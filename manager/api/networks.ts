@@ -1,8 +1,10 @@
 import { codeOf } from '#proto/base/errors.ts';
+import { mayTake } from '#proto/http/access.ts';
 import { pruneFilter } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { type Owners, projectOf } from '#proto/types/access/owners.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { isPredefined } from '#proto/types/specs.ts';
@@ -30,17 +32,21 @@ export interface ClusterNetworkProvider {
  * Returns the cluster's networks for the node's network routes. The methods throw NOT_MANAGER on a worker; changes are
  * forwarded to the leader.
  */
-export function clusterNetworkProvider(modules: ClusterApiModules): ClusterNetworkProvider {
+export function clusterNetworkProvider(modules: ClusterApiModules, viewer: Caller): ClusterNetworkProvider {
   const view = (): ReturnType<typeof freshView> => freshView(requireManager(modules), modules.clock);
+  const mayView = (owners: Owners, network: Network): boolean =>
+    mayTake(viewer, 'view', projectOf(owners, 'network', network));
   const api = { routes: networkCallRoutes(handlersOf(modules), modules), permits: modules.permits };
   return {
     async list() {
-      const { networks } = await view();
-      return [...networks.all()].filter(isShown).map(networkView);
+      const now = await view();
+      return [...now.networks.all()].filter((each) => isShown(each) && mayView(now, each)).map(networkView);
     },
     async find(ref) {
       try {
-        return networkView(findNetwork(await view(), ref));
+        const now = await view();
+        const network = findNetwork(now, ref);
+        return mayView(now, network) ? networkView(network) : undefined;
       } catch (error) {
         if (codeOf(error) === 'NOT_FOUND') return undefined;
         throw error;

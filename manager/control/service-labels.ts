@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { SOCKET_LINK } from '#proto/types/access/task-socket.ts';
 import { invalidRoutesOf, routesOf } from '#proto/types/ingress/labels.ts';
 import { checkSettings, nameProblem } from '#proto/types/settings/check.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
@@ -45,6 +46,7 @@ export function checkServiceLabels(spec: ServiceSpec): void {
   checkReferences(spec);
   checkAutoscaling(spec);
   checkSteering(spec);
+  checkSocket(spec);
   parseSchedule(spec);
 }
 
@@ -139,6 +141,15 @@ function checkSteering(spec: ServiceSpec): void {
       SERVICE_SETTINGS.idleMs,
       'needs routes that hold requests while it starts: remove hold=0s',
     );
+}
+
+/** A mount of the daemon's own socket would hide the task's, and give it all rights. */
+function checkSocket(spec: ServiceSpec): void {
+  if (settingsOf(spec).apiRole === undefined) return;
+  const places = [SOCKET_LINK, SOCKET_LINK.replace('/var', '')];
+  const mount = spec.task.container.mounts?.find(({ target }) => places.includes(target));
+  if (mount !== undefined)
+    throw refusal(spec, SERVICE_SETTINGS.apiRole, `provides ${mount.target} itself: remove that mount`);
 }
 
 function refusal({ labels }: ServiceSpec, { label }: Setting, reason: string): ShoalError {

@@ -1,4 +1,5 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
+import { haveSameSockets } from '#proto/types/access/task-socket.ts';
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
@@ -9,6 +10,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import type { TaskShare } from '#proto/types/settings/value-types.ts';
 import {
   isJob,
+  type LabelMap,
   type PortConfig,
   type TaskSpec,
   type UpdateConfig,
@@ -235,7 +237,7 @@ export class ServiceState {
 
   /**
    * Whether a task differs from the current spec. If only the placement changed, a task is kept while its node
-   * satisfies the new one. Changes that do not affect tasks (replicas, labels, update settings) never make them
+   * satisfies the new one. Changes that do not affect tasks (replicas, most labels, update settings) never make them
    * outdated.
    */
   isOutdated(task: Placed): boolean {
@@ -295,7 +297,11 @@ export class ServiceState {
     const difference =
       revision === undefined
         ? 'all'
-        : differenceOf(revision, { task: spec.task, ports: spec.endpoint?.ports });
+        : differenceOf(revision, {
+            task: spec.task,
+            ports: spec.endpoint?.ports,
+            serviceLabels: spec.labels,
+          });
     this.#differences.set(specVersion, difference);
     return difference;
   }
@@ -317,6 +323,7 @@ type Difference = 'none' | 'placement' | 'all';
 interface Template {
   readonly task: TaskSpec;
   readonly ports?: readonly PortConfig[] | undefined;
+  readonly serviceLabels?: LabelMap | undefined;
 }
 
 /** Whether the tasks of two revisions are identical, including the placement. */
@@ -326,6 +333,7 @@ export function haveSameTasks(a: Revision, b: Revision): boolean {
 
 function differenceOf(revision: Template, spec: Template): Difference {
   if (!sameValue(portsOf(revision.ports), portsOf(spec.ports))) return 'all';
+  if (!haveSameSockets(revision.serviceLabels, spec.serviceLabels)) return 'all';
   if (sameValue(revision.task, spec.task)) return 'none';
   const { placement: was, ...before } = comparable(withPinnedImage(revision.task));
   const { placement: is, ...now } = comparable(withPinnedImage(spec.task));

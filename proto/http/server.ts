@@ -64,6 +64,11 @@ export interface ServeOpts extends Api {
   readonly limits?: Partial<ServerLimits>;
 }
 
+export interface ConnectionOpts extends Api, Pick<ServeOpts, 'caller'> {
+  /** May answer a request in place of the routes, unless that is an upgrade. Returns undefined if it does not. */
+  readonly intercept?: (request: IncomingMessage, response: ServerResponse) => Promise<void> | undefined;
+}
+
 export interface ApiServer extends AsyncDisposable {
   /** Socket paths and host:port pairs that the server listens on. */
   readonly addresses: readonly string[];
@@ -99,9 +104,7 @@ export async function serveApi(opts: ServeOpts, modules: { log: Log }): Promise<
   const addresses: string[] = [];
   for (const listen of opts.listen) {
     const server = await makeServer(listen, allLimits);
-    server.on('request', (request, response) => void handler.plain(request, response));
-    server.on('upgrade', (request, socket, early) => void handler.upgraded([request, socket, early]));
-    server.on('clientError', (error, socket) => refuse(refusalOf(error, allLimits), socket));
+    handleRequests(server, handler, allLimits);
     const sockets = socketsOf(server);
     addresses.push(await listening(server, listen));
     server.on('error', (err) => modules.log.error('cannot accept a connection to the API', { err }));
@@ -111,11 +114,21 @@ export async function serveApi(opts: ServeOpts, modules: { log: Log }): Promise<
   return { addresses, [Symbol.asyncDispose]: () => running.disposeAsync() };
 }
 
-async function makeServer(
-  listen: Listen,
-  { headersMsMax, headerBytesMax, requestMsMax }: ServerLimits,
-): Promise<Server> {
-  const opts: ServerOptions = {
+/** Serves the Engine API on one connection that the caller has accepted, until that is closed. */
+export function serveConnection(opts: ConnectionOpts, connection: Duplex, { log }: { log: Log }): void {
+  const server = createServer(serverOptions(ENGINE_LIMITS));
+  handleRequests(server, new Handler({ ...opts, headers: ENGINE_HEADERS }, log), ENGINE_LIMITS);
+  server.emit('connection', connection);
+}
+
+function handleRequests(server: Server, handler: Handler, limits: ServerLimits): void {
+  server.on('request', (request, response) => void handler.plain(request, response));
+  server.on('upgrade', (request, socket, early) => void handler.upgraded([request, socket, early]));
+  server.on('clientError', (error, socket) => refuse(refusalOf(error, limits), socket));
+}
+
+function serverOptions({ headersMsMax, headerBytesMax, requestMsMax }: ServerLimits): ServerOptions {
+  return {
     requestTimeout: requestMsMax,
     headersTimeout: headersMsMax,
     connectionsCheckingInterval: Math.ceil(headersMsMax / 2),
@@ -125,6 +138,10 @@ async function makeServer(
     shouldUpgradeCallback: ({ url = '', headers: { upgrade = '' } }) =>
       /^(tcp|websocket)$/i.test(upgrade) || (/^h2c$/i.test(upgrade) && BUILD_CONNECTION.test(url)),
   };
+}
+
+async function makeServer(listen: Listen, limits: ServerLimits): Promise<Server> {
+  const opts = serverOptions(limits);
   if (listen.kind === 'tcp' && listen.makeServer !== undefined) return listen.makeServer(opts);
   if (listen.kind === 'unix' || listen.tls === undefined) return createServer(opts);
   const { cert, key, ca } = listen.tls;
@@ -136,7 +153,7 @@ async function makeServer(
     cert,
     key,
     minVersion: 'TLSv1.2',
-    handshakeTimeout: headersMsMax,
+    handshakeTimeout: limits.headersMsMax,
     ...clients,
   });
 }
@@ -239,7 +256,7 @@ function closed(
 /** Shared by all requests: creating an error for each would cost a stack trace per request. */
 const DISCONNECTED = new Error('the client has disconnected');
 
-type HandlerOpts = Api & Required<Pick<ServeOpts, 'caller' | 'headers'>>;
+type HandlerOpts = ConnectionOpts & Required<Pick<ServeOpts, 'headers'>>;
 
 /** Passes plain requests and upgrades to `dispatch`. */
 class Handler {
@@ -253,6 +270,8 @@ class Handler {
 
   plain(request: IncomingMessage, response: ServerResponse): Promise<void> {
     response.on('error', (err) => this.#log.debug('response aborted', { target: request.url, err }));
+    const intercepted = this.#opts.intercept?.(request, response);
+    if (intercepted !== undefined) return intercepted;
     return this.#answer(request, () => response, {
       body: request,
       signal: closeSignal(response),

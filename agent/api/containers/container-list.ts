@@ -37,9 +37,14 @@ const STATUSES = ['created', 'running', 'paused', 'restarting', 'removing', 'exi
 
 const HEALTHS = ['none', 'starting', 'healthy', 'unhealthy'];
 
+/** An engine with all of its containers, or with those that a caller may see. */
+export interface ListedEngine extends Pick<Engine, 'modules'> {
+  readonly containers: Pick<Engine['containers'], 'all' | 'find'>;
+}
+
 /** Returns the response of GET /containers/json: the selected containers, newest first. */
 export async function listContainers(
-  engine: Engine,
+  engine: ListedEngine,
   { query, version }: ApiRequest,
 ): Promise<Record<string, unknown>[]> {
   const filters = parseFilters(query, KEYS);
@@ -89,7 +94,7 @@ function checkWords(filters: Filters, key: string, known: readonly string[]): vo
 }
 
 async function withSizes(
-  { modules: { rootfs } }: Engine,
+  { modules: { rootfs } }: ListedEngine,
   containers: readonly Container[],
   views: readonly Record<string, unknown>[],
 ): Promise<Record<string, unknown>[]> {
@@ -157,7 +162,7 @@ function healthText(status: string | undefined): string {
   return status === 'starting' ? ' (health: starting)' : ` (${status})`;
 }
 
-function isChosen(container: Container, filters: Filters, engine: Engine): boolean {
+function isChosen(container: Container, filters: Filters, engine: ListedEngine): boolean {
   const { spec, run } = container;
   const isTask = flagFilter(filters, 'is-task');
   return (
@@ -189,7 +194,7 @@ function exitCodeOf(value: string): number {
 }
 
 /** Returns the ids of the images that the filter `ancestor` names. A missing image matches no container. */
-async function ancestorIds({ modules: { images } }: Engine, filters: Filters): Promise<string[]> {
+async function ancestorIds({ modules: { images } }: ListedEngine, filters: Filters): Promise<string[]> {
   const results = await Promise.allSettled(
     (filters.get('ancestor') ?? []).map(async (name) => images.resolve(name)),
   );
@@ -197,7 +202,11 @@ async function ancestorIds({ modules: { images } }: Engine, filters: Filters): P
 }
 
 /** Returns true if the container's image is one of `ids`, or was built from one of them. */
-function descendsFrom({ modules: { images } }: Engine, { spec }: Container, ids: readonly string[]): boolean {
+function descendsFrom(
+  { modules: { images } }: ListedEngine,
+  { spec }: Container,
+  ids: readonly string[],
+): boolean {
   const line = new Set([spec.imageId]);
   // The loop also visits the ids that it adds, and a set cannot hold a cycle.
   for (const id of line) line.add(images.parent(id) ?? id);

@@ -10,5 +10,10 @@ export function emitContainer(
 ): void {
   const { config } = container.spec;
   const attributes = { ...config.Labels, ...extra, image: config.Image, name: container.name };
-  events.emit('container', action, container.id, attributes);
+  events.emit('container', action, container.id, attributes, 'local', { serviceId: serviceIdOf(container) });
+}
+
+/** Returns the service of a task's container. The label alone proves nothing: any container or image can have it. */
+export function serviceIdOf({ spec }: Container): string | undefined {
+  return spec.extras && spec.config.Labels?.['com.docker.swarm.service.id'];
 }

@@ -30,6 +30,7 @@ import { setsNdots } from '../networks/resolv-conf.ts';
 import { SandboxCloser } from '../networks/sandbox-closer.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { settleBoth } from '../settle-both.ts';
+import { maybeAddSocket } from './api-socket.ts';
 import type { BundleWriter } from './bundle.ts';
 import { cgroupPath } from './bundle.ts';
 import type { Container } from './container.ts';
@@ -97,7 +98,8 @@ export class Starter implements AsyncDisposable {
     }
   }
 
-  async #startOrThrow(container: Container, { files = [], variables = [] }: MemoryInputs): Promise<void> {
+  async #startOrThrow(container: Container, inputs: MemoryInputs): Promise<void> {
+    const { files = [], variables = [] } = inputs;
     const { runtime, rootfs, cgroupMoves, networks, helpers, volumeDrivers, logForwarder } = this.#core;
     cgroupMoves.prepareMove();
     await logForwarder.requireTarget(container.spec);
@@ -119,7 +121,7 @@ export class Starter implements AsyncDisposable {
       needsSandbox(spec) ? this.#openSandbox(spec, attachments) : Promise.resolve(undefined),
       rootfs.mount(spec.id, spec.imageId, join(bundle, 'rootfs'), users),
     );
-    const mounts = writeMemoryFiles(bundle, files, users);
+    const mounts = [...writeMemoryFiles(bundle, files, users), ...(await maybeAddSocket(bundle, inputs))];
     writeVariables(bundle, variables);
     await this.#bundles.write(spec, { sandbox, sources, mounts, variables });
     const supervised = await runtime.create(this.#supervision(spec));

@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
@@ -37,6 +38,8 @@ export interface ContainerControllerModules {
   readonly portWaits: Pick<PortWaits, 'listening'>;
   readonly files: Pick<TaskFiles, 'of' | 'variablesOf'>;
   readonly claims: Pick<ResourceClaims, 'claim'>;
+  /** Absent if no task is started, or none with the label `shoal.api`. */
+  readonly sockets?: { serve(taskId: string, folder: string): Promise<void> } | undefined;
 }
 
 /**
@@ -121,8 +124,14 @@ export class ContainerController implements TaskController {
   }
 
   #memoryInputs(): MemoryInputs {
-    const { files } = this.#modules;
-    return { files: files.of(this.#context), variables: files.variablesOf(this.#context) };
+    const { files, sockets } = this.#modules;
+    const { task, revision } = this.#context;
+    const hasSocket = settingsOf({ labels: revision.serviceLabels }).apiRole !== undefined;
+    return {
+      files: files.of(this.#context),
+      variables: files.variablesOf(this.#context),
+      ...(hasSocket && sockets && { serveSocket: (folder: string) => sockets.serve(task.id, folder) }),
+    };
   }
 
   async wait(signal: AbortSignal): Promise<TaskExit> {

@@ -94,7 +94,7 @@ const SERVICE_KEYS: readonly Row[] = [
   ),
   refused(
     'use_api_socket',
-    'tasks get no credentials of the client: mount /run/shoal/docker.sock, and use a secret',
+    'tasks get no credentials of the client: set the label shoal.api, and use a secret',
   ),
   refused('credential_spec', 'it is a setting of Windows: remove it'),
   refused('provider', 'only Docker Compose runs providers: create the resource before the deployment'),

@@ -11,6 +11,8 @@ import { imageUsesFromManagers } from '#agent/session/image-uses.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
 import { type Membership, type MembershipModules, openMembership } from '#agent/session/open.ts';
 import { openClockWatch } from '#agent/session/open-clock-watch.ts';
+import { socketManagers } from '#agent/task-api/managers.ts';
+import { TaskSockets } from '#agent/task-api/sockets.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import { leaveVolumes } from '#agent/volumes/leave.ts';
 import { LoadMeter } from '#agent/worker/load-meter.ts';
@@ -19,6 +21,8 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { Api } from '#proto/http/dispatch.ts';
+import type { Ownership } from '#proto/http/ownership.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import { conditionText, withConditions } from '#proto/types/conditions.ts';
@@ -52,6 +56,7 @@ export interface AgentModules
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
+  readonly wholeApi: Promise<Api>;
   /** Returns the description of this node without its certificate. */
   readonly describe: () => NodeDescription;
 }
@@ -61,6 +66,8 @@ export interface RunningAgent extends AsyncDisposable {
   readonly membership: Membership;
   readonly executor: Executor;
   readonly attachments: Pick<ContainerAttachments, 'find' | 'releaseAll'>;
+  /** Asks the managers, for callers that are tasks of this node. */
+  readonly ownership: Ownership;
   /** Returns the newest assignments. */
   assigned(): NodeAssignments;
 }
@@ -77,9 +84,12 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const { conditions } = modules.machine;
   const describe = (): NodeDescription =>
     withConditions({ ...modules.describe(), tls: identity.tls() }, conditions.list());
-  const executor = executorOf(opts, modules);
   let membership: Membership | undefined;
   const manager = (avoid: string | undefined): string | undefined => managerToAsk(membership, avoid);
+  const managers = socketManagers({ ...modules, manager });
+  const sockets = stack.use(new TaskSockets({ ...modules, managers, engine: modules.machine.engine }));
+  await sockets.resume();
+  const executor = executorOf(opts, modules, sockets);
   const isConnected = (): boolean => membership?.session.status().manager !== undefined;
   const peerAddrOf = (id: NodeId): string | undefined =>
     membership?.session.assigned().peers.get(id)?.peerAddr;
@@ -117,9 +127,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   stack.use(keepDescribing(() => session.describe(describe()), modules));
   const running = stack.move();
   return {
-    membership,
-    executor,
-    attachments,
+    ...{ membership, executor, attachments, ownership: managers },
     assigned: () => session.assigned(),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
@@ -236,6 +244,7 @@ function watchPlugins({ machine, clock }: AgentModules, onFound: () => void): Di
 export function executorOf(
   opts: Pick<AgentOpts, 'executor'>,
   { machine, clock, describe }: Pick<AgentModules, 'machine' | 'clock' | 'describe'>,
+  sockets?: TaskSockets,
 ): Executor {
   if (opts.executor === 'mock') return new MockExecutor(describe(), { clock });
   const { engine, images, network } = machine;
@@ -245,6 +254,7 @@ export function executorOf(
     instances: new NodeInstances(engine.modules),
     images,
     network,
+    sockets,
     describe: async () => describe(),
   });
 }

@@ -1,4 +1,5 @@
 import { clockOffIn } from '#agent/session/clock-offset.ts';
+import { managerOwnership, taskAccessService, taskRelayService } from '#manager/access/tasks/services.ts';
 import { attachmentService } from '#manager/api/attachments.ts';
 import { controlService } from '#manager/api/forward.ts';
 import { imageUsesService } from '#manager/api/images/uses.ts';
@@ -15,8 +16,11 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
+import type { Api } from '#proto/http/dispatch.ts';
+import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { Machine } from '../machine.ts';
 import type { LocalManager } from './manager.ts';
 import type { SwarmNode } from './swarm-node.ts';
@@ -25,6 +29,7 @@ export interface ApiModules {
   readonly machine: Machine;
   readonly repositories: Repositories;
   readonly permits: AccessCheck;
+  readonly wholeApi: Promise<Api>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -71,6 +76,8 @@ export class ClusterApi {
     server.add('Attachments', 'node', attachmentService(cluster));
     server.add('ImageUses', 'node', imageUsesService(cluster));
     server.add('Volumes', 'node', volumeService(cluster));
+    server.add('TaskAccess', 'node', taskAccessService(cluster));
+    server.add('ApiRelay', 'node', taskRelayService(cluster, this.#modules.wholeApi));
     server.add('Control', 'manager', controlService(manager, { routes: leaderRoutes(cluster), permits }));
   };
 
@@ -90,8 +97,12 @@ export class ClusterApi {
     return swarmInfo(this.#cluster());
   }
 
-  networks(): ClusterNetworkProvider {
-    return clusterNetworkProvider(this.#cluster());
+  networks(caller: Caller): ClusterNetworkProvider {
+    return clusterNetworkProvider(this.#cluster(), caller);
+  }
+
+  ownership(): Ownership {
+    return managerOwnership(this.#cluster());
   }
 
   #cluster(): ClusterApiModules {

@@ -2,8 +2,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterNetworks } from '#agent/api/cluster-networks.ts';
 import { withKnownNetworks } from '#agent/api/known-networks.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
+import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { withRoomForRemovals } from '../data-root/full-disk.ts';
 import type { MetricsRegistry } from '../metrics.ts';
@@ -54,10 +57,20 @@ export class LazySwarm implements AsyncDisposable {
     return this.#loaded?.api.info() ?? NOT_IN_ONE;
   }
 
-  networks(): ClusterNetworks | undefined {
+  networks(caller: Caller): ClusterNetworks | undefined {
     if (this.#loaded === undefined) return undefined;
     const { api, swarm } = this.#loaded;
-    return withKnownNetworks(api.networks(), swarm.networks);
+    // A worker does not know the projects of the networks that it uses.
+    if (!caller.rights.isAdministrator) return api.networks(caller);
+    return withKnownNetworks(api.networks(caller), swarm.networks);
+  }
+
+  /** Returns this node's manager, or the way to the others. Throws NOT_MANAGER outside a swarm. */
+  ownership(): Ownership {
+    const { api, swarm } = this.#loaded ?? {};
+    const found = swarm?.manager ? api?.ownership() : swarm?.ownership;
+    if (found === undefined) throw new ShoalError('NOT_MANAGER', 'This node is not part of a swarm.');
+    return found;
   }
 
   /** Loads the swarm's modules and returns their routes. */

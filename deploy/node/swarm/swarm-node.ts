@@ -9,6 +9,7 @@ import type {
 } from '#manager/api/convert/swarm-requests.ts';
 import type { LocalSwarmInfo, OperatorLifecycle, SwarmLifecycle } from '#manager/api/lifecycle.ts';
 import { refusalOf } from '#manager/api/manager.ts';
+import type { Ownership } from '#proto/http/ownership.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { interfaceAddresses } from './addresses.ts';
@@ -59,6 +60,11 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
   /** Source address of this node's VXLAN packets. */
   get dataPathAddr(): string | undefined {
     return settingsOf(this.#membership.state)?.dataPathAddr;
+  }
+
+  /** The managers' answers for the sockets of this node's tasks; undefined while no agent runs. */
+  get ownership(): Ownership | undefined {
+    return this.#membership.services?.agent.ownership;
   }
 
   /** The cluster's networks as far as a worker knows them. */

@@ -90,8 +90,8 @@ export async function startSwarmServices(
   );
   offerLogs(peers, daemon, modules);
   const dialer = stack.use(openDialer({}, modules));
-  const onEvent = ({ type, action, id, attributes }: ClusterEvent): void =>
-    machine.engine.modules.events.emit(type, action, id, attributes, 'swarm');
+  const onEvent = ({ type, action, id, attributes, project }: ClusterEvent): void =>
+    machine.engine.modules.events.emit(type, action, id, attributes, 'swarm', { project });
   const manager = stack.use(
     new ManagerSwitch(settings, {
       ...modules,

@@ -33,7 +33,8 @@ export function metricsPage(): string {
   return [
     '<!-- Generated from the declarations in the source by `npm run gen`. Do not edit. -->',
     '# Metrics\n',
-    "`shoald --metrics-addr HOST:PORT` serves `/metrics` in Prometheus' format, without TLS or authentication. Every node has",
+    "`shoald --metrics-addr HOST:PORT` serves `/metrics` in Prometheus' format, without TLS or authentication. The API has them, too, as",
+    '`GET /metrics`: a [token](access.md) with the role viewer gets the series of its projects, and the totals of the node and the cluster. Every node has',
     "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`. [Ingress nodes](https.md) have `shoal_http_*`;\nthe other metrics are those of managers.\n",
     "## Shoal's own\n",
     ...tableOf('shoal_'),

@@ -1,4 +1,5 @@
 import { memoize } from '#proto/base/memoize.ts';
+import { haveSameSockets } from '#proto/types/access/task-socket.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { type ServiceSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
@@ -30,7 +31,11 @@ export function isUnchangedButScaled(service: Existing, wanted: ServiceSpec): bo
 
 /** Whether the wanted spec differs in what containers run. A change of the placement alone does not count. */
 export function changesTasks({ spec }: Existing, wanted: ServiceSpec): boolean {
-  return !haveSameContainers(spec.task, wanted.task) || !haveSamePorts(spec, wanted);
+  return (
+    !haveSameContainers(spec.task, wanted.task) ||
+    !haveSamePorts(spec, wanted) ||
+    !haveSameSockets(spec.labels, wanted.labels)
+  );
 }
 
 /**

@@ -3,7 +3,7 @@ import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { DeploymentStatus } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import { nodeState, placeTask } from '#test/support/store-changes.ts';
+import { createOverlay, nodeState, placeTask } from '#test/support/store-changes.ts';
 import { ApiLab, node, web } from './lab.ts';
 
 async function listening(...before: readonly Change[]): Promise<{
@@ -112,5 +112,26 @@ test('events: a deployment reports its start and its result, and nothing in betw
   t.deepEqual(await change({ stage: 'going-back', failure: { stage: 'fetching', message: 'no image' } }), []);
   t.deepEqual(await change({ result: 'rolled-back' }), [
     'stack deploy: rolled-back name=shop deployment=1 error=no image',
+  ]);
+});
+
+test('events: each has the project of its object, also if the owner is removed with it', async (t) => {
+  await using lab = await ApiLab.open();
+  const told: string[] = [];
+  const tell = ({ type, action, project }: ClusterEvent): void =>
+    void told.push(`${type} ${action} ${project}`);
+  await using events = new ClusterEvents({ ...lab.opened, tell });
+  await events.started;
+  const owner = { id: 'network/n', project: 'shop' };
+  await lab.write(createOverlay('n'), { kind: 'putOwner', owner }, createOverlay('m'), node('n1'));
+  await lab.write(
+    { kind: 'delete', table: 'owner', id: owner.id },
+    { kind: 'delete', table: 'network', id: 'n' },
+  );
+  t.deepEqual(told, [
+    'network create shop',
+    'network create default',
+    'node create undefined',
+    'network remove shop',
   ]);
 });

@@ -142,7 +142,7 @@ export class ApiLab implements AsyncDisposable {
 
   /** The cluster's networks, changed by `caller`. */
   get networks() {
-    const networks = clusterNetworkProvider(this.modules);
+    const networks = clusterNetworkProvider(this.modules, this.caller);
     return {
       ...networks,
       create: (body: unknown) => networks.create(body, this.caller),

@@ -1,0 +1,93 @@
+import { once } from 'node:events';
+import { invalid } from '#proto/base/errors.ts';
+import { caller as callerConverter } from '#proto/convert/access/caller.ts';
+import type { Api } from '#proto/http/dispatch.ts';
+import { NAME_KINDS, type Ownership } from '#proto/http/ownership.ts';
+import { serveConnection } from '#proto/http/server.ts';
+import { relayService } from '#proto/rpc/relay.ts';
+import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import { REFUSED_TO_TASKS } from '#proto/types/access/task-socket.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { freshView } from '../../api/handlers.ts';
+import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
+import type { StoreView } from '../../store/view.ts';
+import { requireTaskCaller, taskCallerOf } from './caller.ts';
+
+/* What a manager does for the routes of single nodes, and for the sockets of tasks (proto/relay.proto). */
+
+type Modules = Pick<ClusterApiModules, 'manager' | 'clock' | 'log'>;
+
+/** Returns the answers of this node's own manager. */
+export function managerOwnership(modules: Modules): Ownership {
+  // Loaded on demand, with the policy.
+  const load = () => Promise.all([import('./ownership.ts'), viewOf(modules)]);
+  return {
+    async projectsOf(caller, kind, names) {
+      const [{ visibleProjectsOf }, view] = await load();
+      return visibleProjectsOf(view, caller, kind, names);
+    },
+    async checkEntry(caller, taskId) {
+      const [{ checkEntry }, view] = await load();
+      checkEntry(view, caller, taskId);
+    },
+  };
+}
+
+export function taskAccessService(modules: Modules): Implementation<'TaskAccess'> {
+  const ownership = managerOwnership(modules);
+  const callerOf = async (taskId: string, { peer, signal }: CallInfo): Promise<Caller> =>
+    requireTaskCaller(await viewOf(modules, signal), { taskId, nodeId: peer?.nodeId });
+  return {
+    async *watch({ taskId }, call) {
+      const { caller, ended } = await watchCaller(modules, taskId, call);
+      yield callerConverter.toWire(caller);
+      if (!ended.aborted) await once(ended, 'abort');
+    },
+    async findProjects({ taskId, kind: text, names }, call) {
+      const kind = NAME_KINDS.find((each) => each === text);
+      if (kind === undefined) throw invalid(`unknown kind of name: ${text}`);
+      return { projects: [...(await ownership.projectsOf(await callerOf(taskId, call), kind, names))] };
+    },
+    async checkEntry({ taskId, enteredTaskId }, call) {
+      await ownership.checkEntry(await callerOf(taskId, call), enteredTaskId);
+      return {};
+    },
+  };
+}
+
+/** Serves this node's API to the sockets of tasks. A connection ends when the rights of its task change. */
+export function taskRelayService(modules: Modules, started: Promise<Api>): Implementation<'ApiRelay'> {
+  return relayService(async (connection, { taskId }, call) => {
+    const api = await started;
+    const permits: Api['permits'] = (caller, action) =>
+      !REFUSED_TO_TASKS.includes(action) && api.permits(caller, action);
+    const { caller, ended } = await watchCaller(modules, taskId, call);
+    ended.addEventListener('abort', () => connection.destroy());
+    serveConnection({ ...api, permits, caller }, connection, modules);
+  });
+}
+
+/** Returns a task's caller, and a signal that aborts when that changes or the call ends. */
+async function watchCaller(
+  modules: Modules,
+  taskId: string,
+  { peer, signal }: CallInfo,
+): Promise<{ readonly caller: Caller; readonly ended: AbortSignal }> {
+  const { store } = requireManager(modules);
+  const claim = { taskId, nodeId: peer?.nodeId };
+  await viewOf(modules, signal);
+  signal.throwIfAborted();
+  const caller = requireTaskCaller(store.view(), claim);
+  const ended = new AbortController();
+  const unsubscribe = store.subscribe(() => {
+    if (!sameValue(caller, taskCallerOf(store.view(), claim))) ended.abort();
+  });
+  ended.signal.addEventListener('abort', unsubscribe);
+  signal.addEventListener('abort', () => ended.abort());
+  return { caller, ended: ended.signal };
+}
+
+async function viewOf(modules: Modules, signal?: AbortSignal): Promise<StoreView> {
+  return await freshView(requireManager(modules), modules.clock, signal);
+}

@@ -1,0 +1,84 @@
+import { type Duplex, duplexPair } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { invalid } from '../base/errors.ts';
+import type { RelayRequest, RelayStart } from '../gen/shoal.ts';
+import type { CallInfo, Client, Implementation } from './types.ts';
+
+/* A connection to the Engine API of another node, within one call (proto/relay.proto). */
+
+/** One write can be a whole reply, which may exceed the limit of a message. */
+const MESSAGE_BYTES_MAX = 256 * 1024;
+
+interface Data {
+  readonly data: Uint8Array;
+}
+
+/** Returns a connection to the other node's API. If the call fails, the connection is destroyed with its error. */
+export function openRelay(client: Client<'ApiRelay'>, start: RelayStart): Duplex {
+  const [connection, far] = connectedPair();
+  const closed = new AbortController();
+  connection.once('close', () => closed.abort());
+  async function* requests(): AsyncGenerator<Partial<RelayRequest>> {
+    yield { start };
+    yield* messagesFrom(far);
+  }
+  receive(client.connect(requests(), { signal: closed.signal }), far, connection);
+  return connection;
+}
+
+/**
+ * Returns the receiving side of `openRelay`. `serve` throws if the sender may not connect, and otherwise serves the
+ * connection with the caller that it has decided on.
+ */
+export function relayService(
+  serve: (connection: Duplex, start: RelayStart, call: CallInfo) => Promise<void>,
+): Implementation<'ApiRelay'> {
+  return {
+    async *connect(requests, call) {
+      const rest = requests[Symbol.asyncIterator]();
+      const first = await rest.next();
+      if (first.done || !first.value.start) throw invalid('the first message of a relay must have `start`');
+      const [connection, far] = connectedPair();
+      try {
+        call.signal.addEventListener('abort', () => connection.destroy(), { once: true });
+        await serve(connection, first.value.start, call);
+        receive({ [Symbol.asyncIterator]: () => rest }, far, connection);
+        yield* messagesFrom(far);
+      } finally {
+        connection.destroy();
+      }
+    },
+  };
+}
+
+/** Returns the two ends of a connection. Each direction ends separately; destroying one end destroys the other. */
+function connectedPair(): readonly [Duplex, Duplex] {
+  const [near, far] = duplexPair();
+  for (const [one, other] of [
+    [near, far],
+    [far, near],
+  ] as const) {
+    one.on('error', () => other.destroy());
+    one.once('close', () => other.destroy());
+  }
+  return [near, far];
+}
+
+async function* messagesFrom(far: Duplex): AsyncGenerator<Data> {
+  for await (const chunk of far.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>)
+    for (let at = 0; at < chunk.length; at += MESSAGE_BYTES_MAX)
+      yield { data: chunk.subarray(at, at + MESSAGE_BYTES_MAX) };
+}
+
+/** Passes the messages to the reader of `connection`. */
+function receive(messages: AsyncIterable<Data>, far: Duplex, connection: Duplex): void {
+  async function* bytes(): AsyncGenerator<Uint8Array> {
+    try {
+      // A pair of streams never completes an empty write.
+      for await (const { data } of messages) if (data.length > 0) yield data;
+    } catch (error) {
+      connection.destroy(error as Error);
+    }
+  }
+  pipeline(bytes, far).catch(() => connection.destroy());
+}
