@@ -1,5 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { SOCKET_LINK } from '#proto/types/access/task-socket.ts';
+import { SOCKET_LINKS } from '#proto/types/access/task-socket.ts';
 import { invalidRoutesOf, routesOf } from '#proto/types/ingress/labels.ts';
 import { checkSettings, nameProblem } from '#proto/types/settings/check.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
@@ -146,8 +146,7 @@ function checkSteering(spec: ServiceSpec): void {
 /** A mount of the daemon's own socket would hide the task's, and give it all rights. */
 function checkSocket(spec: ServiceSpec): void {
   if (settingsOf(spec).apiRole === undefined) return;
-  const places = [SOCKET_LINK, SOCKET_LINK.replace('/var', '')];
-  const mount = spec.task.container.mounts?.find(({ target }) => places.includes(target));
+  const mount = spec.task.container.mounts?.find(({ target }) => SOCKET_LINKS.includes(target));
   if (mount !== undefined)
     throw refusal(spec, SERVICE_SETTINGS.apiRole, `provides ${mount.target} itself: remove that mount`);
 }

@@ -61,7 +61,7 @@ export type StarterModules = Pick<
   | 'spawner'
   | 'userNamespace'
   | 'volumeDrivers'
-> & { readonly rootfs: Pick<CoreModules['rootfs'], 'mount' | 'mountImage' | 'logPath'> };
+> & { readonly rootfs: Pick<CoreModules['rootfs'], 'mount' | 'mountImage' | 'logPath' | 'setLinks'> };
 
 /** Starts containers, and releases their resources after they have ended. */
 export class Starter implements AsyncDisposable {
@@ -116,12 +116,13 @@ export class Starter implements AsyncDisposable {
       helpers,
       volumes: volumeDrivers,
     });
+    const socket = await maybeAddSocket(spec.id, inputs, this.#core);
     if (usesHostGateway(spec.hostConfig)) await networks.ensure(networks.find('bridge'));
     const [sandbox] = await settleBoth(
       needsSandbox(spec) ? this.#openSandbox(spec, attachments) : Promise.resolve(undefined),
       rootfs.mount(spec.id, spec.imageId, join(bundle, 'rootfs'), users),
     );
-    const mounts = [...writeMemoryFiles(bundle, files, users), ...(await maybeAddSocket(bundle, inputs))];
+    const mounts = [...writeMemoryFiles(bundle, files, users), ...socket];
     writeVariables(bundle, variables);
     await this.#bundles.write(spec, { sandbox, sources, mounts, variables });
     const supervised = await runtime.create(this.#supervision(spec));

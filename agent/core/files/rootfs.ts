@@ -1,4 +1,4 @@
-import { closeSync, existsSync, mkdirSync, openSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, rmSync, symlinkSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ContainerConfig } from '../containers/container-types.ts';
@@ -101,6 +101,23 @@ export class RootFilesystems {
     await rm(this.folder(containerId), { recursive: true, force: true });
   }
 
+  /**
+   * Adds symbolic links to the later mounts of a container's root file system, unless its image has files there. They are in
+   * a layer below the image, so the daemon follows no path that the image or `docker cp` has made.
+   */
+  setLinks(containerId: string, paths: readonly string[], target: string): void {
+    const layer = this.#linksLayer(containerId);
+    rmSync(layer, { recursive: true, force: true });
+    for (const path of paths) {
+      mkdirSync(join(layer, dirname(path)), { recursive: true, mode: 0o755 });
+      symlinkSync(target, join(layer, path));
+    }
+  }
+
+  #linksLayer(containerId: string): string {
+    return join(this.folder(containerId), 'links');
+  }
+
   /** Mounts a root file system. `users`: the user namespace whose ids own the files; absent for host ids. */
   async mount(
     containerId: string,
@@ -113,7 +130,8 @@ export class RootFilesystems {
     const writable = { upper: this.upper(containerId), work: this.work(containerId) };
     // Recreate a missing work folder; it holds only scratch data of overlayfs.
     if (!existsSync(writable.work)) mkdirSync(writable.work, { recursive: true, mode: 0o755 });
-    const layers = { lowers: [...this.#images.layers(imageId), this.mountPoints], writable };
+    const links = [this.#linksLayer(containerId)].filter((layer) => existsSync(layer));
+    const layers = { lowers: [...this.#images.layers(imageId), ...links, this.mountPoints], writable };
     await mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target);
   }
 

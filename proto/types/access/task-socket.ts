@@ -3,8 +3,8 @@ import { settingsOf } from '../settings/read.ts';
 import type { LabelMap } from '../specs.ts';
 import type { Rights } from './rights.ts';
 
-/** Where programs look for the socket, in the task's container. */
-export const SOCKET_LINK = '/var/run/docker.sock';
+/** Where programs look for the socket, in the task's container. In most images, /var/run is a link to /run. */
+export const SOCKET_LINKS: readonly string[] = ['/var/run/docker.sock', '/run/docker.sock'];
 
 /** Actions that no role gives a task: it has no account, and a build needs connections that are not relayed. */
 export const REFUSED_TO_TASKS: readonly string[] = ['login', 'account', 'build'];

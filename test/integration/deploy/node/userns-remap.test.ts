@@ -272,6 +272,7 @@ test.serial('userns-remap: applies to tasks of services', async (t) => {
   await docker('swarm', 'init', '--advertise-addr', '127.0.0.1', '--listen-addr', '127.0.0.1:2377');
   await docker('network', 'create', '-d', 'overlay', 'wide');
   const flags = ['--detach', '--name', 'web', '--network', 'wide', '-p', '18081:80', '--replicas', '2'];
+  flags.push('--label', 'shoal.api=viewer');
   await docker('service', 'create', ...flags, 'box', 'httpd', '-f', '-p', '80', '-h', '/www');
   const answer = (): Promise<string> => fetch(`http://${daemon.address}:18081/`).then((got) => got.text());
   t.is(await waitFor('an answer', () => answer().catch(() => undefined)), 'served\n');
@@ -280,6 +281,7 @@ test.serial('userns-remap: applies to tasks of services', async (t) => {
     await docker('exec', id, 'sh', '-c', 'wget -qO- web; cat /proc/self/uid_map | tr -s " "'),
     `served\n 0 ${ROOT} 65536`,
   );
+  t.is(await docker('exec', '-u', 'www', id, 'stat', '-Lc', '%F %a', '/var/run/docker.sock'), 'socket 666');
   await docker('swarm', 'leave', '--force');
 });
 
