@@ -19,6 +19,14 @@ export function checkPublishedPorts(
   ports: readonly PortConfig[],
   serviceId?: ServiceId,
 ): void {
+  const forUsers = portsForUsers(view);
+  const taken = ports.find(
+    ({ protocol, publishedPort = 0 }) => protocol === 'tcp' && forUsers.includes(publishedPort),
+  );
+  if (taken !== undefined)
+    throw invalid(
+      `port '${taken.publishedPort}' is already in use by the managers, for users: publish another`,
+    );
   const book = new PortBook();
   for (const service of view.services.all()) {
     if (service.pendingDelete) continue;
@@ -32,9 +40,14 @@ export function checkPublishedPorts(
 /** The published ports of all services, as allocated. */
 export function readPorts(view: StoreView): PortBook {
   const { httpPort, httpsPort } = swarmSettingsOf(view.cluster?.spec);
-  const book = new PortBook([httpPort, httpsPort]);
+  const book = new PortBook([httpPort, httpsPort, ...portsForUsers(view)]);
   for (const service of view.services.all()) book.record(service, service.endpoint?.ports ?? []);
   return book;
+}
+
+/** A service that published the managers' HTTPS port would take it away from them. */
+function portsForUsers({ accessPorts }: StoreView): number[] {
+  return [...accessPorts.all()].flatMap(({ isEnabled, port }) => (isEnabled ? [port] : []));
 }
 
 interface Holder {

@@ -81,6 +81,7 @@ export class Logins {
     const { store, mutex } = this.#modules;
     requirePort(store.view());
     const hash = await this.#verify(name, password, address);
+    if (hash === undefined) throw unauthenticated();
     return await mutex.run(() => this.#logIn(this.#unchanged(name, hash), 'password', key, []));
   }
 
@@ -119,6 +120,7 @@ export class Logins {
         `${caller.name} has no password: a user sets one with an invitation, which an administrator creates with "shoal user invite NAME"`,
       );
     const hash = await this.#verify(name, current, caller.address);
+    if (hash === undefined) throw new ShoalError('FORBIDDEN', 'the current password is wrong');
     const secret = await this.#passwords.hash(next);
     await mutex.run(() =>
       store.update({
@@ -127,14 +129,13 @@ export class Logins {
     );
   }
 
-  /** Returns the hash that the password matches. */
-  async #verify(name: string, password: string, address: string): Promise<string> {
+  /** Returns the hash that the password matches; undefined if it is wrong, or the user has none. */
+  async #verify(name: string, password: string, address: string): Promise<string | undefined> {
     const hash = this.#modules.store.view().users.get(name)?.secret;
     const matches = await this.#failures.attempt(address, name, () =>
       this.#passwords.matches(password, hash),
     );
-    if (!matches || hash === undefined) throw unauthenticated();
-    return hash;
+    return matches ? hash : undefined;
   }
 
   /** Returns the user, unless the password was replaced while it was verified. */

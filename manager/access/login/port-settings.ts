@@ -5,6 +5,7 @@ import type { Stored } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { checkOwnCertificate } from '../../certificates/own.ts';
 import { acmeSettingsOf, obstacleFor } from '../../certificates/plan/acme-settings.ts';
+import { heldIngressPort } from '../../control/routes/ports.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import { createAuthority } from './authority.ts';
@@ -115,6 +116,13 @@ function checkSource(view: StoreView, { source, secretName = '', hosts }: Settin
     checkOwnCertificate({ certificate: secret.spec }, names, nowMs);
     return;
   }
+  const holder = [...view.services.all()].flatMap(
+    (each) => heldIngressPort(view.cluster?.spec, each) ?? [],
+  )[0];
+  if (holder !== undefined)
+    throw invalid(
+      `ACME needs port ${holder.port}, which service ${holder.name} publishes: use --certificate-secret, or the certificate of the users' authority`,
+    );
   for (const name of names) {
     const obstacle = obstacleFor(name, acmeSettingsOf(view));
     if (obstacle !== undefined)

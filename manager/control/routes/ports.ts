@@ -43,6 +43,11 @@ export function checkIngressPorts(view: StoreView, swarm: ClusterSpec): void {
     throw invalid(
       `labels ${INGRESS_SETTINGS.httpPort.label} and ${INGRESS_SETTINGS.httpsPort.label}: expected two different ports, found ${after.httpPort} for both`,
     );
+  for (const { isEnabled, port } of view.accessPorts.all())
+    if (isEnabled && [after.httpPort, after.httpsPort].includes(port))
+      throw invalid(
+        `port ${port} is already in use by the managers, for users: choose another for the routes`,
+      );
   const [routed] = routedSpecsOf(view);
   if (routed === undefined) return;
   for (const service of view.services.all()) {

@@ -1,3 +1,4 @@
+import { ACCESS_PORT_ID } from '#proto/types/access/login.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Cluster, Node, Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
@@ -8,6 +9,7 @@ import { hasOpenCanaries } from '../../orchestrator/updates/canaries.ts';
 import { hasRoutes } from '../../store/row-tables.ts';
 import type { RowEvent, StoreEvent, StoreView } from '../../store/view.ts';
 import { certificateKey, fileKeysFor, fileKeysOf } from './files.ts';
+import { answersChallenges } from './nodes.ts';
 import { routeLabelsOf } from './rows.ts';
 
 /*
@@ -34,14 +36,19 @@ export function ingressChanges(events: readonly StoreEvent[], view: StoreView): 
 }
 
 /** Nodes have settings only while the cluster has routes, so the first and the last route change them, too. */
-function changesSettings(events: readonly StoreEvent[], { services }: StoreView): boolean {
-  const count = services.withRoutes.size;
+function changesSettings(events: readonly StoreEvent[], { services, accessPorts }: StoreView): boolean {
+  if (events.some(changesChallenges)) return true;
+  const count = services.withRoutes.size + Number(answersChallenges(accessPorts.get(ACCESS_PORT_ID)));
   const countBefore = events.reduce((sum, event) => sum - addedServices(event), count);
   if (count === 0 || countBefore === 0) return count !== countBefore;
   return events.some((event) => {
     if (event.table === 'issuer') return event.previous?.thumbprint !== event.row?.thumbprint;
     return event.table === 'cluster' && !sameValue(settingsIn(event.previous), settingsIn(event.row));
   });
+}
+
+function changesChallenges(event: StoreEvent): boolean {
+  return event.table === 'accessPort' && answersChallenges(event.previous) !== answersChallenges(event.row);
 }
 
 /** Returns by how much an event changes the number of services with routes. */
