@@ -105,7 +105,7 @@ function reasonOf({ handle }: Route): string {
 }
 
 /** Returns the routes of a manager. The routes are only listed, so their modules are never called. */
-function routesOfNode(): Route[] {
+export function routesOfNode(): Route[] {
   const unused: never = new Proxy(() => undefined, {
     get: () => unused,
     apply: () => unused,

@@ -1,0 +1,107 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { parse } from 'yaml';
+import { ApiError, type EngineClient } from '#deploy/cli/engine-client.ts';
+import { routesOfNode } from '#deploy/package/manual/api-page.ts';
+import { type Access, enableAccess } from '#test/support/e2e/access.ts';
+import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { sized } from '#test/support/suite.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/* Tries every route with every role. The expected roles are written by hand, so that a route cannot change its own. */
+
+const LEVELS = ['anyone', 'user', 'viewer', 'deployer', 'operator', 'administrator'] as const;
+type Level = (typeof LEVELS)[number];
+
+const TABLE = parse(readFileSync(join(import.meta.dirname, '../../data/route-roles.yaml'), 'utf8')) as Record<
+  Level,
+  string[]
+>;
+const ROWS = LEVELS.flatMap((level) => TABLE[level].map((line) => ({ line, level })));
+
+/** No object has this name, and no image can: so no registry is asked for it. */
+const MISSING = 'Missing';
+/** The handler of a permitted request refuses this body, so that the cluster stays as it is. */
+const BROKEN = { content: { type: 'application/json', data: Buffer.from('{') } };
+/** It needs neither an object nor a body, and would end the test. */
+const DISABLE = 'POST /shoal/access/port/disable';
+
+test('every route has one row in test/data/route-roles.yaml', (t) => {
+  const lines = new Set<string>(routesOfNode().map(({ line }) => line));
+  const rows = new Set(ROWS.map(({ line }) => line));
+  t.deepEqual([...lines.difference(rows)], [], 'routes without a row');
+  t.deepEqual([...rows.difference(lines)], [], 'rows without a route');
+  t.is(rows.size, ROWS.length);
+});
+
+test('every route answers only its roles and their projects, on the leader and through a follower', async (t) => {
+  await withCluster(t, { managers: 2, workers: 0 }, async (cluster) => {
+    using access = await enableAccess(cluster);
+    const callers = await callersOf(access);
+    for (const node of sized({ short: ['m2'], full: ['m1', 'm2'] }))
+      for (const caller of callers)
+        t.deepEqual(await wrongAnswers(caller, node), [], `${caller.name} on ${node}`);
+    const administrator = await access.user('last', 'administrator');
+    await statusOf(administrator.client(), DISABLE).catch(() => undefined);
+    t.like(await cluster.get('m1', '/shoal/access/port'), { Enabled: false });
+  });
+});
+
+interface TestCaller {
+  readonly name: string;
+  readonly level: Level;
+  client(node: string): EngineClient;
+}
+
+async function callersOf(access: Access): Promise<TestCaller[]> {
+  const revoked = await access.user('revoked', 'administrator');
+  const callers: TestCaller[] = [
+    { name: 'no credential', level: 'anyone', client: (node) => access.client(node) },
+    { name: 'a revoked administrator', level: 'anyone', client: revoked.client },
+  ];
+  for (const level of ['user', 'viewer', 'deployer', 'operator', 'administrator'] as const) {
+    const roles = level === 'administrator' ? level : level === 'user' ? {} : { default: level };
+    callers.push({ name: level, level, client: (await access.user(`the-${level}`, roles)).client });
+  }
+  await access.revoke(revoked.credential);
+  // The follower has then applied the logins, too.
+  await waitFor('the follower knows of the revocation', async () => {
+    const [last, first] = [callers.at(-1), revoked].map((each) =>
+      statusOf(each?.client('m2') as EngineClient, 'GET /_ping'),
+    );
+    return (await last) === 200 && (await first) === 401;
+  });
+  return callers;
+}
+
+async function wrongAnswers({ level, client }: TestCaller, node: string): Promise<string[]> {
+  const refusal = level === 'anyone' ? 401 : 403;
+  const wrong: string[] = [];
+  for (const row of ROWS) {
+    const isPermitted = LEVELS.indexOf(level) >= LEVELS.indexOf(row.level);
+    if (isPermitted && row.line === DISABLE) continue;
+    const status = await statusOf(client(node), row.line);
+    if (isPermitted ? status === 401 || status === 403 : status !== refusal)
+      wrong.push(`${row.line}: ${status}`);
+  }
+  return wrong;
+}
+
+function requestOf(line: string, ref: string): [method: string, path: string] {
+  const [method = '', path = ''] = line.split(' ');
+  return [method, path.replace(/\{[^}]+\}/, ref).replace(/\{[^}]+\}/, '1')];
+}
+
+/** Does not read the body, which may be an endless stream. */
+async function statusOf(client: EngineClient, line: string): Promise<number | undefined> {
+  const [method, path] = requestOf(line, MISSING);
+  try {
+    const response = await client.open(method, path, ['POST', 'PUT'].includes(method) ? BROKEN : {});
+    response.destroy();
+    return response.statusCode;
+  } catch (error) {
+    if (error instanceof ApiError) return error.status;
+    throw error;
+  }
+}
