@@ -1,6 +1,7 @@
 import { type Route, route } from '#proto/http/router.ts';
 import type { ApiHandler, UpgradeEvent } from '#proto/http/types.ts';
 import { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { BuildkitModules } from './api/modules.ts';
 import type { BuildkitService } from './api/service.ts';
 
@@ -28,7 +29,7 @@ export function buildkitRoutes(
   const handle: ApiHandler = (request) => {
     const connection = request.upgrade('h2c');
     const [, socket] = connection;
-    connect(connection, service).catch((err: unknown) => {
+    connect(request.caller, connection, service).catch((err: unknown) => {
       log.warn('connection of a build client failed', { err });
       socket.destroy();
     });
@@ -38,13 +39,14 @@ export function buildkitRoutes(
 }
 
 async function connect(
+  caller: Caller,
   [request, socket, early]: UpgradeEvent,
   service: () => Promise<BuildkitService>,
 ): Promise<void> {
   const taken = await TakenSocket.take(socket, early);
   if (!taken) return;
-  if (request.url?.endsWith('/session')) await (await service()).openSession(request, taken);
+  if (request.url?.endsWith('/session')) await (await service()).openSession(caller, request, taken);
   // Some clients connect only to see whether the daemon accepts them, which must not load BuildKit.
-  else if (await taken.hasData()) (await service()).serve(taken);
+  else if (await taken.hasData()) (await service()).serve(caller, taken);
   else socket.destroy();
 }

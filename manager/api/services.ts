@@ -106,8 +106,8 @@ const CLIENTS_RESOLVE_SINCE_MINOR = 30;
  * Derives from a request how to pin its image. `resolveImage` is Shoal's own parameter. `rollback=none` identifies `docker
  * service update` of version 29, which resolves no tags, not even for `--image`.
  */
-function pinRequestOf({ query, forwardedBy: via, version }: ApiRequest): PinRequest {
-  const request = via === undefined ? {} : { via };
+function pinRequestOf({ query, forwardedBy: via, version, caller }: ApiRequest): PinRequest {
+  const request = { caller, ...(via !== undefined && { via }) };
   if (query.has('resolveImage'))
     return { ...request, image: boolQuery(query, 'resolveImage') ? 'named' : 'unpinned' };
   if (query.get('rollback') === 'none') return { ...request, image: 'untold' };

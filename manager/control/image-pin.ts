@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { PinnedImage, Platform, RegistryAuth, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
@@ -30,6 +31,16 @@ export interface ImageResolver {
     auth?: RegistryAuth,
     signal?: AbortSignal,
   ): Promise<string | undefined>;
+  /** Throws FORBIDDEN unless the image is of a project that `isOwn` accepts, is shared, or its registry gives it to `auth`. */
+  checkUse?(
+    reference: string,
+    opts: {
+      readonly isOwn: (project: string) => boolean;
+      readonly auth: RegistryAuth | undefined;
+      readonly signal: AbortSignal;
+      readonly via: string | undefined;
+    },
+  ): Promise<void>;
 }
 
 export interface PinModules {
@@ -39,6 +50,8 @@ export interface PinModules {
 }
 
 export interface PinRequest {
+  /** Absent if the daemon acts by itself. */
+  readonly caller?: Caller;
   /** Id of the manager that got the request, if it was forwarded. */
   readonly via?: string;
   /**
@@ -52,7 +65,7 @@ export interface PinRequest {
 }
 
 /** About half of the time that Docker clients wait for an answer. */
-const RESOLVE_MS_MAX = 15_000;
+export const RESOLVE_MS_MAX = 15_000;
 /** Timeout of a lookup that can only produce a warning. Longer than the registry timeout for a tag that is cached. */
 const CHECK_MS_MAX = 8_000;
 
@@ -266,10 +279,11 @@ function platformOf({ architecture, os }: Platform): Platform {
   return { ...(architecture && { architecture }), ...(os && { os }) };
 }
 
-async function inTime<T>(
+/** Runs a lookup, and fails after `msMax` even if the lookup cannot be interrupted. */
+export async function inTime<T>(
   work: (signal: AbortSignal) => Promise<T>,
   msMax: number,
-  { clock, signal }: Context,
+  { clock, signal }: Pick<Context, 'clock' | 'signal'>,
 ): Promise<T> {
   const late = new AbortController();
   const cancel = clock.timer(msMax, () => late.abort(new Error(`no answer in ${msMax / 1000} s`)));

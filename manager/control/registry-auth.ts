@@ -1,5 +1,6 @@
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
-import { registryOf } from '../orchestrator/images/image-name.ts';
+import { parseImageName, pinnedName, registryOf } from '../orchestrator/images/image-name.ts';
 
 /** The source of registry credentials for an update that contains none: the service's current or previous spec. */
 export type AuthSource = 'spec' | 'previous-spec';
@@ -13,10 +14,21 @@ export function withAuth(spec: ServiceSpec, auth: RegistryAuth | undefined): Ser
   };
 }
 
-/** Returns the credentials of a stored spec, unless the next image is from another registry, which must not get them. */
-export function keptAuth(stored: ServiceSpec | undefined, next: ServiceSpec): RegistryAuth | undefined {
+/**
+ * Returns the credentials of a stored spec, unless the next image is from another registry, which must not get them. They
+ * may be another person's, so a caller who is not an administrator keeps them only for the same repository.
+ */
+export function keptAuth(
+  stored: ServiceSpec | undefined,
+  next: ServiceSpec,
+  caller: Caller | undefined,
+): RegistryAuth | undefined {
   const was = stored?.task.container;
-  return was && registryOf(was.image) === registryOf(next.task.container.image)
-    ? was.registryAuth
-    : undefined;
+  const scopeOf = caller === undefined || caller.rights.isAdministrator ? registryOf : repositoryOf;
+  return was && scopeOf(was.image) === scopeOf(next.task.container.image) ? was.registryAuth : undefined;
+}
+
+/** Returns one spelling for all images of a repository. */
+function repositoryOf(image: string): string {
+  return pinnedName({ name: parseImageName(image)?.name ?? image }, '');
 }

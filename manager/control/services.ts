@@ -17,6 +17,7 @@ import {
   type ServiceSpec,
   secretsAndConfigsOf,
 } from '#proto/types/specs.ts';
+import { checkImages } from '../access/images/use.ts';
 import { checkPublishedPorts } from '../allocator/ports.ts';
 import { certificateWarnings } from '../certificates/status.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
@@ -142,7 +143,12 @@ export class Services {
     const view = store.view();
     const service = findService(view, ref);
     const auth =
-      by.auth ?? keptAuth(by.authFrom === 'previous-spec' ? service.previousSpec : service.spec, requested);
+      by.auth ??
+      keptAuth(
+        by.authFrom === 'previous-spec' ? service.previousSpec : service.spec,
+        requested,
+        by.pin?.caller,
+      );
     const named = withAuth(withNetworkIds(view, requested), auth);
     checkServiceSpec(named);
     checkChange(service.spec, named);
@@ -207,10 +213,11 @@ export class Services {
   async #pinned(
     before: Service | undefined,
     spec: ServiceSpec,
-    { signal, pin }: ServiceRequestOpts,
+    { signal, pin, auth }: ServiceRequestOpts,
   ): Promise<PinnedTask> {
     const { task } = spec;
     if (!this.#opts.pinImages) return { task, warnings: [] };
+    await checkImages({ before, spec, givenAuth: auth }, this.#modules, signal, pin);
     if (before === undefined) return await pinImage(task, this.#modules, signal, pin);
     return await repinImage(before, spec, this.#modules, signal, pin);
   }

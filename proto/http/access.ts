@@ -57,7 +57,7 @@ export const ACTIONS = {
   },
   engine: {
     role: 'administrator',
-    text: 'change the containers, images and volumes of one node; export images',
+    text: 'change the containers, images and volumes of one node; list and export images',
   },
   administer: {
     role: 'administrator',

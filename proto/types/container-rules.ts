@@ -136,3 +136,17 @@ export function checkSubpath(type: string, path: string): void {
   if (path.startsWith('/') || path.split('/').includes('..'))
     throw invalidMount(type, 'subpath must be a relative path within the volume');
 }
+
+/** The limits that a project may set. `rtprio` and `nice` raise the priority, and `locks` marks the processes of an exec. */
+export const SAFE_ULIMITS = [
+  'as',
+  'core',
+  'cpu',
+  'data',
+  'fsize',
+  'memlock',
+  'nofile',
+  'nproc',
+  'rss',
+  'stack',
+];

@@ -1,6 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, type Reply } from '#proto/http/types.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { BuildQuery } from '../../buildkit/api/classic-route.ts';
 import type { BuildkitService } from '../../buildkit/api/service.ts';
 import type { BuilderModules } from '../../core/build/build.ts';
@@ -30,15 +31,31 @@ const UPLOAD = 'upload-request';
 export function buildRoutes(modules: BuilderModules, buildkit?: Buildkit): Route[] {
   const running: Running = new Map();
   const uploads = new BuildUploads(modules);
-  const builderFor = (request: ApiRequest): Builder =>
-    wantsBuildkit(request.query)
-      ? buildkitBuilder(request, uploads, buildkit)
-      : classicBuilder(parseBuildQuery(request), request.body, modules);
+  const builderFor = (request: ApiRequest): Builder => {
+    request.note({ object: request.query.getAll('t').join(',') });
+    if (wantsBuildkit(request.query)) return buildkitBuilder(request, uploads, buildkit);
+    refuseClassic(request.caller);
+    return classicBuilder(parseBuildQuery(request), request.body, modules);
+  };
   return [
     route('POST /build', 'build', (request) => streamBuild(request, running, builderFor(request))),
-    route('POST /build/prune', 'build', (request) => pruneBuildCache(request, modules)),
+    route('POST /build/prune', 'engine', (request) => pruneBuildCache(request, modules)),
     route('POST /build/cancel', 'build', (request) => cancel(request, running)),
   ];
+}
+
+/** The classic builder keeps its steps as images and containers of the node, which no project owns. */
+function refuseClassic({ name, rights }: Caller): void {
+  if (rights.isAdministrator) return;
+  throw new ShoalError(
+    'FORBIDDEN',
+    `${name} may not use the classic builder, only an administrator may: install buildx, and do not set DOCKER_BUILDKIT=0`,
+  );
+}
+
+/** Clients choose the id of a build, so it names only the builds of their own credential. */
+function keyOf({ credential, rights }: Caller, id: string): string {
+  return rights.isAdministrator ? id : `${credential}/${id}`;
 }
 
 function buildkitBuilder(request: ApiRequest, uploads: BuildUploads, buildkit?: Buildkit): Builder {
@@ -47,15 +64,18 @@ function buildkitBuilder(request: ApiRequest, uploads: BuildUploads, buildkit?: 
       'BuildKit is not supported by this daemon: build with the classic builder (DOCKER_BUILDKIT=0)',
     );
   const query = parseBuildQuery(request);
+  const { caller } = request;
   const id = request.query.get('buildid') ?? '';
   return async (out, signal) => {
     if (id.startsWith(`${UPLOAD}:`)) {
-      await uploads.offer(id.slice(UPLOAD.length + 1), request.body, signal);
+      await uploads.offer(keyOf(caller, id.slice(UPLOAD.length + 1)), request.body, signal);
       return undefined;
     }
-    using upload = query.remote === UPLOAD ? await uploads.take(id, signal) : undefined;
+    using upload = query.remote === UPLOAD ? await uploads.take(keyOf(caller, id), signal) : undefined;
     const source = upload ? { remote: '', body: upload.body } : { body: request.body };
-    return await (await buildkit()).build({ ...query, ...source }, signal, (message) => out.write(message));
+    return await (await buildkit()).build(caller, { ...query, ...source }, signal, (message) =>
+      out.write(message),
+    );
   };
 }
 
@@ -78,23 +98,28 @@ function classicBuilder(
 }
 
 /** Streams the messages of a build. Its signal aborts when the client disconnects or cancels the build by its id. */
-async function streamBuild({ query, signal }: ApiRequest, running: Running, build: Builder): Promise<Reply> {
+async function streamBuild(
+  { query, signal, caller }: ApiRequest,
+  running: Running,
+  build: Builder,
+): Promise<Reply> {
   const id = query.get('buildid') ?? '';
+  const key = keyOf(caller, id);
   const cancelled = new AbortController();
-  if (id !== '') running.set(id, cancelled);
+  if (id !== '') running.set(key, cancelled);
   return await streamMessages(signal, async (out, stop) => {
     try {
       await (boolQuery(query, 'q') ? quiet(build) : build)(out, AbortSignal.any([stop, cancelled.signal]));
     } finally {
-      if (running.get(id) === cancelled) running.delete(id);
+      if (running.get(key) === cancelled) running.delete(key);
     }
   });
 }
 
-function cancel({ query }: ApiRequest, running: Running): Reply {
+function cancel({ query, caller }: ApiRequest, running: Running): Reply {
   const id = query.get('id') ?? '';
   if (id === '') throw invalid('build ID not provided');
-  running.get(id)?.abort(new ShoalError('CANCELLED', 'Build cancelled'));
+  running.get(keyOf(caller, id))?.abort(new ShoalError('CANCELLED', 'Build cancelled'));
   return emptyReply(204);
 }
 

@@ -1,4 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { mayTake } from '#proto/http/access.ts';
 import { parseAuthObject, registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
@@ -7,7 +8,7 @@ import type { Images } from '../../core/image/images.ts';
 import type { Registries } from '../../core/registry/registries.ts';
 
 export interface DistributionRouteModules {
-  readonly images: Pick<Images, 'inspect'>;
+  readonly images: Pick<Images, 'inspect' | 'checkUse'>;
   readonly registries: Pick<Registries, 'login'>;
 }
 
@@ -20,10 +21,13 @@ export function distributionRoutes(modules: DistributionRouteModules): Route[] {
 }
 
 async function inspect(
-  { ref, headers, signal }: ApiRequest,
+  { ref, headers, signal, caller }: ApiRequest,
   { images }: DistributionRouteModules,
 ): Promise<Reply> {
-  const { digest, mediaType, size, platforms } = await images.inspect(ref, registryAuth(headers), signal);
+  const auth = registryAuth(headers);
+  const isOwn = (project: string): boolean => mayTake(caller, 'deploy', project);
+  if (!caller.rights.isAdministrator) await images.checkUse(ref, { isOwn, auth, signal });
+  const { digest, mediaType, size, platforms } = await images.inspect(ref, auth, signal);
   return json({ Descriptor: { mediaType, digest, size }, Platforms: platforms });
 }
 

@@ -38,11 +38,11 @@ export function imageRoutes(modules: ImageRouteModules): Route[] {
   const { images } = modules;
   const { store } = images;
   return [
-    route('GET /images/json', 'view', (request) => list(request, images)),
+    route('GET /images/json', 'engine', (request) => list(request, images)),
     route('GET /images/get', 'engine', (request) => save(request.query.getAll('names'), request, images)),
     route('GET /images/{name*}/get', 'engine', (request) => save([request.ref], request, images)),
-    route('GET /images/{name*}/json', 'view', (request) => inspect(request, images)),
-    route('GET /images/{name*}/history', 'view', async ({ ref, query }) =>
+    route('GET /images/{name*}/json', 'engine', (request) => inspect(request, images)),
+    route('GET /images/{name*}/history', 'engine', async ({ ref, query }) =>
       json(historyShape(store, await findForPlatform(store, ref, platformQuery(query)))),
     ),
     route('POST /images/create', 'engine', (request) => create(request, images)),

@@ -4,8 +4,10 @@ import { statusOf, toGrpcError } from '#proto/rpc/h2/status.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { Builds } from '../builds/builds.ts';
 import type { BuildHistory } from '../builds/history.ts';
+import { cachesOf } from '../caches/cache-options.ts';
 import { controlSolve } from '../solve/control-solve.ts';
-import { checkBuildPolicies, checkSolveRequest } from '../solve/unsupported-requests.ts';
+import { checkBuild } from '../solve/project-rules.ts';
+import { checkBuildPolicies, checkSolveRequest, exportersOf } from '../solve/unsupported-requests.ts';
 import type { GatewayModules } from './gateway.ts';
 import { VERSION, workerOf } from './workers.ts';
 
@@ -51,6 +53,11 @@ export async function runBuild(
   signal.addEventListener('abort', cancel, { once: true });
   try {
     checkSolveRequest(request);
+    if (modules.deployer) {
+      const { entitlements, frontendAttrs: options } = request;
+      const caches = cachesOf(request).exports;
+      checkBuild(modules.deployer, { entitlements, options, outputs: exportersOf(request), caches });
+    }
     const session = await modules.sessions.find(request.session, build.signal);
     session.closed.addEventListener('abort', cancel, { once: true });
     await checkBuildPolicies(request, session, build.signal);

@@ -3,6 +3,7 @@ import { type CallContext, type Method, method } from '#proto/rpc/h2/server.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { Builds } from '../builds/builds.ts';
 import { type FrontendModules, solveDockerfile } from '../solve/dockerfile-frontend.ts';
+import { onlyAdministrators, REMOTE_CONTEXT } from '../solve/project-rules.ts';
 import type { RemoteResults } from '../solve/remote-results.ts';
 import { type BuildResult, resultIdIn, resultReferenceOf } from '../solve/results.ts';
 import { checkBridgeRequest } from '../solve/unsupported-requests.ts';
@@ -42,6 +43,7 @@ export function gatewayMethods(builds: Builds, modules: GatewayModules): [string
         };
       const known = resultIdIn(definition);
       if (known !== undefined) return { result: resultMessage(results.find(known)) };
+      if (modules.deployer) throw onlyAdministrators(modules.deployer, REMOTE_CONTEXT);
       return { result: { ref: { id: await remotes.add(build, definition, modules), def: definition } } };
     }),
     ReadFile: method('ReadFileRequest', 'Bytes', async (request) => ({ data: await remotes.read(request) })),

@@ -1,4 +1,5 @@
 import type { Log } from '#proto/base/log.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { BuilderModules } from '../../core/build/build.ts';
 import type { solve } from '../../core/build/builder.ts';
 
@@ -9,6 +10,8 @@ export interface BuildkitModules extends BuilderModules {
   readonly nodeId: string;
   /** Privileges that this daemon grants to builds; default: `network.host`. */
   readonly entitlements?: readonly string[];
+  /** The caller, unless it is an administrator. Its builds are limited to one project each (solve/project-rules.ts). */
+  readonly deployer?: Caller;
   /** Returns the address at which containers reach this machine. */
   readonly hostGateway?: () => string | undefined;
 }

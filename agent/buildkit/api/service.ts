@@ -1,71 +1,78 @@
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { type Method, type Methods, method, serveCalls, type TunnelMethod } from '#proto/rpc/h2/server.ts';
 import type { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
-import { Builds } from '../builds/builds.ts';
-import { BuildHistory } from '../builds/history.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import { ContextTrees } from '../files/context-trees.ts';
-import { Sessions } from '../session/sessions.ts';
-import { RemoteResults } from '../solve/remote-results.ts';
-import { BuildResultsById } from '../solve/results.ts';
-import { buildByQuery, type ClassicRequest, type WriteMessage } from './classic-route.ts';
-import { type ControlModules, controlMethods } from './control.ts';
-import { gatewayMethods } from './gateway.ts';
+import type { ClassicRequest, WriteMessage } from './classic-route.ts';
+import { BuildkitEndpoint } from './endpoint.ts';
 import type { BuildkitModules } from './modules.ts';
-import { usageMethods } from './usage.ts';
 
-/** BuildKit's API of this node. */
+/** An endpoint that one connection or request uses until the disposal. */
+interface Use extends Disposable {
+  readonly endpoint: BuildkitEndpoint;
+}
+
+/**
+ * BuildKit's API of this node. Administrators share one endpoint. Every other credential has its own for as long as it is
+ * connected, so no id that it sends can name the session, build, result or history of another.
+ */
 export class BuildkitService {
-  readonly #sessions: Sessions;
-  readonly #methods: Methods;
-  readonly #modules: ControlModules;
-  readonly #builds: Builds;
+  readonly #modules: BuildkitModules;
+  readonly #trees: ContextTrees;
+  readonly #ofAdministrators: BuildkitEndpoint;
+  readonly #ofOthers = new Map<string, { readonly endpoint: BuildkitEndpoint; uses: number }>();
 
   constructor(modules: BuildkitModules) {
-    this.#sessions = new Sessions(modules);
-    const { store } = modules.images;
-    const builds = new Builds(modules);
-    const trees = new ContextTrees(join(store.root, 'contexts'), modules);
-    modules.cache.include(trees);
-    const all = {
-      ...modules,
-      sessions: this.#sessions,
-      results: new BuildResultsById(store),
-      remotes: new RemoteResults(),
-      trees,
-      history: new BuildHistory(),
-    };
-    this.#modules = all;
-    this.#builds = builds;
-    this.#methods = new Map<string, Method | TunnelMethod>([
-      ...controlMethods(builds, all),
-      // The same as `POST /session`. `docker buildx bake` uses it for folders that several targets share.
-      [
-        '/moby.buildkit.v1.Control/Session',
-        { accept: (socket, metadata) => this.#sessions.add(metadata, { socket }) },
-      ],
-      ...gatewayMethods(builds, all),
-      ...usageMethods(modules.cache),
-      // Traces of the client, which this daemon does not keep.
-      [
-        '/opentelemetry.proto.collector.trace.v1.TraceService/Export',
-        method('Empty', 'Empty', async () => ({})),
-      ],
-    ]);
+    this.#modules = modules;
+    this.#trees = new ContextTrees(join(modules.images.store.root, 'contexts'), modules);
+    modules.cache.include(this.#trees);
+    this.#ofAdministrators = new BuildkitEndpoint({ ...modules, trees: this.#trees });
   }
 
   /** Serves `POST /grpc`: the client calls, the daemon answers. */
-  serve(taken: TakenSocket): void {
-    serveCalls(taken, this.#methods, this.#modules);
+  serve(caller: Caller, taken: TakenSocket): void {
+    if (taken.socket.destroyed) return;
+    const use = this.#use(caller);
+    taken.socket.once('close', () => use[Symbol.dispose]());
+    use.endpoint.serve(taken);
   }
 
   /** Serves `POST /session`: the daemon calls, the client answers. Resolves when the client has disconnected. */
-  async openSession(request: IncomingMessage, taken: TakenSocket): Promise<void> {
-    await this.#sessions.add(request.headers, taken);
+  async openSession(caller: Caller, request: IncomingMessage, taken: TakenSocket): Promise<void> {
+    using use = this.#use(caller);
+    await use.endpoint.openSession(request, taken);
   }
 
   /** Serves `POST /build?version=2`. Returns the id of the image, if the build stored one. */
-  async build(query: ClassicRequest, signal: AbortSignal, write: WriteMessage): Promise<string | undefined> {
-    return await buildByQuery(this.#builds, query, signal, write, this.#modules);
+  async build(
+    caller: Caller,
+    query: ClassicRequest,
+    signal: AbortSignal,
+    write: WriteMessage,
+  ): Promise<string | undefined> {
+    using use = this.#use(caller);
+    return await use.endpoint.build(query, signal, write);
+  }
+
+  #use(caller: Caller): Use {
+    const { name, credential, rights, project } = caller;
+    if (rights.isAdministrator)
+      return { endpoint: this.#ofAdministrators, [Symbol.dispose]: () => undefined };
+    const key = JSON.stringify([name, credential, rights, project]);
+    const open = this.#ofOthers.get(key) ?? { endpoint: this.#endpointFor(caller), uses: 0 };
+    this.#ofOthers.set(key, open);
+    open.uses += 1;
+    const release = (): void => {
+      open.uses -= 1;
+      if (open.uses === 0) this.#ofOthers.delete(key);
+    };
+    return { endpoint: open.endpoint, [Symbol.dispose]: release };
+  }
+
+  #endpointFor(deployer: Caller): BuildkitEndpoint {
+    // Clients choose the key of a folder, and a file that seems unchanged is not sent again.
+    const owner = JSON.stringify([deployer.name, deployer.rights]);
+    const trees = { take: (key = '') => this.#trees.take(key && owner + key) };
+    return new BuildkitEndpoint({ ...this.#modules, trees, deployer });
   }
 }

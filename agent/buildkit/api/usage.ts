@@ -1,20 +1,29 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { BuildInput, BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { type Method, method } from '#proto/rpc/h2/server.ts';
-import type { BuildCache } from '../../core/build/cache/build-cache.ts';
 import { recordTest } from '../../core/build/cache/filters.ts';
 import type { CacheRecord, CacheRule } from '../../core/build/cache/records.ts';
 import { timestampOf } from '../builds/vertex.ts';
+import { onlyAdministrators } from '../solve/project-rules.ts';
+import type { BuildkitModules } from './modules.ts';
 
 const SERVICE = '/moby.buildkit.v1.Control/';
 
 /** The methods of `docker buildx du` and `docker buildx prune`. */
-export function usageMethods(cache: BuildCache): [string, Method][] {
+export function usageMethods({
+  cache,
+  deployer,
+}: Pick<BuildkitModules, 'cache' | 'deployer'>): [string, Method][] {
+  const checkCaller = (): void => {
+    if (deployer) throw onlyAdministrators(deployer, 'listing or pruning the build cache');
+  };
   const usage = method('UsageRequest', 'UsageResponse', async ({ filter }) => {
+    checkCaller();
     const records = await cache.records();
     return { record: records.filter(recordTest(filter)).map(usageOf) };
   });
   const prune = method('PruneRequest', 'Usage', async function* (request) {
+    checkCaller();
     yield* (await cache.prune(ruleOf(request))).map(usageOf);
   });
   return [

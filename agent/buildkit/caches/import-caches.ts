@@ -32,6 +32,8 @@ interface Place {
   readonly session: ClientSession;
   /** The platforms that the build is for. */
   readonly platforms: readonly Platform[];
+  /** The build of a project takes no cache from the node's images. */
+  readonly project: string | undefined;
 }
 
 /** Key of a cache inside an image config, as in BuildKit. */
@@ -74,7 +76,7 @@ function warn({ log }: BuildRecord, vertex: string, text: string): void {
 
 /** Returns the caches of an option, one for each platform; none if another builder wrote them. */
 async function readCaches(
-  { build, session, platforms }: Place,
+  { build, session, platforms, project }: Place,
   option: CacheOption,
   images: Images,
 ): Promise<ImportedCache[]> {
@@ -84,7 +86,7 @@ async function readCaches(
     return await cachesIn(await source.document(attributeOf(option, 'digest')), source, platforms);
   }
   const name = attributeOf(option, 'ref');
-  const known = localImage(images, name);
+  const known = project === undefined ? localImage(images, name) : undefined;
   if (known) {
     const { blobs, table } = images.store;
     const { digest } = findName(table, name)?.target ?? known.manifest;

@@ -20,7 +20,7 @@ const DEFAULT_HOST = 'registry-1.docker.io';
 
 type Caller = Pick<ClientSession, 'offers' | 'call'>;
 
-type WantedBuild = Pick<BuildOptions, 'buildArgs' | 'pull' | 'platform' | 'target'>;
+type WantedBuild = Pick<BuildOptions, 'buildArgs' | 'pull' | 'platform' | 'target' | 'project'>;
 
 interface AuthsOpts {
   readonly contexts: readonly string[];
@@ -29,8 +29,8 @@ interface AuthsOpts {
 }
 
 /**
- * Asks the client for the credentials of the registries whose images the build needs and this node lacks. `contexts` are
- * the values of `--build-context`.
+ * Asks the client for the credentials of the registries whose images the build needs and this node lacks. The build of a
+ * project asks the registry for every image. `contexts` are the values of `--build-context`.
  */
 export async function fetchAuths(
   session: Caller,
@@ -39,7 +39,7 @@ export async function fetchAuths(
   { contexts, store, signal }: AuthsOpts,
 ): Promise<BuildOptions['auths']> {
   const missing = neededImages(text, options, contexts).filter(({ name, platform }) => {
-    const local = options.pull ? undefined : localImage({ store }, name);
+    const local = options.pull || options.project !== undefined ? undefined : localImage({ store }, name);
     return !local || !suitsPlatform(local, platform);
   });
   const domains = new Set(missing.flatMap(({ name }) => tryParseReference(name)?.domain ?? []));

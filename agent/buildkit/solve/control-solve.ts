@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { errorOfStatus } from '#proto/rpc/h2/status.ts';
 import type { Digest } from '../../core/image/digest.ts';
@@ -18,6 +18,7 @@ import type { ClientSession } from '../session/sessions.ts';
 import { type FrontendModules, solveDockerfile } from './dockerfile-frontend.ts';
 import type { FrontendOptions } from './frontend.ts';
 import type { BuildResult } from './results.ts';
+import { exportersOf } from './unsupported-requests.ts';
 
 type SolveRequest = BuildMessages['SolveRequest'];
 type Exporter = BuildMessages['Typed'];
@@ -107,22 +108,6 @@ async function returnedResult(
   if (error && error.code !== 0) throw errorOfStatus(error.code, error.message, error.details);
   const id = result?.ref?.id ?? '';
   return id === '' ? undefined : results.find(id);
-}
-
-const EXPORTERS = ['moby', 'image', 'oci', 'docker', 'local', 'tar'];
-
-/**
- * Returns the exporters of a request; old clients name a single exporter in separate fields. Throws NOT_IMPLEMENTED for an
- * unknown exporter.
- */
-function exportersOf({ exporters, exporter, exporterAttrs }: SolveRequest): readonly Exporter[] {
-  const all =
-    exporters.length > 0 || exporter === '' ? exporters : [{ type: exporter, attrs: exporterAttrs }];
-  const unknown = all.find(({ type }) => !EXPORTERS.includes(type));
-  const known = 'docker, image, local, oci, registry or tar';
-  if (unknown)
-    throw new ShoalError('NOT_IMPLEMENTED', `output type ${unknown.type} is not supported: use ${known}`);
-  return all;
 }
 
 interface Output extends Exporter {

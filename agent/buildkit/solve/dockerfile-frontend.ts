@@ -18,6 +18,7 @@ import { privilegesOf } from './entitlements.ts';
 import { checkFrontend, checkSyntaxLine, type FrontendOptions } from './frontend.ts';
 import { checkDockerfile, showWarnings } from './lint-warnings.ts';
 import { buildOptionsOf, withPrefix } from './options.ts';
+import { checkBuild, projectOfBuild } from './project-rules.ts';
 import { answerSubrequest } from './questions.ts';
 import { fetchRemoteContext } from './remote-context.ts';
 import type { BuildResult, BuildResultsById } from './results.ts';
@@ -25,6 +26,7 @@ import { SessionSources } from './session-sources.ts';
 import { SolveFailure, solvePlatforms, wantedPlatforms } from './solve-platforms.ts';
 import { type SourceFile, sourceError } from './source-errors.ts';
 import { targetStages } from './target-stages.ts';
+import { exportersOf } from './unsupported-requests.ts';
 
 const NO_RESULT: BuildResult = {
   id: '',
@@ -43,7 +45,7 @@ export interface FrontendRequest {
 export interface FrontendModules extends BuildkitModules {
   readonly sessions: Sessions;
   readonly results: BuildResultsById;
-  readonly trees: ContextTrees;
+  readonly trees: Pick<ContextTrees, 'take'>;
 }
 
 /** Builds the client's Dockerfile. The steps run at once, whereas BuildKit defers them; clients see no difference. */
@@ -58,18 +60,24 @@ export async function solveDockerfile(
   const { signal } = build;
   const request = await build.request.promise;
   const { imports } = cachesOf(request, [...cacheImports, ...cacheImportsIn(options)]);
+  const project = checkedProject(request, { options, inputs, cacheImports: imports }, modules);
   const privileges = privilegesOf(request.entitlements, modules.entitlements);
   const session = await sessions.find(request.session, signal);
   const client = { build, session, trees };
   using remote = await fetchRemoteContext(client, { options, inputs }, modules);
   const { file, vertex, exclude } = await fetchDefinition(client, options, remote?.path);
   checkSyntaxLine(file, options);
-  const plain = { ...buildOptionsOf(options, build.auths), ...privileges };
+  const plain = {
+    ...buildOptionsOf(options, build.auths),
+    ...privileges,
+    ...(project !== undefined && { project }),
+  };
   const stages = (): number[] => targetStages(file.text, plain, options);
   // `docker build --check` without a target checks all stages.
   const checksAll = Boolean(options['requestid']) && plain.target === undefined;
-  const check = (): LintResult =>
-    checkDockerfile(file, options, checksAll ? undefined : stages(), images.store);
+  // The checks must not tell a project about the node's images.
+  const store = project === undefined ? images.store : undefined;
+  const check = (): LintResult => checkDockerfile(file, options, checksAll ? undefined : stages(), store);
   try {
     const question = options['requestid'];
     if (question)
@@ -84,7 +92,7 @@ export async function solveDockerfile(
   const opts = { options, inputs, exclude, remote: remote?.files };
   using sources = new SessionSources(client, modules, opts);
   const imported = await importCaches(
-    { build, session, platforms: wantedPlatforms(plain.platform) },
+    { build, session, platforms: wantedPlatforms(plain.platform), project },
     imports,
     images,
   );
@@ -100,6 +108,18 @@ export async function solveDockerfile(
     if (!(error instanceof SolveFailure)) throw describe(error, file, {});
     throw describe(error.cause, file, error.report);
   }
+}
+
+/** Returns the project to which a build is limited, after checking its options; undefined for an administrator's build. */
+function checkedProject(
+  request: BuildMessages['SolveRequest'],
+  { options, inputs, cacheImports: caches }: Omit<FrontendRequest, 'frontend'>,
+  { deployer }: FrontendModules,
+): string | undefined {
+  if (deployer === undefined) return undefined;
+  const [{ entitlements }, outputs] = [request, exportersOf(request)];
+  checkBuild(deployer, { entitlements, outputs, caches, options, inputs: Object.keys(inputs) });
+  return projectOfBuild(deployer, outputs);
 }
 
 /** Adds the line, the step and the exit code to the failure of a build. */

@@ -13,7 +13,7 @@ import type { SourceFile } from './source-errors.ts';
 export interface ClientFiles {
   readonly build: BuildRecord;
   readonly session: ClientSession;
-  readonly trees: ContextTrees;
+  readonly trees: Pick<ContextTrees, 'take'>;
 }
 
 const DEFAULT_NAME = 'Dockerfile';

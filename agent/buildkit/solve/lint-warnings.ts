@@ -13,18 +13,18 @@ import type { SourceFile } from './source-errors.ts';
 const CHECK_ARG = 'build-arg:BUILDKIT_DOCKERFILE_CHECK';
 
 /**
- * Applies the build checks. They know the ENV variables and triggers of a base image only if this node has the image.
+ * Applies the build checks. They know the ENV variables and triggers of a base image only if `store` has the image.
  * `needed` are the stages of the build; undefined to check all.
  */
 export function checkDockerfile(
   { text }: SourceFile,
   options: FrontendOptions,
   needed: readonly number[] | undefined,
-  { table }: Pick<ImageStore, 'table'>,
+  store: Pick<ImageStore, 'table'> | undefined,
 ): LintResult {
   const configOf = (name: string): RunConfig | undefined => {
-    const found = findName(table, name);
-    const image = found && table.get(found.image);
+    const found = store && findName(store.table, name);
+    const image = found && store.table.get(found.image);
     return image && (image.config.config ?? {});
   };
   const envOf = (name: string): string[] | undefined => {

@@ -18,7 +18,7 @@ const READ_BYTES_MAX = 15 * 1024 * 1024;
 
 interface RemoteModules extends SourceModules {
   readonly sessions: Sessions;
-  readonly trees: ContextTrees;
+  readonly trees: Pick<ContextTrees, 'take'>;
 }
 
 interface Fetched extends Disposable {

@@ -14,6 +14,26 @@ export function checkSolveRequest(request: BuildMessages['SolveRequest']): void 
   if (compatibilityVersion !== 0) throw needsOwnBuilder(`compatibility version ${compatibilityVersion} is`);
 }
 
+const EXPORTERS = ['moby', 'image', 'oci', 'docker', 'local', 'tar'];
+
+/**
+ * Returns the exporters of a request; old clients name a single exporter in separate fields. Throws NOT_IMPLEMENTED for an
+ * unknown exporter.
+ */
+export function exportersOf({
+  exporters,
+  exporter,
+  exporterAttrs,
+}: BuildMessages['SolveRequest']): readonly BuildMessages['Typed'][] {
+  const all =
+    exporters.length > 0 || exporter === '' ? exporters : [{ type: exporter, attrs: exporterAttrs }];
+  const unknown = all.find(({ type }) => !EXPORTERS.includes(type));
+  const known = 'docker, image, local, oci, registry or tar';
+  if (unknown)
+    throw new ShoalError('NOT_IMPLEMENTED', `output type ${unknown.type} is not supported: use ${known}`);
+  return all;
+}
+
 /** A source of a kind that does not exist. Policies fail on it, whatever their rules are. */
 const UNKNOWN_SOURCE = { source: { identifier: 'shoal-unknown://source' } };
 const ALLOW = 0;

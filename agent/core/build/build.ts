@@ -56,6 +56,8 @@ export interface BuildOptions {
   readonly hostname?: string;
   /** Separates the folders of cache mounts from those of other builds. */
   readonly cacheNamespace?: string;
+  /** Limits the build to the images, cached steps and cache mounts of this project. Only with BuildKit. */
+  readonly project?: string;
   /** Registry credentials by server address, with the keys that `docker login` uses. */
   readonly auths: Readonly<Record<string, RegistryAuth>>;
 }

@@ -8,11 +8,11 @@ import { cameFromRegistry, findName } from '../image/lookup.ts';
 import { isIndexType, type Platform } from '../image/oci.ts';
 import { canRunOn, configPlatform, formatPlatform, samePlatform } from '../image/platform.ts';
 import type { ProgressSink } from '../image/progress.ts';
-import { parseReference, withDefaultTag } from '../image/reference.ts';
+import { parseReference, type Reference, withDefaultTag } from '../image/reference.ts';
 import { sourceOfBlobs } from '../image/transfer/source.ts';
 import { writeImage } from '../image/write.ts';
 
-interface Opts {
+export interface PlatformImageOpts {
   readonly platform: Platform;
   /** Ask the registry for the current version. */
   readonly pull: boolean;
@@ -25,9 +25,13 @@ interface Opts {
  * Returns the image with this name for the given platform. The name keeps pointing to the image for this node's platform;
  * images for other platforms are visible only to builds. NOT_FOUND if there is no image for the platform.
  */
-export async function imageForPlatform(images: Images, name: string, opts: Opts): Promise<StoredImage> {
-  const { platform, pull, auth, signal } = opts;
-  const { store, registries } = images;
+export async function imageForPlatform(
+  images: Images,
+  name: string,
+  opts: PlatformImageOpts,
+): Promise<StoredImage> {
+  const { platform, pull } = opts;
+  const { store } = images;
   const known = localImage(images, name);
   if (known && !pull && suitsPlatform(known, platform)) return known;
   const named = known && findName(store.table, name);
@@ -39,6 +43,18 @@ export async function imageForPlatform(images: Images, name: string, opts: Opts)
   const reference = withDefaultTag(parseReference(name));
   // Without `pull`, fetch by the local image's digest, so that all platforms get one version even if the tag has moved.
   const version = named && !pull ? { ...reference, digest: named.target.digest } : reference;
+  return await registryImage(images, name, version, opts);
+}
+
+/** Returns the image that the registry has for a platform. Only builds see it, and no name of this node changes. */
+export async function registryImage(
+  images: Images,
+  name: string,
+  version: Reference,
+  opts: PlatformImageOpts,
+): Promise<StoredImage> {
+  const { platform, auth, signal } = opts;
+  const { store, registries } = images;
   const { root, source } = await registries.resolve(version, auth, signal, { stored: store.blobs });
   const image = await images.fetchForBuild(root.descriptor, { ...opts, source });
   if (suitsPlatform(image, platform)) return image;

@@ -8,6 +8,7 @@ import { DEFAULT_DOMAIN, parseReference, type Reference } from '../image/referen
 import { type Build, withInvalidArgument } from './build.ts';
 import type { NamedImage } from './build-sources.ts';
 import { imageForPlatform, localImage, suitsPlatform } from './platform-images.ts';
+import { projectImage } from './project-sources.ts';
 import type { StageBuild } from './stage-build.ts';
 import { checkOrder, stageNamed } from './stage-references.ts';
 import { plainPath } from './tree/source-files.ts';
@@ -98,6 +99,12 @@ async function findOrPullImage(
   platform = build.platform,
 ): Promise<StoredImage> {
   const { images } = build.modules;
+  const { project } = build.options;
+  if (project !== undefined) {
+    const auth = authFor(build, parseReference(name));
+    const opts = { platform, pull: true, auth, progress, signal: build.signal };
+    return leased(build, await projectImage(images, project, name, opts));
+  }
   // Never pull an image id: it names the result of another build, which no registry has.
   const pull = build.options.pull && !isDigest(name);
   const localBase = pull ? undefined : localImage(images, name);

@@ -10,6 +10,7 @@ import type {
 import type { HttpClient } from '../registry/http.ts';
 import type { Registries, ResolvedReference } from '../registry/registries.ts';
 import { KeptImages } from './cluster/kept-images.ts';
+import { checkImageUse, type UseOpts } from './cluster/project-images.ts';
 import { workerThatSetTag } from './cluster/tag-choice.ts';
 import type { ContentLease } from './content-leases.ts';
 import type { Digest } from './digest.ts';
@@ -117,6 +118,11 @@ export class Images implements ImagesOfEngine {
   /** Like `resolve`, but if the registry fails, throws its error instead of using a tag that was pulled earlier. */
   inspect(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage> {
     return this.#resolver.resolve(reference, { purpose: 'inspect', auth, signal });
+  }
+
+  /** Throws FORBIDDEN unless a caller who is not an administrator may use the image. */
+  checkUse(reference: string, opts: UseOpts): Promise<void> {
+    return checkImageUse(reference, opts, this);
   }
 
   /** Returns the warning of `resolve` if the tag resolves to this digest only because a worker says so. */

@@ -1,5 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { Digest } from '../image/digest.ts';
 import { DEFAULT_DOMAIN, type Reference } from '../image/reference.ts';
@@ -165,6 +166,11 @@ export class Registries implements Disposable {
     work: (client: RegistryClient, behind: readonly RegistryClient[]) => Promise<T>,
     insecure: readonly string[] = [],
   ): Promise<T> {
+    if (domain === CLUSTER_DOMAIN)
+      throw new ShoalError(
+        'NOT_FOUND',
+        `${domain}/${path} has no registry: such images are built or tagged on a manager`,
+      );
     let failure: unknown;
     let isAnswered = false;
     const { lookup = systemLookup } = this.#modules;

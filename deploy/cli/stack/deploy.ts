@@ -7,6 +7,7 @@ import type {
   SubmittedView,
 } from '#manager/api/deployments/json.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
+import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { type LoadedStack, loadStack } from '../compose/load.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
 import { printJson } from '../output.ts';
@@ -14,7 +15,7 @@ import { openBoard } from './board.ts';
 import type { BuildOrder } from './build/build-order.ts';
 import { planBuilds } from './build/build-plan.ts';
 import { BuildError, runBuildx } from './build/buildx.ts';
-import { buildFor, imageOf, runBuilds, withBuiltImages } from './build/run-builds.ts';
+import { buildFor, imageOf, runBuilds, withBuiltImages, withPlannedImages } from './build/run-builds.ts';
 import { gitCommitOf } from './git-commit.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
@@ -135,16 +136,25 @@ async function carryOut(run: Run): Promise<RunOutcome> {
   const request = await requestOf(run);
   const Unbuilt = request.Services.filter((service) => buildFor(service, builds)).map(({ Name }) => Name);
   const known = [...loaded.problems, ...buildProblems];
-  const plan = await stack.plan({ ...request, Unbuilt }).catch((error: unknown) => {
-    // The problems of the files are worth more than the reason why there is no plan.
-    if (known.length === 0) throw error;
-  });
+  const prefix = known.length > 0 ? '' : await imagePrefixOf(run);
+  const plan = await stack
+    .plan({ ...request, ...withPlannedImages(request, builds, prefix), Unbuilt })
+    .catch((error: unknown) => {
+      // The problems of the files are worth more than the reason why there is no plan.
+      if (known.length === 0) throw error;
+    });
   if (plan === undefined || known.length > 0) return refuse(run, [...known, ...(plan?.Problems ?? [])]);
   if (builds.length === 0 || opts.dryRun || plan.Problems.length > 0) return offer(run, request, plan);
-  const images = await build(run, order);
+  const images = await build(run, order, prefix);
   if (!(images instanceof Map)) return images;
   const built = { ...request, ...withBuiltImages(request, builds, images) };
   return offer(run, built, await stack.plan(built));
+}
+
+/** Returns the start of the names that the user may give to images; empty if no name needs one. */
+async function imagePrefixOf({ loaded, stack }: Run): Promise<string> {
+  const names = loaded.builds.flatMap(({ image, build }) => [image, ...(build.tags ?? [])]);
+  return names.every((name) => name.startsWith(`${CLUSTER_DOMAIN}/`)) ? '' : await stack.imagePrefix();
 }
 
 async function requestOf(run: Run): Promise<DeploymentRequest> {
@@ -192,6 +202,7 @@ function refuse({ errors, stack }: Run, problems: readonly Problem[]): RunOutcom
 async function build(
   { out, errors, address, stack }: Run,
   order: BuildOrder,
+  prefix: string,
 ): Promise<Map<string, string> | RunOutcome> {
   using interrupt = catchInterrupt();
   out.print([`Building ${stack.name}`], 'bold');
@@ -201,6 +212,7 @@ async function build(
       order,
       { board, buildx: (call, opts) => runBuildx(call, { ...opts, address }) },
       interrupt.signal,
+      prefix,
     );
   } catch (error) {
     if (interrupt.signal.aborted) {

@@ -1,6 +1,7 @@
 import type {
   DeploymentRequest,
   DeploymentStatusView,
+  StackImagesView,
   StackPlanView,
 } from '#manager/api/deployments/json.ts';
 import { systemClock } from '#proto/base/clock.ts';
@@ -39,6 +40,11 @@ export class StackClient {
 
   plan(body: DeploymentRequest): Promise<StackPlanView> {
     return this.ask('POST', 'plan', { body });
+  }
+
+  /** Returns the start of the names that the user may give to built images; empty if any name is allowed. */
+  async imagePrefix(): Promise<string> {
+    return (await this.ask<StackImagesView>('GET', 'images')).Prefix;
   }
 
   /** Sends a request that changes nothing, and repeats it if necessary. */

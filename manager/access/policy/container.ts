@@ -1,5 +1,5 @@
 import { capabilityName } from '#proto/types/access/exceptions.ts';
-import { DEFAULT_CAPABILITIES, splitSecurityOption } from '#proto/types/container-rules.ts';
+import { DEFAULT_CAPABILITIES, SAFE_ULIMITS, splitSecurityOption } from '#proto/types/container-rules.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
@@ -29,9 +29,6 @@ const SYSCTLS = [
   'net.ipv4.tcp_syncookies',
   'net.ipv6.conf.all.disable_ipv6',
 ];
-
-/** Not among them: `rtprio` and `nice` raise the priority, and `locks` marks the processes of an exec. */
-const ULIMITS = ['as', 'core', 'cpu', 'data', 'fsize', 'memlock', 'nofile', 'nproc', 'rss', 'stack'];
 
 const PERMISSION_BITS = 0o777;
 
@@ -77,8 +74,8 @@ const device = object<DeviceMapping>({
 });
 
 const ulimit = object<Ulimit>({
-  name: rule(`${quoted(ULIMITS)}; else \`ulimit\``, (name) =>
-    ULIMITS.includes(name) ? [] : [needs(`the limit ${name}`, 'ulimit', name)],
+  name: rule(`${quoted(SAFE_ULIMITS)}; else \`ulimit\``, (name) =>
+    SAFE_ULIMITS.includes(name) ? [] : [needs(`the limit ${name}`, 'ulimit', name)],
   ),
   hard: allowed,
   soft: allowed,

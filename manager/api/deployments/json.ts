@@ -137,3 +137,9 @@ export interface StackView {
   readonly Result?: DeploymentResult;
   readonly UpdatedAt: string;
 }
+
+/** The answer of `GET /shoal/stacks/{name}/images`. */
+export interface StackImagesView {
+  /** Empty for an administrator, whose images may have any name. */
+  readonly Prefix: string;
+}

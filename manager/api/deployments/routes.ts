@@ -3,13 +3,14 @@ import { Mutex } from '#proto/base/mutex.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
+import { imagePrefixFor } from '../../access/images/names.ts';
 import { refuseProblems } from '../../control/deployments/deployments.ts';
 import type { StackRequest } from '../../control/deployments/request.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
 import { PLANS_WAITING_MAX } from '../plan.ts';
-import type { AbortedView, StackPlanView, SubmittedView } from './json.ts';
+import type { AbortedView, StackImagesView, StackPlanView, SubmittedView } from './json.ts';
 import { planStack } from './plan.ts';
 import { decodeStackRequest } from './request.ts';
 import { listStacks } from './stacks.ts';
@@ -28,6 +29,7 @@ export function deploymentRoutes(
       reads(async (view) => json(await listStacks(view))),
       'Lists the stacks with their newest deployments.',
     ),
+    imagesRoute({ reads }),
     route(
       'POST /shoal/stacks/{name}/plan',
       'deploy',
@@ -73,6 +75,17 @@ export function deploymentRoutes(
   ];
 }
 
+function imagesRoute({ reads }: Pick<Handlers, 'reads'>): Route {
+  return route(
+    'GET /shoal/stacks/{name}/images',
+    'build',
+    reads((view, { ref, caller }) =>
+      json({ Prefix: imagePrefixFor(view, ref, caller) } satisfies StackImagesView),
+    ),
+    'Returns the `Prefix` of the names that the caller may give to the images of a stack.',
+  );
+}
+
 async function stackRequestOf(request: ApiRequest): Promise<StackRequest> {
   return decodeStackRequest(request.ref, await request.json<unknown>());
 }
@@ -81,10 +94,10 @@ async function stackRequestOf(request: ApiRequest): Promise<StackRequest> {
 async function planned(
   { control: { deployments }, store }: ManagerApiModules,
   wanted: StackRequest,
-  { signal, forwardedBy: via }: ApiRequest,
+  { signal, forwardedBy: via, caller }: ApiRequest,
   plans: Mutex,
 ): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
-  const pinned = await deployments.pinImages(wanted, { signal, ...(via !== undefined && { via }) });
+  const pinned = await deployments.pinImages(wanted, { signal, caller, ...(via !== undefined && { via }) });
   return {
     pinned,
     plan: await plans.run(() => planStack(store.copy(), deployments.prepare(pinned), signal)),

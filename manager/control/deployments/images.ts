@@ -1,7 +1,9 @@
-import { messageOf } from '#proto/base/errors.ts';
+import { codeOf, messageOf } from '#proto/base/errors.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
+import { checkImages } from '../../access/images/use.ts';
 import { parseImageName, pinnedName } from '../../orchestrator/images/image-name.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type ImageResolver, type PinModules, pinExistingImage } from '../image-pin.ts';
@@ -10,6 +12,7 @@ import { Findings } from './problems.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 
 export interface Lookup {
+  readonly caller?: Caller;
   readonly signal: AbortSignal;
   /** Id of the manager that got the request, if it was forwarded. */
   readonly via?: string;
@@ -28,12 +31,11 @@ export async function withPinnedImages(
     const named = view.services.byName(requested.name);
     const before = named && ownerOf(named.spec) === request.stack ? named : undefined;
     const planned = request.unbuilt.length > 0 ? withLastMounts(requested, before) : requested;
-    const spec = withAuth(
-      planned,
-      requested.task.container.registryAuth ?? keptAuth(before?.spec, requested),
-    );
+    const givenAuth = requested.task.container.registryAuth;
+    const spec = withAuth(planned, givenAuth ?? keptAuth(before?.spec, requested, pin.caller));
     if (request.unbuilt.includes(spec.name)) return { spec: withLastBuild(spec, before) };
     try {
+      await checkImages({ before, spec, givenAuth }, modules, signal, pin);
       const { task, warnings } = await pinExistingImage(before, spec.task, shared, signal, pin);
       findings.warnings.push(...warnings);
       return { spec: { ...spec, task } };
@@ -90,6 +92,7 @@ function isBuildOf(image: string, tag: string): boolean {
 }
 
 function notFound({ task }: ServiceSpec, error: unknown): string {
+  if (codeOf(error) === 'FORBIDDEN') return messageOf(error);
   return `image ${task.container.image} was not found on the nodes or in its registry: ${messageOf(error)}. Check its name, build it, or log in to its registry`;
 }
 

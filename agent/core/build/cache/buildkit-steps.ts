@@ -28,7 +28,7 @@ export class BuildkitSteps implements StageSteps {
     this.#build = build;
     this.#base = base;
     const platform = formatPlatform(base ? configPlatform(base.config) : build.platform);
-    const key = keyOf({ platform, layers: base?.chain.at(-1) });
+    const key = keyOf({ platform, layers: base?.chain.at(-1), project: build.options.project });
     const earlier = base && build.results.stages.get(base.id);
     const layers = earlier ?? { origin: base, step: undefined, key, history: [], usesCache };
     this.#layers = { ...layers, usesCache: usesCache && layers.usesCache };

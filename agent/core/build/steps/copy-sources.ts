@@ -5,6 +5,7 @@ import type { CopyInput, CopySource } from '../execute/copy.ts';
 import { checkOut } from '../git/checkout.ts';
 import { parseGitUrl, withFlags, withoutCredentials } from '../git/git-url.ts';
 import type { CopyInstruction } from '../language/instructions.ts';
+import { addressRefusal } from '../project-sources.ts';
 import type { StageBuild } from '../stage-build.ts';
 import { splitAtPivot } from '../tree/source-files.ts';
 import type { HashedSource, HashSource } from '../tree/tree-hash.ts';
@@ -65,6 +66,8 @@ function localSource(root: string, path: string, instruction: CopyInstruction): 
 
 /** Fetches a Git repository or a URL of ADD. */
 async function fetchSource(stage: StageBuild, source: string, flags: CopyInstruction): Promise<WantedSource> {
+  const { project } = stage.build.options;
+  if (project !== undefined) throw addressRefusal(project);
   const address = withInvalidArgument(() => parseGitUrl(source));
   if (!address) return await downloadSource(stage, source, flags);
   const repository = withInvalidArgument(() => withFlags(address, flags));

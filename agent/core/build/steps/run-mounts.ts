@@ -1,4 +1,5 @@
 import { invalid } from '#proto/base/errors.ts';
+import { imagePrefixOf } from '#proto/types/access/image-names.ts';
 import { unkeyed } from '../cache/step-key.ts';
 import type { MountedFiles, ResolvedMount } from '../execute/mounts.ts';
 import type { RunMount } from '../language/run-mounts.ts';
@@ -41,14 +42,15 @@ async function withFiles(stage: StageBuild, mount: RunMount, stack: DisposableSt
   }
   if (mount.type !== 'cache') return mount;
   const { from, source, attributes, ...options } = mount;
-  const { cacheNamespace } = stage.build.options;
+  const { cacheNamespace, project } = stage.build.options;
   const isWhole = workdirIn('/', source) === '/';
   // As in BuildKit, an owner or a mode asks for a new folder, unless `source` names one.
   const isSeeded = from !== undefined && !(isWhole && attributes !== undefined);
   const id = isWhole ? mount.id : `${mount.id}:${workdirIn('/', source)}`;
+  const prefix = project === undefined ? '' : imagePrefixOf(project);
   return {
     ...options,
-    id: cacheNamespace === undefined ? id : `${cacheNamespace}/${id}`,
+    id: prefix + (cacheNamespace === undefined ? id : `${cacheNamespace}/${id}`),
     ...(!isSeeded && attributes && { attributes }),
     files: isSeeded ? await filesOf(stage, from, source, stack) : undefined,
     emptied: unkeyed(stage.usesCache ? undefined : stage.build.results.emptiedCaches),

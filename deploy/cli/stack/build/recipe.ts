@@ -1,3 +1,4 @@
+import { nameBelow } from '#proto/types/access/image-names.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 
 /** One run of buildx, for all services whose builds are equal. */
@@ -20,6 +21,13 @@ export function recipesOf(builds: readonly StackBuild[]): Recipe[] {
 /** Returns all names that the image gets. */
 export function tagsOf({ services, build }: Recipe): string[] {
   return [...new Set([...services.map(({ image }) => image), ...(build.tags ?? [])])];
+}
+
+/** Returns the recipe with all its image's names below the prefix of a project. */
+export function withPrefix(recipe: Recipe, prefix: string): Recipe {
+  const services = recipe.services.map((each) => ({ ...each, image: nameBelow(prefix, each.image) }));
+  const tags = (recipe.build.tags ?? []).map((tag) => nameBelow(prefix, tag));
+  return { ...recipe, services, build: { ...recipe.build, tags } };
 }
 
 export function nameOf({ services }: Recipe): string {

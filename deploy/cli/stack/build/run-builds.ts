@@ -1,6 +1,7 @@
 import type { NamedJson, StackJson } from '#manager/api/deployments/json.ts';
 import { parseImageName, pinnedName } from '#manager/orchestrator/images/image-name.ts';
 import { messageOf } from '#proto/base/errors.ts';
+import { nameBelow } from '#proto/types/access/image-names.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { MountJson } from '../../compose/mounts.ts';
 import type { Board, Row } from '../board.ts';
@@ -8,7 +9,7 @@ import { elapsed, withShortDigests } from '../terminal.ts';
 import { type BuildOrder, canonicalName } from './build-order.ts';
 import { BuildError, type BuildxOpts } from './buildx.ts';
 import { type BuildxCall, buildxCall } from './buildx-arguments.ts';
-import { nameOf, type Recipe } from './recipe.ts';
+import { nameOf, type Recipe, withPrefix } from './recipe.ts';
 
 interface BuildModules {
   /** Builds one image and returns its digest. */
@@ -21,12 +22,13 @@ const BUILDS_MAX = 8;
 
 /**
  * Runs the builds side by side, each after those that it needs. Returns `NAME:TAG@DIGEST` by the service's short name. The
- * first failure cancels the other builds and is thrown as a BuildError.
+ * first failure cancels the other builds and is thrown as a BuildError. The images' names get `prefix`.
  */
 export async function runBuilds(
   order: BuildOrder,
   modules: BuildModules,
   signal: AbortSignal,
+  prefix = '',
 ): Promise<Map<string, string>> {
   const images = new Map<string, string>();
   const rows = new Map([...order.keys()].map((recipe) => [recipe, rowOf(recipe, 'waiting')]));
@@ -37,14 +39,15 @@ export async function runBuilds(
   };
   const build = async (recipe: Recipe): Promise<void> => {
     const startMs = performance.now();
-    const call = buildxCall(recipe, (service) => images.get(service) ?? service);
+    const named = withPrefix(recipe, prefix);
+    const call = buildxCall(named, (service) => images.get(service) ?? service);
     show(recipe, 'building');
     try {
       const digest = await modules.buildx(call, {
         signal: stop,
         onStep: (step) => show(recipe, 'building', step),
       });
-      for (const { service, image } of recipe.services) images.set(service, withDigest(image, digest));
+      for (const { service, image } of named.services) images.set(service, withDigest(image, digest));
       show(recipe, 'built', `${withShortDigests(digest)}  ${elapsed(performance.now() - startMs)}`);
     } catch (error) {
       show(recipe, stop.aborted ? 'cancelled' : 'failed');
@@ -119,6 +122,17 @@ export function buildFor(service: NamedJson, builds: readonly StackBuild[]): Sta
 function buildNamed(name: string, builds: readonly StackBuild[]): StackBuild | undefined {
   const wanted = canonicalName(name);
   return builds.find(({ image }) => canonicalName(image) === wanted);
+}
+
+/** Returns the stack with the names that `runBuilds` will give to its images. */
+export function withPlannedImages(
+  stack: StackJson,
+  builds: readonly StackBuild[],
+  prefix: string,
+): StackJson {
+  if (prefix === '') return stack;
+  const names = builds.map(({ service, image }) => [service, nameBelow(prefix, image)] as const);
+  return withBuiltImages(stack, builds, new Map(names));
 }
 
 /** Returns the stack with the results of `runBuilds` as the images that its services run or mount. */

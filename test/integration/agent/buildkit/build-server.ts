@@ -8,9 +8,11 @@ import type { BuildkitModules } from '#agent/buildkit/api/modules.ts';
 import { buildkitRoutes, lazyBuildkit } from '#agent/buildkit/upgrade.ts';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { mayTake } from '#proto/http/access.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { serveApi } from '#proto/http/server.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 import { ADMINISTERED } from '#test/support/routes.ts';
 import { type Bench, openBench } from '../core/build/support.ts';
@@ -20,6 +22,8 @@ export interface BuildServer extends Bench {
   readonly socket: string;
   readonly cli: DockerCli;
   docker(args: readonly string[], opts?: Parameters<DockerCli['run']>[2]): Promise<DockerAnswer>;
+  /** Serves the same routes on another socket, for this caller. Returns the socket's path. */
+  listenFor(caller: Caller): Promise<string>;
 }
 
 const ENGINE = { Version: '27.5.1', ApiVersion: '1.47', MinAPIVersion: '1.24', Os: 'linux', Arch: 'amd64' };
@@ -63,7 +67,16 @@ export async function openBuildServer(
     await server[Symbol.asyncDispose]();
     cli[Symbol.dispose]();
   });
-  return { ...bench, socket, cli, docker: (args, opts) => cli.run(socket, args, opts) };
+  const listenFor = async (caller: Caller): Promise<string> => {
+    const path = join(temporaryFolder(t), 'api.sock');
+    const other = await serveApi(
+      { listen: [{ kind: 'unix', path }], routes, permits: mayTake, caller },
+      modules,
+    );
+    t.teardown(() => other[Symbol.asyncDispose]());
+    return path;
+  };
+  return { ...bench, socket, cli, listenFor, docker: (args, opts) => cli.run(socket, args, opts) };
 }
 
 /** The system's clock, without its timers after the test: clients can ask for a build for 10 s after its end. */

@@ -8,7 +8,12 @@ import { planBuilds } from '#deploy/cli/stack/build/build-plan.ts';
 import { BuildError, builderAt } from '#deploy/cli/stack/build/buildx.ts';
 import { type BuildxCall, buildxCall } from '#deploy/cli/stack/build/buildx-arguments.ts';
 import { nameOf } from '#deploy/cli/stack/build/recipe.ts';
-import { imageOf, runBuilds, withBuiltImages } from '#deploy/cli/stack/build/run-builds.ts';
+import {
+  imageOf,
+  runBuilds,
+  withBuiltImages,
+  withPlannedImages,
+} from '#deploy/cli/stack/build/run-builds.ts';
 
 const DIGEST = `sha256:${'a'.repeat(64)}`;
 const board = { show: (): undefined => undefined };
@@ -160,6 +165,29 @@ test('run: independent builds run side by side, and services get their digests',
     `shop-web:latest@${DIGEST}`,
     'db',
   ]);
+});
+
+test("run: with a project's prefix, all tags and the planned and deployed images have it", async (t) => {
+  const prefix = 'shoal.internal/shop/';
+  const builds = [buildOf('web', 'FROM scratch', { tags: ['Registry:5000/acme/web:1', `${prefix}own`] })];
+  const tags: string[] = [];
+  const buildx = ({ args }: BuildxCall): Promise<string> => {
+    tags.push(...args.filter((arg) => arg.startsWith('--tag=')));
+    return Promise.resolve(DIGEST);
+  };
+  const images = await runBuilds(
+    planBuilds(builds).order,
+    { board, buildx },
+    new AbortController().signal,
+    prefix,
+  );
+  t.deepEqual(
+    tags,
+    ['shop-web', 'registry-5000/acme/web:1', 'own'].map((name) => `--tag=${prefix}${name}`),
+  );
+  t.is(images.get('web'), `${prefix}shop-web:latest@${DIGEST}`);
+  const Services = [{ Name: 'shop_web', TaskTemplate: { ContainerSpec: { Image: 'shop-web' } } }];
+  t.deepEqual(withPlannedImages({ Services }, builds, prefix).Services.map(imageOf), [`${prefix}shop-web`]);
 });
 
 test('run: a mount of a built image gets its digest, so that a new build updates the service', (t) => {

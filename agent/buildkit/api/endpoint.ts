@@ -1,0 +1,64 @@
+import type { IncomingMessage } from 'node:http';
+import { type Method, type Methods, method, serveCalls, type TunnelMethod } from '#proto/rpc/h2/server.ts';
+import type { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
+import { Builds } from '../builds/builds.ts';
+import { BuildHistory } from '../builds/history.ts';
+import type { ContextTrees } from '../files/context-trees.ts';
+import { Sessions } from '../session/sessions.ts';
+import { RemoteResults } from '../solve/remote-results.ts';
+import { BuildResultsById } from '../solve/results.ts';
+import { buildByQuery, type ClassicRequest, type WriteMessage } from './classic-route.ts';
+import { type ControlModules, controlMethods } from './control.ts';
+import { gatewayMethods } from './gateway.ts';
+import type { BuildkitModules } from './modules.ts';
+import { usageMethods } from './usage.ts';
+
+/** The sessions, builds and history of the clients that may see each other's. */
+export class BuildkitEndpoint {
+  readonly #sessions: Sessions;
+  readonly #methods: Methods;
+  readonly #modules: ControlModules;
+  readonly #builds: Builds;
+
+  constructor(modules: BuildkitModules & { readonly trees: Pick<ContextTrees, 'take'> }) {
+    this.#sessions = new Sessions(modules);
+    const { store } = modules.images;
+    const builds = new Builds(modules);
+    const all = {
+      ...modules,
+      sessions: this.#sessions,
+      results: new BuildResultsById(store),
+      remotes: new RemoteResults(),
+      history: new BuildHistory(),
+    };
+    this.#modules = all;
+    this.#builds = builds;
+    this.#methods = new Map<string, Method | TunnelMethod>([
+      ...controlMethods(builds, all),
+      // The same as `POST /session`. `docker buildx bake` uses it for folders that several targets share.
+      [
+        '/moby.buildkit.v1.Control/Session',
+        { accept: (socket, metadata) => this.#sessions.add(metadata, { socket }) },
+      ],
+      ...gatewayMethods(builds, all),
+      ...usageMethods(modules),
+      // Traces of the client, which this daemon does not keep.
+      [
+        '/opentelemetry.proto.collector.trace.v1.TraceService/Export',
+        method('Empty', 'Empty', async () => ({})),
+      ],
+    ]);
+  }
+
+  serve(taken: TakenSocket): void {
+    serveCalls(taken, this.#methods, this.#modules);
+  }
+
+  async openSession(request: IncomingMessage, taken: TakenSocket): Promise<void> {
+    await this.#sessions.add(request.headers, taken);
+  }
+
+  async build(query: ClassicRequest, signal: AbortSignal, write: WriteMessage): Promise<string | undefined> {
+    return await buildByQuery(this.#builds, query, signal, write, this.#modules);
+  }
+}
