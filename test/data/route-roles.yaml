@@ -20,10 +20,7 @@ viewer:
   - GET /containers/{id}/top
   - POST /containers/{id}/wait
   - GET /events
-  - GET /images/json
   - GET /images/search
-  - GET /images/{name*}/history
-  - GET /images/{name*}/json
   - GET /info
   - GET /metrics
   - GET /networks
@@ -64,7 +61,6 @@ deployer:
   - POST /auth
   - POST /build
   - POST /build/cancel
-  - POST /build/prune
   - POST /configs/create
   - DELETE /configs/{id}
   - POST /configs/{id}/rotate
@@ -94,6 +90,7 @@ deployer:
   - POST /shoal/stacks/{name}/abort
   - POST /shoal/stacks/{name}/deployments
   - GET /shoal/stacks/{name}/deployments/{number}/log
+  - GET /shoal/stacks/{name}/images
   - POST /shoal/stacks/{name}/plan
   - POST /shoal/stacks/{name}/rollback
   - DELETE /shoal/volumes/{name}
@@ -130,7 +127,11 @@ administrator:
   - POST /containers/{id}/stop
   - POST /containers/{id}/unpause
   - POST /containers/{id}/update
+  - POST /build/prune
   - POST /images/create
+  - GET /images/json
+  - GET /images/{name*}/history
+  - GET /images/{name*}/json
   - GET /images/get
   - POST /images/load
   - POST /images/prune
