@@ -11,6 +11,7 @@ import { machineCommands } from './machine.ts';
 import { networkCommand } from './network/network.ts';
 import { nodeCommand } from './node.ts';
 import { whatIfCommand } from './plan/plan.ts';
+import { projectCommand } from './project/project.ts';
 import { raftCommand } from './raft.ts';
 import { routeCommand } from './route/route.ts';
 import { runCommand } from './run/run.ts';
@@ -46,6 +47,7 @@ export function clientCommand(): Command {
     secretOrConfigCommand('secret'),
     secretOrConfigCommand('config'),
     ...accessCommands(),
+    projectCommand(),
     raftCommand(),
     ...machineCommands(),
     doctorCommand(),

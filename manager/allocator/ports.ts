@@ -6,8 +6,8 @@ import type { PortConfig } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
 
 /** Range of automatically published ports, the same as in Swarm. */
-const PORT_MIN = 30_000;
-const PORT_MAX = 32_767;
+export const DYNAMIC_PORTS = { first: 30_000, last: 32_767 };
+const { first: PORT_MIN, last: PORT_MAX } = DYNAMIC_PORTS;
 
 /**
  * Throws INVALID_ARGUMENT, with Swarm's message, if another service already publishes one of the ports. An ingress port

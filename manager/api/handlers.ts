@@ -1,12 +1,14 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import { type ApiHandler, type ApiRequest, boolQuery, type Reply } from '#proto/http/types.ts';
+import { managerFor } from '../access/projects/scoped-manager.ts';
+import { scopedView } from '../access/projects/scoped-view.ts';
 import type { StoreView } from '../store/view.ts';
 import { handleOnLeader, LEADER_WAIT_MS } from './forward.ts';
 import { type ClusterApiModules, DISK_FULL, type ManagerApiModules, requireManager } from './manager.ts';
 import { noLeaderError, type QuorumModules, withQuorumReason } from './quorum.ts';
 
-/** Wrappers for the handlers of cluster requests. */
+/** Wrappers for the handlers of cluster requests. They give handlers only what the caller may see and change. */
 export interface Handlers {
   /**
    * For requests that only read. Any manager answers them, with a view that contains all acknowledged writes. With
@@ -23,9 +25,10 @@ export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>
   return {
     reads: (handle) => async (request) => {
       const manager = requireManager(modules);
-      if (boolQuery(request.query, 'stale'))
-        return markedStale(await handle(manager.store.view(), request, manager));
-      return handle(await freshView(manager, modules.clock, request.signal), request, manager);
+      const answer = (view: StoreView): Promise<Reply> | Reply =>
+        handle(scopedView(view, request.caller, request.action), request, managerFor(manager, request));
+      if (boolQuery(request.query, 'stale')) return markedStale(await answer(manager.store.view()));
+      return answer(await freshView(manager, modules.clock, request.signal));
     },
     writes: (handle) => async (request) => {
       const manager = requireManager(modules);
@@ -33,7 +36,7 @@ export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>
       const onLeader = async (own: ApiRequest): Promise<Reply> => {
         // A new leader may not have applied all committed entries yet.
         await freshView(manager, clock, own.signal);
-        return handle(manager, own);
+        return handle(managerFor(manager, own), own);
       };
       return handleOnLeader({ ...manager, clock }, request, onLeader).catch(async (error: unknown) => {
         throw withDockerText(await withQuorumReason(error, manager));

@@ -48,7 +48,8 @@ function ofRoutes(view: StoreView, { query, signal }: ApiRequest, { logs }: Mana
     throw invalid(
       `the nodes keep no access log: remove the label ${SWARM_SETTINGS.accessLog.label} of the swarm`,
     );
-  const selector = requestsOf(view, query.get('name') ?? '');
+  const asked = requestsOf(view, query.get('name') ?? '');
+  const selector = view.whole ? ofOneService(view, asked) : asked;
   return streamReply('application/x-ndjson', logs.readAccessLogs({ ...selector, ...range }, signal));
 }
 
@@ -65,6 +66,19 @@ function requestsOf(view: StoreView, ref: string): Pick<AccessLogQuery, 'service
   const isHost =
     host !== undefined && (host.includes('.') || routes.some(({ hosts }) => hosts.includes(host)));
   return isHost ? { host } : { serviceId: findService(view, name).id };
+}
+
+/** Nodes select the lines, and know no projects. So other callers than administrators read those of one service at a time. */
+function ofOneService(view: StoreView, asked: ReturnType<typeof requestsOf>): ReturnType<typeof requestsOf> {
+  if (asked.serviceId !== undefined) return asked;
+  const { host } = asked;
+  const [only, other] = [...view.services.withRoutes.all()].filter(({ spec }) =>
+    routesOf(spec).some(({ hosts }) => host === undefined || hosts.includes(host)),
+  );
+  if (only !== undefined && other === undefined) return { ...asked, serviceId: only.id };
+  throw invalid(
+    'name one of your services with routes: only an administrator can read the requests of several at once',
+  );
 }
 
 const RAW_STREAM = 'application/vnd.docker.raw-stream';

@@ -9,6 +9,7 @@ import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { isPredefined } from '#proto/types/specs.ts';
 import { findNetwork } from '../control/lookup.ts';
+import { wholeOf } from '../store/view.ts';
 import { type ClusterNetworkView, networkRequest, networkView } from './convert/network.ts';
 import { type NetworkUsersView, networkUsersView } from './convert/network-users.ts';
 import { freshView, type Handlers, handlersOf } from './handlers.ts';
@@ -77,9 +78,15 @@ export function networkCallRoutes({ writes }: Handlers, { clock }: ClusterApiMod
     const spec = networkRequest(await request.json<unknown>());
     return json({ Id: await control.networks.create(spec), Warning: '' }, 201);
   });
-  const prune = writes(async ({ control }, { query }) => {
+  const prune = writes(async ({ control, store }, { query, caller }) => {
     const isPruned = pruneFilter(query, clock.wallMs());
-    const names = await control.networks.prune(({ spec, createdAtMs }) => isPruned(spec.labels, createdAtMs));
+    // The caller also sees the networks that others share with it.
+    const view = wholeOf(store.view());
+    const isOwn = (network: Network): boolean =>
+      mayTake(caller, 'deploy', projectOf(view, 'network', network));
+    const names = await control.networks.prune(
+      (each) => isPruned(each.spec.labels, each.createdAtMs) && isOwn(each),
+    );
     return json({ NetworksDeleted: names.length === 0 ? null : names });
   });
   const remove = writes(({ control }, { ref }) => control.networks.remove(ref).then(() => emptyReply()));

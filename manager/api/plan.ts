@@ -6,6 +6,7 @@ import type { Api } from '#proto/http/dispatch.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { scopedView } from '../access/projects/scoped-view.ts';
 import { findNode } from '../control/lookup.ts';
 import { forecast } from '../leader/forecast.ts';
 import { newObstacles } from '../leader/volume-forecast.ts';
@@ -123,7 +124,8 @@ async function plan(
     repliesOnly = false,
   } = decodeBody(planRequest, await request.json<unknown>());
   const copy = manager.store.copy();
-  const before = copy.view();
+  const viewOfCopy = (): StoreView => scopedView(copy.view(), request.caller, request.action);
+  const before = viewOfCopy();
   const touched = touchedServices(copy);
   const api = apiOf(managerOn(manager, copy));
   const replies: string[] = [];
@@ -132,7 +134,7 @@ async function plan(
   const quorumIn = await quorumWithout(lost, manager);
   if (!hasQuorum(quorumIn(before))) {
     fail();
-    return json(planWithoutQuorum(before, copy.view(), quorumIn(before)));
+    return json(planWithoutQuorum(before, viewOfCopy(), quorumIn(before)));
   }
   const apply = async (): Promise<void> => {
     fail();
@@ -143,7 +145,7 @@ async function plan(
     return json({ Replies: replies });
   }
   const isComplete = await forecast(copy, apply, request.signal);
-  const after = copy.view();
+  const after = viewOfCopy();
   const volumes = volumeDifferences(before, after, await newObstacles(before, after, copy.nowMs));
   return json({
     Replies: replies,

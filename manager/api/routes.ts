@@ -1,5 +1,6 @@
 import type { Route } from '#proto/http/router.ts';
 import { accessRoutes } from '../access/login/routes.ts';
+import { projectRoutes } from '../access/projects/routes.ts';
 import { attachmentCallRoutes } from './attachments.ts';
 import { certificateRoutes } from './certificates/routes.ts';
 import { deploymentRoutes } from './deployments/routes.ts';
@@ -74,6 +75,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...managersBackupRoutes(handlers),
     ...certificateRoutes(handlers, modules.clock),
     ...accessRoutes(handlers, modules),
+    ...projectRoutes(handlers),
     ...planRoutes(handlers, modules, plannedRoutes),
   ];
 }

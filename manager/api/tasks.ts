@@ -90,10 +90,14 @@ function nodeIdOf(view: StoreView, ref: string, self: NodeId): NodeId {
 
 /** Yields the tasks of the requested services and nodes in batches, without reading the others. */
 function* candidates(
-  { tasks }: StoreView,
-  services: ReadonlySet<ServiceId> | undefined,
+  view: StoreView,
+  requested: ReadonlySet<ServiceId> | undefined,
   nodes: ReadonlySet<NodeId> | undefined,
 ): Generator<readonly Task[]> {
+  const { tasks } = view;
+  // Paging through a scoped view would decode the tasks of all other projects, too.
+  const services =
+    requested ?? (view.whole && !nodes ? Array.from(view.services.all(), ({ id }) => id) : undefined);
   for (const id of services ?? []) {
     const found = tasks.byService(id);
     yield nodes === undefined

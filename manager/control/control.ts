@@ -4,17 +4,20 @@ import { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { IdentitySource } from '#proto/rpc/types.ts';
 import { Logins } from '../access/login/logins.ts';
+import { checkDeployment, guardedStore, type Requester } from '../access/projects/guard.ts';
+import { Projects } from '../access/projects/projects.ts';
 import { Certificates } from '../certificates/control.ts';
 import type { Store } from '../store/view.ts';
 import { Attachments } from './attachments.ts';
 import { ClusterSettings } from './cluster.ts';
 import { Deployments } from './deployments/deployments.ts';
+import type { PreparedStack } from './deployments/prepare.ts';
 import type { ImageResolver } from './image-pin.ts';
 import { Networks } from './networks.ts';
 import { Nodes, type NodesModules } from './nodes.ts';
 import { Rollouts } from './rollouts.ts';
 import { SecretsAndConfigs } from './secrets-and-configs.ts';
-import { Services, type ServicesOpts } from './services.ts';
+import { Services, type ServicesModules, type ServicesOpts } from './services.ts';
 import { DeploymentNumbering } from './stacks/numbering.ts';
 import { StackRollbacks } from './stacks/rollbacks.ts';
 import { Volumes } from './volumes/volumes.ts';
@@ -49,6 +52,11 @@ export interface Control {
   readonly nodes: Nodes;
   readonly cluster: ClusterSettings;
   readonly logins: Logins;
+  readonly projects: Projects;
+  /** Throws what `deployments.submit` would throw because of its caller. Plans call it before they forecast. */
+  checkDeployment(prepared: PreparedStack): void;
+  /** Returns the control for one request. It finds only the objects that the caller sees, and its writes are guarded. */
+  for(requester: Requester): Control;
 }
 
 export function openControl(opts: ServicesOpts, modules: ControlModules): Control {
@@ -61,20 +69,42 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
     log: modules.log.child('control'),
     numbering: new DeploymentNumbering(modules),
   };
-  const rollouts = new Rollouts(shared);
-  return {
-    services: new Services(opts, shared),
-    rollouts,
-    stackRollbacks: new StackRollbacks({ ...shared, rollouts }),
-    deployments: new Deployments(opts, shared),
-    networks: new Networks(shared),
-    attachments: new Attachments(shared),
+  // Taken while `mutex` is held, never the other way round.
+  const guarded = new Mutex({ callsMax: CHANGES_WAITING_MAX });
+  const { store, clock } = modules;
+  const control: Control = {
+    ...controlOfObjects(opts, shared),
     volumes: new Volumes(shared),
-    secrets: new SecretsAndConfigs('secret', shared),
-    configs: new SecretsAndConfigs('config', shared),
-    certificates: new Certificates(shared),
+    attachments: new Attachments(shared),
     nodes: new Nodes(shared),
     cluster: new ClusterSettings(shared),
     logins: new Logins(modules),
+    projects: new Projects({ store, mutex: guarded }),
+    checkDeployment: () => undefined,
+    for(requester) {
+      const own = guardedStore(store, requester, guarded);
+      return {
+        ...control,
+        ...controlOfObjects(opts, { ...shared, store: own, numbering: shared.numbering.through(own) }),
+        volumes: control.volumes.through(own),
+        checkDeployment: (prepared) => checkDeployment(store, requester.caller, prepared, clock.wallMs()),
+      };
+    },
+  };
+  return control;
+}
+
+/** Returns the parts that change the objects of projects, and keep no state. */
+function controlOfObjects(opts: ServicesOpts, modules: ControlModules & ServicesModules) {
+  const rollouts = new Rollouts(modules);
+  return {
+    services: new Services(opts, modules),
+    rollouts,
+    stackRollbacks: new StackRollbacks({ ...modules, rollouts }),
+    deployments: new Deployments(opts, modules),
+    networks: new Networks(modules),
+    secrets: new SecretsAndConfigs('secret', modules),
+    configs: new SecretsAndConfigs('config', modules),
+    certificates: new Certificates(modules),
   };
 }

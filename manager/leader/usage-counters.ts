@@ -5,7 +5,7 @@ import type { Task } from '#proto/types/objects.ts';
 import { type CountedTask, type FindRevision, NodeCounters } from '#scheduler/node-counters.ts';
 import { AddressCounters } from '../allocator/address-counters.ts';
 import type { Usage } from '../orchestrator/controller.ts';
-import type { EventBatch, StoreView } from '../store/view.ts';
+import { type EventBatch, type StoreView, wholeOf } from '../store/view.ts';
 
 /** Tasks counted before the event loop runs again: some milliseconds of work. */
 const TASKS_PER_SLICE = 500;
@@ -71,7 +71,8 @@ export class UsageCounters implements Usage {
 }
 
 /** Counts the resource usage of all tasks in a view. A million tasks take seconds, so it yields every few milliseconds. */
-export async function countedUsage(view: StoreView): Promise<UsageCounters> {
+export async function countedUsage(scoped: StoreView): Promise<UsageCounters> {
+  const view = wholeOf(scoped);
   const usage = new UsageCounters((id, version) => view.revision(id, version));
   while (usage.countSome(view)) await yieldToEventLoop();
   return usage;

@@ -1,3 +1,4 @@
+import type { Owner } from '#proto/types/access/project.ts';
 import type { Deployment, DeploymentId } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
@@ -248,6 +249,30 @@ export class DeploymentRows extends RowTable<Deployment> {
 
   protected override indexKeys(): readonly IndexKey<Deployment>[] {
     return [byStack, unfinished];
+  }
+}
+
+export class OwnerRows extends RowTable<Owner> {
+  #generation: object;
+
+  constructor(from?: OwnerRows) {
+    super(from);
+    this.#generation = from ? from.#generation : {};
+  }
+
+  /** Shared by copies of the table until an owner changes, so it can be the key of a cache. */
+  get generation(): object {
+    return this.#generation;
+  }
+
+  override put(id: string, owner: Owner): void {
+    this.#generation = {};
+    super.put(id, owner);
+  }
+
+  override remove(id: string): void {
+    this.#generation = {};
+    super.remove(id);
   }
 }
 

@@ -16,7 +16,7 @@ import { volume } from '#proto/convert/volume.ts';
 import type { SnapshotRecord } from '#proto/gen/shoal.ts';
 import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
 import type { SpentToken, SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
-import type { Owner, Project } from '#proto/types/access/project.ts';
+import type { Project } from '#proto/types/access/project.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
@@ -25,6 +25,7 @@ import {
   DeploymentRows,
   NamedRows,
   NodeRows,
+  OwnerRows,
   RevisionRows,
   RowTable,
   ServiceRows,
@@ -138,7 +139,7 @@ export const SCHEMA = {
     notifies: ['dispatcher'],
   },
   project: { converter: project, rows: RowTable<Project>, since: ACCESS, waitsFor: 'managers', notifies: [] },
-  owner: { converter: owner, rows: RowTable<Owner>, since: ACCESS, waitsFor: 'managers', notifies: [] },
+  owner: { converter: owner, rows: OwnerRows, since: ACCESS, waitsFor: 'managers', notifies: [] },
   ssoProvider: {
     converter: ssoProvider,
     rows: RowTable<SsoProvider>,

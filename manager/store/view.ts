@@ -29,6 +29,8 @@ export interface StoreView extends ReadonlyTables {
   readonly version: number;
   /** The cluster object. Undefined only before the first entry of a new cluster. */
   readonly cluster: Cluster | undefined;
+  /** Present if this view shows only what one caller may see (manager/access/projects). See wholeOf(). */
+  readonly whole?: StoreView;
   revision(serviceId: ServiceId, specVersion: number): Revision | undefined;
   /** Returns the revisions of a service, the oldest first. */
   revisionsOf(serviceId: ServiceId): readonly Revision[];
@@ -41,6 +43,11 @@ export interface StoreView extends ReadonlyTables {
    * only by a full garbage collection.
    */
   cached<T extends object>(make: () => T): T;
+}
+
+/** Returns the view with the rows of all projects. Nothing of these may reach a reply but sums, such as the room on a node. */
+export function wholeOf(view: StoreView): StoreView {
+  return view.whole ?? view;
 }
 
 /**

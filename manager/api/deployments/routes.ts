@@ -92,16 +92,18 @@ async function stackRequestOf(request: ApiRequest): Promise<StackRequest> {
 
 /** Pins the images and computes the plan. `plans` makes plans wait for each other, but not for registries. */
 async function planned(
-  { control: { deployments }, store }: ManagerApiModules,
+  { control, store }: ManagerApiModules,
   wanted: StackRequest,
   { signal, forwardedBy: via, caller }: ApiRequest,
   plans: Mutex,
 ): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
-  const pinned = await deployments.pinImages(wanted, { signal, caller, ...(via !== undefined && { via }) });
-  return {
-    pinned,
-    plan: await plans.run(() => planStack(store.copy(), deployments.prepare(pinned), signal)),
-  };
+  const pinned = await control.deployments.pinImages(wanted, { signal, caller, ...(via !== undefined && { via }) });
+  const plan = await plans.run(() => {
+    const prepared = control.deployments.prepare(pinned);
+    control.checkDeployment(prepared);
+    return planStack(store.copy(), prepared, signal);
+  });
+  return { pinned, plan };
 }
 
 async function submit(manager: ManagerApiModules, request: ApiRequest, plans: Mutex): Promise<Reply> {

@@ -98,6 +98,7 @@ function deploymentView(entry: HistoryEntry): DeploymentView {
 
 async function planRollback({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const prepared = control.stackRollbacks.prepare(request.ref, numberQuery(request, 'deployment'));
+  control.checkDeployment(prepared);
   const plan = { ...(await planStack(store.copy(), prepared, request.signal)), Restores: prepared.restores };
   if (prepared.isDeployment) return json(plan satisfies RollbackPlanView);
   // Ordinary updates need no newer release, and run the jobs that they change.

@@ -7,6 +7,8 @@ import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { chooseManagersBackup } from '#proto/types/volumes/backups.ts';
 import { parseKeys, parsePassword, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import type { Repositories } from '../../backups/repositories.ts';
+import { findVolume } from '../../orchestrator/volumes/operations/requests.ts';
+import { wholeOf } from '../../store/view.ts';
 import { readBackup } from '../backup.ts';
 import { booleanField, decodeBody, objectField, textField } from '../convert/fields.ts';
 import { restoreRequest } from '../convert/swarm-requests.ts';
@@ -44,10 +46,12 @@ export function managersBackupRoutes({ reads, writes }: Handlers): Route[] {
 /** Returns the routes for which the answering node reads a repository. */
 export function repositoryRoutes(modules: RepositoryApiModules): Route[] {
   const list = handlersOf(modules).reads(async (view, { ref: name, signal }) => {
-    const volume = view.volumes.get(name);
-    const access = repositoryAccessOf(view, volume?.labels);
+    // Backups are found by name, which another project or cluster may have had before.
+    const volume = view.whole ? findVolume(view, name) : view.volumes.get(name);
+    const access = repositoryAccessOf(wholeOf(view), volume?.labels);
     const backups = await modules.repositories.list(access, signal);
-    return json(volumeBackupViews(backups, access, { name, uid: volume?.data?.stamp.uid }));
+    const views = volumeBackupViews(backups, access, { name, uid: volume?.data?.stamp.uid });
+    return json(views.filter(({ Origin }) => !view.whole || Origin === 'this volume'));
   });
   return [
     route(

@@ -3,7 +3,7 @@ import { deriveId } from '#proto/types/ids.ts';
 import type { SecretOrConfig, Service } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
-import type { StoreView } from '../../store/view.ts';
+import { type StoreView, wholeOf } from '../../store/view.ts';
 import { isWildcard } from './wanted.ts';
 
 const LETS_ENCRYPT = 'https://acme-v02.api.letsencrypt.org/directory';
@@ -32,7 +32,8 @@ export interface AcmeSettings {
   readonly inputs: string;
 }
 
-export function acmeSettingsOf(view: StoreView): AcmeSettings {
+export function acmeSettingsOf(scoped: StoreView): AcmeSettings {
+  const view = wholeOf(scoped);
   const settings = swarmSettingsOf(view.cluster?.spec);
   const {
     acmeDirectory: directory = LETS_ENCRYPT,

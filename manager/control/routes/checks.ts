@@ -20,7 +20,7 @@ import { heldIngressPort, portConflictText } from './ports.ts';
  */
 
 /** Each host of each route counts. Every ingress node has all of them with their certificates, and reads them at a reload. */
-const ROUTED_HOSTS_MAX = 5_000;
+export const ROUTED_HOSTS_MAX = 5_000;
 
 export interface RouteProblem {
   /** The full name. */

@@ -41,11 +41,20 @@ export class DeploymentNumbering {
   readonly #store: Pick<Store, 'view' | 'draft' | 'update'>;
   readonly #clock: Pick<Clock, 'wallMs'>;
   /** By stack. */
-  readonly #runs = new Map<string, Run>();
+  readonly #runs: Map<string, Run>;
 
-  constructor(modules: { store: Pick<Store, 'view' | 'draft' | 'update'>; clock: Pick<Clock, 'wallMs'> }) {
+  constructor(
+    modules: { store: Pick<Store, 'view' | 'draft' | 'update'>; clock: Pick<Clock, 'wallMs'> },
+    runs = new Map<string, Run>(),
+  ) {
+    this.#runs = runs;
     this.#store = modules.store;
     this.#clock = modules.clock;
+  }
+
+  /** Returns a numbering that continues the same runs, and writes to the store of one request. */
+  through(store: Pick<Store, 'view' | 'draft' | 'update'>): DeploymentNumbering {
+    return new DeploymentNumbering({ store, clock: this.#clock }, this.#runs);
   }
 
   /** Writes the changes of a request, as Store.update does, with the number of its deployment. */

@@ -38,10 +38,16 @@ const REPORTS_WAITING_MAX = 2_000;
 export class Volumes {
   readonly #modules: VolumesModules;
   /** Many nodes report the same name at once, and would fail each other's expectations. Users do not wait for this mutex. */
-  readonly #reporting = new Mutex({ callsMax: REPORTS_WAITING_MAX });
+  readonly #reporting: Mutex;
 
-  constructor(modules: VolumesModules) {
+  constructor(modules: VolumesModules, reporting = new Mutex({ callsMax: REPORTS_WAITING_MAX })) {
     this.#modules = modules;
+    this.#reporting = reporting;
+  }
+
+  /** Returns the same operations on the store of one request. */
+  through(store: VolumesModules['store']): Volumes {
+    return new Volumes({ ...this.#modules, store }, this.#reporting);
   }
 
   async move(name: string, request: OnNode<{ bytesPerSecondMax: number }> = {}): Promise<Started> {

@@ -1,13 +1,14 @@
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { ReadonlyTables } from '../../store/view.ts';
 
 /** A rollback can restore this many successful deployments of a stack with their secrets, configs and images. */
 const GOOD_KEPT = 3;
 
-/** Returns the name of a service's stack; undefined if it belongs to none. */
-export function stackOf({ spec }: Pick<Service, 'spec'>): string | undefined {
+/** Returns the name of an object's stack; undefined if it belongs to none. */
+export function stackOf({ spec }: { readonly spec: { readonly labels?: LabelMap } }): string | undefined {
   return spec.labels?.[STACK_LABEL];
 }
 

@@ -1,7 +1,7 @@
 import type * as wire from '../../gen/shoal.ts';
 import type { Owner, Project, Quota } from '../../types/access/project.ts';
 import { rowConverter } from '../common.ts';
-import { list, messageConverter, optional, text, uint64 } from '../shape.ts';
+import { flag, list, messageConverter, optional, text, uint64 } from '../shape.ts';
 
 const quota = messageConverter<Quota, wire.Quota>('quota', {
   nanoCpus: optional(uint64),
@@ -15,6 +15,7 @@ export const project = rowConverter<Project, wire.Project>('project', {
   ports: list(text),
   exceptions: list(text),
   quota,
+  hasFixedStacks: optional(flag),
 });
 
 export const owner = rowConverter<Owner, wire.Owner>('owner', { id: text, project: text });

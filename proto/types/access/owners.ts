@@ -14,9 +14,19 @@ interface OwnedRow {
   readonly spec: { readonly labels?: LabelMap };
 }
 
-/** Returns the project of a stack or a volume. */
+/** Returns the project of a stack or a volume. A volume without an owner belongs to the stack with whose name it begins. */
 export function projectOfName({ owners }: Owners, kind: NamedKind, name: string): string {
-  return owners.get(ownerKey(kind, name))?.project ?? DEFAULT_PROJECT;
+  const stacks = kind === 'volume' ? stacksAbove(name) : [];
+  const keys = [ownerKey(kind, name), ...stacks.map((stack) => ownerKey('stack', stack))];
+  return keys.map((key) => owners.get(key)).find(Boolean)?.project ?? DEFAULT_PROJECT;
+}
+
+/** The longest name of a stack that a project can own. */
+const STACK_CHARS_MAX = 63;
+
+/** Returns the stacks that could have given an object this name: `a` and `a_b` for `a_b_c`. */
+export function stacksAbove(name: string): string[] {
+  return Array.from(name.slice(0, STACK_CHARS_MAX + 1).matchAll(/_/g), ({ index }) => name.slice(0, index));
 }
 
 /** Returns the project of a service, network, secret or config: its own owner, else that of its stack. */

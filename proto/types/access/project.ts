@@ -11,6 +11,8 @@ export interface Project extends Stored {
   /** What its specs may contain beyond the allowed fields, such as `bind=/srv/data`. */
   readonly exceptions: readonly string[];
   readonly quota: Quota;
+  /** Only an administrator can give it another stack. */
+  readonly hasFixedStacks?: boolean;
 }
 
 /** Upper limits for the sum over a project's services. Absent: no limit. */

@@ -2,7 +2,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
-import type { StoreView } from '../../../store/view.ts';
+import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { groupOf } from './group.ts';
 import { lossOf, whyUnreadable } from './nodes.ts';
@@ -63,7 +63,7 @@ export function whyAnyUnreadable(view: StoreView, volumes: readonly Volume[]): s
 /** Returns what is wrong with the repository of a volume, with the remedy; undefined if nothing is. */
 export function whyNoRepository(view: StoreView, { labels }: VolumeRow): string | undefined {
   try {
-    return void repositoryAccessOf(view, labels);
+    return void repositoryAccessOf(wholeOf(view), labels);
   } catch (error) {
     return messageOf(error);
   }

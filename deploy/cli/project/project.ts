@@ -1,0 +1,129 @@
+import { Command, Option } from 'commander';
+import type { AmountsView, ChangedProjectView, ProjectView } from '#manager/access/projects/view.ts';
+import { clientFor, collectValues, runForEachName } from '../context.ts';
+import { parseBytes, parseCpus, parseWhole } from '../option-values.ts';
+import { printJson, printTable } from '../output.ts';
+
+type Lists = 'stack' | 'service' | 'network' | 'secret' | 'config' | 'volume' | 'domain' | 'port' | 'allow';
+
+type ChangeOpts = Partial<Readonly<Record<Lists | 'domainRm' | 'portRm' | 'allowRm', string[]>>> & {
+  readonly newStacks?: boolean;
+  readonly cpus?: number;
+  readonly memory?: number;
+  readonly replicas?: number;
+};
+
+/** `shoal project …`. */
+export function projectCommand(): Command {
+  const project = new Command('project').description('Manage projects, in which users have roles');
+  withOptions(project.command('create <name>'), changeOptions())
+    .description('Create a project. With --stack, its deployers may deploy no other stacks')
+    .action((name: string, _opts: object, command: Command) => change(command, name, '/shoal/projects'));
+  project
+    .command('ls')
+    .description('List your projects, with what they use of their quotas')
+    .option('--json', 'print JSON', false)
+    .action(async ({ json }: { json: boolean }, command: Command) => {
+      const views = await clientFor(command).call<ProjectView[]>('GET', '/shoal/projects');
+      if (json) printJson(views);
+      else printTable(['NAME', 'STACKS', 'SERVICES', 'REPLICAS', 'CPUS', 'MEMORY (MiB)'], views.map(rowOf));
+    });
+  project
+    .command('inspect <name...>')
+    .description('Show the objects, host names, ports, exceptions and quotas of projects')
+    .action(async (names: string[], _opts: object, command: Command) => {
+      const client = clientFor(command);
+      printJson(await Promise.all(names.map((name) => client.call('GET', pathOf(name)))));
+    });
+  withOptions(project.command('update <name>'), [...changeOptions(), ...removalOptions()])
+    .description('Give a project objects, host names, ports, exceptions or quotas')
+    .action((name: string, _opts: object, command: Command) =>
+      change(command, name, `${pathOf(name)}/update`),
+    );
+  project
+    .command('rm <name...>')
+    .description('Remove projects that have no objects and no members')
+    .action(async (names: string[], _opts: object, command: Command) => {
+      const client = clientFor(command);
+      await runForEachName(names, (name) => client.call('DELETE', pathOf(name)));
+    });
+  return project;
+}
+
+function pathOf(name: string): string {
+  if (name === '') throw new Error('an empty name was given: name one of the projects');
+  return `/shoal/projects/${encodeURIComponent(name)}`;
+}
+
+function withOptions(command: Command, options: readonly Option[]): Command {
+  for (const option of options) command.addOption(option);
+  return command;
+}
+
+function repeated(flags: string, description: string): Option {
+  return new Option(flags, description).argParser(collectValues);
+}
+
+function changeOptions(): Option[] {
+  return [
+    repeated('--stack <name>', 'give it this stack with its objects and volumes; it need not exist'),
+    new Option('--new-stacks', 'let its deployers create other stacks'),
+    new Option('--no-new-stacks', 'limit its deployers to the stacks that it has'),
+    ...['service', 'network', 'secret', 'config', 'volume'].map((kind) =>
+      repeated(`--${kind} <name>`, `move this ${kind} to it`),
+    ),
+    repeated('--domain <name>', 'reserve a host name for its routes; *.example.com for all names below'),
+    repeated('--port <ports>', 'let it publish a port or a range, such as 8080 or 9000-9099/udp'),
+    repeated('--allow <exception>', 'allow more than the allowed fields, such as managers or bind=/srv/data'),
+    new Option('--cpus <number>', 'quota of processors; 0 for none').argParser(parseCpus),
+    new Option('--memory <size>', 'quota of memory, such as 8g; 0 for none').argParser(parseBytes),
+    new Option('--replicas <count>', 'quota of replicas; 0 for none').argParser(parseWhole),
+  ];
+}
+
+function removalOptions(): Option[] {
+  return [
+    repeated('--domain-rm <name>', 'take a host name back'),
+    repeated('--port-rm <ports>', 'take a port or a range back'),
+    repeated('--allow-rm <exception>', 'take an exception back'),
+  ];
+}
+
+async function change(command: Command, name: string, path: string): Promise<void> {
+  const opts = command.opts<ChangeOpts>();
+  const body = {
+    Name: name,
+    Stacks: opts.stack,
+    FixedStacks: opts.newStacks === undefined ? undefined : !opts.newStacks,
+    Services: opts.service,
+    Networks: opts.network,
+    Secrets: opts.secret,
+    Configs: opts.config,
+    Volumes: opts.volume,
+    Hosts: opts.domain,
+    Ports: opts.port,
+    Exceptions: opts.allow,
+    Remove: { Hosts: opts.domainRm, Ports: opts.portRm, Exceptions: opts.allowRm },
+    NanoCPUs: opts.cpus,
+    MemoryBytes: opts.memory,
+    Replicas: opts.replicas,
+  };
+  const { Warnings } = await clientFor(command).call<ChangedProjectView>('POST', path, { body });
+  for (const warning of Warnings) console.error(`Warning: ${warning}`);
+  console.log(name);
+}
+
+function rowOf({ Name, Stacks, Services, Usage, Quota }: ProjectView): string[] {
+  const share = (key: keyof AmountsView, unit: number): string =>
+    [Usage[key], Quota[key]]
+      .flatMap((amount) => (amount === undefined ? [] : Number((amount / unit).toFixed(2))))
+      .join('/');
+  return [
+    Name,
+    Stacks.join(', '),
+    String(Services.length),
+    share('Replicas', 1),
+    share('NanoCPUs', 1e9),
+    share('MemoryBytes', 2 ** 20),
+  ];
+}

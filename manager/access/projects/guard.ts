@@ -1,0 +1,85 @@
+import type { Mutex } from '#proto/base/mutex.ts';
+import type { Action } from '#proto/http/access.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import { firstStatus } from '#proto/types/deployment.ts';
+import { deriveId } from '#proto/types/ids.ts';
+import type { PreparedStack } from '../../control/deployments/prepare.ts';
+import type { Change, Update } from '../../store/changes.ts';
+import type { Store } from '../../store/view.ts';
+import { confined } from '../policy/placement.ts';
+import { Claims } from './claims.ts';
+import { judge } from './judge.ts';
+import { scopedDraft, scopedView } from './scoped-view.ts';
+
+type RequestStore = Pick<Store, 'view' | 'update' | 'draft' | 'subscribe'>;
+
+/** On whose behalf a request uses the store. */
+export interface Requester {
+  readonly caller: Caller;
+  readonly action: Action;
+}
+
+/**
+ * Returns the store as one request may use it. Views are scoped, and each update gets its author and the owners of its new
+ * objects. `mutex` is held from the judgement of an update until it is applied, so two cannot take the same name or quota.
+ */
+export function guardedStore(store: RequestStore, { caller, action }: Requester, mutex: Mutex): RequestStore {
+  const write = async (update: Update): Promise<number> =>
+    await store.update({ ...update, author: caller.name, changes: admitted(store, caller, update.changes) });
+  return {
+    view: () => scopedView(store.view(), caller, action),
+    draft: () => scopedDraft(store.draft(), caller, action),
+    subscribe: (applied) => subscribeAs(store, caller, applied),
+    update: (update) => (caller.rights.isAdministrator ? write(update) : mutex.run(() => write(update))),
+  };
+}
+
+/** Tells other callers than administrators only that the store has changed. */
+export function subscribeAs(
+  store: Pick<Store, 'subscribe'>,
+  { rights }: Caller,
+  applied: Parameters<Store['subscribe']>[0],
+): () => void {
+  return store.subscribe(
+    rights.isAdministrator ? applied : ({ version }) => applied({ version, events: [] }),
+  );
+}
+
+/** Throws what the guard would throw for a deployment, and writes nothing. */
+export function checkDeployment(
+  store: RequestStore,
+  caller: Caller,
+  { stack, spec, changes }: PreparedStack,
+  nowMs: number,
+): void {
+  const deployment = {
+    id: deriveId<'deployment'>('plan'),
+    stack,
+    number: 0,
+    spec,
+    status: firstStatus(nowMs),
+  };
+  admitted(store, caller, [...changes, { kind: 'putDeployment', deployment }]);
+}
+
+/**
+ * Returns the changes to write for a caller's transaction, with the owners of its new objects. Throws FORBIDDEN or CONFLICT if
+ * the caller may not make it. `store` is not scoped.
+ */
+function admitted(
+  store: Pick<Store, 'view' | 'draft'>,
+  caller: Caller,
+  requested: readonly Change[],
+): readonly Change[] {
+  const { isAdministrator } = caller.rights;
+  const before = store.view();
+  if (isAdministrator && before.owners.size === 0 && caller.project === undefined) return requested;
+  const changes = isAdministrator ? requested : confined(requested);
+  const draft = store.draft();
+  const events = draft.apply(...changes);
+  const claims = new Claims(before, draft, caller);
+  claims.record(events);
+  if (!isAdministrator) judge(claims, events);
+  // With the owners first, subscribers know the project of each new object.
+  return [...claims.changes, ...changes];
+}

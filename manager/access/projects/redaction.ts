@@ -1,0 +1,47 @@
+import { memoize } from '#proto/base/memoize.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
+import type { Cluster, Revision, SecretOrConfig, Service } from '#proto/types/objects.ts';
+import type { TaskSpec } from '#proto/types/specs.ts';
+
+/** Rows as a viewer sees them. */
+export const REDACTED = {
+  service: once((row: Service): Service => {
+    const { spec, previousSpec } = row;
+    return {
+      ...row,
+      spec: withoutEnv(spec),
+      ...(previousSpec && { previousSpec: withoutEnv(previousSpec) }),
+    };
+  }),
+  revision: once((row: Revision) => withoutEnv(row)),
+  config: once(
+    (row: SecretOrConfig): SecretOrConfig => ({ ...row, spec: { ...row.spec, data: new Uint8Array() } }),
+  ),
+  deployment: once((row: Deployment): Deployment => {
+    const { spec, status } = row;
+    const changed = status.changed.map((each) =>
+      each.before ? { ...each, before: withoutEnv(each.before) } : each,
+    );
+    return {
+      ...row,
+      spec: { ...spec, services: spec.services.map(withoutEnv) },
+      status: { ...status, changed, ...(status.failure && { failure: { ...status.failure, logLines: [] } }) },
+    };
+  }),
+};
+
+/** Rows are frozen, so each is redacted once for all requests. */
+function once<Row extends object>(redact: (row: Row) => Row): (row: Row) => Row {
+  return memoize(new WeakMap<Row, Row>(), redact);
+}
+
+function withoutEnv<Holder extends { readonly task: TaskSpec }>(holder: Holder): Holder {
+  const { env, ...container } = holder.task.container;
+  return env === undefined ? holder : { ...holder, task: { ...holder.task, container } };
+}
+
+/** Returns the cluster without what lets a node join it, sign certificates or unlock a manager. */
+export function withoutKeys({ unlockKey: _key, rootRotation: _rotation, ...cluster }: Cluster): Cluster {
+  const { key: _rootKey, ...rootCa } = cluster.rootCa;
+  return { ...cluster, rootCa, joinSecrets: { worker: '', manager: '' } };
+}
