@@ -73,6 +73,7 @@ interface CreateBody {
 
 async function create(engine: Engine, request: ApiRequest): Promise<Reply> {
   const body = hasBody(request.headers) ? checkedBody(await request.json<CreateBody>(), VOLUME) : {};
+  request.note({ object: body.Name ?? '' });
   if (body.ClusterVolumeSpec)
     throw new ShoalError('NOT_IMPLEMENTED', 'ClusterVolumeSpec: cluster volumes are not implemented');
   const volume = await engine.modules.volumeDrivers.create({

@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { accessCommands } from './access/commands.ts';
+import { auditCommand } from './audit/audit.ts';
 import { certificateCommand } from './certificate/certificate.ts';
 import { completionCommand } from './completion/completion.ts';
 import { doctorCommand } from './doctor/doctor.ts';
@@ -48,6 +49,7 @@ export function clientCommand(): Command {
     secretOrConfigCommand('config'),
     ...accessCommands(),
     projectCommand(),
+    auditCommand(),
     raftCommand(),
     ...machineCommands(),
     doctorCommand(),

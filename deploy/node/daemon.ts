@@ -4,10 +4,12 @@ import { hostGatewaysOf } from '#agent/core/containers/bundle.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
-import { ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
+import { mayTake } from '#proto/http/access.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import { serveApi } from '#proto/http/server.ts';
 import { builderModules, nodeRoutes } from './api.ts';
+import { openAudit } from './audit/open.ts';
+import { ownCallerOf } from './audit/own-callers.ts';
 import { grantedEntitlements } from './config/build-cache-rules.ts';
 import type { DaemonOpts, ReadOpts } from './config/flags.ts';
 import { hostWarnings, listensOf } from './config/hosts.ts';
@@ -101,8 +103,18 @@ async function startNode(
   const machine = stack.use(await openContainerCore(opts, { ...shared, peers, attachable, dataPathAddr }));
   // If the start fails, unblock containers that wait for a cluster network: disposing of the engine waits for them.
   stack.defer(() => attachable.resumed());
+  const audit = openAudit(opts.dataRoot, { ...shared, ...machine, cluster: () => swarm?.objects() }, stack);
   const wholeApi = Promise.withResolvers<Api>();
-  const modules = { ...shared, machine, metrics, onFailure, peers, attachable, wholeApi: wholeApi.promise };
+  const modules = {
+    ...shared,
+    machine,
+    metrics,
+    onFailure,
+    peers,
+    attachable,
+    audit,
+    wholeApi: wholeApi.promise,
+  };
   swarm = stack.use(new LazySwarm(opts, modules));
   await swarm.resume();
   attachable.resumed();
@@ -124,8 +136,9 @@ async function startNode(
     ),
     lazyRoutes: () => swarm.routes(),
     permits: shared.permits,
+    audit,
   };
-  stack.use(await serveApi({ ...api, listen: listensOf(opts), caller: ADMINISTRATOR }, { log }));
+  stack.use(await serveApi({ ...api, listen: listensOf(opts), caller: ownCallerOf }, { log }));
   wholeApi.resolve(api);
   await maybeServeDashboard(opts, { ...modules, swarm, scrape }, stack);
   stack.use(keepMemorySmall(log));

@@ -2,6 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, FAILURES } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
+import { auditFacts } from '#proto/convert/access/audit.ts';
 import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { HttpCall, HttpReply } from '#proto/gen/shoal.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
@@ -12,6 +13,7 @@ import type { ApiHandler, ApiRequest, Reply } from '#proto/http/types.ts';
 import { withVersionAtMost } from '#proto/http/version.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
+import type { AuditFacts } from '#proto/types/access/audit.ts';
 import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
 import type { ManagerApiModules } from './manager.ts';
 import { noLeaderError } from './quorum.ts';
@@ -50,7 +52,10 @@ export async function handleOnLeader(
   const call = await callOf(request);
   for (let tries = 1; ; tries++) {
     const reply = await callLeader(modules, call, request.signal);
-    if (reply !== 'local') return replyOf(reply);
+    if (reply !== 'local') {
+      if (reply.facts) request.note(auditFacts.fromWire(reply.facts));
+      return replyOf(reply);
+    }
     const body = streamOf(call.body);
     try {
       return await handle({ ...request, body, json: <T>() => readJson<T>(request.headers, body) });
@@ -121,10 +126,16 @@ export function controlService(
       const caller = call.caller ? callerConverter.fromWire(call.caller) : ADMINISTRATOR;
       // An empty body is not on the wire. The decoded message inherits a default, which a spread would drop.
       const body = Buffer.from(call.body);
-      const reply = await callApi(api, { ...call, body, caller, forwardedBy: peer?.nodeId ?? '' }, signal);
+      const facts: AuditFacts = {};
+      const note = (more: AuditFacts): void => void Object.assign(facts, more);
+      const reply = await callApi(
+        api,
+        { ...call, body, caller, note, forwardedBy: peer?.nodeId ?? '' },
+        signal,
+      );
       // If leadership was lost, nothing was changed, and the other manager can try the new leader.
       if (reply.status === FAILURES.UNAVAILABLE.http) requireLeadership();
-      return reply;
+      return { ...reply, facts: auditFacts.toWire(facts) };
     },
   };
 }

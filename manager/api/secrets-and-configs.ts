@@ -33,6 +33,7 @@ function routesOf({ reads, writes }: Handlers, kind: SecretOrConfigKind): Route[
   );
   const create = writes(async ({ control }, request) => {
     const spec = decodeBody(secretOrConfigSpec, await request.json<unknown>());
+    request.note({ object: spec.name });
     return json({ ID: await control[`${kind}s`].create(spec) }, 201);
   });
   const update = writes(async ({ control }, request) => {

@@ -39,7 +39,9 @@ export function serviceRoutes({ reads, writes }: Handlers): Route[] {
 }
 
 async function create({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
-  const { id, warnings } = await control.services.create(await specOf(request), askedBy(request));
+  const spec = await specOf(request);
+  request.note({ object: spec.name });
+  const { id, warnings } = await control.services.create(spec, askedBy(request));
   return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
 }
 

@@ -55,6 +55,7 @@ export const ACTIONS = {
     role: 'operator',
     text: 'run commands in containers, attach to them, and read or write their files',
   },
+  audit: { role: 'operator', changesNothing: true, text: 'read audit records' },
   engine: {
     role: 'administrator',
     text: 'change the containers, images and volumes of one node; list and export images',

@@ -8,7 +8,8 @@ import { type EncodedReply, encodedReply } from './write-reply.ts';
  * An API request that is dispatched in-process, without an HTTP connection: forwarded by another manager, simulated for
  * a dry run, or made by this daemon.
  */
-export interface Call extends Pick<RawRequest, 'method' | 'target' | 'headers' | 'caller' | 'forwardedBy'> {
+export interface Call
+  extends Pick<RawRequest, 'method' | 'target' | 'headers' | 'caller' | 'forwardedBy' | 'note'> {
   readonly body: Uint8Array;
 }
 

@@ -1,4 +1,6 @@
 import { codeOf, FAILURES, messageOf, ShoalError } from '../base/errors.ts';
+import type { AuditFacts } from '../types/access/audit.ts';
+import type { Caller } from '../types/access/caller.ts';
 import { type AccessCheck, isAnonymous, unauthenticated } from './access.ts';
 import { readJson } from './body.ts';
 import { findRoute, type Route } from './router.ts';
@@ -11,33 +13,58 @@ export interface Api {
   /** Returns the routes of code that is loaded on demand. Called for requests that `routes` do not match. */
   readonly lazyRoutes?: () => Promise<readonly Route[]>;
   readonly permits: AccessCheck;
+  /** Absent where requests are part of another one, which is recorded: forwarded ones, and those of a plan. */
+  readonly audit?: { begin(request: AuditedRequest): AuditEntry };
+}
+
+export interface AuditedRequest {
+  readonly caller: Caller;
+  /** Undefined if no route matches. */
+  readonly route: Pick<Route, 'line' | 'action'> | undefined;
+  readonly ref: string;
+  readonly query: URLSearchParams;
+}
+
+/** Collects the audit record of one request. */
+export interface AuditEntry {
+  readonly note: (facts: AuditFacts) => void;
+  readonly end: (reply: Reply) => void;
 }
 
 /**
  * Finds the route of a request, checks that its caller may take the route's action, and calls the handler. Requests from all
  * entry points pass through here. Throws UNAUTHENTICATED, NOT_FOUND, FORBIDDEN or the handler's failure.
  */
-export async function dispatch({ routes, lazyRoutes, permits }: Api, raw: RawRequest): Promise<Reply> {
+export async function dispatch({ routes, lazyRoutes, permits, audit }: Api, raw: RawRequest): Promise<Reply> {
   const { method, target, headers, caller } = raw;
   if (method === 'OPTIONS') return { kind: 'empty', status: 200 };
   const [pathname = '/'] = target.split('?', 1);
   const { path, version } = splitVersion(pathname);
   const line = `${method} ${path}`;
-  const found = findRoute(routes, line) ?? findRoute((await lazyRoutes?.()) ?? [], line);
-  if (isAnonymous(caller) && found?.route.action !== 'login') throw unauthenticated();
-  if (found === undefined) throw new ShoalError('NOT_FOUND', 'page not found');
-  const { action, handle } = found.route;
-  if (!permits(caller, action))
-    throw new ShoalError('FORBIDDEN', `${line} needs the right "${action}", which ${caller.name} lacks`);
-  return handle({
-    ...raw,
-    ref: found.ref,
-    action,
-    note: raw.note ?? (() => undefined),
-    query: new URLSearchParams(target.slice(pathname.length)),
-    version: answeredVersion(version, headers['user-agent']),
-    json: <T>() => readJson<T>(headers, raw.body),
-  });
+  const { route, ref = '' } = findRoute(routes, line) ?? findRoute((await lazyRoutes?.()) ?? [], line) ?? {};
+  const query = new URLSearchParams(target.slice(pathname.length));
+  const entry = audit?.begin({ caller, route, ref, query });
+  try {
+    if (isAnonymous(caller) && route?.action !== 'login') throw unauthenticated();
+    if (route === undefined) throw new ShoalError('NOT_FOUND', 'page not found');
+    const { action, handle } = route;
+    if (!permits(caller, action))
+      throw new ShoalError('FORBIDDEN', `${line} needs the right "${action}", which ${caller.name} lacks`);
+    const reply = await handle({
+      ...raw,
+      ref,
+      action,
+      note: entry?.note ?? raw.note ?? (() => undefined),
+      query,
+      version: answeredVersion(version, headers['user-agent']),
+      json: <T>() => readJson<T>(headers, raw.body),
+    });
+    entry?.end(reply);
+    return reply;
+  } catch (error) {
+    entry?.end(failureReply(error));
+    throw error;
+  }
 }
 
 /** Returns the reply for a failure: the HTTP status of its code, and Docker's error body. */

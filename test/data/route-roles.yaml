@@ -101,6 +101,7 @@ deployer:
   - POST /shoal/volumes/{name}/restore
   - GET /tasks/{id}/logs
 operator:
+  - GET /shoal/audit
   - GET /containers/{id}/archive
   - HEAD /containers/{id}/archive
   - PUT /containers/{id}/archive

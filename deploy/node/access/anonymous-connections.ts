@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { networkOf } from '#manager/access/login/failed-logins.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { clientAddressOf } from './gate.ts';
+import { clientAddressOf } from '#proto/http/client-address.ts';
 
 /** Long enough for a login that waits for a new leader, or for a provider. */
 const LIFETIME_MS = 30_000;

@@ -9,6 +9,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { Coalescer } from '#proto/base/coalescer.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { anonymousAt } from '#proto/http/access.ts';
+import { clientAddressOf } from '#proto/http/client-address.ts';
 import type { CallerOf } from '#proto/http/server.ts';
 import { keyDigest } from '#proto/rpc/certificates.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
@@ -136,11 +137,6 @@ export class Gate implements Disposable {
       if (!(complete && OWN_CHANGE.test(url))) socket.destroy();
     }
   }
-}
-
-/** Returns the client's IP address. A socket for both families shows IPv4 addresses with a prefix. */
-export function clientAddressOf({ remoteAddress = '' }: Socket): string {
-  return remoteAddress.replace(/^::ffff:(?=\d+\.)/, '');
 }
 
 function proofOfCertificate(socket: TLSSocket): Proof | undefined {

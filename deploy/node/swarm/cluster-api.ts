@@ -1,4 +1,8 @@
+import { hostname } from 'node:os';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
+import { auditService } from '#manager/access/audit/merge.ts';
+import { describeObject } from '#manager/access/audit/objects.ts';
+import { auditRoutes } from '#manager/access/audit/routes.ts';
 import { managerOwnership, taskAccessService, taskRelayService } from '#manager/access/tasks/services.ts';
 import { attachmentService } from '#manager/api/attachments.ts';
 import { controlService } from '#manager/api/forward.ts';
@@ -20,6 +24,7 @@ import type { Api } from '#proto/http/dispatch.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
+import type { AuditFacts, AuditSource } from '#proto/types/access/audit.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Machine } from '../machine.ts';
 import type { LocalManager } from './manager.ts';
@@ -30,10 +35,20 @@ export interface ApiModules {
   readonly repositories: Repositories;
   readonly permits: AccessCheck;
   readonly wholeApi: Promise<Api>;
+  readonly audit: AuditSource;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
 }
+
+/** What audit records need to know of the cluster; see AuditorModules. */
+export interface ClusterObjects {
+  describe(kind: string, ref: string): AuditFacts | undefined;
+  catchUp(): Promise<void>;
+}
+
+/** After this time, the record of a new object is written without its project. */
+const CATCH_UP_MS_MAX = 2_000;
 
 /** The modules of a running manager that the API uses, for users and for operators. */
 interface OfferedManager {
@@ -78,17 +93,19 @@ export class ClusterApi {
     server.add('Volumes', 'node', volumeService(cluster));
     server.add('TaskAccess', 'node', taskAccessService(cluster));
     server.add('ApiRelay', 'node', taskRelayService(cluster, this.#modules.wholeApi));
+    server.add('Audit', 'manager', auditService(this.#modules.audit));
     server.add('Control', 'manager', controlService(manager, { routes: leaderRoutes(cluster), permits }));
   };
 
   /** Returns every route of the cluster; called once, when the swarm code is loaded. */
   routes(swarm: SwarmNode): Route[] {
     this.#swarm = swarm;
-    const { clock, repositories } = this.#modules;
+    const { clock, repositories, audit, machine } = this.#modules;
     return [
       ...clusterRoutes(this.#cluster()),
       ...repositoryRoutes({ ...this.#cluster(), lifecycle: swarm, repositories }),
       ...operatorRoutes({ manager: () => this.#offered('operator'), lifecycle: swarm, clock }),
+      ...auditRoutes({ ...this.#cluster(), audit, hostname: () => machine.info.hostname ?? hostname() }),
     ];
   }
 
@@ -103,6 +120,17 @@ export class ClusterApi {
 
   ownership(): Ownership {
     return managerOwnership(this.#cluster());
+  }
+
+  /** Returns undefined unless this node runs a manager. */
+  objects(): ClusterObjects | undefined {
+    const store = this.#swarm?.manager?.store;
+    return (
+      store && {
+        describe: (kind, ref) => describeObject(store.view(), kind, ref),
+        catchUp: () => store.readBarrier(AbortSignal.timeout(CATCH_UP_MS_MAX)).catch(() => undefined),
+      }
+    );
   }
 
   #cluster(): ClusterApiModules {

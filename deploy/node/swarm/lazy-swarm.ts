@@ -6,16 +6,18 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
+import type { AuditSource } from '#proto/types/access/audit.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { withRoomForRemovals } from '../data-root/full-disk.ts';
 import type { MetricsRegistry } from '../metrics.ts';
-import type { ClusterApi } from './cluster-api.ts';
+import type { ClusterApi, ClusterObjects } from './cluster-api.ts';
 import type { SwarmNode, SwarmNodeModules } from './swarm-node.ts';
 
 export interface LazySwarmModules extends Omit<SwarmNodeModules, 'metrics' | 'onManager' | 'repositories'> {
   readonly metrics: () => Promise<MetricsRegistry>;
   readonly permits: AccessCheck;
+  readonly audit: AuditSource;
 }
 
 /** The loaded swarm modules. */
@@ -71,6 +73,10 @@ export class LazySwarm implements AsyncDisposable {
     const found = swarm?.manager ? api?.ownership() : swarm?.ownership;
     if (found === undefined) throw new ShoalError('NOT_MANAGER', 'This node is not part of a swarm.');
     return found;
+  }
+
+  objects(): ClusterObjects | undefined {
+    return this.#loaded?.api.objects();
   }
 
   /** Loads the swarm's modules and returns their routes. */

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
+import { auditRoutes } from '#manager/access/audit/routes.ts';
 import { operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes } from '#manager/api/routes.ts';
 import { repositoryRoutes } from '#manager/api/volumes/backup-routes.ts';
@@ -115,5 +116,6 @@ export function routesOfNode(): Route[] {
     ...clusterRoutes(unused),
     ...repositoryRoutes(unused),
     ...operatorRoutes(unused),
+    ...auditRoutes(unused),
   ];
 }

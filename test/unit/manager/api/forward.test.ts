@@ -62,6 +62,21 @@ test('follower: forwards a change to the leader and returns its reply', async (t
   t.deepEqual(calls.at(-1), { addr: 'leader:2377', target: '/services/web?x=1' });
 });
 
+test('follower: gets what the leader notes for the audit record, also of a failed request', async (t) => {
+  await using leader = await ApiLab.open();
+  await using lab = await follower(dialerTo({ 'leader:2377': leader }));
+  await leader.create(web());
+  const noted: unknown[] = [];
+  const call = {
+    method: 'POST',
+    target: '/services/create',
+    headers: { 'content-type': 'application/json' },
+  };
+  const body = Buffer.from(JSON.stringify(web()));
+  t.is((await callRoutes(lab.api.routes, { ...call, body, note: (facts) => noted.push(facts) })).status, 409);
+  t.like(noted, [{ object: 'web' }]);
+});
+
 test('follower: tells the leader that an update comes from docker’s client', async (t) => {
   await using leader = await ApiLab.open();
   await using lab = await follower(dialerTo({ 'leader:2377': leader }));

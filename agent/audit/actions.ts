@@ -1,0 +1,68 @@
+import type { Route } from '#proto/http/router.ts';
+import { boolQuery } from '#proto/http/types.ts';
+
+/* Which requests are recorded, and under which name. Both follow from the route, so a new route needs no entry here. */
+
+/** Routes with the right to change something that change nothing, or only continue a recorded request. */
+const UNRECORDED: readonly string[] = [
+  'POST /shoal/plan',
+  'POST /shoal/stacks/{name}/plan',
+  'POST /auth',
+  'POST /session',
+  'POST /containers/{id}/resize',
+  'POST /exec/{id}/resize',
+  'GET /exec/{id}/json',
+  'HEAD /containers/{id}/archive',
+];
+/** Only this route has `?dry-run`. On any other, the parameter must not hide a change. */
+const WITH_DRY_RUN = 'POST /shoal/stacks/{name}/rollback';
+
+/** Whether a request changes something, or reads what may be secret. Other requests are recorded only if they are refused. */
+export function isRecorded(route: Pick<Route, 'line' | 'action'>, query: URLSearchParams): boolean {
+  const { line, action } = route;
+  if (UNRECORDED.includes(line) || (line === WITH_DRY_RUN && boolQuery(query, 'dry-run'))) return false;
+  if (onlyReads(route)) return ['exec', 'engine', 'administer'].includes(action);
+  return !['ping', 'view', 'logs'].includes(action);
+}
+
+export function onlyReads({ line }: Pick<Route, 'line'>): boolean {
+  return /^(GET|HEAD) /.test(line) && !line.endsWith('/attach/ws');
+}
+
+const VERBS: Readonly<Record<string, string>> = { GET: 'read', HEAD: 'read', PUT: 'write', DELETE: 'remove' };
+/** Path segments that tell users nothing. */
+const FILLER = /^(shoal|access|json|\{.*\}|)$/;
+/** The commands' words, where the paths have others. */
+const RENAMED: Readonly<Record<string, string>> = {
+  grpc: 'build',
+  'container.attach.ws.read': 'container.attach',
+  'image.create': 'image.pull',
+  'port.disable': 'access.disable',
+  'port.enable': 'access.enable',
+  'port.read': 'access.read',
+  'stack.deployments': 'stack.deploy',
+};
+
+/** Returns the action of a route in records: `service.update` for `POST /services/{id}/update`. */
+export function actionName({ line }: Pick<Route, 'line'>): string {
+  const [method = '', path = ''] = line.split(' ');
+  const [noun = '', ...rest] = path.split('/').filter((segment) => !FILLER.test(segment));
+  const isCollection = rest.length === 0 && path.endsWith('s');
+  const verb = VERBS[method] ?? (isCollection ? 'create' : []);
+  const name = [noun.replace(/s$/, ''), rest, verb].flat().join('.');
+  return RENAMED[name] ?? name;
+}
+
+/** The query parameters that name the object, by action. No other part of a query is recorded: it may hold build arguments. */
+const OBJECT_PARAMETERS: Readonly<Record<string, string>> = {
+  build: 't',
+  commit: 'container',
+  'container.create': 'name',
+  'image.get.read': 'names',
+  'image.pull': 'fromImage',
+};
+
+export function objectInQuery(action: string, query: URLSearchParams): string {
+  const parameter = OBJECT_PARAMETERS[action];
+  return parameter === undefined ? '' : query.getAll(parameter).join(',');
+}

@@ -1,0 +1,73 @@
+import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+
+export interface SeriesOpts {
+  readonly folder: string;
+  readonly name: string;
+  readonly fileBytesMax: number;
+  readonly filesMax: number;
+}
+
+/** Lines in the files `NAME-000001.jsonl`, `NAME-000002.jsonl` and so on. No file is renamed, so readers need no lock. */
+export class Series {
+  readonly #opts: SeriesOpts;
+  /** The file that is written; undefined before the first write, and after a failed one. */
+  #last: { readonly number: number; readonly bytes: number } | undefined;
+
+  constructor(opts: SeriesOpts) {
+    this.#opts = opts;
+  }
+
+  /** Appends lines of ASCII, and deletes the oldest files beyond the limit. Calls must not overlap. */
+  async append(lines: readonly string[]): Promise<void> {
+    const text = `${lines.join('\n')}\n`;
+    const last = this.#last;
+    this.#last = undefined;
+    const { number, bytes } = last ?? (await this.#resume());
+    const isFull = bytes > 0 && bytes + text.length > this.#opts.fileBytesMax;
+    const next = isFull ? { number: number + 1, bytes: text.length } : { number, bytes: bytes + text.length };
+    await appendFile(this.#pathOf(next.number), text, { mode: 0o600 });
+    this.#last = next;
+    // After the write: on a full disk, old records are worth more than an empty file.
+    if (isFull) await this.#prune();
+  }
+
+  /** Yields the lines of each file, beginning with the newest file. */
+  async *files(): AsyncGenerator<string[]> {
+    for (const number of (await this.#numbers()).reverse())
+      yield ((await readFile(this.#pathOf(number), 'utf8').catch(unlessMissing)) ?? '').split('\n');
+  }
+
+  /** Finds the newest file, and ends its last line if a crash or a full disk has cut it off. */
+  async #resume(): Promise<{ number: number; bytes: number }> {
+    await mkdir(this.#opts.folder, { recursive: true, mode: 0o700 });
+    const number = (await this.#numbers()).at(-1) ?? 1;
+    const path = this.#pathOf(number);
+    const size = (await stat(path).catch(unlessMissing))?.size ?? 0;
+    if (size === 0 || (await readFile(path)).at(-1) === NEWLINE) return { number, bytes: size };
+    await appendFile(path, '\n');
+    return { number, bytes: size + 1 };
+  }
+
+  async #prune(): Promise<void> {
+    for (const number of (await this.#numbers()).slice(0, -this.#opts.filesMax))
+      await rm(this.#pathOf(number), { force: true });
+  }
+
+  async #numbers(): Promise<number[]> {
+    const pattern = new RegExp(`^${this.#opts.name}-(\\d{6,})\\.jsonl$`);
+    const names = (await readdir(this.#opts.folder).catch(unlessMissing)) ?? [];
+    return names.flatMap((name) => pattern.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => a - b);
+  }
+
+  #pathOf(number: number): string {
+    return join(this.#opts.folder, `${this.#opts.name}-${String(number).padStart(6, '0')}.jsonl`);
+  }
+}
+
+const NEWLINE = 0x0a;
+
+function unlessMissing(error: unknown): undefined {
+  if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  return undefined;
+}

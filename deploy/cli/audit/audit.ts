@@ -1,0 +1,54 @@
+import { Command, Option } from 'commander';
+import type { AuditView } from '#manager/access/audit/routes.ts';
+import { asciiJson } from '#proto/base/text.ts';
+import { AUDIT_RESULTS } from '#proto/types/access/audit.ts';
+import { clientFor } from '../context.ts';
+import { isUnknownRoute } from '../engine-client.ts';
+import { printTable } from '../output.ts';
+import { unixSecondsOf } from '../route/logs.ts';
+import { harmless } from '../stack/terminal.ts';
+
+const HEADINGS = ['TIME', 'NODE', 'USER', 'ADDRESS', 'ACTION', 'OBJECT', 'PROJECT', 'RESULT'];
+
+/** `shoal audit`. */
+export function auditCommand(): Command {
+  const moment = (text: string): string => unixSecondsOf(text, Date.now());
+  return new Command('audit')
+    .description('Show who has changed what, logged in, run commands or been refused')
+    .option('--user <name>', 'only this caller: NAME, token:NAME or unix:NAME')
+    .option('--project <name>', 'only objects of this project')
+    .option('--object <name>', 'only the service, stack, secret or other object with this name')
+    .option('--action <words>', 'only actions with these words: service, remove, service.update, exec, login')
+    .addOption(new Option('--result <result>', 'only requests with this result').choices(AUDIT_RESULTS))
+    .option('--since <time>', 'leave out earlier records: 24h, or 2026-01-31T13:00:00Z', moment)
+    .option('--until <time>', 'leave out later records', moment)
+    .option('-n, --limit <count>', 'show this many of the newest records, at most 10000', '100')
+    .option('--json', 'print a line of JSON for each record, with its credential', false)
+    .action(async ({ json, ...query }: { json: boolean }, command: Command) => {
+      const view = await clientFor(command).call<AuditView>('GET', '/shoal/audit', { query }).catch(explain);
+      if (json) for (const record of view.Records) console.log(asciiJson(record));
+      else printTable(HEADINGS, view.Records.map(rowOf));
+      for (const line of remarksOf(view)) console.error(harmless(line));
+      if (view.Unanswered.length > 0) process.exitCode = 1;
+    });
+}
+
+function explain(cause: unknown): never {
+  if (!isUnknownRoute(cause)) throw cause;
+  throw new Error('this daemon keeps no audit records: that needs Shoal 0.4.0 or later', { cause });
+}
+
+function rowOf(record: AuditView['Records'][number]): string[] {
+  const { Time, Node, User, Address, Action, Project, Result, Status, Count } = record;
+  const object = Count === undefined ? record.Object : `${Count} requests`;
+  const result = Result === 'ok' || Status === undefined ? Result : `${Result} (${Status})`;
+  return [Time, Node, User, Address, Action, object, Project, result].map(harmless);
+}
+
+function remarksOf({ Unanswered, More, Local }: AuditView): string[] {
+  return [
+    ...Unanswered.map(({ Node, Reason }) => `WARNING: the records of manager ${Node} are missing: ${Reason}`),
+    ...(Local ? ['This node runs no manager: these are only its own records.'] : []),
+    ...(More ? ['Older records match, too: use --limit or --until.'] : []),
+  ];
+}

@@ -1,0 +1,94 @@
+import { inBatches } from '#proto/base/batches.ts';
+import type { Clock } from '#proto/base/clock.ts';
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { auditQuery, parseAuditLines } from '#proto/convert/access/audit.ts';
+import type { Implementation } from '#proto/rpc/types.ts';
+import type { AuditQuery, AuditRecord, AuditSource } from '#proto/types/access/audit.ts';
+import type { ManagerApiModules } from '../../api/manager.ts';
+import type { Member } from '../../consensus/consensus.ts';
+
+/** A search of all files takes about a second of a processor. */
+const ANSWER_MS_MAX = 10_000;
+const MESSAGE_BYTES_MAX = 256 * 1024;
+
+/** The records of one node, or the reason why they are missing. */
+export interface NodeAnswer {
+  readonly node: string;
+  readonly records: readonly AuditRecord[];
+  readonly failure?: string;
+}
+
+interface MergeModules extends Pick<ManagerApiModules, 'nodeId' | 'store' | 'consensus' | 'dialer'> {
+  readonly audit: AuditSource;
+  readonly clock: Pick<Clock, 'timer'>;
+}
+
+/** Returns the RPC service that gives this manager's records to the others. Only managers may call it. */
+export function auditService(audit: AuditSource): Implementation<'Audit'> {
+  return {
+    async *read(query, { signal }) {
+      const lines = (await audit.read(auditQuery.fromWire(query), signal)).map((each) =>
+        JSON.stringify(each),
+      );
+      for (const batch of inBatches(lines, MESSAGE_BYTES_MAX, ({ length }) => length)) yield { lines: batch };
+    },
+  };
+}
+
+/** Asks all managers for their records. Needs no quorum. */
+export function askManagers(
+  modules: MergeModules,
+  query: AuditQuery,
+  signal: AbortSignal,
+): Promise<NodeAnswer[]> {
+  const { nodes } = modules.store.view();
+  return Promise.all(
+    modules.consensus.members().map(async (member) => {
+      const node = nodes.get(member.nodeId)?.description?.hostname ?? member.nodeId;
+      try {
+        return {
+          node,
+          records: await inTime(modules, signal, (own) => recordsOf(modules, member, query, own)),
+        };
+      } catch (error) {
+        const isOld = codeOf(error) === 'NOT_IMPLEMENTED';
+        return {
+          node,
+          records: [],
+          failure: isOld ? 'its release keeps no audit records' : messageOf(error),
+        };
+      }
+    }),
+  );
+}
+
+async function recordsOf(
+  { nodeId, audit, dialer }: MergeModules,
+  member: Member,
+  query: AuditQuery,
+  signal: AbortSignal,
+): Promise<readonly AuditRecord[]> {
+  if (member.nodeId === nodeId) return audit.read(query, signal);
+  const client = dialer.client('Audit', member.controlAddr, 'manager');
+  const batches = await Array.fromAsync(client.read(auditQuery.toWire(query), { signal }));
+  return batches.flatMap(({ lines }) => parseAuditLines(lines));
+}
+
+/** Rejects after ANSWER_MS_MAX, even if `work` waits for a disk and so ignores its signal. */
+async function inTime<T>(
+  { clock }: MergeModules,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const late = Promise.withResolvers<never>();
+  const ended = new AbortController();
+  const cancel = clock.timer(ANSWER_MS_MAX, () =>
+    late.reject(new ShoalError('DEADLINE_EXCEEDED', `no answer within ${ANSWER_MS_MAX / 1_000} seconds`)),
+  );
+  try {
+    return await Promise.race([work(AbortSignal.any([signal, ended.signal])), late.promise]);
+  } finally {
+    cancel();
+    ended.abort();
+  }
+}
