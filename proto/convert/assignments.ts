@@ -29,6 +29,7 @@ import {
   messageConverter,
   optional,
   optionalList,
+  optionalTextList,
   text,
   textMap,
   uint32,
@@ -44,6 +45,7 @@ const ingressSettings = messageConverter<IngressSettings, wire.IngressSettings>(
   trustedProxies: list(text),
   accessLog: flag,
   acmeThumbprint: optional(text),
+  acmeHosts: optional(optionalTextList),
 });
 
 const ingressFile = messageConverter<IngressFile, wire.IngressFile>('ingress file', { key: text, text });

@@ -1,5 +1,5 @@
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
-import type { ServedRoute } from '#proto/types/ingress/state.ts';
+import type { IngressSettings, ServedRoute } from '#proto/types/ingress/state.ts';
 import { MAPS, TERMINATED } from './config/names.ts';
 import type { BackendAssignment, IngressPlan } from './ingress-plan.ts';
 import { routeKey } from './log-format.ts';
@@ -12,7 +12,7 @@ type Entries = Map<string, string>;
 export function mapsOf(
   routes: Routes,
   backends: BackendAssignment,
-  acmeThumbprint: string | undefined,
+  settings: IngressSettings,
 ): IngressPlan['maps'] {
   const tlsBackends = byRoute(routes, ({ route }, key) => isPassed(route) && backends[key]);
   const passesTls = tlsBackends.size > 0;
@@ -24,7 +24,7 @@ export function mapsOf(
       byRoute(routes, ({ authRoute }) => authRoute && routeKey(authRoute.serviceId, authRoute.name)),
     ],
     [MAPS.canaries, byRoute(routes, forcedCanaries)],
-    [MAPS.challenges, challenges(routes, acmeThumbprint)],
+    [MAPS.challenges, challenges(routes, settings)],
     [MAPS.routes, prefixes(routes)],
     ...(passesTls ? [[MAPS.serverNames, serverNames(routes)] as const] : []),
   ]);
@@ -55,9 +55,13 @@ function forcedCanaries({ canary, tasks }: ServedRoute): string | undefined {
 }
 
 /** Challenges for the hosts of other routes go to their tasks, which may order certificates themselves. */
-function challenges(routes: Routes, thumbprint: string | undefined): Entries {
+function challenges(
+  routes: Routes,
+  { acmeThumbprint: thumbprint, acmeHosts = [] }: IngressSettings,
+): Entries {
   const entries: Entries = new Map();
   if (thumbprint === undefined) return entries;
+  for (const host of acmeHosts) entries.set(host, thumbprint);
   for (const { route } of routes.values())
     if (route.https !== 'off' && route.certificateSecret === undefined && !isPassed(route))
       for (const host of route.hosts) entries.set(host, thumbprint);

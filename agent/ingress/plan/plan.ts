@@ -45,7 +45,7 @@ export function planIngress(
     config,
     files: new Map([[LUA_FILE, LUA_SCRIPT], ...maintenancePages(routes, assignment)]),
     backends: backendsOf(declared, routes),
-    maps: mapsOf(routes, assignment, settings.acmeThumbprint),
+    maps: mapsOf(routes, assignment, settings),
     certificates,
     ...(defaultCertificate !== undefined && { defaultCertificate }),
     assignment,

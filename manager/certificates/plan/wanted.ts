@@ -1,5 +1,4 @@
-import { isIpv4, isIpv6 } from '#proto/base/ip.ts';
-import { ACCESS_PORT_ID } from '#proto/types/access/login.ts';
+import { ACCESS_PORT_ID, hostNamesFrom } from '#proto/types/access/login.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
@@ -66,14 +65,14 @@ function wantedByAll(view: StoreView): Map<string, Wanted> {
 /** Returns the host names of the port for users that need a public certificate. */
 function wantedByPort({ accessPorts, secrets }: StoreView): [string, Wanted][] {
   const port = accessPorts.get(ACCESS_PORT_ID);
-  if (!port?.isEnabled || port.source === 'authority') return [];
-  const { source, secretName = '', hosts } = port;
+  if (port === undefined || port.source === 'authority') return [];
+  const { source, secretName = '' } = port;
   const secret = secrets.byName(secretName);
   const wanted: Wanted =
     source === 'acme'
       ? { source }
       : { source, origin: secret?.id ?? secretName, secrets: [secret ?? secretName] };
-  return hosts.filter((host) => !isIpv4(host) && !isIpv6(host)).map((host) => [host, wanted]);
+  return hostNamesFrom(source, port).map((host) => [host, wanted]);
 }
 
 function wantedFor(view: StoreView, spec: ServiceSpec, route: HttpRoute, host: string): Wanted {

@@ -1,4 +1,4 @@
-import { ACCESS_PORT_ID } from '#proto/types/access/login.ts';
+import { ACCESS_PORT_ID, hostNamesFrom } from '#proto/types/access/login.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { Cluster, Node, Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
@@ -9,7 +9,6 @@ import { hasOpenCanaries } from '../../orchestrator/updates/canaries.ts';
 import { hasRoutes } from '../../store/row-tables.ts';
 import type { RowEvent, StoreEvent, StoreView } from '../../store/view.ts';
 import { certificateKey, fileKeysFor, fileKeysOf } from './files.ts';
-import { answersChallenges } from './nodes.ts';
 import { routeLabelsOf } from './rows.ts';
 
 /*
@@ -35,10 +34,10 @@ export function ingressChanges(events: readonly StoreEvent[], view: StoreView): 
   };
 }
 
-/** Nodes have settings only while the cluster has routes, so the first and the last route change them, too. */
+/** Nodes have settings only while the cluster has routes or challenges to answer, so the first and the last route change them, too. */
 function changesSettings(events: readonly StoreEvent[], { services, accessPorts }: StoreView): boolean {
   if (events.some(changesChallenges)) return true;
-  const count = services.withRoutes.size + Number(answersChallenges(accessPorts.get(ACCESS_PORT_ID)));
+  const count = services.withRoutes.size + hostNamesFrom('acme', accessPorts.get(ACCESS_PORT_ID)).length;
   const countBefore = events.reduce((sum, event) => sum - addedServices(event), count);
   if (count === 0 || countBefore === 0) return count !== countBefore;
   return events.some((event) => {
@@ -48,7 +47,10 @@ function changesSettings(events: readonly StoreEvent[], { services, accessPorts 
 }
 
 function changesChallenges(event: StoreEvent): boolean {
-  return event.table === 'accessPort' && answersChallenges(event.previous) !== answersChallenges(event.row);
+  return (
+    event.table === 'accessPort' &&
+    !sameValue(hostNamesFrom('acme', event.previous), hostNamesFrom('acme', event.row))
+  );
 }
 
 /** Returns by how much an event changes the number of services with routes. */

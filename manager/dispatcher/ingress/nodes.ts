@@ -1,4 +1,4 @@
-import { ACCESS_PORT_ID, type AccessPort } from '#proto/types/access/login.ts';
+import { ACCESS_PORT_ID, hostNamesFrom } from '#proto/types/access/login.ts';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import type { IngressSettings } from '#proto/types/ingress/state.ts';
 import type { Node } from '#proto/types/objects.ts';
@@ -8,15 +8,11 @@ import type { StoreView } from '../../store/view.ts';
 
 /** Returns the settings with which a node serves routes; undefined if it serves none. */
 export function ingressSettingsOf(view: StoreView, node: Node | undefined): IngressSettings | undefined {
-  const isNeeded =
-    view.services.withRoutes.size > 0 || answersChallenges(view.accessPorts.get(ACCESS_PORT_ID));
-  if (node === undefined || !isNeeded || !isIngressNode(node, view.cluster)) return undefined;
+  if (node === undefined || !isIngressNode(node, view.cluster)) return undefined;
+  const acmeHosts = hostNamesFrom('acme', view.accessPorts.get(ACCESS_PORT_ID));
+  if (view.services.withRoutes.size + acmeHosts.length === 0) return undefined;
   const { httpPort, httpsPort, trustedProxies = [], accessLog } = swarmSettingsOf(view.cluster?.spec);
   const acmeThumbprint = acmeThumbprintOf(view);
-  return { httpPort, httpsPort, trustedProxies, accessLog, ...(acmeThumbprint && { acmeThumbprint }) };
-}
-
-/** Whether ingress nodes must answer ACME's challenges for the port for users, also in a cluster without routes. */
-export function answersChallenges(port: AccessPort | undefined): boolean {
-  return port?.isEnabled === true && port.source === 'acme';
+  const acme = { ...(acmeThumbprint && { acmeThumbprint }), ...(acmeHosts.length > 0 && { acmeHosts }) };
+  return { httpPort, httpsPort, trustedProxies, accessLog, ...acme };
 }

@@ -1,3 +1,4 @@
+import { isIpv4, isIpv6 } from '../../base/ip.ts';
 import type { Stored } from '../objects.ts';
 import type { ExternalIdentity } from './oidc.ts';
 import type { Rights } from './rights.ts';
@@ -51,4 +52,10 @@ export interface Credential extends Stored {
   /** The SHA-256 digest of a token or invitation, or of a certificate's public key. */
   readonly secret: string;
   readonly expiresAtMs: number;
+}
+
+/** Returns the host names for which the port needs a certificate from this source. */
+export function hostNamesFrom(source: 'acme' | 'secret', port: AccessPort | undefined): string[] {
+  if (!port?.isEnabled || port.source !== source) return [];
+  return port.hosts.filter((host) => !isIpv4(host) && !isIpv6(host));
 }

@@ -20,6 +20,8 @@ export interface IngressSettings {
   readonly accessLog: boolean;
   /** The thumbprint of the ACME account's key (RFC 8555, section 8.1). With it, a node answers every HTTP-01 challenge. */
   readonly acmeThumbprint?: string;
+  /** The hosts of the managers' port for users, whose challenges are answered although they have no route. */
+  readonly acmeHosts?: readonly string[];
 }
 
 export interface ServedRoute {

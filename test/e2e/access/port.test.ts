@@ -119,14 +119,10 @@ releaseTest('the port gets a certificate by ACME in a cluster without routes', a
     using access = await enableAccess(cluster);
     const ca = pebble.root;
     await t.notThrowsAsync(
-      waitFor(
-        'the port shows the certificate',
-        async () => {
-          const socket = connect({ ...hostAndPort(access.address()), servername, ca });
-          return await once(socket, 'secureConnect').finally(() => socket.destroy());
-        },
-        40_000,
-      ),
+      waitFor('the port shows the certificate', async () => {
+        const socket = connect({ ...hostAndPort(access.address()), servername, ca });
+        return await once(socket, 'secureConnect').finally(() => socket.destroy());
+      }),
     );
   });
 });

@@ -343,7 +343,7 @@ const nodeSelf = object<NodeSelf>(
     labels: textMap,
     ingress: object<IngressSettings>(
       { httpPort: uint32, httpsPort: uint32, trustedProxies: texts, accessLog: flag },
-      { acmeThumbprint: text },
+      { acmeThumbprint: text, acmeHosts: texts },
     ),
   },
 );
