@@ -11,6 +11,8 @@ import { localCommands } from './local.ts';
 import { machineCommands } from './machine.ts';
 import { networkCommand } from './network/network.ts';
 import { nodeCommand } from './node.ts';
+import { ssoCommand } from './oidc/sso.ts';
+import { trustCommand } from './oidc/trust.ts';
 import { whatIfCommand } from './plan/plan.ts';
 import { projectCommand } from './project/project.ts';
 import { raftCommand } from './raft.ts';
@@ -50,6 +52,8 @@ export function clientCommand(): Command {
     ...accessCommands(),
     projectCommand(),
     auditCommand(),
+    ssoCommand(),
+    trustCommand(),
     raftCommand(),
     ...machineCommands(),
     doctorCommand(),

@@ -1,5 +1,6 @@
 import type { Route } from '#proto/http/router.ts';
 import { accessRoutes } from '../access/login/routes.ts';
+import { oidcRoutes } from '../access/oidc/routes.ts';
 import { projectRoutes } from '../access/projects/routes.ts';
 import { attachmentCallRoutes } from './attachments.ts';
 import { certificateRoutes } from './certificates/routes.ts';
@@ -76,6 +77,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...certificateRoutes(handlers, modules.clock),
     ...accessRoutes(handlers, modules),
     ...projectRoutes(handlers),
+    ...oidcRoutes(handlers),
     ...planRoutes(handlers, modules, plannedRoutes),
   ];
 }

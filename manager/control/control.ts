@@ -4,6 +4,7 @@ import { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { IdentitySource } from '#proto/rpc/types.ts';
 import { Logins } from '../access/login/logins.ts';
+import type { Oidc } from '../access/oidc/oidc.ts';
 import { checkDeployment, guardedStore, type Requester } from '../access/projects/guard.ts';
 import { Projects } from '../access/projects/projects.ts';
 import { Certificates } from '../certificates/control.ts';
@@ -52,6 +53,8 @@ export interface Control {
   readonly nodes: Nodes;
   readonly cluster: ClusterSettings;
   readonly logins: Logins;
+  /** Loaded at the first call. */
+  readonly oidc: () => Promise<Oidc>;
   readonly projects: Projects;
   /** Throws what `deployments.submit` would throw because of its caller. Plans call it before they forecast. */
   checkDeployment(prepared: PreparedStack): void;
@@ -72,13 +75,15 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
   // Taken while `mutex` is held, never the other way round.
   const guarded = new Mutex({ callsMax: CHANGES_WAITING_MAX });
   const { store, clock } = modules;
+  const logins = new Logins(modules);
   const control: Control = {
     ...controlOfObjects(opts, shared),
     volumes: new Volumes(shared),
     attachments: new Attachments(shared),
     nodes: new Nodes(shared),
     cluster: new ClusterSettings(shared),
-    logins: new Logins(modules),
+    logins,
+    oidc: oidcOnDemand(modules, logins),
     projects: new Projects({ store, mutex: guarded }),
     checkDeployment: () => undefined,
     for(requester) {
@@ -92,6 +97,14 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
     },
   };
   return control;
+}
+
+function oidcOnDemand(modules: ControlModules, logins: Logins): Control['oidc'] {
+  let oidc: Promise<Oidc> | undefined;
+  return () => {
+    oidc ??= import('../access/oidc/oidc.ts').then(({ openOidc }) => openOidc({ ...modules, logins }));
+    return oidc;
+  };
 }
 
 /** Returns the parts that change the objects of projects, and keep no state. */

@@ -1,6 +1,10 @@
 # The lowest role that may call each route. `user` has a login but no role. test/e2e/access/roles.test.ts tries them all.
 anyone:
   - POST /shoal/access/login
+  - POST /shoal/access/login/ci
+  - POST /shoal/access/login/sso/code
+  - POST /shoal/access/login/sso/device
+  - POST /shoal/access/login/sso/start
 user:
   - GET /shoal/access/credentials
   - DELETE /shoal/access/credentials/{id}
@@ -152,6 +156,13 @@ administrator:
   - GET /shoal/access/port
   - POST /shoal/access/port/disable
   - POST /shoal/access/port/enable
+  - DELETE /shoal/access/sso
+  - GET /shoal/access/sso
+  - POST /shoal/access/sso
+  - POST /shoal/access/sso/groups
+  - GET /shoal/access/trust
+  - POST /shoal/access/trust
+  - DELETE /shoal/access/trust/{name}
   - GET /shoal/access/users
   - POST /shoal/access/users
   - DELETE /shoal/access/users/{name}

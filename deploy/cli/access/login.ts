@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import type { CodeKind } from '#manager/access/login/codes.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { hostAndPort } from '../../node/config/hosts.ts';
+import { BY_JOB, BY_SSO } from '../oidc/methods.ts';
 import { minuteOf } from '../output.ts';
 import {
   checkContext,
@@ -16,7 +17,7 @@ import { rolesText } from './roles.ts';
 import { inputLines } from './secret-input.ts';
 import { storedLogin } from './session.ts';
 
-const METHODS: readonly LoginMethod[] = [BY_INVITATION, BY_PASSWORD, BY_TOKEN];
+const METHODS: readonly LoginMethod[] = [BY_INVITATION, BY_PASSWORD, BY_TOKEN, BY_SSO, BY_JOB];
 
 /** `shoal login`. */
 export function loginCommand(): Command {
@@ -70,7 +71,7 @@ function methodOf(opts: LoginOpts): LoginMethod {
   const [method, ...others] = METHODS.filter((each) => each.isChosen(opts));
   if (method === undefined || others.length > 0)
     throw new Error(
-      'expected one way to log in, such as --invitation CODE, --user NAME or a token in SHOAL_TOKEN: see "shoal login --help"',
+      'expected one way to log in, such as --invitation CODE, --user NAME, --sso, --ci or a token in SHOAL_TOKEN: see "shoal login --help"',
     );
   if (opts.passwordStdin && method !== BY_PASSWORD && method !== BY_INVITATION)
     throw new Error('--password-stdin needs --user or --invitation');

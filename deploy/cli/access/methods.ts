@@ -3,14 +3,19 @@ import type { LoginView } from '#manager/access/login/views.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { askHidden, askNewPassword, inputLines } from './secret-input.ts';
 
-/** The options of `shoal login`. Those of further methods have their names as keys. */
-export interface LoginOpts extends Readonly<Record<string, unknown>> {
+/** The options of `shoal login`. */
+export interface LoginOpts {
   readonly user?: string;
   readonly invitation?: string;
   readonly passwordStdin?: boolean;
   readonly tokenStdin?: boolean;
   /** No option, because other users of a machine can read arguments. */
   readonly token?: string;
+  readonly sso?: boolean;
+  readonly device?: boolean;
+  readonly ci?: boolean;
+  readonly audience?: string;
+  readonly rule?: string;
   readonly fingerprint?: string;
   readonly project?: string;
   readonly context?: string;

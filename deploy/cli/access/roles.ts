@@ -4,7 +4,7 @@ import { parseDuration } from '#proto/base/duration.ts';
 import { ROLES, type Role } from '#proto/types/access/rights.ts';
 import { collectValues } from '../context.ts';
 
-/* Options and texts that the commands for users and tokens share. */
+/* Options and texts that the commands for users, tokens, groups and rules share. */
 
 export interface RoleOpts {
   readonly role?: Role | 'administrator';
@@ -37,6 +37,36 @@ export function rightsOf({ role, project = [] }: RoleOpts): Partial<RightsView> 
   return { Grants: project.map((name) => ({ Project: name, Role: role })) };
 }
 
+/** Adds the commands `grant` and `revoke`. `send` makes a change, and returns the resulting roles. */
+export function addRoleCommands(
+  parent: Command,
+  holder: 'user' | 'group',
+  send: (name: string, change: object) => Promise<RightsView>,
+): void {
+  const change = async (name: string, body: object): Promise<void> => {
+    console.log(`Roles of ${name}: ${rolesText(await send(name, body))}`);
+  };
+  withRoleOptions(parent.command('grant <name>'))
+    .description(`Give a ${holder} a role; it replaces the ${holder}'s role in those projects`)
+    .action(async (name: string, opts: RoleOpts) => {
+      if (opts.role === undefined)
+        throw new Error('expected --role ROLE --project NAME, or --role administrator');
+      await change(name, rightsOf(opts));
+    });
+  parent
+    .command('revoke <name>')
+    .description(`Take roles from a ${holder}`)
+    .option('--project <name>', 'the role in this project (repeatable)', collectValues)
+    .option('--administrator', 'the role administrator')
+    .action(
+      async (name: string, { project, administrator }: { project?: string[]; administrator?: true }) => {
+        if (project === undefined && !administrator)
+          throw new Error('expected --project NAME or --administrator');
+        await change(name, { RemoveProjects: project, ...(administrator && { Administrator: false }) });
+      },
+    );
+}
+
 export function rolesText({ Administrator, Grants }: RightsView): string {
   const roles = Grants.map(({ Project, Role }) => `${Role} in ${Project === '*' ? 'all projects' : Project}`);
   return [...(Administrator ? ['administrator'] : []), ...roles].join(', ') || 'none';
@@ -50,7 +80,8 @@ export function expiresOption(usual: string): Option {
   ).argParser(parseLifetime);
 }
 
-function parseLifetime(text: string): number {
+/** Returns seconds. */
+export function parseLifetime(text: string): number {
   const days = /^(\d{1,5})d$/.exec(text)?.[1];
   const ms = days === undefined ? parseDuration(text) : Number(days) * 86_400_000;
   if (ms === undefined || ms < 1_000)

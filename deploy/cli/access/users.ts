@@ -1,8 +1,15 @@
 import { Command } from 'commander';
 import type { CodeView, UserView } from '#manager/access/login/views.ts';
-import { clientFor, collectValues, runForEachName } from '../context.ts';
+import { clientFor, runForEachName } from '../context.ts';
 import { minuteOf, printJson, printTable } from '../output.ts';
-import { expiresOption, type RoleOpts, rightsOf, rolesText, withRoleOptions } from './roles.ts';
+import {
+  addRoleCommands,
+  expiresOption,
+  type RoleOpts,
+  rightsOf,
+  rolesText,
+  withRoleOptions,
+} from './roles.ts';
 import { askHidden, askNewPassword, inputLines } from './secret-input.ts';
 
 const USERS = '/shoal/access/users';
@@ -17,7 +24,9 @@ interface InviteOpts {
 export function userCommand(): Command {
   const user = new Command('user').description('Manage users and their roles');
   addInvitations(user);
-  addRoles(user);
+  addRoleCommands(user, 'user', (name, body) =>
+    clientFor(user).call<UserView>('POST', `${userPath(name)}/roles`, { body }),
+  );
   user
     .command('ls')
     .description('List the users with their roles')
@@ -75,32 +84,6 @@ function addInvitations(user: Command): void {
     .option('-q, --quiet', 'print only the invitation')
     .action((name: string, opts: InviteOpts) =>
       invite(`${userPath(name)}/invite`, { Reset: opts.reset }, opts),
-    );
-}
-
-function addRoles(user: Command): void {
-  const change = async (name: string, body: object): Promise<void> => {
-    const changed = await clientFor(user).call<UserView>('POST', `${userPath(name)}/roles`, { body });
-    console.log(`Roles of ${name}: ${rolesText(changed)}`);
-  };
-  withRoleOptions(user.command('grant <name>'))
-    .description("Give a user a role; it replaces the user's role in those projects")
-    .action(async (name: string, opts: RoleOpts) => {
-      if (opts.role === undefined)
-        throw new Error('expected --role ROLE --project NAME, or --role administrator');
-      await change(name, rightsOf(opts));
-    });
-  user
-    .command('revoke <name>')
-    .description('Take roles from a user')
-    .option('--project <name>', 'the role in this project (repeatable)', collectValues)
-    .option('--administrator', 'the role administrator')
-    .action(
-      async (name: string, { project, administrator }: { project?: string[]; administrator?: true }) => {
-        if (project === undefined && !administrator)
-          throw new Error('expected --project NAME or --administrator');
-        await change(name, { RemoveProjects: project, ...(administrator && { Administrator: false }) });
-      },
     );
 }
 

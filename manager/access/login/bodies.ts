@@ -25,7 +25,7 @@ export async function bodyOf<T>(request: ApiRequest, field: Field<T>): Promise<T
   return decodeBody(field, await request.json());
 }
 
-function required<T>({ decode, encode }: Field<T>): RequiredField<T> {
+export function required<T>({ decode, encode }: Field<T>): RequiredField<T> {
   return {
     encode,
     decode(json, path) {
@@ -45,12 +45,12 @@ const grant = objectField<Grant>({
   role: ['Role', required(oneOf('role', ROLES))],
 });
 
-const rightsFields = {
+export const rightsFields = {
   isAdministrator: ['Administrator', givenBooleanField],
   grants: ['Grants', listField(grant)],
 } as const;
 
-const lifetimeMs = [
+export const lifetimeMs = [
   'LifetimeSeconds',
   mappedField(givenCountField, { decode: (seconds) => seconds * 1_000, encode: (ms: number) => ms / 1_000 }),
 ] as const;

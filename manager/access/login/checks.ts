@@ -9,7 +9,7 @@ const GRANTS_MAX = 200;
 export const DAY_MS = 86_400_000;
 
 /** Names have no colon: that marks the callers that are not users, such as `token:ci`. */
-export function checkName(kind: 'user' | 'token', name: string): void {
+export function checkName(kind: 'user' | 'token' | 'rule', name: string): void {
   if (!NAME.test(name))
     throw invalid(
       `invalid ${kind} name: expected up to 64 small letters, digits and . _ @ -, beginning with a letter or digit`,

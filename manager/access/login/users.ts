@@ -117,7 +117,9 @@ export function changedRights(view: StoreView, before: Rights, change: RightsCha
   const roles = new Map(before.grants.map(({ project, role }) => [project, role]));
   for (const project of removedProjects)
     if (!roles.delete(project))
-      throw invalid(`the user has no role in project ${project}: "shoal user ls" shows the roles`);
+      throw invalid(
+        `there is no role in project ${project} to revoke: "shoal user ls" and "shoal sso show" list the roles`,
+      );
   for (const { project, role } of grants) roles.set(project, role);
   const rights = { isAdministrator, grants: [...roles].map(([project, role]) => ({ project, role })) };
   checkRights(view, rights);

@@ -76,7 +76,7 @@ export interface PortView {
   readonly Managers: readonly ManagerPortView[];
 }
 
-function rightsView({ isAdministrator, grants }: Rights): RightsView {
+export function rightsView({ isAdministrator, grants }: Rights): RightsView {
   return {
     Administrator: isAdministrator,
     Grants: grants.map(({ project, role }) => ({ Project: project, Role: role })),

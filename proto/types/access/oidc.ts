@@ -76,3 +76,13 @@ export interface ExternalIdentity {
   /** The person's groups at the time of the login. */
   readonly groups: readonly string[];
 }
+
+/** Whether `shoal login` can listen at this URI. The provider compares it exactly, so it must be in its normal form. */
+export function isLoopbackUri(text: string): boolean {
+  return /^http:\/\/(127\.0\.0\.1|localhost):[1-9]\d*\/[^?#]*$/.test(text) && URL.parse(text)?.href === text;
+}
+
+/** Returns the audience of rules and of jobs' tokens that name none. With it, no other server can use a token meant for this one. */
+export function defaultAudience(host: string): string {
+  return `shoal:${host.toLowerCase()}`;
+}

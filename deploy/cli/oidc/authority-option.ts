@@ -1,0 +1,13 @@
+import { readFileSync } from 'node:fs';
+import { InvalidArgumentError, Option } from 'commander';
+
+/** Returns the option `--ca`, whose value is the content of the file. */
+export function authorityOption(): Option {
+  const description = "the root of the issuer's TLS certificate in PEM, if it is not a public one";
+  return new Option('--ca <file>', description).argParser((file) => {
+    const text = readFileSync(file, 'utf8');
+    if (!text.includes('-----BEGIN CERTIFICATE-----'))
+      throw new InvalidArgumentError('a certificate in PEM is expected.');
+    return text;
+  });
+}

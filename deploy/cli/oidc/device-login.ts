@@ -1,0 +1,28 @@
+import type { LoginView } from '#manager/access/login/views.ts';
+import type { DeviceFlowView, WaitingView } from '#manager/access/oidc/views.ts';
+import type { Clock } from '#proto/base/clock.ts';
+import type { LoginCall } from './login-call.ts';
+
+const WAIT_SECONDS_MAX = 900;
+/** RFC 8628, section 3.5. */
+const SLOW_DOWN_SECONDS = 5;
+
+/** Logs in by the device flow: the user confirms a code on any machine, while this one asks for the result. */
+export async function deviceLogin(
+  call: LoginCall,
+  clock: Pick<Clock, 'sleep' | 'monotonicMs'>,
+): Promise<LoginView> {
+  const flow = await call<DeviceFlowView>('sso/start', { Device: true });
+  console.error(
+    `Open this address on any device, and confirm the code ${flow.UserCode}:\n\n    ${flow.Url}\n`,
+  );
+  const untilMs = clock.monotonicMs() + Math.min(flow.ExpiresInSeconds, WAIT_SECONDS_MAX) * 1_000;
+  let intervalSeconds = Math.max(1, flow.IntervalSeconds);
+  while (clock.monotonicMs() + intervalSeconds * 1_000 < untilMs) {
+    await clock.sleep(intervalSeconds * 1_000);
+    const answer = await call<LoginView | WaitingView>('sso/device', { DeviceCode: flow.DeviceCode });
+    if (!('Waiting' in answer)) return answer;
+    if (answer.Waiting === 'slow_down') intervalSeconds += SLOW_DOWN_SECONDS;
+  }
+  throw new Error(`the code ${flow.UserCode} was not confirmed in time: try again`);
+}

@@ -1,0 +1,110 @@
+import { readFileSync } from 'node:fs';
+import { Command } from 'commander';
+import type { RightsView } from '#manager/access/login/views.ts';
+import type { ProviderView } from '#manager/access/oidc/views.ts';
+import { addRoleCommands, parseLifetime, rolesText } from '../access/roles.ts';
+import { inputLines } from '../access/secret-input.ts';
+import { clientFor, collectValues } from '../context.ts';
+import { printJson, printTable } from '../output.ts';
+import { authorityOption } from './authority-option.ts';
+
+const PATH = '/shoal/access/sso';
+
+interface SetOpts {
+  readonly issuer: string;
+  readonly clientId: string;
+  readonly clientSecretFile?: string;
+  readonly ca?: string;
+  readonly redirectUri?: string;
+  readonly scope?: readonly string[];
+  readonly nameClaim?: string;
+  readonly groupsClaim?: string;
+  readonly lifetime?: number;
+}
+
+/** `shoal sso …`. */
+export function ssoCommand(): Command {
+  const sso = new Command('sso').description('Manage single sign-on by OpenID Connect');
+  addSet(sso);
+  sso
+    .command('show')
+    .description('Show the provider, and the roles of its groups')
+    .option('--json', 'print JSON', false)
+    .action(async ({ json }: { json: boolean }) => {
+      const provider = await clientFor(sso).call<ProviderView>('GET', PATH);
+      if (json) printJson(provider);
+      else printProvider(provider);
+    });
+  addRoleCommands(sso, 'group', (Group, change) =>
+    clientFor(sso).call<RightsView>('POST', `${PATH}/groups`, { body: { Group, ...change } }),
+  );
+  sso
+    .command('rm')
+    .description('Remove the provider with the roles of its groups, and end its logins')
+    .action(async () => {
+      await clientFor(sso).call('DELETE', PATH);
+      console.log('Single sign-on is off, and its logins have ended.');
+    });
+  return sso;
+}
+
+function addSet(sso: Command): void {
+  sso
+    .command('set')
+    .description('Set the provider, or replace all its settings')
+    .requiredOption('--issuer <url>', 'the URL of the provider, as in its tokens')
+    .requiredOption('--client-id <id>', 'the client that is registered there for this cluster')
+    .option('--client-secret-file <file>', 'the secret of the client; - for the standard input')
+    .addOption(authorityOption())
+    .option('--redirect-uri <uri>', 'where the browser returns to (default: http://127.0.0.1:8250/callback)')
+    .option(
+      '--scope <name>',
+      'a scope to ask for (repeatable; default: profile, email, groups)',
+      collectValues,
+    )
+    .option('--name-claim <claim>', "the claim with a person's name (default: preferred_username)")
+    .option('--groups-claim <claim>', "the claim with a person's groups (default: groups)")
+    .option('--lifetime <duration>', 'how long a login lasts (default: 12h)', parseLifetime)
+    .action(async (opts: SetOpts) => {
+      const client = clientFor(sso);
+      await client.call('POST', PATH, { body: await providerBody(opts) });
+      printProvider(await client.call<ProviderView>('GET', PATH));
+    });
+}
+
+async function providerBody(opts: SetOpts): Promise<object> {
+  return {
+    Issuer: opts.issuer,
+    Authority: opts.ca,
+    ClientID: opts.clientId,
+    ClientSecret: opts.clientSecretFile === undefined ? undefined : await readSecret(opts.clientSecretFile),
+    RedirectUri: opts.redirectUri,
+    Scopes: opts.scope,
+    NameClaim: opts.nameClaim,
+    GroupsClaim: opts.groupsClaim,
+    LifetimeSeconds: opts.lifetime,
+  };
+}
+
+async function readSecret(file: string): Promise<string> {
+  const secret = (file === '-' ? (await inputLines()).join('\n') : readFileSync(file, 'utf8')).trim();
+  if (secret === '')
+    throw new Error(`--client-secret-file ${file} is empty: leave it out for a public client`);
+  return secret;
+}
+
+function printProvider(provider: ProviderView): void {
+  const { Issuer, ClientID, HasClientSecret, RedirectUri, Scopes, NameClaim, GroupsClaim, Groups } = provider;
+  console.log(`Issuer:        ${Issuer}${provider.HasAuthority ? ', with a private certificate' : ''}`);
+  console.log(`Client:        ${ClientID}, ${HasClientSecret ? 'with' : 'without'} a secret`);
+  console.log(`Redirect URI:  ${RedirectUri}`);
+  console.log(`Scopes:        ${Scopes.join(' ')}`);
+  console.log(`Claims:        ${NameClaim}, ${GroupsClaim}`);
+  console.log(`Lifetime:      ${Number((provider.LifetimeSeconds / 3_600).toPrecision(3))}h\n`);
+  if (Groups.length === 0) console.log('No group has a role yet: "shoal sso grant" gives one.');
+  else
+    printTable(
+      ['GROUP', 'ROLES'],
+      Groups.map((group) => [group.Group, rolesText(group)]),
+    );
+}

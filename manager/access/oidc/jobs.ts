@@ -1,0 +1,101 @@
+import { createHash } from 'node:crypto';
+import { decodeJwt } from 'jose';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { unauthenticated } from '#proto/http/access.ts';
+import type { ApiRequest } from '#proto/http/types.ts';
+import type { SpentToken, TrustRule } from '#proto/types/access/oidc.ts';
+import type { Stored } from '#proto/types/objects.ts';
+import type { Change } from '../../store/changes.ts';
+import type { StoreView } from '../../store/view.ts';
+import { DAY_MS } from '../login/checks.ts';
+import type { LoginView } from '../login/views.ts';
+import type { JobRequest } from './bodies.ts';
+import type { Claims } from './claims.ts';
+import { CLOCK_TOLERANCE_SECONDS } from './issuer.ts';
+import { jobName, judgeJob } from './job-verdict.ts';
+import type { OidcModules } from './modules.ts';
+
+const ACCESS_MS = 15 * 60_000;
+/** A spent token is remembered until its end. GitLab's last as long as the job may run. */
+const TOKEN_DAYS_MAX = 7;
+/** The first limit keeps one repository from using up the second. */
+const SPENT_PER_RULE_MAX = 2_000;
+const SPENT_MAX = 20_000;
+
+/** Exchanges the tokens of CI jobs for credentials. */
+export class Jobs {
+  readonly #modules: OidcModules;
+
+  constructor(modules: OidcModules) {
+    this.#modules = modules;
+  }
+
+  /** Tokens that are malformed, forged, expired, spent or meant for another cluster get the one refusal of bad credentials. */
+  async logIn({ token, rule: ruleName, ...key }: JobRequest, note: ApiRequest['note']): Promise<LoginView> {
+    const { store, clock, logins, mutex } = this.#modules;
+    const { rule, claims } = await this.#accept(token, ruleName, note);
+    const expiresAtMs = Math.ceil((Number(claims['exp']) + CLOCK_TOLERANCE_SECONDS + 1) * 1_000);
+    const spent = { id: digestOf(token), rule: rule.id, expiresAtMs };
+    const external = { source: rule.source, subject: spent.id, groups: [] };
+    const login = { ...key, name: jobName(rule, claims), external, origin: `trust/${rule.id}` };
+    return await mutex.run(() => {
+      const nowMs = clock.wallMs();
+      return logins.issue(
+        { ...login, expiresAtMs: nowMs + ACCESS_MS },
+        spendingOf(store.view(), spent, nowMs),
+      );
+    });
+  }
+
+  /** The claims choose the rule before they are verified, so that only an issuer that a rule names is ever asked. */
+  async #accept(
+    token: string,
+    ruleName: string | undefined,
+    note: ApiRequest['note'],
+  ): Promise<{ readonly rule: TrustRule; readonly claims: Claims }> {
+    const { store, issuers } = this.#modules;
+    const rules = [...store.view().trustRules.all()].filter(({ id }) => id === (ruleName ?? id));
+    const verdict = judgeJob(rules, unverifiedClaims(token));
+    const verified = verdict && (await issuers.of(verdict.rule).verify(token));
+    if (verified === undefined || verdict === undefined || 'problem' in verified) throw unauthenticated();
+    note({ user: jobName(verdict.rule, verified.claims) });
+    if (verdict.refusal !== undefined) throw new ShoalError('FORBIDDEN', verdict.refusal);
+    return { rule: verdict.rule, claims: verified.claims };
+  }
+}
+
+function unverifiedClaims(token: string): Claims {
+  try {
+    return decodeJwt(token);
+  } catch {
+    throw unauthenticated();
+  }
+}
+
+/** Leaves out the signature, because one signature can be written in several valid ways. */
+function digestOf(token: string): string {
+  return createHash('sha256')
+    .update(token.slice(0, token.lastIndexOf('.')))
+    .digest('hex');
+}
+
+/** Returns the changes that mark a token as spent, and forget those that have expired. */
+function spendingOf(view: StoreView, spentToken: Omit<SpentToken, keyof Stored>, nowMs: number): Change[] {
+  const { id, rule, expiresAtMs } = spentToken;
+  // The token may have expired since it was verified, and its row may be gone for that reason.
+  if (view.spentTokens.get(id) !== undefined || expiresAtMs <= nowMs) throw unauthenticated();
+  if (expiresAtMs > nowMs + TOKEN_DAYS_MAX * DAY_MS)
+    throw invalid(
+      `the job's token is valid for more than ${TOKEN_DAYS_MAX} days: shorten the job's time limit`,
+    );
+  const { valid = [], expired = [] } = Object.groupBy(view.spentTokens.all(), (row) =>
+    row.expiresAtMs > nowMs ? 'valid' : 'expired',
+  );
+  if (valid.length >= SPENT_MAX || valid.filter((row) => row.rule === rule).length >= SPENT_PER_RULE_MAX)
+    throw new ShoalError(
+      'TOO_MANY_REQUESTS',
+      'too many jobs have logged in lately: try again when their tokens have expired',
+    );
+  const removals = expired.map((row): Change => ({ kind: 'delete', table: 'spentToken', id: row.id }));
+  return [...removals, { kind: 'putSpentToken', spentToken }];
+}

@@ -1,0 +1,146 @@
+import test from 'ava';
+import type { CodeFlowView, DeviceFlowView } from '#manager/access/oidc/views.ts';
+import { CLIENT } from '#test/support/servers/identity-provider.ts';
+import type { Answer } from '../../api/lab.ts';
+import { DEPLOYER, OidcLab, refusalOf } from './lab.ts';
+
+function setProvider(lab: OidcLab, more: object = {}): Promise<Answer> {
+  return lab.administer('POST', 'sso', {
+    ...lab.issuer,
+    ClientID: CLIENT.id,
+    ClientSecret: CLIENT.secret,
+    ...more,
+  });
+}
+
+function changeGroup(lab: OidcLab, Group: string, change: object): Promise<Answer> {
+  return lab.administer('POST', 'sso/groups', { Group, ...change });
+}
+
+/** Opens a lab in which ann is one of the developers, who are deployers. */
+async function openLab(): Promise<OidcLab> {
+  const lab = await OidcLab.open();
+  lab.provider.groups.set('ann', ['developers', 'staff']);
+  await setProvider(lab);
+  await changeGroup(lab, 'developers', DEPLOYER);
+  return lab;
+}
+
+/** Returns the body of the last step of a code flow. */
+async function redirected(
+  lab: OidcLab,
+  person: string,
+): Promise<Pick<CodeFlowView, 'Checks'> & { Query: string }> {
+  const { Url, Checks } = (await lab.logIn('sso/start', {})).body as CodeFlowView;
+  return { Query: (await lab.provider.browse(Url, person)).search, Checks };
+}
+
+async function logIn(lab: OidcLab, person = 'ann'): Promise<Answer> {
+  return lab.logIn('sso/code', await redirected(lab, person));
+}
+
+test('code flow: a person gets the roles of their groups, with a confidential or a public client', async (t) => {
+  await using lab = await openLab();
+  t.like((await logIn(lab)).body, { Name: 'sso:ann', Administrator: false, ...DEPLOYER });
+  await setProvider(lab, { ClientID: 'public', ClientSecret: null });
+  t.like((await logIn(lab)).body, { Name: 'sso:ann', ...DEPLOYER });
+});
+
+test('code flow: a code works once, and only with the state, nonce and verifier of its start', async (t) => {
+  await using lab = await openLab();
+  for (const name of ['State', 'Nonce', 'Verifier']) {
+    const { Query, Checks } = await redirected(lab, 'ann');
+    const answer = await lab.logIn('sso/code', { Query, Checks: { ...Checks, [name]: 'x'.repeat(43) } });
+    t.regex(refusalOf(answer), /^401 the login at https:.* failed: /, name);
+  }
+  const body = await redirected(lab, 'ann');
+  t.is((await lab.logIn('sso/code', body)).status, 200);
+  t.regex(refusalOf(await lab.logIn('sso/code', body)), /^401 .*invalid_grant/);
+});
+
+test('device flow: the answer is 202 until the person has confirmed the code', async (t) => {
+  await using lab = await openLab();
+  const { Url, DeviceCode } = (await lab.logIn('sso/start', { Device: true })).body as DeviceFlowView;
+  const poll = (): Promise<Answer> => lab.logIn('sso/device', { DeviceCode });
+  t.deepEqual(await poll(), { status: 202, body: { Waiting: 'authorization_pending' } });
+  await lab.provider.browse(Url, 'ann');
+  t.like((await poll()).body, { Name: 'sso:ann', ...DEPLOYER });
+  t.is((await poll()).status, 401);
+});
+
+test('a changed mapping applies to existing logins', async (t) => {
+  await using lab = await openLab();
+  const login = await logIn(lab);
+  await changeGroup(lab, 'staff', { Grants: [{ Project: '*', Role: 'viewer' }] });
+  await changeGroup(lab, 'developers', { RemoveProjects: ['default'] });
+  t.deepEqual(lab.rightsOf(login), { isAdministrator: false, grants: [{ project: '*', role: 'viewer' }] });
+  await changeGroup(lab, 'staff', { RemoveProjects: ['*'] });
+  t.is(lab.rightsOf(login), undefined);
+  t.deepEqual(lab.api.view.ssoProviders.get('sso')?.groups, []);
+});
+
+test('a login with other groups ends the earlier ones of that person, also if it is refused', async (t) => {
+  await using lab = await openLab();
+  lab.provider.groups.set('bob', ['developers']);
+  const logins = [await logIn(lab), await logIn(lab), await logIn(lab, 'bob')];
+  const valid = (): boolean[] => logins.map((login) => lab.rightsOf(login) !== undefined);
+  t.deepEqual(valid(), [true, true, true]);
+  lab.provider.groups.set('ann', ['staff']);
+  t.regex(refusalOf(await logIn(lab)), /^403 sso:ann has no role .*"shoal sso grant .*Your groups: staff$/);
+  t.deepEqual(valid(), [false, false, true]);
+  t.regex(refusalOf(await logIn(lab, 'eve')), /^403 .*has sent no claim "groups"/);
+});
+
+test('logins outlast a new lifetime, but not a new claim of groups or the removal of the provider', async (t) => {
+  await using lab = await openLab();
+  const first = await logIn(lab);
+  await setProvider(lab, { LifetimeSeconds: 60 });
+  t.truthy(lab.rightsOf(first));
+  await setProvider(lab, { GroupsClaim: 'roles' });
+  await setProvider(lab);
+  t.is(lab.rightsOf(first), undefined);
+  const second = await logIn(lab);
+  t.truthy(lab.rightsOf(second));
+  await lab.administer('DELETE', 'sso');
+  t.is(lab.rightsOf(second), undefined);
+  t.regex(refusalOf(await lab.logIn('sso/start', {})), /^400 the cluster has no single sign-on/);
+});
+
+test('the roles of groups do not pass to another issuer', async (t) => {
+  await using lab = await openLab();
+  await using other = await OidcLab.open();
+  t.regex(refusalOf(await setProvider(lab, other.issuer)), /^409 .*"shoal sso rm" first$/);
+});
+
+test('invalid settings change nothing, and no reply has the secret', async (t) => {
+  await using lab = await openLab();
+  const before = await lab.administer('GET', 'sso');
+  t.like(before.body, {
+    HasClientSecret: true,
+    Scopes: ['openid', 'profile', 'groups'],
+    LifetimeSeconds: 43_200,
+  });
+  const answers = [];
+  for (const change of [
+    { RedirectUri: 'https://example.com/callback' },
+    { RedirectUri: 'http://127.0.0.1:99999/' },
+    { LifetimeSeconds: 0 },
+    { LifetimeSeconds: 31 * 86_400 },
+    { Scopes: ['a b'] },
+    { ClientID: '' },
+    { ClientSecret: `${CLIENT.secret}\n` },
+  ])
+    answers.push(await setProvider(lab, change));
+  t.deepEqual([...new Set(answers.map(({ status }) => status))], [400]);
+  t.deepEqual(await lab.administer('GET', 'sso'), before);
+  t.false(JSON.stringify([before, answers, await lab.logIn('sso/start', {})]).includes(CLIENT.secret));
+});
+
+test('a wrong client secret and a failing provider are told apart', async (t) => {
+  await using lab = await openLab();
+  await setProvider(lab, { ClientSecret: 'wrong' });
+  t.regex(refusalOf(await logIn(lab)), /^401 .*invalid_client/);
+  const body = await redirected(lab, 'ann');
+  lab.provider.fault = (_request, reply) => reply.writeHead(502).end();
+  t.regex(refusalOf(await lab.logIn('sso/code', body)), /^503 .*status 502/);
+});
