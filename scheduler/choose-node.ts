@@ -36,7 +36,7 @@ export function chooseNode(
     const tasks = Map.groupBy(placedTasks(facts, member.serviceId), ({ nodeId }) => nodeId);
     for (const load of fitting) load.serviceTasks = tasks.get(load.node.id)?.length ?? 0;
     if (!fitting.some((load) => fits(load, demand)))
-      return { reason: explain(fitting, demand, (port) => servicesOnHostPort(facts, port)) };
+      return { reason: explain(fitting, demand, (port) => servicesOnHostPort(facts, demand, port)) };
     fitting = fitting.filter((load) => fits(load, demand));
     for (const load of fitting) load.reserve(demand);
     demands.push(demand);

@@ -1,8 +1,9 @@
+import { projectOf } from '#proto/types/access/owners.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { hostPortsOf } from './demand.ts';
+import { type Demand, hostPortsOf } from './demand.ts';
 import type { DemandFacts } from './demands.ts';
 
 /** The nodes, tasks and revisions that placement reads. Every StoreView has this form. */
@@ -31,12 +32,17 @@ export function placedTasks({ tasks }: ClusterFacts, serviceId: ServiceId): Lazy
     .filter((task) => task.state >= TaskState.Assigned && !isTerminal(task.state) && !isAskedToStop(task));
 }
 
-/** Returns the names of the services whose tasks publish a host port, such as `tcp/80`. */
-export function servicesOnHostPort(facts: ClusterFacts, port: string): string[] {
+/** Returns the names of the services whose tasks publish a host port, such as `tcp/80`, in the project of a demand. */
+export function servicesOnHostPort(facts: ClusterFacts, demand: Demand, port: string): string[] {
+  const projectOfId = (id: ServiceId): string | undefined => {
+    const service = facts.services.get(id);
+    return service && projectOf(facts, 'service', service);
+  };
   const names = new Set<string>();
   for (const { serviceId, specVersion } of facts.tasks.revisions()) {
     const revision = facts.revision(serviceId, specVersion);
-    if (revision !== undefined && hostPortsOf(revision.ports).includes(port)) names.add(revision.serviceName);
+    if (revision === undefined || !hostPortsOf(revision.ports).includes(port)) continue;
+    if (projectOfId(serviceId) === projectOfId(demand.serviceId)) names.add(revision.serviceName);
   }
   return [...names].sort();
 }

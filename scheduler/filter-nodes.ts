@@ -40,7 +40,7 @@ export function filterNodes(
   const demand = { ...own, neighbours };
   const candidates = isGlobal ? loads.filter((load) => load.serviceTasks === 0) : loads;
   const fitting = candidates.filter((load) => fits(load, demand));
-  const refusals = refusalsOf(candidates, demand, (port) => servicesOnHostPort(facts, port));
+  const refusals = refusalsOf(candidates, demand, (port) => servicesOnHostPort(facts, demand, port));
   const { avoided, healthy } = Object.groupBy(fitting, ({ node }) =>
     avoidedConditions(node).length > 0 ? 'avoided' : 'healthy',
   );

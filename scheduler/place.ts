@@ -190,7 +190,7 @@ class PlacementPass {
   }
 
   #explain(loads: readonly NodeLoad[], demand: Demand): string {
-    return explain(loads, demand, (port) => servicesOnHostPort(this.#facts, port));
+    return explain(loads, demand, (port) => servicesOnHostPort(this.#facts, demand, port));
   }
 
   #refuse(tasks: readonly Task[], reason: string): void {

@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import { type ApiHandler, type ApiRequest, boolQuery, type Reply } from '#proto/http/types.ts';
+import { withMissingRight } from '../access/projects/low-role.ts';
 import { managerFor } from '../access/projects/scoped-manager.ts';
 import { scopedView } from '../access/projects/scoped-view.ts';
 import type { StoreView } from '../store/view.ts';
@@ -25,8 +26,10 @@ export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>
   return {
     reads: (handle) => async (request) => {
       const manager = requireManager(modules);
-      const answer = (view: StoreView): Promise<Reply> | Reply =>
-        handle(scopedView(view, request.caller, request.action), request, managerFor(manager, request));
+      const answer = (view: StoreView): Promise<Reply> =>
+        asCaller(manager, request, (own) =>
+          handle(scopedView(view, request.caller, request.action), request, own),
+        );
       if (boolQuery(request.query, 'stale')) return markedStale(await answer(manager.store.view()));
       return answer(await freshView(manager, modules.clock, request.signal));
     },
@@ -36,13 +39,25 @@ export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>
       const onLeader = async (own: ApiRequest): Promise<Reply> => {
         // A new leader may not have applied all committed entries yet.
         await freshView(manager, clock, own.signal);
-        return handle(managerFor(manager, own), own);
+        return asCaller(manager, own, (scoped) => handle(scoped, own));
       };
       return handleOnLeader({ ...manager, clock }, request, onLeader).catch(async (error: unknown) => {
         throw withDockerText(await withQuorumReason(error, manager));
       });
     },
   };
+}
+
+async function asCaller(
+  manager: ManagerApiModules,
+  request: ApiRequest,
+  handle: (scoped: ManagerApiModules) => Promise<Reply> | Reply,
+): Promise<Reply> {
+  try {
+    return await handle(managerFor(manager, request));
+  } catch (error) {
+    throw withMissingRight(error, manager.store.view(), request);
+  }
 }
 
 /** Adds the header that marks a reply as possibly outdated. */

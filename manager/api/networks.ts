@@ -4,10 +4,11 @@ import { pruneFilter } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
-import { type Owners, projectOf } from '#proto/types/access/owners.ts';
+import { projectOf } from '#proto/types/access/owners.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { isPredefined } from '#proto/types/specs.ts';
+import { scopedView } from '../access/projects/scoped-view.ts';
 import { findNetwork } from '../control/lookup.ts';
 import { wholeOf } from '../store/view.ts';
 import { type ClusterNetworkView, networkRequest, networkView } from './convert/network.ts';
@@ -34,20 +35,17 @@ export interface ClusterNetworkProvider {
  * forwarded to the leader.
  */
 export function clusterNetworkProvider(modules: ClusterApiModules, viewer: Caller): ClusterNetworkProvider {
-  const view = (): ReturnType<typeof freshView> => freshView(requireManager(modules), modules.clock);
-  const mayView = (owners: Owners, network: Network): boolean =>
-    mayTake(viewer, 'view', projectOf(owners, 'network', network));
+  const view = async (): ReturnType<typeof freshView> =>
+    scopedView(await freshView(requireManager(modules), modules.clock), viewer, 'view');
   const api = { routes: networkCallRoutes(handlersOf(modules), modules), permits: modules.permits };
   return {
     async list() {
-      const now = await view();
-      return [...now.networks.all()].filter((each) => isShown(each) && mayView(now, each)).map(networkView);
+      const { networks } = await view();
+      return [...networks.all()].filter(isShown).map(networkView);
     },
     async find(ref) {
       try {
-        const now = await view();
-        const network = findNetwork(now, ref);
-        return mayView(now, network) ? networkView(network) : undefined;
+        return networkView(findNetwork(await view(), ref));
       } catch (error) {
         if (codeOf(error) === 'NOT_FOUND') return undefined;
         throw error;

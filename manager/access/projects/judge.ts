@@ -113,7 +113,7 @@ function judgeDeployment(claims: Claims, { row, previous }: RowEvent<'deployment
   const { before, draft } = claims;
   const { stack } = (row ?? previous) as Deployment;
   const subject = subjectIn(claims, projectOfName(draft, 'stack', stack), `stack ${stack}`);
-  if (row === undefined || previous !== undefined) return;
+  if (row === undefined || sameValue(row.spec, previous?.spec)) return;
   const { services } = row.spec;
   const present = services.flatMap(({ name }) => before.services.byName(name) ?? []);
   for (const service of present)

@@ -9,6 +9,7 @@ import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { StoreView } from '../../store/view.ts';
 import { entryViolations, refuseViolations } from '../policy/violations.ts';
+import { whyReadOnly } from '../projects/judge.ts';
 
 /* The decisions behind `Ownership`, which the routes of one node ask for. */
 
@@ -58,8 +59,10 @@ export function checkEntry(view: StoreView, caller: Caller, taskId: string): voi
     throw new ShoalError('NOT_FOUND', `task ${taskId} not found`);
   const own = { ...service.spec, task: revision.task, labels: revision.serviceLabels ?? {} };
   const node = task.nodeId && view.nodes.get(task.nodeId);
-  const violations = [own, service.spec].flatMap((spec) =>
-    entryViolations({ view, project, caller }, spec, node),
-  );
+  const subject = { view, project, caller };
+  const violations = [own, service.spec].flatMap((spec) => [
+    ...entryViolations(subject, spec, node),
+    ...whyReadOnly(subject, spec),
+  ]);
   refuseViolations(project, `commands and files in the tasks of service ${service.spec.name}`, violations);
 }

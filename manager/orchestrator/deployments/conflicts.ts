@@ -1,3 +1,4 @@
+import { areOfOneProject } from '#proto/types/access/owners.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
@@ -65,18 +66,16 @@ export function missingObjectOf(view: StoreView, { task }: ServiceSpec): string 
 }
 
 /** Services may share a host port, because their tasks get different nodes. */
-function takenPortOf(
-  { services }: StoreView,
-  spec: ServiceSpec,
-  own: ReadonlySet<string>,
-): string | undefined {
+function takenPortOf(view: StoreView, spec: ServiceSpec, own: ReadonlySet<string>): string | undefined {
   for (const port of portsOf(spec)) {
     const excludes = (other: PortConfig): boolean =>
       isSamePort(port, other) && (port.publishMode === 'ingress' || other.publishMode === 'ingress');
-    const holder = [...services.all()]
+    const holder = [...view.services.all()]
       .filter((service) => !service.pendingDelete && !own.has(service.spec.name))
       .find((service) => portsOf(service.spec).some(excludes) || service.endpoint?.ports.some(excludes));
-    if (holder !== undefined) return `service ${holder.spec.name} has taken its port ${port.publishedPort}`;
+    if (holder === undefined) continue;
+    const name = areOfOneProject(view, spec, holder.spec) ? `service ${holder.spec.name}` : 'another project';
+    return `${name} has taken its port ${port.publishedPort}`;
   }
   return undefined;
 }

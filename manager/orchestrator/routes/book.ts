@@ -1,3 +1,4 @@
+import { areOfOneProject } from '#proto/types/access/owners.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
@@ -6,6 +7,9 @@ import type { ByName } from '#proto/types/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 
 type Secrets = ByName<{ readonly spec: { readonly name: string } }>;
+
+/** Whether a message about the first service may name the second. */
+type MayName = (spec: ServiceSpec, other: ServiceSpec) => boolean;
 
 interface Holder {
   readonly spec: ServiceSpec;
@@ -16,8 +20,10 @@ interface Holder {
 export class RouteBook {
   readonly #holders = new Map<string, Holder[]>();
   readonly #secrets: Secrets;
+  readonly #mayName: MayName;
 
-  constructor(secrets: Secrets, specs: Iterable<ServiceSpec> = []) {
+  constructor(secrets: Secrets, specs: Iterable<ServiceSpec> = [], mayName: MayName = () => true) {
+    this.#mayName = mayName;
     this.#secrets = secrets;
     for (const spec of specs) this.record(spec);
   }
@@ -51,7 +57,10 @@ export class RouteBook {
     for (const host of wanted.route.hosts)
       for (const other of this.#holders.get(host) ?? []) {
         const conflict = counts(other) ? this.#conflict(host, wanted, other) : undefined;
-        if (conflict !== undefined) return conflict;
+        if (conflict === undefined) continue;
+        return this.#mayName(wanted.spec, other.spec)
+          ? conflict
+          : `host ${host} is in use outside the project`;
       }
     return undefined;
   }
@@ -89,5 +98,6 @@ export function routesOfOthers(view: StoreView, names: ReadonlySet<string>): Rou
   return new RouteBook(
     view.secrets,
     routedSpecsOf(view).filter(({ name }) => !names.has(name)),
+    (spec, other) => areOfOneProject(view, spec, other),
   );
 }

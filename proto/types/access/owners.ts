@@ -1,5 +1,5 @@
-import type { LabelMap } from '../specs.ts';
-import { STACK_LABEL } from '../stacks.ts';
+import type { LabelMap, ServiceSpec } from '../specs.ts';
+import { type ByName, STACK_LABEL } from '../stacks.ts';
 import { type OwnedKind, type Owner, ownerKey } from './project.ts';
 import { DEFAULT_PROJECT } from './rights.ts';
 
@@ -27,6 +27,17 @@ const STACK_CHARS_MAX = 63;
 /** Returns the stacks that could have given an object this name: `a` and `a_b` for `a_b_c`. */
 export function stacksAbove(name: string): string[] {
   return Array.from(name.slice(0, STACK_CHARS_MAX + 1).matchAll(/_/g), ({ index }) => name.slice(0, index));
+}
+
+/** Whether two services, which need not exist yet, have one project. Only then may a message about one name the other. */
+export function areOfOneProject(
+  view: Owners & { readonly services: ByName<OwnedRow> },
+  ...specs: readonly [ServiceSpec, ServiceSpec]
+): boolean {
+  const [one, other] = specs.map((spec) =>
+    projectOf(view, 'service', view.services.byName(spec.name) ?? { id: '', spec }),
+  );
+  return one === other;
 }
 
 /** Returns the project of a service, network, secret or config: its own owner, else that of its stack. */

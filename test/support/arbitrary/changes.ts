@@ -15,7 +15,7 @@ import { TaskState } from '#proto/types/states.ts';
 import fc from '#test/support/fast-check.ts';
 import { anyCertificate, anyIssuer } from './certificates.ts';
 import { anyDeployment, anyDeploymentStatus } from './deployments.ts';
-import { anyAccessPort, anyCredential, anyUser } from './logins.ts';
+import { anyAccessPort, anyCredential, anyOwner, anyProject, anyUser } from './logins.ts';
 import {
   anyAttachment,
   anyCluster,
@@ -130,6 +130,8 @@ const puts: fc.Arbitrary<Change>[] = [
   anySpentToken.map((row) => ({ kind: 'putSpentToken', spentToken: unstored(row) })),
   anyIssuer.map((row) => ({ kind: 'putIssuer', issuer: unstored(row) })),
   anyAccessPort.map((row) => ({ kind: 'putAccessPort', accessPort: unstored(row) })),
+  anyProject.map((row) => ({ kind: 'putProject', project: unstored(row) })),
+  anyOwner.map((row) => ({ kind: 'putOwner', owner: unstored(row) })),
   anyUser.map((row) => ({ kind: 'putUser', user: unstored(row) })),
   anyCredential.map((row) => ({ kind: 'putCredential', credential: unstored(row) })),
 ];

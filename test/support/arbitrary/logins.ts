@@ -1,5 +1,6 @@
 import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
 import type { ExternalIdentity } from '#proto/types/access/oidc.ts';
+import type { Owner, Project, Quota } from '#proto/types/access/project.ts';
 import { type Grant, type Rights, ROLES } from '#proto/types/access/rights.ts';
 import fc from '#test/support/fast-check.ts';
 import { count, flag, object, text } from './specs.ts';
@@ -46,3 +47,11 @@ export const anyCredential = object<Credential>(
   },
   { user: text, rights: anyRights, external, project: text },
 );
+
+const texts = fc.array(text, { maxLength: 3 });
+const quota = object<Quota>({}, { nanoCpus: count, memoryBytes: count, replicas: count });
+export const anyProject = object<Project>(
+  { ...stored, id, hosts: texts, ports: texts, exceptions: texts, quota },
+  { hasFixedStacks: flag },
+);
+export const anyOwner = object<Owner>({ ...stored, id, project: text }, {});
