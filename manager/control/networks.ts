@@ -8,7 +8,7 @@ import type { ContainerAttachment, Network, Stored } from '#proto/types/objects.
 import { isPredefined, type NetworkSpec, networkIdsOf, PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { checkAddressing, isOverlay } from '../allocator/networks.ts';
 import { hasTasksOn, networkRemoval } from '../orchestrator/network-tasks.ts';
-import type { Store, StoreView } from '../store/view.ts';
+import { type Store, type StoreView, wholeOf } from '../store/view.ts';
 import { findNetwork } from './lookup.ts';
 import { checkName } from './names.ts';
 import { encryptionFor } from './network-encryption.ts';
@@ -90,7 +90,7 @@ export class Networks {
       await mutex.run(async () => {
         const view = store.view();
         const current = view.networks.get(network.id);
-        if (current === undefined || !isUnused(view, current)) return;
+        if (current === undefined || !isUnused(wholeOf(view), current)) return;
         await this.#remove(current);
         removed.push(current.spec.name);
       });

@@ -103,6 +103,8 @@ export class Addresses {
     const taken = new Set(
       [...this.#others, ...allocated].flatMap(({ endpoint }) => portsOf(endpoint?.ports)),
     );
+    const ofUsers = view.accessPorts.first();
+    if (ofUsers?.isEnabled) taken.add(`${ofUsers.port}/tcp`);
     for (const spec of specs) {
       for (const port of portsOf(spec.endpoint?.ports).filter((each) => !held.has(each))) {
         const number = Number.parseInt(port, 10);
@@ -146,7 +148,10 @@ export class Addresses {
   }
 
   #checkHost(spec: ServiceSpec, host: string, taken: readonly string[]): void {
-    const { projects, cluster } = this.#view;
+    const { projects, cluster, accessPorts } = this.#view;
+    // A route could get a public certificate for the name by which users verify the cluster.
+    if (accessPorts.first()?.hosts.some((name) => covers(host, name.toLowerCase())))
+      throw inUse(spec, `host ${host}`);
     const owner = [...projects.all()].find(({ hosts }) => hosts.some((pattern) => covers(pattern, host)))?.id;
     const isFree =
       owner === undefined && !host.startsWith('*.') && !taken.some((pattern) => covers(pattern, host));

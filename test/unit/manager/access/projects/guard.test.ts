@@ -257,3 +257,23 @@ test('quota: a deployment counts before its services exist, and may exchange rep
   );
   await lab.must(ANN, 'POST', '/shoal/stacks/cart/deployments', stack(1, 2));
 });
+
+test("hosts and ports: those of the users' port are closed, whatever a project was given", async (t) => {
+  await using lab = await ProjectLab.open();
+  await lab.change('shop', { Hosts: ['*.corp.example'], Ports: ['2000-2999'] });
+  const accessPort = {
+    id: 'port',
+    isEnabled: true,
+    port: 2443,
+    hosts: ['cluster.corp.example'],
+    root: '',
+    key: '',
+  };
+  lab.store.write([{ kind: 'putAccessPort', accessPort: { ...accessPort, source: 'authority' } }]);
+  for (const each of [
+    routed('web', 'cluster.corp.example'),
+    routed('web', '*.corp.example'),
+    spec('web', { port: 2443 }),
+  ])
+    t.regex(await lab.refusedService(ANN, each), /^409 .* is in use outside the project/);
+});
