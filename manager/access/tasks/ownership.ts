@@ -3,13 +3,13 @@ import { mayTake } from '#proto/http/access.ts';
 import type { NameKind } from '#proto/http/ownership.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
-import { ownerKey } from '#proto/types/access/project.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { StoreView } from '../../store/view.ts';
 import { entryViolations, refuseViolations } from '../policy/violations.ts';
 import { whyReadOnly } from '../projects/judge.ts';
+import { isUnclaimed } from '../projects/volume-names.ts';
 
 /* The decisions behind `Ownership`, which the routes of one node ask for. */
 
@@ -45,8 +45,8 @@ function servesHost({ spec }: Service, host: string): boolean {
 }
 
 /** Other volumes of a node belong to plain containers, or are anonymous ones of any project's tasks. */
-function isRecorded({ volumes, owners }: StoreView, name: string): boolean {
-  return volumes.get(name) !== undefined || owners.get(ownerKey('volume', name)) !== undefined;
+function isRecorded(view: StoreView, name: string): boolean {
+  return view.volumes.get(name) !== undefined || !isUnclaimed(view, name);
 }
 
 /** Throws FORBIDDEN if the task's spec, or the one that its service has now, is outside the policy of its project. */
