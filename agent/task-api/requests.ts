@@ -14,7 +14,6 @@ import { REFUSED_TO_TASKS } from '#proto/types/access/task-socket.ts';
 
 /** Routes that every node has, but whose answers need the managers' state. */
 const FOR_MANAGERS = /^\w+ \/(networks|distribution|auth)\b/;
-const IMAGES = /^\w+ \/images\//;
 /** Open requests of one socket. All sockets of a node share the calls of one connection to a manager. */
 const RELAYED_MAX = 64;
 
@@ -29,7 +28,7 @@ export class RequestRelay {
 
   /** Returns the socket's API, given that of the node. */
   apiOf({ lazyRoutes: _ofCluster, ...api }: Api): Omit<ConnectionOpts, 'caller'> {
-    const routes = api.routes.filter(({ line }) => !FOR_MANAGERS.test(line)).map(withoutImagesAndLogins);
+    const routes = api.routes.filter(({ line }) => !FOR_MANAGERS.test(line)).map(maybeRefused);
     return {
       ...api,
       routes,
@@ -65,10 +64,9 @@ function isAmong(routes: readonly Route[], { method, url = '/' }: IncomingMessag
   }
 }
 
-function withoutImagesAndLogins(route: Route): Route {
-  if (!IMAGES.test(route.line) && !REFUSED_TO_TASKS.includes(route.action)) return route;
+function maybeRefused(route: Route): Route {
+  if (!REFUSED_TO_TASKS.includes(route.action)) return route;
   const handle = (): never => {
-    // `docker inspect` goes on to other kinds of objects after the words "not supported".
     throw new ShoalError('NOT_IMPLEMENTED', `${route.line} is not supported on the socket of a task`);
   };
   return { ...route, handle };

@@ -72,6 +72,7 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
     ...execRoutes({ engine }),
     ...volumeRoutes({ engine }),
     ...eventRoutes({ engine }),
+    ...imageRoutes({ images, registries }),
     ...metricsRoutes(scrape),
     ...connectionRoutes(engine.modules.net),
     ...networkRoutes({ engine, cluster }),
@@ -79,7 +80,6 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
   return [
     ...missingFeatureRoutes(),
     ...guardedRoutes(ofMachine, { engine, cluster, ownership: () => swarm.ownership() }),
-    ...imageRoutes({ images, registries }),
     ...buildRoutes(builder, buildkit),
     ...buildkitRoutes({ log }, buildkit),
     ...distributionRoutes({ images, registries }),

@@ -1,5 +1,5 @@
 import { ShoalError } from '../base/errors.ts';
-import type { Caller } from '../types/access/caller.ts';
+import { type Caller, TASK_CALLER_PREFIX } from '../types/access/caller.ts';
 import { hasRole, type Role } from '../types/access/rights.ts';
 
 /** The caller on the daemon's own listeners, and of what the daemon does by itself. */
@@ -79,4 +79,24 @@ export function mayTake(caller: Caller, action: Action, project?: string): boole
   if (role === 'anyone') return true;
   if (role === 'any user') return !isAnonymous(caller);
   return role === 'administrator' ? rights.isAdministrator : hasRole(rights, role, project);
+}
+
+/** Returns the refusal of `what`, which needs an action that the caller may not take. It says how to get that right. */
+export function lackOfRight(caller: Caller, action: Action, what: string, project?: string): ShoalError {
+  const where = project === undefined ? '' : ` in project ${project}`;
+  const remedy = remedyOf(caller, action, project);
+  return new ShoalError(
+    'FORBIDDEN',
+    `${what} needs the right "${action}", which ${caller.name} lacks${where}. ${remedy}`,
+  );
+}
+
+function remedyOf({ name, rights }: Caller, action: Action, project = 'PROJECT'): string {
+  const { role, changesNothing }: ActionRule = ACTIONS[action];
+  if (role === 'administrator') return 'Only an administrator can do this';
+  if (role === 'anyone' || role === 'any user') return 'Only users can do this';
+  if (rights.isReadOnly && !changesNothing) return 'Its rights are read-only';
+  if (name.startsWith(TASK_CALLER_PREFIX))
+    return `A user with the role ${role} can give the service the label shoal.api=${role}`;
+  return `An administrator can grant it, to a user with: shoal user grant ${name} --role ${role} --project ${project}`;
 }

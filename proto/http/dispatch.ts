@@ -1,7 +1,7 @@
 import { codeOf, FAILURES, messageOf, ShoalError } from '../base/errors.ts';
 import type { AuditFacts } from '../types/access/audit.ts';
 import type { Caller } from '../types/access/caller.ts';
-import { type AccessCheck, isAnonymous, unauthenticated } from './access.ts';
+import { type AccessCheck, isAnonymous, lackOfRight, unauthenticated } from './access.ts';
 import { readJson } from './body.ts';
 import { findRoute, type Route } from './router.ts';
 import type { RawRequest, Reply } from './types.ts';
@@ -48,8 +48,7 @@ export async function dispatch({ routes, lazyRoutes, permits, audit }: Api, raw:
     if (isAnonymous(caller) && route?.action !== 'login') throw unauthenticated();
     if (route === undefined) throw new ShoalError('NOT_FOUND', 'page not found');
     const { action, handle } = route;
-    if (!permits(caller, action))
-      throw new ShoalError('FORBIDDEN', `${line} needs the right "${action}", which ${caller.name} lacks`);
+    if (!permits(caller, action)) throw lackOfRight(caller, action, line);
     const reply = await handle({
       ...raw,
       ref,

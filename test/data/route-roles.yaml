@@ -25,6 +25,7 @@ viewer:
   - POST /containers/{id}/wait
   - GET /events
   - GET /images/search
+  - GET /images/{name*}/json
   - GET /info
   - GET /metrics
   - GET /networks
@@ -136,7 +137,6 @@ administrator:
   - POST /images/create
   - GET /images/json
   - GET /images/{name*}/history
-  - GET /images/{name*}/json
   - GET /images/get
   - POST /images/load
   - POST /images/prune

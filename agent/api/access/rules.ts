@@ -1,3 +1,4 @@
+import { ShoalError } from '#proto/base/errors.ts';
 import type { RequestLine, Route } from '#proto/http/router.ts';
 import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import {
@@ -27,6 +28,11 @@ const ofOwnContainer = onContainer(unchanged);
 /** A service of another project has no tasks, like one that does not exist. */
 const listConnections: Rule = async (scope) =>
   (await visibleProjects(scope, 'service id', [scope.request.ref])).size > 0 ? unchanged(scope) : json([]);
+
+/** Images are the administrator's. `docker inspect` goes on to other kinds of objects only after "not found". */
+const findNoImage: Rule = ({ request }) => {
+  throw new ShoalError('NOT_FOUND', `No such image: ${request.ref} (only administrators see images)`);
+};
 
 /** How the routes of one node answer callers who are not administrators. A route without a rule refuses them. */
 const RULES: Readonly<Partial<Record<RequestLine, Rule>>> = {
@@ -58,6 +64,8 @@ const RULES: Readonly<Partial<Record<RequestLine, Rule>>> = {
   'POST /exec/{id}/start': useExec,
   'POST /exec/{id}/resize': useExec,
   'GET /exec/{id}/json': useExec,
+
+  'GET /images/{name*}/json': findNoImage,
 
   'GET /volumes': listOwnVolumes,
   'GET /volumes/{name}': inspectVolume,

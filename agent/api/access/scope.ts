@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { mayTake } from '#proto/http/access.ts';
+import { lackOfRight, mayTake } from '#proto/http/access.ts';
 import type { NameKind, Ownership } from '#proto/http/ownership.ts';
 import type { ApiHandler, ApiRequest, Reply } from '#proto/http/types.ts';
 import type { Container } from '../../core/containers/container.ts';
@@ -51,9 +51,9 @@ export async function visibleContainers(scope: Scope): Promise<VisibleContainers
 }
 
 /** Throws FORBIDDEN unless the caller may take the route's action in this project. */
-export function requireAction({ request: { caller, action } }: Scope, project: string): void {
+export function requireAction({ request: { caller, action, method, target } }: Scope, project: string): void {
   if (mayTake(caller, action, project)) return;
-  throw new ShoalError('FORBIDDEN', `${caller.name} lacks the right "${action}" in project ${project}`);
+  throw lackOfRight(caller, action, `${method} ${target.split('?', 1)[0]}`, project);
 }
 
 /** Returns the refusal of something that no role permits. */

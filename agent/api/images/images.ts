@@ -41,7 +41,7 @@ export function imageRoutes(modules: ImageRouteModules): Route[] {
     route('GET /images/json', 'engine', (request) => list(request, images)),
     route('GET /images/get', 'engine', (request) => save(request.query.getAll('names'), request, images)),
     route('GET /images/{name*}/get', 'engine', (request) => save([request.ref], request, images)),
-    route('GET /images/{name*}/json', 'engine', (request) => inspect(request, images)),
+    route('GET /images/{name*}/json', 'view', (request) => inspect(request, images)),
     route('GET /images/{name*}/history', 'engine', async ({ ref, query }) =>
       json(historyShape(store, await findForPlatform(store, ref, platformQuery(query)))),
     ),

@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { Caller } from '#proto/types/access/caller.ts';
+import { type Caller, TASK_CALLER_PREFIX } from '#proto/types/access/caller.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import { hasRole } from '#proto/types/access/rights.ts';
 import { haveSameSockets, socketRightsOf } from '#proto/types/access/task-socket.ts';
@@ -27,7 +27,7 @@ export function taskCallerOf(view: StoreView, { taskId, nodeId }: TaskClaim): Ca
   const rights = socketRightsOf(service.spec, project);
   const labels = view.revision(task.serviceId, task.specVersion)?.serviceLabels;
   if (rights === undefined || !haveSameSockets(labels, service.spec.labels)) return undefined;
-  const caller = { name: `service:${service.spec.name}`, credential: taskId, address: '', rights };
+  const caller = { name: TASK_CALLER_PREFIX + service.spec.name, credential: taskId, address: '', rights };
   return hasRole(rights, 'viewer', project) ? { ...caller, project } : caller;
 }
 

@@ -1,5 +1,8 @@
 import type { Rights } from './rights.ts';
 
+/** Begins the name of a task's caller, before the name of its service. */
+export const TASK_CALLER_PREFIX = 'service:';
+
 /** The sender of a request. It is determined by the listener and the credential, never by what a request says of itself. */
 export interface Caller {
   /** The name of a user, token or service, as histories and the audit log show it. */

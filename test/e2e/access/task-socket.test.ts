@@ -80,7 +80,7 @@ const SERVICE_NAMES = ['ps', '--format', '{{.Label "com.docker.swarm.service.nam
 async function checkUsers(scene: Scene): Promise<void> {
   const { t, cluster } = scene;
   using access = await enableAccess(cluster);
-  const viewer = await access.user('vic', { shop: 'viewer', blog: 'viewer' });
+  const viewer = await access.user('vic', { shop: 'viewer', blog: 'operator' });
   const operator = await access.user('olga', { shop: 'operator' });
   const docker: Docker = (...args) => operator.tryDocker(args);
   const [web = '', admin = '', foreign = ''] = await Promise.all(
@@ -96,6 +96,7 @@ async function checkUsers(scene: Scene): Promise<void> {
   t.regex((await docker('exec', '--privileged', web, 'true')).err, /Privileged needs the role administrator/);
   t.regex((await docker('exec', admin, 'true')).err, /not allowed in project shop.*SYS_ADMIN/);
   t.regex((await docker('inspect', foreign)).err, /no such object/i);
+  t.deepEqual(await lines(docker, 'inspect', '--format={{.Spec.Name}}', 'shop_web'), ['shop_web']);
   const status = async (path: string) => (await answerOf(operator.client(), 'GET', path)).status;
   t.is(await status(`/containers/${admin}/archive?path=/www`), 403);
   t.is(await status(`/containers/${web}/top?ps_args=axe`), 403);
@@ -110,7 +111,11 @@ async function checkUsers(scene: Scene): Promise<void> {
   await checkLists(t, operator);
   const inspection = await answerOf(viewer.client(), 'GET', `/containers/${web}/json`);
   t.deepEqual([inspection.status, inspection.text.includes('planted')], [200, false]);
-  t.is((await answerOf(viewer.client(), 'GET', `/containers/${web}/logs?stdout=1`)).status, 403);
+  const logs = await answerOf(viewer.client(), 'GET', `/containers/${web}/logs?stdout=1`);
+  t.regex(
+    logs.text,
+    /"logs", which vic lacks in project shop.*shoal user grant vic --role deployer --project shop$/,
+  );
 }
 
 async function serviceId(cluster: E2eCluster, name: string): Promise<string> {

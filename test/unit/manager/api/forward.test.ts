@@ -261,7 +261,10 @@ test("plan: each of its requests is checked with the plan's caller", async (t) =
   ];
   t.deepEqual(await lab.call('POST', '/shoal/plan', { Requests }), {
     status: 403,
-    body: { message: 'POST /nodes/w1/update needs the right "administer", which ann lacks' },
+    body: {
+      message:
+        'POST /nodes/w1/update needs the right "administer", which ann lacks. Only an administrator can do this',
+    },
   });
   t.deepEqual(asked, ['ann deploy', 'ann view', 'ann administer']);
 });
