@@ -129,15 +129,9 @@ async function startNode(
     hostGateway: () => hostGatewaysOf(machine.engine.modules)[0],
   });
   const scrape = scraperOf(metrics, machine, cleanup);
-  const api = {
-    routes: withRoomForRemovals(
-      nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }),
-      machine.reserve,
-    ),
-    lazyRoutes: () => swarm.routes(),
-    permits: shared.permits,
-    audit,
-  };
+  const own = nodeRoutes({ machine, swarm, builder, buildkit, log, scrape });
+  const routes = withRoomForRemovals(own, machine.reserve);
+  const api = { routes, lazyRoutes: () => swarm.routes(), permits: shared.permits, audit };
   stack.use(await serveApi({ ...api, listen: listensOf(opts), caller: ownCallerOf }, { log }));
   wholeApi.resolve(api);
   await maybeServeDashboard(opts, { ...modules, swarm, scrape }, stack);

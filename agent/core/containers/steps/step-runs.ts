@@ -138,6 +138,7 @@ export class StepRuns implements StepRunner {
       mount: (_id: string, _image: string, target: string, users?: UserNamespace) =>
         mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target),
       mountImage: () => undefined,
+      setLinks: () => undefined,
       logPath: () => '',
     };
     const core = { ...this.#core, rootfs, events: new EventBus(this.#core) };
