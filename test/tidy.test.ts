@@ -131,7 +131,6 @@ const MODULES: Readonly<Record<string, Module>> = {
   'manager/access/policy': {
     sees: [
       'manager/access/policy',
-      'manager/access/projects/ownership.ts',
       'manager/orchestrator/deployments/versions.ts',
       'manager/orchestrator/placement.ts',
       'manager/store',

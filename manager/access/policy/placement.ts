@@ -1,4 +1,6 @@
+import type { Caller } from '#proto/types/access/caller.ts';
 import { countsAsManager, mayUseManagers } from '#proto/types/access/confinement.ts';
+import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { placementCheckOf } from '../../orchestrator/placement.ts';
 import type { Change } from '../../store/changes.ts';
@@ -15,6 +17,14 @@ export function confined(changes: readonly Change[]): Change[] {
     const { deployment } = change;
     return { ...change, deployment: { ...deployment, spec: { ...deployment.spec, isConfined: true } } };
   });
+}
+
+/** Returns a deployment as the guard will store it for this caller, so that its plan chooses the same nodes. */
+export function asStoredFor<Stack extends { readonly spec: DeploymentSpec }>(
+  { rights }: Caller,
+  prepared: Stack,
+): Stack {
+  return rights.isAdministrator ? prepared : { ...prepared, spec: { ...prepared.spec, isConfined: true } };
 }
 
 export function hasWorker({ nodes }: StoreView): boolean {

@@ -97,7 +97,9 @@ function judgePartOfService(claims: Claims, row: Pick<Task, 'serviceId'> | undef
 
 function judgeService(claims: Claims, { row, previous }: RowEvent<'service'>): void {
   if (previous !== undefined) checkStored(claims, previous);
-  if (row === undefined || row.pendingDelete || sameValue(row.spec, previous?.spec)) return;
+  if (row === undefined || row.pendingDelete) return;
+  // A member's first write takes the tasks off managers, also if the spec stays the same.
+  if (sameValue(row.spec, previous?.spec) && row.isConfined === previous?.isConfined) return;
   const subject = subjectIn(claims, projectOf(claims.draft, 'service', row), `service ${row.spec.name}`);
   checkSpecs(claims, subject, [row.spec], specsOf(claims.draft, subject.project));
 }

@@ -4,6 +4,7 @@ import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import { imagePrefixFor } from '../../access/images/names.ts';
+import { asStoredFor } from '../../access/policy/placement.ts';
 import { refuseProblems } from '../../control/deployments/deployments.ts';
 import type { StackRequest } from '../../control/deployments/request.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -97,9 +98,13 @@ async function planned(
   { signal, forwardedBy: via, caller }: ApiRequest,
   plans: Mutex,
 ): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
-  const pinned = await control.deployments.pinImages(wanted, { signal, caller, ...(via !== undefined && { via }) });
+  const pinned = await control.deployments.pinImages(wanted, {
+    signal,
+    caller,
+    ...(via !== undefined && { via }),
+  });
   const plan = await plans.run(() => {
-    const prepared = control.deployments.prepare(pinned);
+    const prepared = asStoredFor(caller, control.deployments.prepare(pinned));
     control.checkDeployment(prepared);
     return planStack(store.copy(), prepared, signal);
   });

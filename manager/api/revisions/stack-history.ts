@@ -4,6 +4,7 @@ import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.
 import type { DeploymentResult, DeploymentStage } from '#proto/types/deployment.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import { isJob } from '#proto/types/specs.ts';
+import { asStoredFor } from '../../access/policy/placement.ts';
 import { type HistoryEntry, historyOf } from '../../control/stacks/history.ts';
 import { timestamp } from '../convert/time.ts';
 import type { StackPlanView } from '../deployments/json.ts';
@@ -99,7 +100,10 @@ function deploymentView(entry: HistoryEntry): DeploymentView {
 async function planRollback({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const prepared = control.stackRollbacks.prepare(request.ref, numberQuery(request, 'deployment'));
   control.checkDeployment(prepared);
-  const plan = { ...(await planStack(store.copy(), prepared, request.signal)), Restores: prepared.restores };
+  const plan = {
+    ...(await planStack(store.copy(), asStoredFor(request.caller, prepared), request.signal)),
+    Restores: prepared.restores,
+  };
   if (prepared.isDeployment) return json(plan satisfies RollbackPlanView);
   // Ordinary updates need no newer release, and run the jobs that they change.
   const changed = prepared.spec.services.filter(({ name }) => name in plan.Fields);

@@ -9,7 +9,7 @@ import type { StackJson } from '#manager/api/deployments/json.ts';
 import { decodeStackRequest } from '#manager/api/deployments/request.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { composeProjects, machineVariables } from '#test/support/e2e/compose-projects.ts';
-import { ShopCluster } from '#test/unit/manager/access/policy/shop.ts';
+import { ShopCluster } from '../../../unit/manager/access/policy/shop.ts';
 
 /* test/release/compose-projects.test.ts deploys these projects. */
 
