@@ -43,6 +43,8 @@ viewer:
   - GET /shoal/certificates
   - GET /shoal/certificates/root
   - GET /shoal/managers-backup
+  - GET /shoal/projects
+  - GET /shoal/projects/{name}
   - GET /shoal/raft
   - GET /shoal/routes
   - GET /shoal/services/{id}/connections
@@ -172,6 +174,9 @@ administrator:
   - GET /shoal/backup
   - POST /shoal/managers-backup
   - POST /shoal/managers-backup/restore
+  - POST /shoal/projects
+  - DELETE /shoal/projects/{name}
+  - POST /shoal/projects/{name}/update
   - POST /shoal/recover
   - POST /shoal/restore
   - POST /shoal/rotate-key

@@ -1,11 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { parse } from 'yaml';
 import { ApiError, type EngineClient } from '#deploy/cli/engine-client.ts';
 import { routesOfNode } from '#deploy/package/manual/api-page.ts';
-import { type Access, enableAccess } from '#test/support/e2e/access.ts';
-import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { type Access, answerOf, enableAccess } from '#test/support/e2e/access.ts';
+import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { createTwoProjects, PLANTED } from '#test/support/e2e/two-projects.ts';
 import { sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
@@ -26,6 +27,8 @@ const MISSING = 'Missing';
 const BROKEN = { content: { type: 'application/json', data: Buffer.from('{') } };
 /** It needs neither an object nor a body, and would end the test. */
 const DISABLE = 'POST /shoal/access/port/disable';
+/** The role opens these routes, but their handlers refuse members: the classic builder, and a name that no registry can have. */
+const REFUSED_BY_HANDLER = ['POST /build', 'GET /distribution/{name*}/json'];
 
 test('every route has one row in test/data/route-roles.yaml', (t) => {
   const lines = new Set<string>(routesOfNode().map(({ line }) => line));
@@ -37,11 +40,13 @@ test('every route has one row in test/data/route-roles.yaml', (t) => {
 
 test('every route answers only its roles and their projects, on the leader and through a follower', async (t) => {
   await withCluster(t, { managers: 2, workers: 0 }, async (cluster) => {
+    const container = await createTwoProjects(cluster);
     using access = await enableAccess(cluster);
     const callers = await callersOf(access);
     for (const node of sized({ short: ['m2'], full: ['m1', 'm2'] }))
       for (const caller of callers)
         t.deepEqual(await wrongAnswers(caller, node), [], `${caller.name} on ${node}`);
+    await hidesOtherProject(t, cluster, access, container);
     const administrator = await access.user('last', 'administrator');
     await statusOf(administrator.client(), DISABLE).catch(() => undefined);
     t.like(await cluster.get('m1', '/shoal/access/port'), { Enabled: false });
@@ -61,7 +66,7 @@ async function callersOf(access: Access): Promise<TestCaller[]> {
     { name: 'a revoked administrator', level: 'anyone', client: revoked.client },
   ];
   for (const level of ['user', 'viewer', 'deployer', 'operator', 'administrator'] as const) {
-    const roles = level === 'administrator' ? level : level === 'user' ? {} : { default: level };
+    const roles = level === 'administrator' ? level : level === 'user' ? {} : { shop: level };
     callers.push({ name: level, level, client: (await access.user(`the-${level}`, roles)).client });
   }
   await access.revoke(revoked.credential);
@@ -82,6 +87,8 @@ async function wrongAnswers({ level, client }: TestCaller, node: string): Promis
     const isPermitted = LEVELS.indexOf(level) >= LEVELS.indexOf(row.level);
     if (isPermitted && row.line === DISABLE) continue;
     const status = await statusOf(client(node), row.line);
+    if (isPermitted && status === 403 && level !== 'administrator' && REFUSED_BY_HANDLER.includes(row.line))
+      continue;
     if (isPermitted ? status === 401 || status === 403 : status !== refusal)
       wrong.push(`${row.line}: ${status}`);
   }
@@ -104,4 +111,60 @@ async function statusOf(client: EngineClient, line: string): Promise<number | un
     if (error instanceof ApiError) return error.status;
     throw error;
   }
+}
+
+/** To an operator of `shop`, every object of `blog` looks like one that does not exist, and no list has it. */
+async function hidesOtherProject(
+  t: ExecutionContext,
+  cluster: E2eCluster,
+  access: Access,
+  container: string,
+): Promise<void> {
+  const objects = await objectsOfBlog(cluster, container);
+  const outsider = await access.user('outsider', { shop: 'operator' });
+  await waitFor(
+    'the follower knows the user',
+    async () => (await statusOf(outsider.client('m2'), 'GET /_ping')) === 200,
+  );
+  const lines = ROWS.filter(({ level }) => level !== 'administrator').map(({ line }) => line);
+  for (const client of [outsider.client('m1'), outsider.client('m2')]) {
+    const answer = async (line: string, ref: string): Promise<string> => {
+      const [method, path] = requestOf(line, ref);
+      const opts = {
+        query: { version: '1', stdout: '1', path: '/', until: '1' },
+        ...(method === 'POST' && { body: {} }),
+      };
+      const { status, text } = await answerOf(client, method, path, opts);
+      return `${line}: ${status} ${text.replaceAll(ref, 'REF')}`;
+    };
+    const revealing: string[] = [];
+    for (const line of lines.filter((each) => /^GET [^{]+$/.test(each))) {
+      const list = await answer(line, MISSING);
+      if (['blog', PLANTED, container].some((word) => list.includes(word))) revealing.push(list);
+    }
+    for (const [kind, ref] of objects)
+      for (const line of lines.filter((each) => each.includes(`/${kind}/{`))) {
+        const [found, missing] = [await answer(line, ref), await answer(line, 'e'.repeat(ref.length))];
+        if (found !== missing) revealing.push(`${found}, instead of ${missing}`);
+      }
+    t.deepEqual(revealing, []);
+  }
+  t.deepEqual(await objectsOfBlog(cluster, container), objects);
+}
+
+/** Returns names and ids, each with the word that precedes it in paths. */
+async function objectsOfBlog(cluster: E2eCluster, container: string): Promise<[kind: string, ref: string][]> {
+  const named = { services: 'blog_db', networks: 'blog_default', secrets: 'blog_key', configs: 'blog_site' };
+  const objects: [string, string][] = Object.entries({
+    ...named,
+    volumes: 'blog_data',
+    stacks: 'blog',
+    containers: container,
+  });
+  for (const [kind, name] of Object.entries(named)) {
+    const { ID, Id } = await cluster.get<{ ID?: string; Id?: string }>('m1', `/${kind}/${name}`);
+    objects.push([kind, ID ?? Id ?? '']);
+  }
+  const tasks = await cluster.get<readonly { ID: string }[]>('m1', '/tasks');
+  return [...objects, ...tasks.map(({ ID }): [string, string] => ['tasks', ID])];
 }
