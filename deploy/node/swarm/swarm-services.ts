@@ -98,12 +98,7 @@ export async function startSwarmServices(
       dialer,
       host: machineHost(
         { ...settings, ...(daemon.release && { release: daemon.release }) },
-        {
-          ...modules,
-          dialer,
-          onEvent,
-          keepPort: (started) => keepPort(started, opts, modules),
-        },
+        { ...modules, dialer, onEvent, keepPort: portKeeper(opts, modules) },
       ),
       onStarted: modules.onManager,
       onRefused: () => agent?.membership.renewNow(),
@@ -135,27 +130,27 @@ export async function startSwarmServices(
   return { agent, manager, [Symbol.asyncDispose]: () => running.disposeAsync() };
 }
 
-/** Serves users on the HTTPS port while the store says so. */
-function keepPort(
-  { nodeId, store, consensus, leadWatch, health }: LocalManager,
+/** Returns the function that serves users on a manager's HTTPS port while its store says so. */
+function portKeeper(
   { daemon, settings }: SwarmServicesOpts,
   { wholeApi, machine, random, log }: SwarmServicesModules,
-): AsyncDisposable {
-  return new AccessPortKeeper({
-    manager: {
-      nodeId,
-      store,
-      consensus,
-      leaderless: () => leadWatch.leaderless(),
-      diskFull: () => health.diskFull,
-    },
-    api: wholeApi,
-    ownHosts: [settings.advertiseHost, daemon.hostname],
-    conditions: machine.conditions,
-    clock: store.clock,
-    random,
-    log: log.child('access'),
-  });
+): (manager: LocalManager) => AsyncDisposable {
+  return ({ nodeId, store, consensus, leadWatch, health }) =>
+    new AccessPortKeeper({
+      manager: {
+        nodeId,
+        store,
+        consensus,
+        leaderless: () => leadWatch.leaderless(),
+        diskFull: () => health.diskFull,
+      },
+      api: wholeApi,
+      ownHosts: [settings.advertiseHost, daemon.hostname],
+      conditions: machine.conditions,
+      clock: store.clock,
+      random,
+      log: log.child('access'),
+    });
 }
 
 /** Lets managers read the output of this node's tasks, and its access log. */

@@ -3,7 +3,7 @@ export const AUTOMATIC = '(automatic)';
 
 /** What only a request's handler knows for its audit record. Names only: never a value that may be secret. */
 export interface AuditFacts {
-  /** Who logs in, or tries to, on a route that needs no credential. */
+  /** The user who logs in, or tries to, on a route that needs no credential. */
   readonly user?: string;
   /** The id of the credential that a login has created. */
   readonly credential?: string;

@@ -41,7 +41,7 @@ export class Access implements Disposable {
     return `${this.#cluster.node(node).address}:${this.port.Port}`;
   }
 
-  /** Returns a machine on which nobody has logged in. */
+  /** Returns a machine without a login. */
   laptop(): Laptop {
     return this.#laptops.use(new Laptop(this.#cluster.name));
   }
