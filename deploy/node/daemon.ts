@@ -105,17 +105,8 @@ async function startNode(
   stack.defer(() => attachable.resumed());
   const audit = openAudit(opts.dataRoot, { ...shared, ...machine, cluster: () => swarm?.objects() }, stack);
   const wholeApi = Promise.withResolvers<Api>();
-  const modules = {
-    ...shared,
-    machine,
-    metrics,
-    onFailure,
-    peers,
-    attachable,
-    audit,
-    wholeApi: wholeApi.promise,
-  };
-  swarm = stack.use(new LazySwarm(opts, modules));
+  const modules = { ...shared, machine, metrics, onFailure, peers, attachable, audit };
+  swarm = stack.use(new LazySwarm(opts, { ...modules, wholeApi: wholeApi.promise }));
   await swarm.resume();
   attachable.resumed();
   const builder = builderModules(machine, opts.builder, shared);
@@ -196,7 +187,10 @@ async function maybeServeDashboard(
     machine,
     permits,
     log,
-  }: LazySwarmModules & { readonly swarm: LazySwarm; readonly scrape: () => Promise<string> },
+  }: Omit<LazySwarmModules, 'wholeApi'> & {
+    readonly swarm: LazySwarm;
+    readonly scrape: () => Promise<string>;
+  },
   stack: AsyncDisposableStack,
 ): Promise<void> {
   if (opts.metricsAddr === undefined) return;

@@ -3,7 +3,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
-import type { StoreView } from '../store/view.ts';
+import { type StoreView, wholeOf } from '../store/view.ts';
 
 /** Range of automatically published ports, the same as in Swarm. */
 export const DYNAMIC_PORTS = { first: 30_000, last: 32_767 };
@@ -46,8 +46,8 @@ export function readPorts(view: StoreView): PortBook {
 }
 
 /** A service that published the managers' HTTPS port would take it away from them. */
-function portsForUsers({ accessPorts }: StoreView): number[] {
-  return [...accessPorts.all()].flatMap(({ isEnabled, port }) => (isEnabled ? [port] : []));
+function portsForUsers(view: StoreView): number[] {
+  return [...wholeOf(view).accessPorts.all()].flatMap(({ isEnabled, port }) => (isEnabled ? [port] : []));
 }
 
 interface Holder {

@@ -5,6 +5,7 @@ import { removeExpiredCredentials } from '#manager/access/login/expiry.ts';
 import type { CodeView, CredentialView, LoginView } from '#manager/access/login/views.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { unauthenticated } from '#proto/http/access.ts';
+import { callerOf } from '#test/support/routes.ts';
 import { ApiLab, web } from '../../api/lab.ts';
 import { inDefault, LoginLab, PASSWORD } from './lab.ts';
 
@@ -52,6 +53,9 @@ test('enable: refuses what cannot work, and changes nothing', async (t) => {
 test('no service can publish the port while it is on', async (t) => {
   await using lab = await LoginLab.open();
   const spec = web({ EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 2443 }] } });
+  await t.throwsAsync(lab.api.create(spec), { message: /'2443' is already in use by the managers/ });
+  await lab.api.call('POST', '/shoal/projects', { Name: 'shop', Ports: ['2443'], Exceptions: ['managers'] });
+  lab.api.caller = callerOf('ann', { shop: 'deployer' });
   await t.throwsAsync(lab.api.create(spec), { message: /'2443' is already in use by the managers/ });
   await lab.must('POST', '/port/disable');
   await t.notThrowsAsync(lab.api.create(spec));

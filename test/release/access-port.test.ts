@@ -7,12 +7,11 @@ import test, { type ExecutionContext } from 'ava';
 import { NodeIdentity } from '#agent/session/identity.ts';
 import { hostAndPort } from '#deploy/node/config/hosts.ts';
 import { unauthenticated } from '#proto/http/access.ts';
-import { busyboxContext } from '../../support/busybox-image.ts';
-import { type Access, answerOf, enableAccess } from '../../support/e2e/access.ts';
-import { type E2eCluster, withCluster } from '../../support/e2e/e2e-cluster.ts';
-import { startAuthority } from '../../support/e2e/https/authority.ts';
-import { releaseTest } from '../../support/suite.ts';
-import { timeLimit, waitFor } from '../../support/wait-for.ts';
+import { busyboxContext } from '../support/busybox-image.ts';
+import { type Access, answerOf, enableAccess } from '../support/e2e/access.ts';
+import { type E2eCluster, withCluster } from '../support/e2e/e2e-cluster.ts';
+import { startAuthority } from '../support/e2e/https/authority.ts';
+import { timeLimit, waitFor } from '../support/wait-for.ts';
 
 const REFUSED = { status: 401, text: unauthenticated().message };
 /** The node that becomes a manager after the port was turned on. */
@@ -111,7 +110,7 @@ async function loseLeader(t: ExecutionContext, cluster: E2eCluster, access: Acce
   await waitFor('the login works on the restarted manager', () => bob.client('m1').call('GET', '/services'));
 }
 
-releaseTest('the port gets a certificate by ACME in a cluster without routes', async (t) => {
+test.serial('the port gets a certificate by ACME in a cluster without routes', async (t) => {
   await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
     await using pebble = await startAuthority(cluster);
     const servername = 'cluster.example';
