@@ -40,7 +40,9 @@ const RENAMED: Readonly<Record<string, string>> = {
   'port.disable': 'access.disable',
   'port.enable': 'access.enable',
   'port.read': 'access.read',
+  sso: 'sso.set',
   'stack.deployments': 'stack.deploy',
+  trust: 'trust.add',
 };
 
 /** Returns the action of a route in records: `service.update` for `POST /services/{id}/update`. */

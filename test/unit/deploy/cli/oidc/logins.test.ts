@@ -2,13 +2,33 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import test from 'ava';
+import { browserLogin } from '#deploy/cli/oidc/browser-login.ts';
 import { deviceLogin } from '#deploy/cli/oidc/device-login.ts';
 import { jobLogin } from '#deploy/cli/oidc/job-login.ts';
 import type { LoginCall } from '#deploy/cli/oidc/login-call.ts';
+import { freePort } from '#test/support/free-port.ts';
+import { waitFor } from '#test/support/wait-for.ts';
 
 function answering(...answers: object[]): LoginCall {
   return <T>() => Promise.resolve(answers.shift() as T);
 }
+
+test('code flow: passes on only the redirect with its own state, and names a port that is taken', async (t) => {
+  process.env['BROWSER'] = 'true';
+  const RedirectUri = `http://127.0.0.1:${await freePort()}/callback`;
+  const flow = { Url: 'https://id.example.com/', RedirectUri, Checks: { State: 'own' } };
+  const echoing: LoginCall = <T>(step: string, body: object) =>
+    Promise.resolve((step === 'sso/start' ? flow : body) as T);
+  const statusOf = async (query: string): Promise<number> => (await fetch(RedirectUri + query)).status;
+  const login = browserLogin(echoing);
+  await waitFor(
+    'another state is refused',
+    async () => (await statusOf('?state=other').catch(() => 0)) === 404,
+  );
+  await t.throwsAsync(browserLogin(echoing), { message: /on port \d+ .*--device$/ });
+  t.is(await statusOf('?code=1&state=own'), 200);
+  t.like(await login, { Query: '?code=1&state=own', Checks: flow.Checks });
+});
 
 test('device flow: asks more slowly when told to, and gives up when the code expires', async (t) => {
   const times: number[] = [];
