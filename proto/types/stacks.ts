@@ -1,3 +1,4 @@
+import { invalid } from '../base/errors.ts';
 import type { LabelMap } from './specs.ts';
 
 /** Finds objects by their exact names. */
@@ -7,6 +8,17 @@ export interface ByName<T> {
 
 /** The label that docker's client gives all objects of a stack. */
 export const STACK_LABEL = 'com.docker.stack.namespace';
+
+/** A service's name has at most 63 characters, and begins with the stack's and `_`. */
+const STACK_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_-]{0,60}$/;
+
+/** Throws INVALID_ARGUMENT for a name that cannot begin the names of services. */
+export function checkStackName(stack: string): void {
+  if (STACK_NAME.test(stack)) return;
+  throw invalid(
+    `invalid stack name ${JSON.stringify(stack.slice(0, 100))}: expected up to 61 letters, digits, - and _, the first a letter or digit`,
+  );
+}
 
 /**
  * Returns the full service names that `name` can refer to, in order of preference. A service called `db` in a stack file is

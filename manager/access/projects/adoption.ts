@@ -2,12 +2,12 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { projectOfName, stacksAbove } from '#proto/types/access/owners.ts';
 import { type OwnedKind, ownerKey } from '#proto/types/access/project.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
+import { checkStackName } from '#proto/types/stacks.ts';
 import { findNetwork, findSecretOrConfig, findService } from '../../control/lookup.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
 import { versionOf } from '../../orchestrator/deployments/versions.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft, StoreView } from '../../store/view.ts';
-import { STACK_NAME } from './claims.ts';
 import { nestedStackOf, ownedNames, putOwner, ROW_KINDS, type RowKind, specsIn, stacksIn } from './names.ts';
 import { VOLUME_NAME, volumeNamesOf } from './volume-names.ts';
 
@@ -40,10 +40,7 @@ function release(kind: OwnedKind, nameOrId: string): Change {
 
 /** A stack takes its objects along, the volumes that begin with its name, and those that its file declares. */
 function stackMove(view: StoreView, stack: string, project: string): Change[] {
-  if (!STACK_NAME.test(stack))
-    throw invalid(
-      `invalid stack name ${JSON.stringify(stack.slice(0, 100))}: expected up to 61 letters, digits, - and _, the first a letter or digit`,
-    );
+  checkStackName(stack);
   const rows = ROW_KINDS.flatMap((kind) =>
     [...view[`${kind}s`].all()].filter((row) => stackOf(row) === stack).map(({ id }) => release(kind, id)),
   );

@@ -6,6 +6,7 @@ import { type OwnedKind, ownerKey } from '#proto/types/access/project.ts';
 import { ALL_PROJECTS, DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { checkStackName } from '#proto/types/stacks.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
 import { versionOf } from '../../orchestrator/deployments/versions.ts';
 import type { Change } from '../../store/changes.ts';
@@ -24,7 +25,6 @@ import {
 } from './names.ts';
 import { areFreeFor, isUnclaimed, VOLUME_NAME, volumeNamesOf } from './volume-names.ts';
 
-export const STACK_NAME = /^[a-zA-Z0-9][\w-]{0,60}$/;
 /** Stacks and volumes stay with their project after their removal. */
 const NAMES_MAX = 10_000;
 /** Rows of removed objects that one transaction deletes. */
@@ -112,10 +112,11 @@ export class Claims {
     if (owner !== undefined && mayTake(caller, 'view', owner)) return owner;
     const project = wanted ?? this.#chosenProject();
     const { isAdministrator } = caller.rights;
+    if (!isAdministrator || project !== DEFAULT_PROJECT) checkStackName(stack);
     if (!isAdministrator && draft.projects.get(project)?.hasFixedStacks)
       throw new ShoalError(
         'FORBIDDEN',
-        `project ${project} may deploy only the stacks that it was given. An administrator can give it another: shoal project update ${project} --stack ${STACK_NAME.test(stack) ? stack : 'NAME'}`,
+        `project ${project} may deploy only the stacks that it was given. An administrator can give it another: shoal project update ${project} --stack ${stack}`,
       );
     if (owner !== undefined) throw nameIsTaken('stack', stack);
     this.#checkNewStack(stack, project);
@@ -133,10 +134,6 @@ export class Claims {
       );
     if (nested !== undefined) throw nameIsTaken('stack', stack);
     if (project === DEFAULT_PROJECT) return;
-    if (!STACK_NAME.test(stack))
-      throw invalid(
-        `invalid stack name ${JSON.stringify(stack.slice(0, 100))}: expected up to 61 letters, digits, - and _, the first a letter or digit`,
-      );
     if (!areFreeFor(this.before, this.specs, { text: `${stack}_`, isPrefix: true }, project))
       throw nameIsTaken('stack', stack);
   }

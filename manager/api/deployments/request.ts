@@ -4,7 +4,7 @@ import { isJsonObject } from '#proto/base/json.ts';
 import { parseAuthObject } from '#proto/http/registry-auth.ts';
 import { OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import type { LabelMap, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
-import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { checkStackName, STACK_LABEL } from '#proto/types/stacks.ts';
 import { Findings, type Place, shortName } from '../../control/deployments/problems.ts';
 import type { StackRequest } from '../../control/deployments/request.ts';
 import { withAuth } from '../../control/registry-auth.ts';
@@ -28,8 +28,6 @@ const OBJECTS_MAX = 500;
 const OBSERVE_HOURS_MAX = 24;
 const MESSAGE_CHARS_MAX = 1_000;
 const ID_CHARS_MAX = 128;
-/** A service's name has at most 63 characters, and begins with the stack's and `_`. */
-const STACK_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_-]{0,60}$/;
 
 const anyJson: Field<unknown> = { decode: (json) => json ?? undefined, encode: (value) => value };
 const objects = listField(anyJson);
@@ -69,10 +67,7 @@ interface Annotated {
  * the body throws INVALID_ARGUMENT.
  */
 export function decodeStackRequest(stack: string, json: unknown): StackRequest {
-  if (!STACK_NAME.test(stack))
-    throw invalid(
-      `invalid stack name ${JSON.stringify(stack)}: expected up to 61 letters, digits, - and _, the first a letter or digit`,
-    );
+  checkStackName(stack);
   const body = decodeBody(bodyField, json);
   const decoder = new ObjectDecoder(stack);
   const services = decoder.decode('services', body.Services, (item) =>

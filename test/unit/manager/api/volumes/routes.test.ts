@@ -6,6 +6,8 @@ import { observeVolumes } from '#manager/dashboard/volume-metrics.ts';
 import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { Cluster } from '#proto/types/objects.ts';
+import { callerOf } from '#test/support/routes.ts';
 import { nodeState, placeTask } from '#test/support/store-changes.ts';
 import { copyOn, operationOn, STAMP, volumeOn } from '#test/support/volume-rows.ts';
 import { ApiLab, node, SELF } from '../lab.ts';
@@ -167,4 +169,19 @@ test('metrics: size, age of the backup and failures, until the volume is removed
   ]);
   await lab.write({ kind: 'delete', table: 'volume', id: 'data' });
   t.deepEqual(await samples(), []);
+});
+
+test("a deployer backs up to the swarm's repository, whose password it cannot see, and restores into its project", async (t) => {
+  await using lab = await labWith(volumeOn('w1'));
+  const cluster = lab.view.cluster as Cluster;
+  await lab.write({
+    kind: 'putCluster',
+    cluster: { ...cluster, spec: { ...cluster.spec, labels: BACKUPS } },
+  });
+  await lab.call('POST', '/shoal/projects', { Name: 'shop', Services: ['postgres'], Volumes: ['data'] });
+  lab.caller = callerOf('ann', { shop: 'deployer' });
+  t.deepEqual((await lab.get('/secrets')).body, []);
+  for (const path of ['backup', 'cancel', 'move?node=two', 'cancel', 'restore?backup=0123abcd&as=copy'])
+    t.like(await lab.call('POST', `/shoal/volumes/data/${path}`), { status: 200 }, path);
+  t.is((await inspect(lab, 'copy')).Operation?.Kind, 'restore');
 });
