@@ -4,6 +4,7 @@ import type { Log } from '#proto/base/log.ts';
 import { type AssignedTask, type NodeAssignments, revisionKey } from '#proto/types/assignments.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { Revision, TaskStatus } from '#proto/types/objects.ts';
+import { withoutRegistryAuth } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import type { Executor, TaskContext, TaskController } from '../exec/executor.ts';
 import { failedStatus } from '../task/status.ts';
@@ -15,6 +16,8 @@ export interface TaskRecord {
   readonly task: AssignedTask;
   readonly context: TaskContext;
   readonly status: TaskStatus;
+  /** The task has registry credentials. Like secrets, they are never stored on the node. */
+  readonly lacksAuth?: true;
 }
 
 /** Persistent storage of task records. Each call has written to disk when it returns. */
@@ -54,6 +57,8 @@ export class Worker implements AsyncDisposable {
   readonly #stopping = new AbortController();
   /** Tasks whose stored record is outdated, because the disk refused a write. */
   readonly #unsaved = new Set<Entry>();
+  /** Resumed tasks that may have to pull their image, and so wait for their registry credentials. */
+  readonly #awaitingAuth: TaskRecord[] = [];
   #cancelSave: (() => void) | undefined;
   #swept = false;
 
@@ -63,12 +68,16 @@ export class Worker implements AsyncDisposable {
 
   /** Continues all tasks that the previous daemon process had. */
   resume(): void {
-    for (const record of this.#modules.records.all()) this.#start(record);
+    for (const record of this.#modules.records.all()) {
+      if (record.lacksAuth && record.status.state < TaskState.Ready) this.#awaitingAuth.push(record);
+      else this.#start(record);
+    }
   }
 
   /** Applies new assignments: starts new tasks, updates changed ones and removes the others. */
   assign(assigned: NodeAssignments): void {
     this.#modules.executor.provideSecretsAndConfigs(assigned.secretsAndConfigs);
+    for (const record of this.#awaitingAuth.splice(0)) this.#start(withAssignedRevision(record, assigned));
     for (const task of assigned.tasks.values()) this.#put(task, assigned);
     for (const taskId of this.#entries.keys()) {
       if (!assigned.tasks.has(taskId)) this.#remove(taskId);
@@ -115,7 +124,7 @@ export class Worker implements AsyncDisposable {
     try {
       const refusal = status.state === TaskState.Assigned ? this.#modules.refusal?.() : undefined;
       if (refusal !== undefined) return { ...record, status: failedStatus(status, refusal, status.atMs) };
-      this.#modules.records.put(record);
+      this.#modules.records.put(storable(record));
       return record;
     } catch (error) {
       return { ...record, status: failedStatus(status, messageOf(error), status.atMs) };
@@ -154,7 +163,7 @@ export class Worker implements AsyncDisposable {
     const { records, log, clock } = this.#modules;
     entry.record = record;
     try {
-      records.put(record);
+      records.put(storable(record));
       this.#unsaved.delete(entry);
     } catch (err) {
       if (!this.#unsaved.has(entry)) log.warn('cannot store a task, retrying', { task: record.task.id, err });
@@ -192,6 +201,20 @@ export class Worker implements AsyncDisposable {
       }
     }
   }
+}
+
+function storable(record: TaskRecord): TaskRecord {
+  const { context } = record;
+  const revision = withoutRegistryAuth(context.revision);
+  return revision === context.revision
+    ? record
+    : { ...record, context: { ...context, revision }, lacksAuth: true };
+}
+
+function withAssignedRevision(record: TaskRecord, { revisions }: NodeAssignments): TaskRecord {
+  const { task, context } = record;
+  const revision = revisions.get(revisionKey(task.serviceId, task.specVersion)) ?? context.revision;
+  return { ...record, context: { ...context, revision } };
 }
 
 const REMOVE_RETRY_MS = 1_000;

@@ -7,6 +7,7 @@ import { eventOf } from './apply/writer.ts';
 import { stateHash } from './hash.ts';
 import { decodeEntry, decodeParts, type EntryContent, type LoggedTransaction } from './log-entry.ts';
 import { missingPartError, NO_PARTS, type TransactionName, updateParts } from './parts.ts';
+import { dropRegistryCredentials } from './registry-credentials.ts';
 import { TABLES } from './schema.ts';
 import { readSnapshot, writeSnapshot } from './snapshot.ts';
 import { TablesCopy } from './store-copy.ts';
@@ -109,6 +110,7 @@ export class StoreMachine implements StateMachine {
     for (const provider of [...tables.all('ssoProvider')])
       if (provider.clientSecret !== undefined) tables.put('ssoProvider', { ...provider, clientSecret: '' });
     for (const { secret: _secret, ...user } of [...tables.all('user')]) tables.put('user', user);
+    dropRegistryCredentials(tables);
     yield* writeSnapshot(tables, this.#version);
   }
 

@@ -407,3 +407,9 @@ export function secretsAndConfigsOf({
 export function networkIdsOf(task: TaskSpec): NetworkId[] {
   return (task.networks ?? []).map((network) => network.target as NetworkId);
 }
+
+/** Returns a spec or a revision without its registry credentials, for places that are not encrypted. */
+export function withoutRegistryAuth<Row extends { readonly task: TaskSpec }>(row: Row): Row {
+  const { registryAuth, ...container } = row.task.container;
+  return registryAuth === undefined ? row : { ...row, task: { ...row.task, container } };
+}

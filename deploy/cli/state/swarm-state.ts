@@ -41,6 +41,7 @@ async function backupToFile(file: string, opts: BackupOpts, command: Command): P
     console.log(
       'It is not encrypted, and anyone who can read it can become a manager of this cluster: protect it like a key.',
     );
+    console.log('Registry credentials of services are left out.');
   }
   if (header.Secrets === 'left out')
     console.log(

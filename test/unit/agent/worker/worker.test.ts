@@ -152,6 +152,38 @@ test('worker: after a restart, continues the stored tasks without a manager', as
   await second.worker[Symbol.asyncDispose]();
 });
 
+test('worker: stores no registry credentials; after a restart, only a task that may still pull waits for them', async (t) => {
+  const plain = nodeAssignments([assignedTask('a'), assignedTask('b')]);
+  const registryAuth = { username: 'ann', password: 'planted-password' };
+  const revisions = [...plain.revisions].map(
+    ([key, { task, ...row }]) =>
+      [key, { ...row, task: { ...task, container: { ...task.container, registryAuth } } }] as const,
+  );
+  const assigned = { ...plain, revisions: new Map(revisions) };
+  const first = open();
+  first.worker.assign(assigned);
+  await first.clock.advance(1);
+  await first.worker[Symbol.asyncDispose]();
+  const b = first.records.get('b' as TaskId) ?? t.fail();
+  first.records.set(b.task.id, { ...b, status: { ...b.status, state: TaskState.Preparing } });
+
+  const second = open(first.records, first.clock);
+  const given: unknown[] = [];
+  const controller = second.executor.controller.bind(second.executor);
+  second.executor.controller = (context) => {
+    given.push([context.task.id, context.revision.task.container.registryAuth]);
+    return controller(context);
+  };
+  second.worker.resume();
+  t.deepEqual(given, [['a', undefined]]);
+  second.worker.assign(assigned);
+  await second.clock.advance(1);
+  t.deepEqual(given.slice(1), [['b', registryAuth]]);
+  t.is(second.last('b')?.state, Running);
+  t.false(JSON.stringify([...second.records]).includes('planted'));
+  await second.worker[Symbol.asyncDispose]();
+});
+
 test('worker: a task that the managers know as ended is not started again', async (t) => {
   const { worker, clock, records } = open();
   worker.assign(nodeAssignments([assignedTask('a', { state: Failed })]));

@@ -4,9 +4,11 @@ import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
+import { anyDeployment } from '#test/support/arbitrary/deployments.ts';
+import fc from '#test/support/fast-check.ts';
 import { service } from '#test/support/store-changes.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
-import { ApiLab, SELF } from './lab.ts';
+import { ApiLab, SELF, web } from './lab.ts';
 
 const NOW_MS = 1_800_000_000_000;
 
@@ -110,4 +112,31 @@ test('backup without secrets: contains neither their data nor parts of unfinishe
   const machine = new StoreMachine();
   await machine.restore(chunks, header.Index);
   t.is(machine.view().secrets.byName('db')?.spec.data.length, 0);
+});
+
+test('backup without secrets: has no registry password of a service, its earlier specs or a deployment', async (t) => {
+  await using lab = await ApiLab.open({}, false);
+  await lab.write({ kind: 'keepRevisions' });
+  const auth = { username: 'ann', password: 'planted-value' };
+  const headers = { 'x-registry-auth': btoa(JSON.stringify(auth)) };
+  await lab.call('POST', '/services/create', web(), headers);
+  const { id, spec } = lab.view.services.byName('web') ?? t.fail();
+  await lab.write({ kind: 'putService', service: { id, spec: { ...spec, labels: { a: 'b' } } } });
+  const [deployment = t.fail()] = fc.sample(anyDeployment, { numRuns: 1, seed: 1 });
+  const changed = [{ name: 'web', serviceId: id, action: 'update', atMs: 0, before: spec }] as const;
+  await lab.write({
+    kind: 'putDeployment',
+    deployment: {
+      ...deployment,
+      spec: { ...deployment.spec, services: [spec] },
+      status: { ...deployment.status, changed },
+    },
+  });
+  const without = await backupOf(modulesOf(lab), 'secrets=0');
+  t.false(without.includes('planted-value'));
+  t.true((await backupOf(modulesOf(lab))).includes('planted-value'), 'the store keeps it');
+  const { header, chunks } = await readBackup(inPieces(without, 4096));
+  const machine = new StoreMachine();
+  await machine.restore(chunks, header.Index);
+  t.is(machine.view().services.byName('web')?.spec.task.container.image, 'nginx:1');
 });
