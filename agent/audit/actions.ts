@@ -8,6 +8,8 @@ const UNRECORDED: readonly string[] = [
   'POST /shoal/plan',
   'POST /shoal/stacks/{name}/plan',
   'POST /auth',
+  // Each build on this connection gets a record.
+  'POST /grpc',
   'POST /session',
   'POST /containers/{id}/resize',
   'POST /exec/{id}/resize',

@@ -45,25 +45,23 @@ export class Auditor implements AuditSource, AsyncDisposable {
     const isWanted = route !== undefined && isRecorded(route, query);
     const action = route === undefined ? 'unknown' : actionName(route);
     const given = request.ref || objectInQuery(action, query);
-    const describe = (): AuditFacts => ({
-      object: given,
-      ...(!isAnonymous(caller) && this.#describe(action, given)),
+    const describe = (object: string): AuditFacts => ({
+      object,
+      ...(!isAnonymous(caller) && this.#describe(action, object)),
     });
     // Before the request, which may remove the object.
-    const before = isWanted ? describe() : undefined;
-    let noted: AuditFacts = {};
-    let takenOver: Known | undefined;
+    const before = isWanted ? describe(given) : undefined;
+    const noted: AuditFacts = {};
     return {
-      note: (facts) => {
-        noted = { ...noted, ...facts };
-        // One connection of a build client can carry many builds.
-        if (takenOver) this.#add({ ...takenOver, facts: noted }, this.#outcomeOf({ kind: 'hijacked' }));
-      },
+      note: (facts) => void Object.assign(noted, facts),
+      recordCall: (object, status) =>
+        this.#add(
+          { ...request, action, facts: describe(object) },
+          this.#outcomeOf({ kind: 'empty', status }),
+        ),
       end: (reply) => {
-        if (!isWanted && (reply.kind === 'hijacked' || !REFUSED_STATUSES.includes(reply.status))) return;
-        const known = { ...request, action, facts: { ...(before ?? describe()), ...noted } };
-        if (reply.kind === 'hijacked') takenOver = known;
-        this.#end(known, reply);
+        if (isWanted || (reply.kind !== 'hijacked' && REFUSED_STATUSES.includes(reply.status)))
+          this.#end({ ...request, action, facts: { ...(before ?? describe(given)), ...noted } }, reply);
       },
     };
   }

@@ -1,7 +1,6 @@
 import { type Route, route } from '#proto/http/router.ts';
-import type { ApiHandler, UpgradeEvent } from '#proto/http/types.ts';
+import type { ApiHandler, ApiRequest, UpgradeEvent } from '#proto/http/types.ts';
 import { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
-import type { Caller } from '#proto/types/access/caller.ts';
 import type { BuildkitModules } from './api/modules.ts';
 import type { BuildkitService } from './api/service.ts';
 
@@ -29,7 +28,7 @@ export function buildkitRoutes(
   const handle: ApiHandler = (request) => {
     const connection = request.upgrade('h2c');
     const [, socket] = connection;
-    connect(request.caller, connection, service).catch((err: unknown) => {
+    connect(request, connection, service).catch((err: unknown) => {
       log.warn('connection of a build client failed', { err });
       socket.destroy();
     });
@@ -39,7 +38,7 @@ export function buildkitRoutes(
 }
 
 async function connect(
-  caller: Caller,
+  { caller, recordCall }: ApiRequest,
   [request, socket, early]: UpgradeEvent,
   service: () => Promise<BuildkitService>,
 ): Promise<void> {
@@ -47,6 +46,6 @@ async function connect(
   if (!taken) return;
   if (request.url?.endsWith('/session')) await (await service()).openSession(caller, request, taken);
   // Some clients connect only to see whether the daemon accepts them, which must not load BuildKit.
-  else if (await taken.hasData()) (await service()).serve(caller, taken);
+  else if (await taken.hasData()) (await service()).serve(caller, taken, recordCall);
   else socket.destroy();
 }

@@ -28,6 +28,7 @@ export interface AuditedRequest {
 /** Collects the audit record of one request. */
 export interface AuditEntry {
   readonly note: (facts: AuditFacts) => void;
+  readonly recordCall: (object: string, status: number) => void;
   readonly end: (reply: Reply) => void;
 }
 
@@ -54,6 +55,7 @@ export async function dispatch({ routes, lazyRoutes, permits, audit }: Api, raw:
       ref,
       action,
       note: entry?.note ?? raw.note ?? (() => undefined),
+      recordCall: entry?.recordCall,
       query,
       version: answeredVersion(version, headers['user-agent']),
       json: <T>() => readJson<T>(headers, raw.body),

@@ -48,6 +48,8 @@ export interface ApiRequest extends RawRequest {
   readonly action: Action;
   /** Adds facts to the request's audit record; later ones replace earlier ones. */
   readonly note: (facts: AuditFacts) => void;
+  /** Records a call that has arrived on the connection after the handler took it over, with the HTTP status of its outcome. */
+  readonly recordCall?: ((object: string, status: number) => void) | undefined;
   readonly query: URLSearchParams;
   /** The version in the path; without one, the newest supported version. */
   readonly version: ApiVersion;

@@ -32,7 +32,6 @@ export function buildRoutes(modules: BuilderModules, buildkit?: Buildkit): Route
   const running: Running = new Map();
   const uploads = new BuildUploads(modules);
   const builderFor = (request: ApiRequest): Builder => {
-    request.note({ object: request.query.getAll('t').join(',') });
     if (wantsBuildkit(request.query)) return buildkitBuilder(request, uploads, buildkit);
     refuseClassic(request.caller);
     return classicBuilder(parseBuildQuery(request), request.body, modules);

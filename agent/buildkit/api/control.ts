@@ -1,3 +1,5 @@
+import { codeOf, FAILURES } from '#proto/base/errors.ts';
+import type { ApiRequest } from '#proto/http/types.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { type Method, method } from '#proto/rpc/h2/server.ts';
 import { statusOf, toGrpcError } from '#proto/rpc/h2/status.ts';
@@ -17,7 +19,7 @@ export interface ControlModules extends GatewayModules {
   readonly history: BuildHistory;
 }
 
-/** The methods with which a client starts and watches builds. */
+/** The methods with which a client watches builds. */
 export function controlMethods(builds: Builds, modules: ControlModules): [string, Method][] {
   const { history } = modules;
   const methods = {
@@ -26,10 +28,6 @@ export function controlMethods(builds: Builds, modules: ControlModules): [string
     Status: method('BuildRef', 'Status', ({ ref }, { signal }) =>
       (history.find(ref) ?? builds.open(ref)).log.read(signal),
     ),
-    Solve: method('SolveRequest', 'SolveResponse', async (request, { signal }) => {
-      const exporterResponse = await runBuild(builds, request, signal, modules);
-      return { exporterResponse };
-    }),
     ListenBuildHistory: method('HistoryRequest', 'HistoryEvent', (request, { signal }) =>
       history.listen(request, signal),
     ),
@@ -39,6 +37,27 @@ export function controlMethods(builds: Builds, modules: ControlModules): [string
     }),
   };
   return Object.entries(methods).map(([name, handler]) => [SERVICE + name, handler]);
+}
+
+/** The method with which a client starts a build. `record` gets its image names and its outcome. */
+export function solveMethod(
+  builds: Builds,
+  modules: ControlModules,
+  record: ApiRequest['recordCall'],
+): [string, Method] {
+  const solve = method('SolveRequest', 'SolveResponse', async (request, { signal }) => {
+    const attrs = [...request.exporters.map((exporter) => exporter.attrs), request.exporterAttrs];
+    const names = [...new Set(attrs.flatMap((each) => each['name'] ?? []))].join(',');
+    try {
+      const exporterResponse = await runBuild(builds, request, signal, modules);
+      record?.(names, 200);
+      return { exporterResponse };
+    } catch (error) {
+      record?.(names, FAILURES[codeOf(error)].http);
+      throw error;
+    }
+  });
+  return [`${SERVICE}Solve`, solve];
 }
 
 /** Runs a build until its end, or until its client cancels the call or closes the session. */

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import type { ApiRequest } from '#proto/http/types.ts';
 import { type Method, type Methods, method, serveCalls, type TunnelMethod } from '#proto/rpc/h2/server.ts';
 import type { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
 import { Builds } from '../builds/builds.ts';
@@ -8,7 +9,7 @@ import { Sessions } from '../session/sessions.ts';
 import { RemoteResults } from '../solve/remote-results.ts';
 import { BuildResultsById } from '../solve/results.ts';
 import { buildByQuery, type ClassicRequest, type WriteMessage } from './classic-route.ts';
-import { type ControlModules, controlMethods } from './control.ts';
+import { type ControlModules, controlMethods, solveMethod } from './control.ts';
 import { gatewayMethods } from './gateway.ts';
 import type { BuildkitModules } from './modules.ts';
 import { usageMethods } from './usage.ts';
@@ -50,8 +51,10 @@ export class BuildkitEndpoint {
     ]);
   }
 
-  serve(taken: TakenSocket): void {
-    serveCalls(taken, this.#methods, this.#modules);
+  /** `record` gets each build of this connection, for the audit records. */
+  serve(taken: TakenSocket, record: ApiRequest['recordCall']): void {
+    const methods = new Map([...this.#methods, solveMethod(this.#builds, this.#modules, record)]);
+    serveCalls(taken, methods, this.#modules);
   }
 
   async openSession(request: IncomingMessage, taken: TakenSocket): Promise<void> {

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
+import type { ApiRequest } from '#proto/http/types.ts';
 import type { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { ContextTrees } from '../files/context-trees.ts';
@@ -30,11 +31,11 @@ export class BuildkitService {
   }
 
   /** Serves `POST /grpc`: the client calls, the daemon answers. */
-  serve(caller: Caller, taken: TakenSocket): void {
+  serve(caller: Caller, taken: TakenSocket, record: ApiRequest['recordCall']): void {
     if (taken.socket.destroyed) return;
     const use = this.#use(caller);
     taken.socket.once('close', () => use[Symbol.dispose]());
-    use.endpoint.serve(taken);
+    use.endpoint.serve(taken, record);
   }
 
   /** Serves `POST /session`: the daemon calls, the client answers. Resolves when the client has disconnected. */

@@ -6,6 +6,8 @@ import type { Engine } from '#agent/core/open-engine.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { AuditFacts } from '#proto/types/access/audit.ts';
+import { projectOfImage } from '#proto/types/access/image-names.ts';
+import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
 import type { ClusterObjects } from '../swarm/cluster-api.ts';
 
 interface OpenAuditModules {
@@ -30,6 +32,7 @@ export function openAudit(dataRoot: string, modules: OpenAuditModules, stack: As
 }
 
 function describe({ engine, cluster }: OpenAuditModules, kind: string, ref: string): AuditFacts | undefined {
+  if (kind === 'build') return describeBuild(ref);
   if (kind !== 'container' && kind !== 'exec') return cluster()?.describe(kind, ref);
   const container = kind === 'exec' ? engine.execs.find(ref).container : engine.containers.find(ref);
   const serviceId = serviceIdOf(container);
@@ -37,4 +40,11 @@ function describe({ engine, cluster }: OpenAuditModules, kind: string, ref: stri
     ...(serviceId !== undefined && cluster()?.describe('service', serviceId)),
     object: container.name,
   };
+}
+
+/** `names` are those of the image, with commas. The first one tells the project. */
+function describeBuild(names: string): AuditFacts {
+  const [domain = '', ...path] = names.replace(/,.*/s, '').split('/');
+  const project = projectOfImage({ domain, path: path.join('/') });
+  return project === undefined || project === ALL_PROJECTS ? {} : { project };
 }

@@ -8,7 +8,7 @@ import { invalid } from '#proto/base/errors.ts';
 import { ADMINISTRATOR, anonymousAt, mayTake, unauthenticated } from '#proto/http/access.ts';
 import { callApi } from '#proto/http/call.ts';
 import { type RequestLine, type Route, route } from '#proto/http/router.ts';
-import { type ApiHandler, emptyReply, json } from '#proto/http/types.ts';
+import { type ApiHandler, type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
 import type { AuditFacts, AuditRecord } from '#proto/types/access/audit.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { callerOf } from '#test/support/routes.ts';
@@ -110,16 +110,20 @@ test('names: pasted tokens and passwords in URLs are masked, and long text is cu
     t.like(await send(ANN, `DELETE /things/${given}`), [{ Object: kept }]);
 });
 
-test('connection of a build client: each build that it notes later gets a record', async (t) => {
-  const notes: ((facts: AuditFacts) => void)[] = [];
-  const connect: ApiHandler = ({ note }) => {
-    notes.push(note);
+test('connection of a build client: has no record, but each of its builds has one', async (t) => {
+  const requests: ApiRequest[] = [];
+  const connect: ApiHandler = (request) => {
+    requests.push(request);
     return { kind: 'hijacked' };
   };
   const { send, added } = auditedNode([route('POST /grpc', 'build', connect)]);
-  t.like(await send(ADMINISTRATOR, 'POST /grpc'), [{ Action: 'build', Object: '', Result: 'ok' }]);
-  for (const object of ['shop/a', 'shop/b']) notes[0]?.({ object });
-  t.like(added, [{ Object: 'shop/a' }, { Object: 'shop/b' }]);
+  t.deepEqual(await send(ADMINISTRATOR, 'POST /grpc'), []);
+  requests[0]?.recordCall?.('shop/a', 200);
+  requests[0]?.recordCall?.('blog/b', 403);
+  t.like(added, [
+    { series: 'changes', Action: 'build', Object: 'shop/a', Result: 'ok' },
+    { series: 'failures', Object: 'blog/b', Result: 'refused' },
+  ]);
 });
 
 test('actions: are named after the object and the verb', (t) => {
@@ -146,7 +150,7 @@ test('routes: only those that change nothing go without a record, whatever the q
       .sort();
   const always = [
     ...['POST /auth', 'POST /containers/{id}/resize', 'POST /containers/{id}/wait', 'POST /exec/{id}/resize'],
-    ...['POST /session', 'POST /shoal/plan', 'POST /shoal/stacks/{name}/plan'],
+    ...['POST /grpc', 'POST /session', 'POST /shoal/plan', 'POST /shoal/stacks/{name}/plan'],
   ];
   t.deepEqual(unrecorded(''), always);
   t.deepEqual(unrecorded('dry-run=1'), [...always, 'POST /shoal/stacks/{name}/rollback']);
