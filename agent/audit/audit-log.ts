@@ -2,12 +2,8 @@ import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { parseAuditLines } from '#proto/convert/access/audit.ts';
-import {
-  type AuditQuery,
-  type AuditRecord,
-  type AuditSource,
-  newestRecords,
-} from '#proto/types/access/audit.ts';
+import type { AuditSource } from '#proto/http/audit.ts';
+import { type AuditQuery, type AuditRecord, newestRecords } from '#proto/types/access/audit.ts';
 import { Limiter } from './limiter.ts';
 import { matcherOf } from './matches.ts';
 import { Series } from './series.ts';

@@ -1,9 +1,9 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { isAnonymous } from '#proto/http/access.ts';
-import type { AuditEntry, AuditedRequest } from '#proto/http/dispatch.ts';
+import type { AuditEntry, AuditedRequest, AuditSource } from '#proto/http/audit.ts';
 import type { Reply } from '#proto/http/types.ts';
-import type { AuditFacts, AuditQuery, AuditRecord, AuditSource } from '#proto/types/access/audit.ts';
+import type { AuditFacts, AuditQuery, AuditRecord } from '#proto/types/access/audit.ts';
 import { actionName, isRecorded, objectInQuery, onlyReads } from './actions.ts';
 import type { AuditLog, SeriesName } from './audit-log.ts';
 

@@ -1,7 +1,6 @@
 import { codeOf, FAILURES, messageOf, ShoalError } from '../base/errors.ts';
-import type { AuditFacts } from '../types/access/audit.ts';
-import type { Caller } from '../types/access/caller.ts';
 import { type AccessCheck, isAnonymous, lackOfRight, unauthenticated } from './access.ts';
+import type { AuditEntry, AuditedRequest } from './audit.ts';
 import { readJson } from './body.ts';
 import { findRoute, type Route } from './router.ts';
 import type { RawRequest, Reply } from './types.ts';
@@ -15,21 +14,6 @@ export interface Api {
   readonly permits: AccessCheck;
   /** Absent where requests are part of another one, which is recorded: forwarded ones, and those of a plan. */
   readonly audit?: { begin(request: AuditedRequest): AuditEntry };
-}
-
-export interface AuditedRequest {
-  readonly caller: Caller;
-  /** Undefined if no route matches. */
-  readonly route: Pick<Route, 'line' | 'action'> | undefined;
-  readonly ref: string;
-  readonly query: URLSearchParams;
-}
-
-/** Collects the audit record of one request. */
-export interface AuditEntry {
-  readonly note: (facts: AuditFacts) => void;
-  readonly recordCall: (object: string, status: number) => void;
-  readonly end: (reply: Reply) => void;
 }
 
 /**

@@ -2,8 +2,9 @@ import { inBatches } from '#proto/base/batches.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { auditQuery, parseAuditLines } from '#proto/convert/access/audit.ts';
+import type { AuditSource } from '#proto/http/audit.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
-import type { AuditQuery, AuditRecord, AuditSource } from '#proto/types/access/audit.ts';
+import type { AuditQuery, AuditRecord } from '#proto/types/access/audit.ts';
 import type { ManagerApiModules } from '../../api/manager.ts';
 import type { Member } from '../../consensus/consensus.ts';
 

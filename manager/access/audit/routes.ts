@@ -1,5 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
+import type { AuditSource } from '#proto/http/audit.ts';
 import { parseMoment } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
@@ -8,7 +9,6 @@ import {
   type AuditQuery,
   type AuditRecord,
   type AuditScope,
-  type AuditSource,
   newestRecords,
 } from '#proto/types/access/audit.ts';
 import type { Caller } from '#proto/types/access/caller.ts';

@@ -53,12 +53,6 @@ export interface AuditQuery {
   readonly scope?: AuditScope;
 }
 
-/** The audit records of one node. */
-export interface AuditSource {
-  /** Returns the matching records, the oldest first. */
-  read(query: AuditQuery, signal: AbortSignal): Promise<readonly AuditRecord[]>;
-}
-
 /** Returns the newest records, the oldest first. */
 export function newestRecords<Item extends AuditRecord>(records: readonly Item[], limit: number): Item[] {
   return records.toSorted((a, b) => Number(a.Time > b.Time) - Number(a.Time < b.Time)).slice(-limit);

@@ -41,7 +41,7 @@ const OF_BUILDS = [
 interface Scene {
   readonly cluster: E2eCluster;
   readonly access: Access;
-  /** Of `ann`, who uses the follower. */
+  /** The laptop of `ann`, which leads to the follower. */
   readonly laptop: Laptop;
   /** Tokens and invitations, by what they are. */
   readonly codes: Record<string, string>;
