@@ -21,6 +21,9 @@ const TABLE = parse(readFileSync(join(import.meta.dirname, '../../data/route-rol
 >;
 const ROWS = LEVELS.flatMap((level) => TABLE[level].map((line) => ({ line, level })));
 
+/** m1 is the leader, to which m2 forwards all changes. */
+const NODES = sized({ short: ['m2'], full: ['m1', 'm2'] });
+
 /** No object has this name, and no image can: so no registry is asked for it. */
 const MISSING = 'Missing';
 /** The handler of a permitted request refuses this body, so that the cluster stays as it is. */
@@ -43,7 +46,7 @@ test('every route answers only its roles and their projects, on the leader and t
     const container = await createTwoProjects(cluster);
     using access = await enableAccess(cluster);
     const callers = await callersOf(access);
-    for (const node of sized({ short: ['m2'], full: ['m1', 'm2'] }))
+    for (const node of NODES)
       for (const caller of callers)
         t.deepEqual(await wrongAnswers(caller, node), [], `${caller.name} on ${node}`);
     await hidesOtherProject(t, cluster, access, container);
@@ -127,7 +130,7 @@ async function hidesOtherProject(
     async () => (await statusOf(outsider.client('m2'), 'GET /_ping')) === 200,
   );
   const lines = ROWS.filter(({ level }) => level !== 'administrator').map(({ line }) => line);
-  for (const client of [outsider.client('m1'), outsider.client('m2')]) {
+  for (const client of NODES.map((node) => outsider.client(node))) {
     const answer = async (line: string, ref: string): Promise<string> => {
       const [method, path] = requestOf(line, ref);
       const opts = {
