@@ -8,6 +8,7 @@ import type { Oidc } from '../access/oidc/oidc.ts';
 import { checkDeployment, guardedStore, type Requester } from '../access/projects/guard.ts';
 import { Projects } from '../access/projects/projects.ts';
 import { Certificates } from '../certificates/control.ts';
+import type { Change } from '../store/changes.ts';
 import type { Store } from '../store/view.ts';
 import { Attachments } from './attachments.ts';
 import { ClusterSettings } from './cluster.ts';
@@ -56,8 +57,8 @@ export interface Control {
   /** Loaded at the first call. */
   readonly oidc: () => Promise<Oidc>;
   readonly projects: Projects;
-  /** Throws what `deployments.submit` would throw because of its caller. Plans call it before they forecast. */
-  checkDeployment(prepared: PreparedStack): void;
+  /** Throws what `deployments.submit` would throw because of its caller. Returns the new owners, which a forecast needs. */
+  checkDeployment(prepared: PreparedStack): readonly Change[];
   /** Returns the control for one request. It finds only the objects that the caller sees, and its writes are guarded. */
   for(requester: Requester): Control;
 }
@@ -85,7 +86,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
     logins,
     oidc: oidcOnDemand(modules, logins),
     projects: new Projects({ store, mutex: guarded }),
-    checkDeployment: () => undefined,
+    checkDeployment: () => [],
     for(requester) {
       const own = guardedStore(store, requester, guarded);
       return {

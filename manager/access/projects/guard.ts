@@ -45,13 +45,13 @@ export function subscribeAs(
   );
 }
 
-/** Throws what the guard would throw for a deployment, and writes nothing. */
+/** Returns the changes of owners that a deployment would make, or throws what the guard would throw. Writes nothing. */
 export function checkDeployment(
   store: RequestStore,
   caller: Caller,
   { stack, spec, changes }: PreparedStack,
   nowMs: number,
-): void {
+): Change[] {
   const deployment = {
     id: deriveId<'deployment'>('plan'),
     stack,
@@ -59,7 +59,8 @@ export function checkDeployment(
     spec,
     status: firstStatus(nowMs),
   };
-  admitted(store, caller, [...changes, { kind: 'putDeployment', deployment }]);
+  const all = admitted(store, caller, [...changes, { kind: 'putDeployment', deployment }]);
+  return all.filter(({ kind }) => kind === 'putOwner');
 }
 
 /**

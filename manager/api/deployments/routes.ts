@@ -105,8 +105,9 @@ async function planned(
   });
   const plan = await plans.run(() => {
     const prepared = asStoredFor(caller, control.deployments.prepare(pinned));
-    control.checkDeployment(prepared);
-    return planStack(store.copy(), prepared, signal);
+    const copy = store.copy();
+    copy.write(control.checkDeployment(prepared));
+    return planStack(copy, prepared, signal);
   });
   return { pinned, plan };
 }

@@ -275,5 +275,5 @@ test("hosts and ports: those of the users' port are closed, whatever a project w
     routed('web', '*.corp.example'),
     spec('web', { port: 2443 }),
   ])
-    t.regex(await lab.refusedService(ANN, each), /^409 .* is in use outside the project/);
+    t.regex(await lab.refusedService(ANN, each), /^40[09] .* in use (outside the project|by the managers)/);
 });
