@@ -1,9 +1,9 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, FAILURES } from '#proto/base/errors.ts';
+import { codeOf, FAILURES, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import { auditFacts } from '#proto/convert/access/audit.ts';
-import { caller as callerConverter } from '#proto/convert/access/caller.ts';
+import { ACCESS, caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { HttpCall, HttpReply } from '#proto/gen/shoal.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { readAll, readJson } from '#proto/http/body.ts';
@@ -75,6 +75,7 @@ async function callLeader(
   if ((leaderless?.()?.forMs ?? 0) > LEADER_WAIT_MS) throw noLeaderError();
   const untilMs = clock.monotonicMs() + LEADER_WAIT_MS;
   const wake = new WakeSignal();
+  const service = call.caller?.rights?.isAdministrator ? 'Control' : 'MemberControl';
   using stack = new DisposableStack();
   stack.defer(consensus.onLeadership(() => wake.up()));
   while (clock.monotonicMs() < untilMs) {
@@ -82,15 +83,23 @@ async function callLeader(
     if (leading) return 'local';
     // Do not call a leader that is out of contact: a request that it may have received cannot be retried on the next.
     const client =
-      leader && !isOutOfContact ? dialer.client('Control', leader.controlAddr, 'manager') : undefined;
+      leader && !isOutOfContact ? dialer.client(service, leader.controlAddr, 'manager') : undefined;
     try {
       if (client) return await client.call(call, { signal, timeoutMs: CALL_TIMEOUT_MS });
     } catch (error) {
+      if (service === 'MemberControl' && codeOf(error) === 'NOT_IMPLEMENTED') throw leaderWithoutRoles();
       if (!(error instanceof NotLeaderError)) throw error;
     }
     await wake.within(RETRY_MS, clock, signal);
   }
   throw noLeaderError();
+}
+
+function leaderWithoutRoles(): ShoalError {
+  return new ShoalError(
+    'FAILED_PRECONDITION',
+    `the leader cannot check roles: an administrator must upgrade all managers to Shoal ${ACCESS.release} or later. Nothing was changed`,
+  );
 }
 
 async function callOf({ method, target, caller, ...request }: ApiRequest): Promise<HttpCall> {
@@ -111,7 +120,7 @@ function replyOf({ status, headers, body }: HttpReply): Reply {
   return { kind: 'bytes', status, contentType, body, headers: others };
 }
 
-/** Returns the RPC service for forwarded requests. Only managers may call it, so it trusts the `caller` of a request. */
+/** Returns `Control` and `MemberControl`. Only managers may call them, so they trust the `caller` of a request. */
 export function controlService(
   { consensus }: Pick<ManagerApiModules, 'consensus'>,
   api: Api,

@@ -95,7 +95,9 @@ export class ClusterApi {
     server.add('TaskAccess', 'node', taskAccessService(cluster));
     server.add('ApiRelay', 'node', taskRelayService(cluster, this.#modules.wholeApi));
     server.add('Audit', 'manager', auditService(this.#modules.audit));
-    server.add('Control', 'manager', controlService(manager, { routes: leaderRoutes(cluster), permits }));
+    const control = controlService(manager, { routes: leaderRoutes(cluster), permits });
+    server.add('Control', 'manager', control);
+    server.add('MemberControl', 'manager', control);
   };
 
   /** Returns every route of the cluster; called once, when the swarm code is loaded. */

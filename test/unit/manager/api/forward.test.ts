@@ -101,6 +101,22 @@ test('follower: forwards a request of API 1.54 with a version that a leader of r
   );
 });
 
+test('follower: a leader of release 0.3.0, which ignores callers, gets no request of a member', async (t) => {
+  await using leader = await ApiLab.open();
+  const client = (service: string): unknown => ({
+    call: async ({ caller: _unknown, ...call }: HttpCall) => {
+      if (service !== 'Control') throw new ShoalError('NOT_IMPLEMENTED', `${service} is not implemented`);
+      const info = { peerAddr: 'x', signal: new AbortController().signal };
+      return controlService(leader.manager, leader.api).call(call, info);
+    },
+  });
+  await using lab = await follower({ client } as Dialer);
+  t.like(await lab.call('POST', '/services/create', web()), { status: 201 });
+  lab.caller = callerOf('service:agent', { default: 'deployer' });
+  t.regex(JSON.stringify(await lab.call('DELETE', '/services/web')), /upgrade all managers to Shoal 0.4.0/);
+  t.truthy(leader.view.services.byName('web'));
+});
+
 test('follower: forwards network changes to the leader', async (t) => {
   await using leader = await ApiLab.open();
   await using lab = await follower(dialerTo({ 'leader:2377': leader }));
