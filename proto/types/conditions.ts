@@ -27,6 +27,26 @@ export function withConditions(
   return { ...description, engine: { ...description.engine, labels } };
 }
 
+/** The messages of other kinds can name services, networks, containers and hosts. */
+const OF_MACHINE: readonly string[] = [
+  ConditionKind.DiskNearlyFull,
+  ConditionKind.DiskFull,
+  ConditionKind.DiskReadOnly,
+  ConditionKind.ClockOff,
+  ConditionKind.ShuttingDown,
+];
+
+/** Returns the node with only those messages of its conditions that cannot name the objects of a project. */
+export function withoutNamesInConditions(node: Node): Node {
+  const { description } = node;
+  const hidden = conditionsIn(description?.engine.labels, 'ready')
+    .filter(({ kind }) => !OF_MACHINE.includes(kind))
+    .map(({ kind }) => ({ kind, message: 'only administrators see the details' }));
+  return description && hidden.length > 0
+    ? { ...node, description: withConditions(description, hidden) }
+    : node;
+}
+
 const NONE: readonly NodeCondition[] = [];
 
 /** Returns the conditions in a node's engine labels, sorted by kind. Returns none for a down node: they are outdated. */

@@ -1,5 +1,5 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
-import { ACTIONS, mayTake } from '#proto/http/access.ts';
+import { codeOf } from '#proto/base/errors.ts';
+import { lackOfRight, mayTake } from '#proto/http/access.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import { findNetwork, findSecretOrConfig, findService, findTask } from '../../control/lookup.ts';
@@ -29,10 +29,7 @@ export function withMissingRight(error: unknown, view: StoreView, request: ApiRe
   const project = visibleProjectOf(scopedView(view, caller, 'view'), request);
   if (project === undefined || mayTake(caller, action, project) || !mayTake(caller, 'view', project))
     return error;
-  return new ShoalError(
-    'FORBIDDEN',
-    `${request.ref} needs the right "${action}" in project ${project}, which ${caller.name} lacks. An administrator can grant it: --role ${ACTIONS[action].role} --project ${project}`,
-  );
+  return lackOfRight(caller, action, request.ref, project);
 }
 
 function visibleProjectOf(view: StoreView, { target, ref }: ApiRequest): string | undefined {

@@ -1,10 +1,12 @@
 import { memoize } from '#proto/base/memoize.ts';
+import { withoutNamesInConditions } from '#proto/types/conditions.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Cluster, Revision, SecretOrConfig, Service } from '#proto/types/objects.ts';
 import type { TaskSpec } from '#proto/types/specs.ts';
 
 /** Rows as a viewer sees them. */
 export const REDACTED = {
+  node: once(withoutNamesInConditions),
   service: once((row: Service): Service => {
     const { spec, previousSpec } = row;
     return {

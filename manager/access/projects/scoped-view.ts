@@ -89,7 +89,11 @@ function otherTables(
   scoped: () => StoreView,
 ): Omit<ReadonlyTables, OwnedTable> {
   return {
-    nodes: view.nodes,
+    nodes: rowsOf(view.nodes, REDACTED.node, {
+      managers: rowsOf(view.nodes.managers, REDACTED.node),
+      peers: rowsOf(view.nodes.peers, REDACTED.node),
+      withoutMeshIndex: rowsOf(view.nodes.withoutMeshIndex, REDACTED.node),
+    }),
     clusters: rowsOf(view.clusters, withoutKeys),
     // The authorities serve all projects. No reply contains their keys, nor those of certificates.
     issuers: view.issuers,

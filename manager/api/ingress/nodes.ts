@@ -5,7 +5,7 @@ import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { INGRESS_SETTINGS } from '#proto/types/settings/http-table.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
-import type { StoreView } from '../../store/view.ts';
+import { type StoreView, wholeOf } from '../../store/view.ts';
 import type { RouteView } from './json.ts';
 
 /** A problem names at most this many nodes and counts the rest. */
@@ -18,7 +18,9 @@ export class IngressNodes {
   readonly #doubtful: readonly Node[];
   readonly #selector: string | undefined;
 
-  constructor({ nodes, cluster }: StoreView) {
+  constructor(view: StoreView) {
+    // A scoped view hides the messages of conditions. Each route gets only those about itself.
+    const { nodes, cluster } = wholeOf(view);
     const all = [...nodes.all()].filter((node) => isIngressNode(node, cluster));
     this.#total = all.length;
     this.#doubtful = all.filter((node) => whyAbsent(node) !== undefined || conditionsOf(node).length > 0);

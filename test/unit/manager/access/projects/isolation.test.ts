@@ -1,7 +1,9 @@
 import test from 'ava';
 import { assert } from '#proto/base/assert.ts';
 import { seededRandom } from '#proto/base/random.ts';
+import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { withConditions } from '#proto/types/conditions.ts';
 import { newId } from '#proto/types/ids.ts';
 import { callerOf } from '#test/support/routes.ts';
 import { configReference, file, secretReference } from '../../api/deployments/stack-lab.ts';
@@ -180,10 +182,37 @@ test.serial('a viewer finds no variable and no config data in any answer', async
   t.deepEqual(await found(callerOf('vi', { shop: 'viewer', blog: 'operator' })), ['cart_web']);
 });
 
+test('the conditions of nodes name no object of another project', async (t) => {
+  await using lab = await ProjectLab.open();
+  await lab.create(ANN, routed('web', 'shop.localhost'));
+  const node = lab.view.nodes.first();
+  assert(node?.description !== undefined, 'the lab has a node');
+  const description = withConditions(node.description, [
+    { kind: 'RouteRejected', message: 'route web: our label' },
+    { kind: 'RouteRejected', message: 'route theirs: their label' },
+    { kind: 'DataPlaneNotApplied', message: 'network theirs: no address' },
+    { kind: 'DiskNearlyFull', message: 'little room' },
+  ]);
+  lab.store.write([{ kind: 'putNode', node: { ...node, description } }]);
+  const seen = async (caller: Caller, target: string): Promise<string> =>
+    JSON.stringify(await lab.must(caller, 'GET', target));
+  for (const target of ['/nodes', `/nodes/${node.id}`, '/shoal/routes', '/shoal/services/web/explain'])
+    t.notRegex(await seen(ANN, target), /theirs/, target);
+  t.regex(await seen(ANN, '/nodes'), /DiskNearlyFull: little room; RouteRejected: /);
+  t.regex(await seen(ANN, '/shoal/routes'), /our label/);
+  t.regex(await seen(ADMINISTRATOR, '/nodes'), /route theirs/);
+});
+
 test('a role that is too low for a visible object is named, not "not found"', async (t) => {
   await using lab = await ProjectLab.open();
   await lab.create(ANN, spec('web'));
   const mixed = callerOf('vi', { shop: 'viewer', blog: 'deployer' });
-  t.regex(await lab.refusal(mixed, 'DELETE', '/services/web'), /^403 .*"deploy" in project shop/);
-  t.regex(await lab.refusal(mixed, 'GET', '/services/web/logs?stdout=1'), /^403 .*"logs" in project shop/);
+  t.regex(
+    await lab.refusal(mixed, 'DELETE', '/services/web'),
+    /^403 .*"deploy", which vi lacks in project shop/,
+  );
+  t.regex(
+    await lab.refusal(mixed, 'GET', '/services/web/logs?stdout=1'),
+    /^403 .*"logs", which vi lacks in project shop/,
+  );
 });
