@@ -99,9 +99,11 @@ export class Logins {
     });
   }
 
-  byToken(code: string, key: ClientKey): Promise<LoginView> {
+  async byToken(code: string, key: ClientKey): Promise<LoginView> {
     const { clock, mutex } = this.#modules;
-    return mutex.run(() => {
+    // Checked first, so that wrong tokens cannot fill the queue in which revocations wait.
+    this.#require('token', code);
+    return await mutex.run(() => {
       const token = this.#require('token', code);
       const { name, user, rights } = token;
       const holder = { name, ...(user !== undefined && { user }), ...(rights && { rights }) };

@@ -189,3 +189,14 @@ test('the leader removes expired credentials', async (t) => {
     ['token:ci'],
   );
 });
+
+test('a wrong token is refused without a place in the queue of revocations', async (t) => {
+  await using lab = await LoginLab.open();
+  const { logins } = lab.api.manager.control;
+  const { log } = lab.api.opened;
+  log.hold();
+  const slow = logins.users.create('ann', {}, {});
+  await t.throwsAsync(logins.byToken('wrong', { publicKey: '' }), { code: 'UNAUTHENTICATED' });
+  log.release();
+  await slow;
+});
