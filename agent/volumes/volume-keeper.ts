@@ -71,8 +71,8 @@ export class VolumeKeeper implements AsyncDisposable {
   /** Whether the node has nothing under the name, and nothing is left to do. */
   get isIdle(): boolean {
     const isBusy = this.#isPassDue || this.#step !== undefined || this.#failure !== undefined;
-    const { folder, staging, removed, asides = [] } = this.#local ?? {};
-    return !isBusy && !folder && !staging && !removed && asides.length === 0;
+    const { folder, hasDriver, staging, removed, asides = [] } = this.#local ?? {};
+    return !isBusy && !folder && !hasDriver && !staging && !removed && asides.length === 0;
   }
 
   report(sizeBytes: number | undefined): ReportedVolume | undefined {

@@ -5,14 +5,13 @@ import { hasData, type VolumeFacts } from './next-change.ts';
 /** Returns what the managers learn of a name; undefined if there is nothing to tell. */
 export function reportOf(
   name: string,
-  facts: Omit<VolumeFacts, 'self'>,
+  { local }: Pick<VolumeFacts, 'local'>,
   {
     status,
     sizeBytes,
   }: { readonly status: OperationStatus | undefined; readonly sizeBytes: number | undefined },
 ): ReportedVolume | undefined {
-  const { local } = facts;
-  const folder = folderOf(facts, sizeBytes);
+  const folder = folderOf(local, sizeBytes);
   // The folder is still there if the daemon was killed before it could remove it.
   const removed = hasData(local, local.removed) ? undefined : local.removed;
   if (!folder && !status && !removed && local.asides.length === 0) return undefined;
@@ -25,11 +24,9 @@ export function reportOf(
   };
 }
 
-function folderOf(
-  { volume, local }: Omit<VolumeFacts, 'self'>,
-  sizeBytes: number | undefined,
-): VolumeFolder | undefined {
-  if (local.hasDriver) return volume?.users.length ? { hasDriver: true } : undefined;
+function folderOf(local: VolumeFacts['local'], sizeBytes: number | undefined): VolumeFolder | undefined {
+  // Also if no service uses it: a project may take each name that the managers do not know, and options can mount any path.
+  if (local.hasDriver) return { hasDriver: true };
   if (local.folder === undefined || local.folder.content === 'missing') return undefined;
   const { stamp, labels } = local.folder;
   return {

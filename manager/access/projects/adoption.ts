@@ -91,7 +91,7 @@ function isOfOtherStack({ owners }: StoreView, name: string, project: string): b
 function volumeMove(view: StoreView, name: string, project: string): Change {
   if (!VOLUME_NAME.test(name))
     throw invalid(
-      `invalid volume name ${JSON.stringify(name.slice(0, 100))}: expected 2 to 200 characters of [a-zA-Z0-9][a-zA-Z0-9_.-]`,
+      `invalid volume name ${JSON.stringify(name.slice(0, 100))}: expected 2 to 200 characters of [a-zA-Z0-9][a-zA-Z0-9_.-], without .aside-N at the end`,
     );
   if (isOfOtherStack(view, name, project))
     throw invalid(`volume ${name} begins with the name of a stack of another project: move that stack`);

@@ -115,8 +115,12 @@ function judgeDeployment(claims: Claims, { row, previous }: RowEvent<'deployment
   const { before, draft } = claims;
   const { stack } = (row ?? previous) as Deployment;
   const subject = subjectIn(claims, projectOfName(draft, 'stack', stack), `stack ${stack}`);
+  if (row?.status.abortRequested && !previous?.status.abortRequested) checkGoingBack(claims, subject, row);
   if (row === undefined || sameValue(row.spec, previous?.spec)) return;
-  const { services } = row.spec;
+  const { services, replaces } = row.spec;
+  // If it fails, it also undoes the deployments that it has replaced.
+  if (replaces)
+    for (const other of before.deployments.unfinishedOf(stack)) checkGoingBack(claims, subject, other);
   const present = services.flatMap(({ name }) => before.services.byName(name) ?? []);
   for (const service of present)
     if (stackOf(service) !== stack || projectOf(before, 'service', service) !== subject.project)
@@ -126,6 +130,16 @@ function judgeDeployment(claims: Claims, { row, previous }: RowEvent<'deployment
   const gone = new Set(replaced.map(({ spec }) => spec));
   const after = specsOf(draft, subject.project).filter((spec) => !gone.has(spec));
   checkSpecs(claims, subject, services, [...after, ...services]);
+}
+
+/** An administrator's deployment may have given a service more than the project may have, or taken that away. */
+function checkGoingBack(claims: Claims, subject: Subject, { status }: Deployment): void {
+  for (const { serviceId, before } of status.changed) {
+    const service = claims.before.services.get(serviceId);
+    if (service !== undefined) checkStored(claims, service);
+    if (before !== undefined)
+      refuseViolations(subject.project, `service ${before.name}, as it was`, whyReadOnly(subject, before));
+  }
 }
 
 function specsOf(view: Subject['view'], project: string): ServiceSpec[] {

@@ -13,8 +13,8 @@ export interface VolumeNames {
   readonly isPrefix: boolean;
 }
 
-/** Docker's rule for names, without those that nodes give to anonymous volumes. */
-export const VOLUME_NAME = /^(?![0-9a-f]{64}$)[a-zA-Z0-9][a-zA-Z0-9_.-]{1,199}$/;
+/** Docker's rule for names, without those that nodes give to anonymous volumes and to data that they set aside. */
+export const VOLUME_NAME = /^(?![0-9a-f]{64}$|.*\.aside-\d+$)[a-zA-Z0-9][a-zA-Z0-9_.-]{1,199}$/;
 
 /** Text up to the service's name or a literal, as one-off tasks write that name. */
 const KNOWN_START = /^([^{\s]*)\{\{\s*(?:\.Service\.Name|"([\w.-]*)")\s*\}\}/;

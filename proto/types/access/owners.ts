@@ -14,8 +14,12 @@ interface OwnedRow {
   readonly spec: { readonly labels?: LabelMap };
 }
 
+/** A node keeps the former data of a volume as a volume of its own, with this after the name. */
+const ASIDE_SUFFIX = /\.aside-\d+$/;
+
 /** Returns the project of a stack or a volume. A volume without an owner belongs to the stack with whose name it begins. */
-export function projectOfName({ owners }: Owners, kind: NamedKind, name: string): string {
+export function projectOfName({ owners }: Owners, kind: NamedKind, given: string): string {
+  const name = kind === 'volume' ? given.replace(ASIDE_SUFFIX, '') : given;
   const stacks = kind === 'volume' ? stacksAbove(name) : [];
   const keys = [ownerKey(kind, name), ...stacks.map((stack) => ownerKey('stack', stack))];
   return keys.map((key) => owners.get(key)).find(Boolean)?.project ?? DEFAULT_PROJECT;

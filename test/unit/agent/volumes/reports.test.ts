@@ -85,3 +85,10 @@ test('reports: a volume with mount options is reported as such, and neither stam
   await lab.assign(volumeOf(dataOf(1, { state: 'new' })), ['a']);
   t.deepEqual([lab.reported?.folder, lab.executor.running()], [{ hasDriver: true }, ['a']]);
 });
+
+test('reports: a volume with mount options is reported although no service uses it', async (t) => {
+  await using lab = new NodeLab();
+  lab.disk.createWithDriver('db');
+  await lab.assign(undefined);
+  t.deepEqual(lab.reported?.folder, { hasDriver: true });
+});

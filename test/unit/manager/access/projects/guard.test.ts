@@ -4,7 +4,8 @@ import type { Change } from '#manager/store/changes.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
-import type { Cluster } from '#proto/types/objects.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
+import type { Cluster, Service } from '#proto/types/objects.ts';
 import { callerOf } from '#test/support/routes.ts';
 import { file, secretReference } from '../../api/deployments/stack-lab.ts';
 import { ANN, BOB, ProjectLab, routed, spec } from './lab.ts';
@@ -47,6 +48,44 @@ test('a service that an administrator has given more rights is read-only for its
     ['DELETE', '/services/cart_web'],
   ];
   for (const request of requests) t.regex(await lab.refusal(ANN, ...request), /^403 .*a bind mount of \/srv/);
+});
+
+test('an abort does not bring back what an administrator has taken from a service', async (t) => {
+  await using lab = await ProjectLab.open();
+  await lab.change('shop', { Stacks: ['cart'] });
+  await lab.create(ADMINISTRATOR, spec('cart_web', { stack: 'cart', container: BIND }));
+  const old = lab.view.services.byName('cart_web') as Service;
+  await lab.submit({ Services: [spec('cart_web')] }, 'cart');
+  await lab.must(ADMINISTRATOR, 'POST', lab.updateOf('cart_web'), spec('cart_web', { stack: 'cart' }));
+  const { id: deploymentId, status } = lab.view.deployments.first() as Deployment;
+  const changed = [
+    { name: 'cart_web', serviceId: old.id, action: 'update', atMs: 0, before: old.spec },
+  ] as const;
+  lab.store.write([{ kind: 'setDeploymentStatus', deploymentId, status: { ...status, changed } }]);
+  t.regex(
+    await lab.refusal(ANN, 'POST', '/shoal/stacks/cart/abort'),
+    /^403 .*as it was.*a bind mount of \/srv/,
+  );
+  const replacing = { Services: [spec('cart_web', { replicas: 2 })], Replace: true };
+  t.regex(await lab.refusal(ANN, 'POST', '/shoal/stacks/cart/deployments', replacing), /^403 .*as it was/);
+  await lab.must(ADMINISTRATOR, 'POST', '/shoal/stacks/cart/abort');
+});
+
+test('volumes: a name that a node reports with mount options cannot be taken', async (t) => {
+  await using lab = await ProjectLab.open();
+  const copies = [{ nodeId: lab.api.manager.nodeId, folder: { hasDriver: true }, asides: [] }];
+  lab.store.write([{ kind: 'putVolume', volume: { id: 'nfs', users: [], copies, outcomes: [] } }]);
+  t.regex(await lab.refusedService(ANN, spec('web', { volume: 'nfs' })), /^403 .*the volume nfs/);
+  await lab.change('shop', { Volumes: ['nfs'] });
+  await lab.create(ANN, spec('web', { volume: 'nfs' }));
+});
+
+test('volumes: data that a node has set aside stays in the project of its volume', async (t) => {
+  await using lab = await ProjectLab.open();
+  await lab.create(BOB, spec('db', { volume: 'posts' }));
+  for (const volume of ['posts.aside-1', 'plain.aside-2'])
+    t.regex(await lab.refusedService(ANN, spec('web', { volume })), /^403 .*which the project does not have/);
+  await lab.create(BOB, spec('rescue', { volume: 'posts.aside-1' }));
 });
 
 test('references: stay within a project, also for a member of both', async (t) => {
