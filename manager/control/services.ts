@@ -104,7 +104,7 @@ export class Services {
     const { task, warnings } = await this.#pinned(undefined, named, by);
     const { spec, warnings: ofScale } = withAllowedScale({ ...named, task });
     const id = newId<'service'>(random);
-    await this.#insert(id, spec);
+    await this.#insert({ id, spec });
     return { id, warnings: [...this.#specWarnings(id, spec), ...warnings, ...ofScale] };
   }
 
@@ -113,19 +113,19 @@ export class Services {
     const { store, random } = this.#modules;
     const view = store.view();
     const id = newId<'service'>(random);
-    const { spec, warnings } = oneOffOf(view, findService(view, ref), command, id.slice(0, SUFFIX_CHARS));
+    const service = findService(view, ref);
+    const { spec, warnings } = oneOffOf(view, service, command, id.slice(0, SUFFIX_CHARS));
     checkServiceSpec(spec);
     checkClusterState(view, spec);
-    await this.#insert(id, spec);
+    // A member's image stays off managers, also if an administrator runs it.
+    await this.#insert({ id, spec, ...(service.isConfined && { isConfined: true }) });
     return { id, warnings };
   }
 
-  #insert(id: ServiceId, spec: ServiceSpec): Promise<void> {
+  #insert(service: Pick<Service, 'id' | 'spec' | 'isConfined'>): Promise<void> {
+    const { id, spec } = service;
     return this.#write(spec, undefined, (expects) =>
-      this.#modules.numbering.write(
-        { id, spec },
-        { expects, changes: [{ kind: 'putService', service: { id, spec } }] },
-      ),
+      this.#modules.numbering.write({ id, spec }, { expects, changes: [{ kind: 'putService', service }] }),
     );
   }
 

@@ -135,6 +135,7 @@ function restoringSpec(
     keepsOthers = true,
     observeMs = OBSERVE_DEFAULT_MS,
     gitCommit,
+    isConfined,
   } = stored?.spec ?? {};
   const files = [
     ...new Set([...secrets, ...configs, ...specs.flatMap(({ task }) => secretAndConfigIdsOf(task))]),
@@ -155,6 +156,7 @@ function restoringSpec(
     observeMs,
     restores: number,
     ...(gitCommit !== undefined && { gitCommit }),
+    ...(isConfined && { isConfined }),
   };
 }
 

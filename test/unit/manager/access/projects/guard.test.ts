@@ -88,6 +88,20 @@ test('volumes: data that a node has set aside stays in the project of its volume
   await lab.create(BOB, spec('rescue', { volume: 'posts.aside-1' }));
 });
 
+test("a member's spec stays confined when an administrator restores or runs it", async (t) => {
+  await using lab = await ProjectLab.open();
+  lab.api.caller = ANN;
+  await lab.deploy({ Services: [spec('cart_web'), spec('cart_db')] }, 'cart');
+  await lab.deploy({ Services: [spec('cart_db')] }, 'cart');
+  t.is(lab.view.services.byName('cart_web'), undefined);
+  await lab.must(ADMINISTRATOR, 'POST', '/shoal/stacks/cart/rollback?deployment=1');
+  await lab.must(ADMINISTRATOR, 'POST', '/shoal/services/cart_db/run', { Args: ['true'] });
+  t.deepEqual(
+    lab.view.services.byPrefix('cart_').map(({ isConfined }) => isConfined),
+    [true, true, true],
+  );
+});
+
 test('references: stay within a project, also for a member of both', async (t) => {
   await using lab = await ProjectLab.open();
   const both = { ...callerOf('cy', { shop: 'deployer', blog: 'deployer' }), project: 'shop' };
