@@ -50,7 +50,8 @@ export function solveMethod(
     const names = [...new Set(attrs.flatMap((each) => each['name'] ?? []))].join(',');
     try {
       const exporterResponse = await runBuild(builds, request, signal, modules);
-      record?.(names, 200);
+      // Clients probe the daemon with internal builds, which can neither run steps nor export.
+      if (!request.internal) record?.(names, 200);
       return { exporterResponse };
     } catch (error) {
       record?.(names, FAILURES[codeOf(error)].http);

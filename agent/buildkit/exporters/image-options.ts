@@ -36,6 +36,7 @@ const LEVEL_MAX = { gzip: 9, zstd: 22, uncompressed: 22 } as const;
 
 /** Values as Go's `strconv.ParseBool` reads them. An option without a value is on. */
 export const ON = /^(1|t|true|)$/i;
+export const OFF = /^(0|f|false)$/i;
 export const FLAG = /^(1|t|true|0|f|false|)$/i;
 export const ANY = /^/;
 

@@ -1,4 +1,4 @@
-import { codeOf } from '#proto/base/errors.ts';
+import { codeOf, invalid } from '#proto/base/errors.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { LintResult } from '../../core/build/language/lint/lint.ts';
@@ -86,11 +86,11 @@ export async function solveDockerfile(
   } catch (error) {
     throw describe(error, file, {});
   }
+  if (request.internal) throw invalid('an internal build cannot run the steps: no record would show them');
   const contexts = Object.values(withPrefix(options, 'context:'));
   const asked = await fetchAuths(session, file.text, plain, { contexts, store: images.store, signal });
   const auths = { ...plain.auths, ...asked };
-  const opts = { options, inputs, exclude, remote: remote?.files };
-  using sources = new SessionSources(client, modules, opts);
+  using sources = new SessionSources(client, modules, { options, inputs, exclude, remote: remote?.files });
   const imported = await importCaches(
     { build, session, platforms: wantedPlatforms(plain.platform), project },
     imports,

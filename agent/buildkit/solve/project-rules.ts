@@ -8,7 +8,7 @@ import { SAFE_ULIMITS } from '#proto/types/container-rules.ts';
 import { familiarName } from '../../core/image/reference.ts';
 import type { CacheOption } from '../caches/cache-options.ts';
 import { tagsIn } from '../exporters/image-exporter.ts';
-import { ANY, type SupportedOptions } from '../exporters/image-options.ts';
+import { ANY, OFF, type SupportedOptions } from '../exporters/image-options.ts';
 import type { FrontendOptions } from './frontend.ts';
 
 /*
@@ -43,6 +43,8 @@ const STORED_IMAGE: SupportedOptions = {
   ...anyValue('source-date-epoch', 'rewrite-timestamp'),
   // Without effect.
   ...anyValue('load', 'unpack', 'prefer-image-digest', 'attestation-inline', 'buildinfo', 'buildinfo-attrs'),
+  // Compose always sends it.
+  push: OFF,
 };
 
 type Types = Readonly<Record<string, SupportedOptions>>;
@@ -114,7 +116,7 @@ function projectOfTags(caller: Caller, outputs: WantedBuild['outputs']): string 
   if (foreign === undefined) return first;
   throw new ShoalError(
     'FORBIDDEN',
-    `${caller.name} may not build the image ${familiarName(foreign)}: all its names must start with ${imagePrefixOf('PROJECT')}, for one project in which ${caller.name} is a deployer`,
+    `${caller.name} may not build the image ${familiarName(foreign)}: all its names must start with ${imagePrefixOf('PROJECT')}, for one project in which ${caller.name} is a deployer. "shoal deploy" gives the images of a Compose file such names`,
   );
 }
 

@@ -197,6 +197,7 @@ async function hasRecords(t: ExecutionContext, { cluster, laptop }: Scene): Prom
     ...(WITH_BUILDS ? OF_BUILDS : []),
   ])
     t.true(texts.includes(expected), `${expected} is not in:\n${texts.join('\n')}`);
+  t.false(texts.includes('m2 dan build ok'), 'the probes of buildx are no builds');
   t.regex(texts.join('\n'), new RegExp(`^m1 ${OWNER} container\\.exec web\\.1\\.\\w+ default ok$`, 'm'));
   const created = records.find(({ Action }) => Action === 'service.create');
   t.regex(`${created?.Credential} ${created?.Address}`, /^\w{25} \d+\.\d+\.\d+\.\d+$/);

@@ -44,6 +44,8 @@ test("a deployer builds and deploys the project's images, which no other project
     const [container = ''] = await cluster.lines('w1', 'ps', '-q');
     t.is(await cluster.docker('w1', 'exec', container, 'cat', '/text'), 'built');
     t.regex(await ann.shoal(['deploy'], { cwd }), /shop is up to date/);
+    const named = 'services: { tool: { build: ., image: shoal.internal/shop/tool } }';
+    await ann.docker(['compose', '--file=-', 'build'], { cwd, input: named });
 
     const refused = async (message: RegExp, ...args: readonly string[]): Promise<void> => {
       const { code, err } = await bob.tryDocker(args, { cwd });

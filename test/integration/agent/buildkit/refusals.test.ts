@@ -3,6 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import type { BuildInput } from '#proto/rpc/h2/buildkit-codec.ts';
 import { CallbackClient } from '#proto/rpc/h2/client.ts';
+import { buildByApi } from '#test/support/builds/api-client/api-client.ts';
 import { upgradedSocket } from '#test/support/builds/api-client/session-peer.ts';
 import { type BuildServer, folderWith, openBuildServer } from './build-server.ts';
 
@@ -50,4 +51,13 @@ test('source policy of the real client: the build is refused', async (t) => {
   const { code, err } = await server.docker(['buildx', 'build', folder], { env });
   t.is(code, 1);
   t.regex(err, /source policies are not supported by this daemon/);
+});
+
+test('internal build: runs no step, because it gets no audit record', async (t) => {
+  const server = await openBuildServer(t);
+  const names = { tag: 'web', contextName: 'web', cacheNamespace: 'web' };
+  const opts = { ...names, useCache: false, timeOf: undefined, timeoutMs: 60_000, isInternal: true };
+  const { err } = await buildByApi(server.socket, { dockerfile: 'FROM busybox\nRUN true' }, opts);
+  t.regex(err, /an internal build cannot run the steps/);
+  t.deepEqual(server.runner.steps, []);
 });

@@ -19,6 +19,8 @@ export interface ApiBuildOpts {
   readonly cacheNamespace: string;
   readonly timeOf: TimeOf | undefined;
   readonly timeoutMs: number;
+  /** Marks the build as clients mark their probes. */
+  readonly isInternal?: boolean;
 }
 
 type Option = readonly [name: string, value: string];
@@ -113,6 +115,7 @@ function requestOf(given: BuildCase, ref: string, opts: ApiBuildOpts): BuildInpu
   return {
     ref,
     session: ref,
+    internal: opts.isInternal ?? false,
     frontend: 'dockerfile.v0',
     frontendAttrs: { ...Object.fromEntries(options), ...(!opts.useCache && { 'no-cache': '' }) },
     entitlements: flags.flatMap(([name, value]) => (name === 'allow' ? [value] : [])),

@@ -20,6 +20,7 @@ test('options that only affect the build itself are allowed', (t) => {
   };
   const caches = [{ type: 'registry', attrs: { ref: 'r.example/cache', mode: 'max' } }];
   t.notThrows(() => checkBuild(ann, { ...PLAIN, options, caches }));
+  t.notThrows(() => checkBuild(ann, { ...PLAIN, ...image({ name: OWN, push: 'false' }) }));
 });
 
 const REFUSED: readonly (readonly [string, Partial<WantedBuild>])[] = [
@@ -34,6 +35,7 @@ const REFUSED: readonly (readonly [string, Partial<WantedBuild>])[] = [
   ['a context that the daemon fetches.', { inputs: ['context'] }],
   ['the output type local', { outputs: [{ type: 'local', attrs: {} }] }],
   ['the output option push', image({ name: OWN, push: 'true' })],
+  ['the output option push.', image({ name: OWN, push: '' })],
   ['the output option dangling-name-prefix', image({ name: OWN, 'dangling-name-prefix': 'nginx' })],
   ['the cache type local', { caches: [{ type: 'local', attrs: {} }] }],
   [
