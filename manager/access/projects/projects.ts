@@ -37,6 +37,8 @@ export interface ProjectsModules {
 const PROJECT_NAME = /^(?=.{1,40}$)[a-z0-9]+(-+[a-z0-9]+)*$/;
 const PROJECTS_MAX = 1_000;
 const LIST_ITEMS_MAX = 500;
+/** No container starts with less, so a smaller quota is a number without its unit. */
+const MEMORY_BYTES_MIN = 6 * 1024 * 1024;
 
 const PARSERS = { hosts: parseHost, ports: parsePorts, exceptions: parseException };
 
@@ -142,6 +144,10 @@ function changed(project: ProjectSettings, change: ProjectChange): ProjectSettin
       throw invalid(`a project can have ${LIST_ITEMS_MAX} ${key}: remove some`);
     return items.sort();
   };
+  if (change.memoryBytes && change.memoryBytes < MEMORY_BYTES_MIN)
+    throw invalid(
+      `invalid quota of ${change.memoryBytes} bytes of memory: expected at least 6 MiB. Give a unit, as in 16g`,
+    );
   const limits = (['nanoCpus', 'memoryBytes', 'replicas'] as const).map(
     (key) => [key, change[key] ?? project.quota[key]] as const,
   );

@@ -67,6 +67,28 @@ export function checkQuota(view: StoreView, project: string, { before, after }: 
   }
 }
 
+const NAMED_MAX = 5;
+
+/** Returns what a project's quotas mean for the services that it has already. */
+export function quotaWarnings(view: StoreView, project: string, specs: readonly ServiceSpec[]): string[] {
+  const quota = view.projects.get(project)?.quota ?? {};
+  return RESOURCES.flatMap(({ key, option, text }) => {
+    const limit = quota[key];
+    if (limit === undefined) return [];
+    const used = usageOf(view, specs)[key];
+    const names =
+      key === 'replicas' ? [] : specs.filter((spec) => lacksLimit(spec, key)).map(({ name }) => name);
+    const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+    const above = `project ${project} has ${text(used)}, more than its quota of ${text(limit)}: its tasks keep running, but deployers cannot add to that`;
+    const unlimited = `the quota of ${option} does not count ${names.slice(0, NAMED_MAX).join(', ')}${more}: without deploy.resources.limits.${option}, deployers can neither scale a service up nor use "shoal run" with it`;
+    return [...(used > limit ? [above] : []), ...(names.length > 0 ? [unlimited] : [])];
+  });
+}
+
+function lacksLimit({ task }: ServiceSpec, key: 'nanoCpus' | 'memoryBytes'): boolean {
+  return !task.resources?.limits?.[key];
+}
+
 /** A task without a limit can use its whole node. Those that were there before the quota may stay. */
 function checkLimits(
   view: StoreView,
@@ -75,7 +97,7 @@ function checkLimits(
   key: 'nanoCpus' | 'memoryBytes',
   option: string,
 ): void {
-  const isUnlimited = ({ task }: ServiceSpec): boolean => !task.resources?.limits?.[key];
+  const isUnlimited = (spec: ServiceSpec): boolean => lacksLimit(spec, key);
   const had = Map.groupBy(before.filter(isUnlimited), ({ name }) => name);
   const grown = after
     .filter(isUnlimited)

@@ -8,7 +8,7 @@ import { refuseViolations } from '../policy/violations.ts';
 import { whyReadOnly } from './judge.ts';
 import { type RowKind, specsIn, stacksIn } from './names.ts';
 import { findProject } from './projects.ts';
-import { usageOf } from './quota.ts';
+import { quotaWarnings, usageOf } from './quota.ts';
 
 export interface AmountsView {
   readonly NanoCPUs?: number;
@@ -92,17 +92,22 @@ const WARNINGS_MAX = 20;
 
 /** Returns what an administrator should know after a change: risks, and the services that the project's deployers cannot change. */
 export function projectWarnings(view: StoreView, project: string): string[] {
-  const ofServices = view.services
+  const specs = view.services
     .byPrefix('')
     .filter((service) => projectOf(view, 'service', service) === project)
-    .flatMap(({ spec }) => {
-      try {
-        const violations = whyReadOnly({ view, project, caller: ADMINISTRATOR }, spec);
-        refuseViolations(project, `service ${spec.name} is read-only for deployers`, violations);
-        return [];
-      } catch (error) {
-        return messageOf(error);
-      }
-    });
-  return [...projectPolicyWarnings(view, project), ...ofServices.slice(0, WARNINGS_MAX)];
+    .map(({ spec }) => spec);
+  const ofServices = specs.flatMap((spec) => {
+    try {
+      const violations = whyReadOnly({ view, project, caller: ADMINISTRATOR }, spec);
+      refuseViolations(project, `service ${spec.name} is read-only for deployers`, violations);
+      return [];
+    } catch (error) {
+      return messageOf(error);
+    }
+  });
+  return [
+    ...projectPolicyWarnings(view, project),
+    ...quotaWarnings(view, project, specs),
+    ...ofServices.slice(0, WARNINGS_MAX),
+  ];
 }

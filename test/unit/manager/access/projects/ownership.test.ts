@@ -193,3 +193,14 @@ test('the caller of a request is the author of its revision', async (t) => {
   await lab.create(spec('web'));
   t.deepEqual(Array.from(lab.view.revisions.all(), ({ author }) => author).sort(), ['administrator', 'ann']);
 });
+
+test('update: tells what a quota means for the services that exist, and refuses memory without a unit', async (t) => {
+  await using lab = await ProjectLab.open();
+  await lab.create(ANN, spec('web', { replicas: 3 }));
+  const [above, unlimited, other] = await lab.change('shop', { Replicas: 2, MemoryBytes: 2 ** 30 });
+  t.regex(above ?? '', /^project shop has 3 replicas, more than its quota of 2 replicas/);
+  t.regex(unlimited ?? '', /^the quota of memory does not count web: /);
+  t.is(other, undefined);
+  await t.throwsAsync(lab.change('shop', { MemoryBytes: 16 }), { message: /Give a unit/ });
+  t.deepEqual(await lab.change('shop', { Replicas: 3, MemoryBytes: 0 }), []);
+});
