@@ -1,4 +1,5 @@
 import type { SpecDifference } from '#manager/api/revisions/spec-difference.ts';
+import { withShortDigests } from '../stack/terminal.ts';
 
 /* Describes the difference between two service specs as text. */
 
@@ -27,7 +28,7 @@ export function differenceSummary({ removed, added }: SpecDifference): string {
     const label = WITH_VALUES[name];
     if (label === undefined) return wordsOf(name);
     const [old, now] = [removed, added].map((values) => values.find(({ path }) => settingOf(path) === name));
-    return old && now ? `${label} ${shortImage(old.value)} to ${shortImage(now.value)}` : label;
+    return old && now ? `${label} ${changeOf(old.value, now.value)}` : label;
   });
   const more = words.length - NAMED_MAX;
   return words.slice(0, NAMED_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '');
@@ -45,6 +46,9 @@ function wordsOf(name: string): string {
   return name.replace(/([a-z])([A-Z])/g, '$1 $2').toLowerCase();
 }
 
-function shortImage(value: string): string {
-  return value.split('@')[0] as string;
+/** Digests show only if the name stays, as it does for the images that a deployment builds. */
+function changeOf(old: string, now: string): string {
+  const [oldName] = old.split('@');
+  const [name, digest] = now.split('@');
+  return oldName === name ? withShortDigests(`${old} to ${digest ?? now}`) : `${oldName} to ${name}`;
 }

@@ -62,3 +62,14 @@ test('history: shows the newest revision first, with what changed and the outcom
     ['1', '3 hours ago', '', 'created', ''],
   ]);
 });
+
+test('difference of specs: a summary tells images of one name apart by their digests', (t) => {
+  const built = (digit: string): typeof BEFORE => ({
+    ...BEFORE,
+    TaskTemplate: { ContainerSpec: { Image: `web:latest@sha256:${digit.repeat(64)}`, Env: [] } },
+  });
+  t.is(
+    differenceSummary(specDifference(built('a'), built('b'))),
+    'image web:latest@sha256:aaaaaaaaaaaa to sha256:bbbbbbbbbbbb',
+  );
+});
