@@ -58,11 +58,12 @@ export async function runForEachName(
 /** Returns the error message for the user. */
 export function errorText(error: unknown): string {
   if (error instanceof ApiError) return `Error response from daemon: ${error.message}`;
-  const { code, syscall, message } = error as NodeJS.ErrnoException;
+  const { code, syscall, message, port } = error as NodeJS.ErrnoException & { port?: number };
   if (code === 'ECONNRESET') return 'The Shoal daemon ended the connection before it answered: see its log.';
   // Test the system call, not the code: ENOENT can mean a missing socket, but also any other missing file.
   if (syscall === 'connect') {
-    return `Cannot reach the Shoal daemon: ${message}. Is shoald running? Name another one with --host.`;
+    const login = port === undefined ? '' : ', or log in to another manager with "shoal login HOST"';
+    return `Cannot reach the Shoal daemon: ${message}. Is shoald running? Name another one with --host${login}.`;
   }
   return message;
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, FAILURES, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, FAILURES, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import { auditFacts } from '#proto/convert/access/audit.ts';
@@ -88,7 +88,7 @@ async function callLeader(
       if (client) return await client.call(call, { signal, timeoutMs: CALL_TIMEOUT_MS });
     } catch (error) {
       if (service === 'MemberControl' && codeOf(error) === 'NOT_IMPLEMENTED') throw leaderWithoutRoles();
-      if (!(error instanceof NotLeaderError)) throw error;
+      if (!(error instanceof NotLeaderError)) throw unanswered(error);
     }
     await wake.within(RETRY_MS, clock, signal);
   }
@@ -99,6 +99,16 @@ function leaderWithoutRoles(): ShoalError {
   return new ShoalError(
     'FAILED_PRECONDITION',
     `the leader cannot check roles: an administrator must upgrade all managers to Shoal ${ACCESS.release} or later. Nothing was changed`,
+  );
+}
+
+/** The leader may have stored the change before the connection failed. */
+function unanswered(error: unknown): unknown {
+  if (codeOf(error) !== 'UNAVAILABLE') return error;
+  return new ShoalError(
+    'UNAVAILABLE',
+    `the leading manager has not answered, so the request may or may not have taken effect: check that, and try again (${messageOf(error)})`,
+    { cause: error },
   );
 }
 

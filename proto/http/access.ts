@@ -1,6 +1,6 @@
 import { ShoalError } from '../base/errors.ts';
 import { type Caller, TASK_CALLER_PREFIX } from '../types/access/caller.ts';
-import { hasRole, type Role } from '../types/access/rights.ts';
+import { ALL_PROJECTS, hasRole, type Role } from '../types/access/rights.ts';
 
 /** The caller on the daemon's own listeners, and of what the daemon does by itself. */
 export const ADMINISTRATOR: Caller = {
@@ -91,12 +91,27 @@ export function lackOfRight(caller: Caller, action: Action, what: string, projec
   );
 }
 
-function remedyOf({ name, rights }: Caller, action: Action, project = 'PROJECT'): string {
+function remedyOf(caller: Caller, action: Action, project = likelyProjectOf(caller)): string {
+  const { name, rights } = caller;
   const { role, changesNothing }: ActionRule = ACTIONS[action];
   if (role === 'administrator') return 'Only an administrator can do this';
   if (role === 'anyone' || role === 'any user') return 'Only users can do this';
   if (rights.isReadOnly && !changesNothing) return 'Its rights are read-only';
   if (name.startsWith(TASK_CALLER_PREFIX))
     return `A user with the role ${role} can give the service the label shoal.api=${role}`;
-  return `An administrator can grant it, to a user with: shoal user grant ${name} --role ${role} --project ${project}`;
+  const [kind = ''] = /^\w+:/.exec(name) ?? [];
+  return `An administrator can grant it${GRANTED_BY[kind] ?? `: shoal user grant ${name}`} --role ${role} --project ${project}`;
+}
+
+/** How callers that are not users get a role, by the start of their names. */
+const GRANTED_BY: Readonly<Record<string, string>> = {
+  'token:': ' with a new token: shoal token create NAME',
+  'ci:': ' with a new rule: shoal trust add NAME …',
+  'sso:': ' to a group: shoal sso grant GROUP',
+};
+
+/** A route's right is checked before its object is looked up, so only the caller tells which project is meant. */
+function likelyProjectOf({ project, rights }: Caller): string {
+  const [only, other] = rights.grants.map((grant) => grant.project);
+  return project ?? (only !== undefined && only !== ALL_PROJECTS && other === undefined ? only : 'PROJECT');
 }

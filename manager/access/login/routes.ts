@@ -140,9 +140,8 @@ function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
       'administer',
       writes(async ({ users }, request) => {
         const body = await bodyOf(request, creationBody);
-        const invitation = await users.create(body.name, body, body);
         request.note({ object: body.name });
-        return json(shown(invitation), 201);
+        return json(shown(await users.create(body.name, body, body)), 201);
       }),
       'Creates a user, and returns an invitation.',
     ),
@@ -181,6 +180,7 @@ function credentialRoutes({ reads, writes, shown }: AccessHandlers, { clock }: M
       'account',
       writes(async (logins, request) => {
         const { isAdministrator = false, grants = [], ...body } = await bodyOf(request, creationBody);
+        request.note({ object: body.name });
         const token = await logins.createToken(
           { ...body, rights: { isAdministrator, grants } },
           request.caller,

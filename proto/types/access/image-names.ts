@@ -44,6 +44,6 @@ export function defaultBuildProject({ name, rights, project }: Caller): string {
   if (only !== undefined && only !== ALL_PROJECTS && other === undefined) return only;
   throw new ShoalError(
     'FORBIDDEN',
-    `the project of the build is unknown, as ${name} may not build in exactly one: use a credential for one project, or name the image ${imagePrefixOf('PROJECT')}NAME`,
+    `the project of the build is unknown, as ${name} may not build in exactly one: choose it with "shoal login HOST --project NAME", or name the image ${imagePrefixOf('PROJECT')}NAME`,
   );
 }

@@ -221,7 +221,10 @@ test('unreachable leader: the error says so, and the request is not sent twice',
   await using lab = await follower(dialerTo({}, calls));
   t.deepEqual(await lab.call('POST', '/services/create', web()), {
     status: 503,
-    body: { message: 'leader:2377 does not answer' },
+    body: {
+      message:
+        'the leading manager has not answered, so the request may or may not have taken effect: check that, and try again (leader:2377 does not answer)',
+    },
   });
   t.is(calls.length, 1);
 });
