@@ -30,7 +30,7 @@ interface AccessHandlers {
 }
 
 /** Returns the logins of this manager, for the handlers of `writes`. */
-export function loginsOf(modules: Pick<Modules, 'manager'>): Logins {
+function loginsOf(modules: Pick<Modules, 'manager'>): Logins {
   return requireManager(modules).control.logins;
 }
 

@@ -170,7 +170,7 @@ async function checkWithdrawal({ t, cluster, cli }: Scene, socket: string): Prom
     cli.start(socket, ['service', 'logs', '-f', 'shop_web']),
   ];
   for (const stream of streams) t.teardown(() => void stream.kill());
-  await Promise.all(streams.map(({ stdout }) => stdout && once(stdout, 'data')));
+  await Promise.all(streams.map(async ({ stdout }) => stdout && (await once(stdout, 'data'))));
   const stuck = ['--update-order', 'start-first', '--reserve-memory', '1000T'];
   await cluster.docker(
     'm1',

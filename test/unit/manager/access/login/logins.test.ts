@@ -197,6 +197,6 @@ test('a wrong token is refused without a place in the queue of revocations', asy
   log.hold();
   const slow = logins.users.create('ann', {}, {});
   await t.throwsAsync(logins.byToken('wrong', { publicKey: '' }), { code: 'UNAUTHENTICATED' });
-  log.release();
+  await log.release();
   await slow;
 });
