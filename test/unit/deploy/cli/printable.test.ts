@@ -1,0 +1,12 @@
+import test from 'ava';
+import { printable } from '#deploy/cli/printable.ts';
+
+const TEXT = '\x1b]0;title\x07a\tü\r\n\x00\x9b\u202e';
+
+test('printable: a terminal gets control characters as text, except tabs', (t) => {
+  t.is(printable(TEXT, { isTTY: true }), '\\x1b]0;title\\x07a\tü\\x0d\\x0a\\x00\\x9b\\u202e');
+});
+
+test('printable: a pipe gets the text unchanged', (t) => {
+  t.is(printable(TEXT, {}), TEXT);
+});
