@@ -21,6 +21,7 @@ import { runCommand } from './run/run.ts';
 import { secretOrConfigCommand } from './secret-or-config.ts';
 import { serviceCommand } from './service.ts';
 import { deployCommand, stackCommand } from './stack/commands.ts';
+import { statusCommand } from './status/status.ts';
 import { swarmCommand } from './swarm.ts';
 import { upgradeCommand } from './upgrade/upgrade.ts';
 import { volumeCommand } from './volume/volume.ts';
@@ -36,6 +37,7 @@ export function clientCommand(): Command {
     .enablePositionalOptions();
   for (const command of [
     deployCommand(),
+    statusCommand(),
     ...localCommands(),
     swarmCommand(),
     nodeCommand(),

@@ -9,6 +9,7 @@ import type { TimeWithoutLeader } from '../consensus/client/leaderless-timer.ts'
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Control } from '../control/control.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
+import type { RequestHistory } from '../dispatcher/requests/request-history.ts';
 import type { LogBroker } from '../logs/broker.ts';
 import type { RouteRequests } from '../orchestrator/controller.ts';
 import type { Store, StoreCopy } from '../store/view.ts';
@@ -27,7 +28,7 @@ export interface ManagerApiModules {
   /** The measured resource usage of tasks; available only on the leader. */
   readonly loads: Pick<MeasuredLoads, 'of'>;
   /** The requests of routes; available only on the leader. */
-  readonly requests?: RouteRequests;
+  readonly requests?: RouteRequests & Pick<RequestHistory, 'lastMinuteOf'>;
   /** Returns how long there has been no leader, or undefined if there is one. */
   readonly leaderless?: () => TimeWithoutLeader | undefined;
   /** Returns whether the disk of the Raft log is full. This manager then accepts no writes and replicates no log entries. */

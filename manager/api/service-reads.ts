@@ -1,15 +1,12 @@
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Filters, matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.ts';
-import type { NodeId } from '#proto/types/ids.ts';
-import { isScheduled, jobIterationOf } from '#proto/types/job-schedule.ts';
-import type { Node, Service } from '#proto/types/objects.ts';
-import { isJob } from '#proto/types/specs.ts';
-import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { Service } from '#proto/types/objects.ts';
 import { findService } from '../control/lookup.ts';
-import { isLost, isUnconfirmed } from '../orchestrator/slots.ts';
+import { taskCounts } from '../status/task-counts.ts';
 import type { StoreView } from '../store/view.ts';
-import { type ServiceViewOpts, serviceView, type TaskCounts } from './convert/service-view.ts';
+import { type ServiceViewOpts, serviceView } from './convert/service-view.ts';
 
 /** Tasks counted before yielding to the event loop: a few milliseconds of work. */
 const SLICE_TASKS = 20_000;
@@ -61,30 +58,4 @@ function viewOf(view: StoreView, service: Service, opts: ServiceViewOpts): Retur
     ...opts,
     ...(runStartedAtMs !== undefined && { runStartedAtMs }),
   });
-}
-
-/**
- * Counts the running, desired and completed tasks of a service. A task counts as running only if its node is ready, and as
- * desired only if its node is not down. For a job, only the tasks of its current run count.
- */
-export function taskCounts(view: StoreView, nodes: ReadonlyMap<NodeId, Node>, service: Service): TaskCounts {
-  const isOfJob = isJob(service.spec.mode);
-  const run = jobIterationOf(service);
-  let running = 0;
-  let wanted = 0;
-  let completed = 0;
-  for (const task of view.tasks.lazyByService(service.id)) {
-    const { state, specVersion } = task;
-    if (isOfJob && specVersion !== run) continue;
-    if (state === TaskState.Running && !isUnconfirmed(task, nodes)) running++;
-    if (isOfJob && state === TaskState.Complete) completed++;
-    else if (!isAskedToStop(task) && !isLost(task, nodes)) wanted++;
-  }
-  return { running, desired: desiredTasks(service, wanted), completed };
-}
-
-/** As in Docker, the desired tasks of a replicated job are those that may run at the same time. */
-function desiredTasks({ spec: { mode }, asleep }: Service, wanted: number): number {
-  if (mode.kind === 'replicated') return asleep ? 0 : mode.replicas;
-  return mode.kind === 'replicated-job' ? mode.maxConcurrent : wanted;
 }

@@ -3,13 +3,14 @@ import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
 import { findConditions } from './conditions.ts';
 import type { Finding } from './finding.ts';
+import { findClusterProblems } from './problems.ts';
 
 const MARKS = { error: 'ERROR  ', warning: 'WARNING', ok: 'ok     ' } as const;
 
 /** `shoal doctor`: says what hinders Shoal on this machine, before or after the daemon's first start. */
 export function doctorCommand(): Command {
   return new Command('doctor')
-    .description('Check this machine, its connections to the other nodes, and the volumes')
+    .description('Check this machine, its connections to the other nodes, and what runs on the cluster')
     .option('--data-root <folder>', "the daemon's data root", '/var/lib/shoal')
     .option('--json', 'print the findings as JSON', false)
     .action(async (opts: { dataRoot: string; json: boolean }, command: Command) => {
@@ -26,6 +27,7 @@ export function doctorCommand(): Command {
         ...diagnose(facts),
         ...(await findIngressProblems(clientFor(command))),
         ...(await findConditions(clientFor(command))),
+        ...(await findClusterProblems(clientFor(command))),
         ...(await findVolumeProblems(clientFor(command))),
       ];
       if (opts.json) printJson(findings);

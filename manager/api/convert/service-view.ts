@@ -3,6 +3,7 @@ import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
 import { awaitedIteration } from '../../orchestrator/schedules/iteration.ts';
 import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
+import type { TaskCounts } from '../../status/task-counts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withDefaults } from './defaults.ts';
 import { listField } from './fields.ts';
@@ -10,13 +11,6 @@ import { endpointSpec, portConfig, serviceSpec } from './service-spec.ts';
 import { metaView, timestamp } from './time.ts';
 
 const ports = listField(portConfig);
-
-/** Actual and desired number of tasks of a service. */
-export interface TaskCounts {
-  readonly running: number;
-  readonly desired: number;
-  readonly completed: number;
-}
 
 export interface ServiceViewOpts {
   /** Fills in the default values of the spec. */

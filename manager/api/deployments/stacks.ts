@@ -6,9 +6,9 @@ import { nextDeploymentNumber } from '../../control/revisions.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { hasSucceeded, newestOf } from '../../orchestrator/slots.ts';
+import { taskCounts } from '../../status/task-counts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
-import { taskCounts } from '../service-reads.ts';
 import type { StackView } from './json.ts';
 
 /** Returns the stacks that have a service or an unfinished deployment, in order of name. */

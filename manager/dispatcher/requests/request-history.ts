@@ -17,6 +17,7 @@ import type { Store, StoreView } from '../../store/view.ts';
 import type { LivenessClock } from '../liveness-clock.ts';
 import type { ManagerReport } from '../manager-report.ts';
 import { CanaryTrial } from './canary-trial.ts';
+import { LastMinute } from './last-minute.ts';
 
 export interface RequestHistoryModules {
   readonly store: Pick<Store, 'view'>;
@@ -43,6 +44,7 @@ export class RequestHistory implements RouteRequests {
   readonly #lastRequestMs = new Map<ServiceId, number>();
   readonly #awaitedMs = new Map<ServiceId, number>();
   readonly #trials = new Map<ServiceId, CanaryTrial>();
+  readonly #lastMinutes = new Map<ServiceId, LastMinute>();
   readonly #listeners = new Set<(services: Services) => void>();
   /** Added up when a rate is first read after a measurement. */
   #rates: { readonly atMs: number; readonly ofTasks: ReadonlyMap<TaskId, number> | undefined } | undefined;
@@ -89,6 +91,10 @@ export class RequestHistory implements RouteRequests {
     return this.#trialOf(service)?.comparisons ?? [];
   }
 
+  lastMinuteOf(serviceId: ServiceId): ReturnType<LastMinute['total']> | undefined {
+    return this.#lastMinutes.get(serviceId)?.total(this.#modules.livenessClock.nowMs());
+  }
+
   /** Returns the requests per second that all nodes send to a task; undefined if no node has a recent measurement. */
   rateOf(taskId: TaskId): number | undefined {
     const atMs = this.#modules.livenessClock.nowMs();
@@ -106,11 +112,13 @@ export class RequestHistory implements RouteRequests {
   }
 
   forgetService(serviceId: ServiceId): void {
-    for (const map of [this.#lastRequestMs, this.#awaitedMs, this.#trials]) map.delete(serviceId);
+    for (const map of [this.#lastRequestMs, this.#awaitedMs, this.#trials, this.#lastMinutes])
+      map.delete(serviceId);
   }
 
   clear(): void {
-    for (const map of [this.#nodes, this.#lastRequestMs, this.#awaitedMs, this.#trials]) map.clear();
+    for (const map of [this.#nodes, this.#lastRequestMs, this.#awaitedMs, this.#trials, this.#lastMinutes])
+      map.clear();
     this.#rates = undefined;
   }
 
@@ -122,11 +130,19 @@ export class RequestHistory implements RouteRequests {
     const fromMs = known?.measured.serial === measured.serial - 1 ? known.fromMs : nowMs;
     this.#nodes.set(nodeId, { measured, fromMs, untilMs: nowMs });
     this.#rates = undefined;
-    for (const { serviceId } of measured.services)
+    for (const { serviceId, tasks } of measured.services) {
       for (const id of sleepersBehind(view, serviceId)) this.#lastRequestMs.set(id, nowMs);
+      if (view.services.get(serviceId)) this.#count(serviceId, tasks, nowMs);
+    }
     return measured.services.flatMap(({ serviceId, tasks }) =>
       this.#maybeCompare(view, serviceId, tasks, nowMs) ? serviceId : [],
     );
+  }
+
+  #count(id: ServiceId, tasks: readonly TaskRequests[], nowMs: number): void {
+    const counts = this.#lastMinutes.get(id) ?? new LastMinute();
+    this.#lastMinutes.set(id, counts);
+    counts.add(tasks.filter(isConsistent), nowMs);
   }
 
   /** The other tasks count only in periods in which canaries had requests, so that a fault of all tasks shows in both. */

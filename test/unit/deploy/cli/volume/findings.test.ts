@@ -5,38 +5,11 @@ import { isGone } from '#deploy/cli/volume/text.ts';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { AT, outcome, serviceWith, volumeView } from './support.ts';
 
-const HOUR_MS = 3_600_000;
 const replicas = (Replicas: number) => ({ Replicated: { Replicas } });
 
-function findings(changes: Partial<VolumeView>, hours = 2): string[] {
-  const nowMs = Date.parse(AT) + hours * HOUR_MS;
-  return checkVolumes([volumeView(changes)], [], nowMs).map(({ level, what }) => `${level}: ${what}`);
+function findings(changes: Partial<VolumeView>): string[] {
+  return checkVolumes([volumeView(changes)], []).map(({ level, what }) => `${level}: ${what}`);
 }
-
-const OK = ['ok: the data of all volumes is where their tasks expect it'];
-
-test('doctor: lost data is an error if a service waits for it', (t) => {
-  t.deepEqual(findings({}), OK);
-  t.deepEqual(findings({ State: 'node down' }), [
-    'error: volume data: its node w1 is down, so no task of db can start',
-  ]);
-  t.deepEqual(findings({ State: 'missing', Users: [] }), [
-    'warning: volume data: its folder on w1 is missing',
-  ]);
-});
-
-test('doctor: names a failed move for a day, and failed or overdue backups', (t) => {
-  const Outcomes = [outcome('move', 'no room')];
-  t.deepEqual(findings({ Outcomes }), ['warning: volume data: its move to w2 failed 2 hours ago: no room']);
-  t.deepEqual(findings({ Outcomes }, 25), OK);
-  t.deepEqual(findings({ Outcomes: [outcome('backup', 'wrong password')] }), [
-    'warning: volume data: its backup failed 2 hours ago, and it has none: wrong password',
-  ]);
-  t.deepEqual(findings({ NextBackupAt: AT }), [
-    'warning: volume data: a backup was due 2 hours ago, and it has none',
-  ]);
-  t.deepEqual(findings({ NextBackupAt: AT }, 0.5), OK);
-});
 
 test('doctor: names a service whose data under the same name is not followed', (t) => {
   const Users = [
@@ -60,17 +33,13 @@ test('doctor: names the copies that only a user deletes', (t) => {
 
 test('adoption: a volume is listed before and after the upgrade, until the operator opts in', (t) => {
   const services = [serviceWith(replicas(1), { Source: 'data' })];
-  t.regex(checkVolumes([], services, 0)[0]?.what ?? '', /will be adopted.*: data \(db\)$/);
-  const [adopted, ...others] = checkVolumes(
-    [volumeView({ Adopted: true, OnNodeLoss: 'empty' })],
-    services,
-    0,
-  );
+  t.regex(checkVolumes([], services)[0]?.what ?? '', /will be adopted.*: data \(db\)$/);
+  const [adopted, ...others] = checkVolumes([volumeView({ Adopted: true, OnNodeLoss: 'empty' })], services);
   t.regex(adopted?.what ?? '', /were adopted.*: data \(db\)$/);
   t.regex(adopted?.advice ?? '', /shoal swarm update --label-add shoal.volume.on-node-loss=wait/);
   t.deepEqual(others, []);
-  t.deepEqual(findings({ Adopted: true, OnNodeLoss: 'wait' }), OK);
-  t.deepEqual(findings({ OnNodeLoss: 'empty', Settings: { 'shoal.volume.on-node-loss': 'empty' } }), OK);
+  t.deepEqual(findings({ Adopted: true, OnNodeLoss: 'wait' }), []);
+  t.deepEqual(findings({ OnNodeLoss: 'empty', Settings: { 'shoal.volume.on-node-loss': 'empty' } }), []);
 });
 
 test('adoption: covers the named folders of a single replica, and those with the slot in the name', (t) => {

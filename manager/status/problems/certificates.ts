@@ -1,0 +1,33 @@
+import type { Service } from '#proto/types/objects.ts';
+import type { Problem } from '#proto/types/problem.ts';
+import { wantedBy } from '../../certificates/plan/wanted.ts';
+import { type CertificateStatus, certificateStatuses } from '../../certificates/status.ts';
+import { type ProblemContext, serviceSubject, timeText } from './context.ts';
+
+/** Returns a problem for each host whose certificate is missing, has expired or is not renewed. */
+export function certificateProblems({ view, nowMs }: ProblemContext): Problem[] {
+  const faulty = certificateStatuses(view, nowMs).filter(
+    ([, { state, message }]) => state === 'expired' || message,
+  );
+  if (faulty.length === 0) return [];
+  const services = new Map(
+    [...view.services.withRoutes.all()].flatMap((service) =>
+      wantedBy(view, service.spec).map(([host]) => [host, service] as const),
+    ),
+  );
+  return faulty.map(([host, status]) => ({
+    ...{ key: `certificate/${host}`, kind: 'certificate' },
+    level: status.state === 'expired' ? 'error' : 'warning',
+    subject: { ...serviceSubject(view, services.get(host) as Service), type: 'host', name: host },
+    summary: `host ${host}: ${stateText(status)}`,
+    cause: status.message ?? 'it has not been renewed yet',
+    next: 'shoal certificate ls',
+  }));
+}
+
+function stateText({ state, notAfterMs = 0 }: CertificateStatus): string {
+  if (state === 'expired') return `its certificate expired at ${timeText(notAfterMs)}`;
+  return state === 'valid'
+    ? `its certificate needs attention, and ends at ${timeText(notAfterMs)}`
+    : 'it gets no certificate';
+}

@@ -1,0 +1,36 @@
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { RequestCounts } from '#proto/types/ingress/measured-requests.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { ProblemSubject } from '#proto/types/problem.ts';
+import { projectOf } from '../../access/projects/ownership.ts';
+import { stackOf } from '../../orchestrator/deployments/stack.ts';
+import type { StoreView } from '../../store/view.ts';
+
+type ErrorCounts = Pick<RequestCounts, 'requests' | 'serverErrors'>;
+
+/** What problems are found from. */
+export interface ProblemContext {
+  readonly view: StoreView;
+  readonly nowMs: number;
+  /** The requests of the last minute, which only the leader knows. */
+  readonly requests?: { lastMinuteOf(id: ServiceId): ErrorCounts | undefined } | undefined;
+}
+
+/** How long a single failure stays a problem if nothing is tried after it. An operator has seen it by then. */
+export const FAILURE_SHOWN_MS = 24 * 3_600_000;
+
+/** Returns the key of the problem of a node that is down or about to be. */
+export function nodeKey(id: NodeId): string {
+  return `node/${id}`;
+}
+
+export function serviceSubject(view: StoreView, service: Service): ProblemSubject {
+  const stack = stackOf(service);
+  const project = projectOf(view, 'service', service);
+  return { type: 'service', name: service.spec.name, project, ...(stack !== undefined && { stack }) };
+}
+
+/** Returns a time such as `2026-12-27 03:00 UTC`. */
+export function timeText(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}

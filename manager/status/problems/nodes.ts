@@ -1,0 +1,67 @@
+import { ConditionKind, conditionsIn, type NodeCondition } from '#proto/types/conditions.ts';
+import type { Node } from '#proto/types/objects.ts';
+import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
+import { isBarring } from '#scheduler/conditions.ts';
+import { nodeKey } from './context.ts';
+
+/** Returns the problems of a node. Conditions that it reported before it went down last until it reports again. */
+export function nodeProblems(node: Node): Problem[] {
+  const subject: ProblemSubject = { type: 'node', name: node.description?.hostname || node.id };
+  const conditions = conditionsIn(node.description?.engine.labels, 'ready');
+  const absence = absenceOf(node, subject, conditions);
+  if (absence === undefined && node.status.state === 'down') return [];
+  const isFull = conditions.some(({ kind }) => kind === ConditionKind.DiskFull);
+  const shown = conditions.filter(
+    ({ kind }) => kind !== ConditionKind.ShuttingDown && !(isFull && kind === ConditionKind.DiskNearlyFull),
+  );
+  const cause = node.status.state === 'down' && { causedBy: nodeKey(node.id) };
+  return [
+    ...(absence ? [absence] : []),
+    ...shown.map((condition) => ({ ...conditionProblem(node, subject, condition), ...cause })),
+  ];
+}
+
+/** A drained worker may be switched off. */
+function absenceOf(
+  { id, spec, status, manager }: Node,
+  subject: ProblemSubject,
+  conditions: readonly NodeCondition[],
+): Problem | undefined {
+  if (spec.availability === 'drain' && manager === undefined) return undefined;
+  const { name } = subject;
+  const common = { key: nodeKey(id), level: 'warning', subject } as const;
+  const shutdown = conditions.find(({ kind }) => kind === ConditionKind.ShuttingDown);
+  const next = `ssh ${name} journalctl -eu shoal`;
+  if (status.state === 'down') {
+    const cause = shutdown ? 'it was shut down' : status.message || 'its daemon does not report';
+    const summary = `${manager ? 'manager' : 'node'} ${name} is down`;
+    const since = status.sinceMs !== undefined && { sinceMs: status.sinceMs };
+    return { ...common, kind: 'node-down', summary, cause, next, ...since };
+  }
+  if (manager?.reachability === 'unreachable') {
+    const cause = `the leader does not reach it at ${manager.raftAddr}`;
+    const summary = `manager ${name} is missing from the quorum`;
+    return { ...common, kind: 'manager-missing', summary, cause, next: 'shoal swarm status' };
+  }
+  const summary = `node ${name} is shutting down`;
+  return shutdown && { ...common, kind: 'node-condition', summary, cause: shutdown.message, next };
+}
+
+const DISK_SUMMARIES: ReadonlyMap<string, string> = new Map([
+  [ConditionKind.DiskFull, 'has a full disk'],
+  [ConditionKind.DiskNearlyFull, 'has a nearly full disk'],
+]);
+
+function conditionProblem({ id }: Node, subject: ProblemSubject, condition: NodeCondition): Problem {
+  const { name } = subject;
+  const disk = DISK_SUMMARIES.get(condition.kind);
+  return {
+    key: `condition/${id}/${disk ? 'disk' : condition.kind}`,
+    kind: disk ? 'disk-nearly-full' : 'node-condition',
+    level: isBarring(condition) ? 'error' : 'warning',
+    subject,
+    summary: `node ${name} ${disk ?? `has the condition ${condition.kind}`}`,
+    cause: condition.message,
+    next: disk ? `shoal df ${name}` : `ssh ${name} shoal doctor`,
+  };
+}

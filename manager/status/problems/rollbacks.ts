@@ -1,0 +1,74 @@
+import type { Deployment } from '#proto/types/deployment.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { Problem } from '#proto/types/problem.ts';
+import { compareAge } from '#scheduler/slots.ts';
+import { projectOfName } from '../../access/projects/ownership.ts';
+import { isBeingDeployed, servicesOfStack } from '../../orchestrator/deployments/stack.ts';
+import { currentUpdateOf, isPaused } from '../../orchestrator/service-state.ts';
+import { endedByItself } from '../../orchestrator/slots.ts';
+import { isAutomaticRollback } from '../../orchestrator/updates/rollbacks.ts';
+import type { StoreView } from '../../store/view.ts';
+import { FAILURE_SHOWN_MS, type ProblemContext, serviceSubject } from './context.ts';
+import { taskText } from './slots.ts';
+
+/** Returns a problem for each stack whose last deployment has failed. It lasts until the stack is changed successfully. */
+export function deploymentProblems(context: ProblemContext): Problem[] {
+  const stacks = new Set([...context.view.deployments.all()].map(({ stack }) => stack));
+  return [...stacks].flatMap((stack) => {
+    const rows = context.view.deployments.byStack(stack);
+    const last = rows.findLast(({ status }) => status.result !== undefined && status.result !== 'replaced');
+    return last && isStillFailed(context, last) ? deploymentProblem(context, last) : [];
+  });
+}
+
+function isStillFailed({ view, nowMs }: ProblemContext, { stack, status }: Deployment): boolean {
+  const { result, endedAtMs = 0 } = status;
+  if ((result !== 'rolled-back' && result !== 'failed') || nowMs - endedAtMs > FAILURE_SHOWN_MS) return false;
+  const isChangedSince = (service: Service): boolean =>
+    (view.revision(service.id, service.specVersion)?.createdAtMs ?? 0) > endedAtMs &&
+    !isBeingDeployed(view, service);
+  return !servicesOfStack(view, stack).some(isChangedSince);
+}
+
+function deploymentProblem({ view }: ProblemContext, { id, stack, number, status }: Deployment): Problem {
+  const { result, failure, goingBackError, endedAtMs } = status;
+  const end = result === 'failed' ? 'has failed, and could not go back' : 'was rolled back';
+  return {
+    ...{ key: `deployment/${id}`, kind: 'rolled-back', level: result === 'failed' ? 'error' : 'warning' },
+    subject: { type: 'stack', name: stack, stack, project: projectOfName(view, 'stack', stack) },
+    summary: `stack ${stack}: deployment ${number} ${end}`,
+    cause: [failure?.message ?? [], goingBackError ?? []].flat().join(' '),
+    next: `shoal stack status ${stack}`,
+    ...(endedAtMs !== undefined && { sinceMs: endedAtMs }),
+  };
+}
+
+/** Returns the problem of a service whose update is paused, or was rolled back without a user asking for it. */
+export function updateProblemOf({ view, nowMs }: ProblemContext, service: Service): Problem | undefined {
+  const update = currentUpdateOf(service);
+  if (update === undefined || isBeingDeployed(view, service)) return undefined;
+  const isRolledBack =
+    update.state.startsWith('rollback') &&
+    nowMs - update.startedAtMs < FAILURE_SHOWN_MS &&
+    isAutomaticRollback(view, service);
+  if (!isRolledBack && !isPaused(service)) return undefined;
+  const { name } = service.spec;
+  return {
+    ...{ key: `update/${service.id}/${service.specVersion}`, kind: 'rolled-back', level: 'warning' },
+    subject: serviceSubject(view, service),
+    summary: `service ${name}: its update ${isPaused(service) ? 'is paused' : 'was rolled back'}`,
+    cause: failureOf(view, service) ?? update.message,
+    next: `shoal service history ${name}`,
+    sinceMs: update.startedAtMs,
+  };
+}
+
+/** Returns the last failure of a task of the spec that has failed, or else the last message of the update to it. */
+function failureOf(view: StoreView, service: Service): string | undefined {
+  const failed = isPaused(service) ? service.specVersion : (service.previousSpecVersion ?? 0);
+  const tasks = view.tasks
+    .byService(service.id)
+    .filter((task) => task.specVersion === failed && endedByItself(task));
+  const last = tasks.toSorted(compareAge).at(-1);
+  return last ? taskText({ view, service }, last) : view.revision(service.id, failed)?.outcome;
+}

@@ -1,0 +1,49 @@
+import { codeOf, messageOf } from '#proto/base/errors.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
+import type { Problem } from '#proto/types/problem.ts';
+import type { Handlers } from '../api/handlers.ts';
+import type { ClusterApiModules } from '../api/manager.ts';
+import { findProblems } from './problems/find.ts';
+import { statusView } from './view.ts';
+
+/** Returns the route of the cluster's status. It runs on the leader, because only the leader knows the requests. */
+export function statusRoutes(
+  { reads, writes }: Handlers,
+  { clock }: Pick<ClusterApiModules, 'clock'>,
+): Route[] {
+  const onLeader = writes(({ store, requests }) => {
+    const view = store.view();
+    return Promise.resolve(json(statusView(view, findProblems({ view, nowMs: clock.wallMs(), requests }))));
+  });
+  const withoutLeader = (request: ApiRequest, error: unknown): Reply | Promise<Reply> => {
+    if (codeOf(error) !== 'UNAVAILABLE') throw error;
+    const lastKnown = reads((view) =>
+      json(statusView(view, [noLeader(error), ...findProblems({ view, nowMs: clock.wallMs() })])),
+    );
+    return lastKnown({ ...request, query: new URLSearchParams({ stale: '1' }) });
+  };
+  return [
+    route(
+      'GET /shoal/status',
+      'view',
+      async (request) => {
+        try {
+          return await onLeader(request);
+        } catch (error) {
+          return await withoutLeader(request, error);
+        }
+      },
+      'Returns what is wrong now, and the state of deployments, nodes and services; without a leader, the last known.',
+    ),
+  ];
+}
+
+function noLeader(error: unknown): Problem {
+  return {
+    ...{ key: 'no-leader', kind: 'no-leader', level: 'error', next: 'shoal swarm status' },
+    subject: { type: 'cluster', name: 'cluster' },
+    summary: 'this manager has no leader: all else is its last known state',
+    cause: messageOf(error),
+  };
+}

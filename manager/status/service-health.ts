@@ -1,0 +1,51 @@
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { Problem } from '#proto/types/problem.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { resultOfRun } from '../orchestrator/jobs.ts';
+import { currentUpdateOf, ServiceState } from '../orchestrator/service-state.ts';
+import { hasSucceeded, newestOf } from '../orchestrator/slots.ts';
+import type { StoreView } from '../store/view.ts';
+import type { TaskCounts } from './task-counts.ts';
+
+/** The state of a service in one word. `failing` and `degraded`: it has a problem of the level error or warning. */
+export type ServiceHealth =
+  | 'failing'
+  | 'degraded'
+  | 'starting'
+  | 'updating'
+  | 'running'
+  | 'completed'
+  | 'scheduled'
+  | 'asleep'
+  | 'stopped';
+
+/** `problems` are those of the service. After a rollback it runs as before, so that does not count. */
+export function healthOf(
+  view: StoreView,
+  service: Service,
+  { running, desired }: TaskCounts,
+  problems: readonly Problem[],
+): ServiceHealth {
+  const faults = problems.filter(({ kind }) => kind !== 'rolled-back');
+  if (faults.length > 0) return faults.some(({ level }) => level === 'error') ? 'failing' : 'degraded';
+  const state = new ServiceState(view, service);
+  if (isJob(service.spec.mode)) return jobHealthOf(state, running);
+  if (service.asleep) return 'asleep';
+  const update = currentUpdateOf(service)?.state;
+  if (update === 'updating' || update === 'rollback_started') return 'updating';
+  if (running > 0 && running >= desired) return 'running';
+  const { slots } = state;
+  if (slots.length > 0 && slots.every((slot) => hasSucceeded(service, newestOf(slot)))) return 'completed';
+  return desired === 0 ? 'stopped' : 'starting';
+}
+
+function jobHealthOf(state: ServiceState, running: number): ServiceHealth {
+  const { spec, schedule } = state.service;
+  if (running > 0) return 'running';
+  const run = schedule?.runs.at(-1);
+  if (isScheduled(spec)) return run === undefined || run.endedAtMs !== undefined ? 'scheduled' : 'starting';
+  const result = resultOfRun(state, 0);
+  if (result === undefined) return 'starting';
+  return result === 'completed' ? 'completed' : 'failing';
+}

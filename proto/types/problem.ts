@@ -1,0 +1,49 @@
+export const PROBLEM_KINDS = [
+  'no-leader',
+  'manager-missing',
+  'node-down',
+  'node-condition',
+  'disk-nearly-full',
+  'too-few-tasks',
+  'crash-loop',
+  'server-errors',
+  'rolled-back',
+  'job-failed',
+  'job-overdue',
+  'volume-lost',
+  'move-failed',
+  'backup-failed',
+  'backup-overdue',
+  'certificate',
+] as const;
+export type ProblemKind = (typeof PROBLEM_KINDS)[number];
+
+/** `error`: something that should work does not. `warning`: it works, but is at risk or is not what was asked for. */
+export type ProblemLevel = 'error' | 'warning';
+
+export interface ProblemSubject {
+  readonly type: 'cluster' | 'node' | 'stack' | 'service' | 'volume' | 'host';
+  readonly name: string;
+  /** Absent for nodes and the cluster. */
+  readonly project?: string;
+  readonly stack?: string;
+}
+
+/** Something that is wrong now, and needs an operator. */
+export interface Problem {
+  /** The same while one fault lasts, also if its kind changes, as from `manager-missing` to `node-down`. */
+  readonly key: string;
+  readonly kind: ProblemKind;
+  readonly level: ProblemLevel;
+  readonly subject: ProblemSubject;
+  /** One line that begins with the subject: `service web runs 1 of 3 tasks`. */
+  readonly summary: string;
+  /** May contain the text of a user's program. */
+  readonly cause: string;
+  /** The command that tells more or helps. */
+  readonly next: string;
+  /** Absent if the store does not tell. */
+  readonly sinceMs?: number;
+  /** The key of the problem of which this one is an effect. */
+  readonly causedBy?: string;
+}
