@@ -90,7 +90,13 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'manager/dispatcher/rows.ts': {
-    sees: ['manager/dispatcher/ingress', 'manager/store', 'proto/types', 'proto/base'],
+    sees: [
+      'manager/access/projects/ownership.ts',
+      'manager/dispatcher/ingress',
+      'manager/store',
+      'proto/types',
+      'proto/base',
+    ],
     packages: [],
     pure: true,
   },

@@ -1,5 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
 import { type ApiRequest, type ApiVersion, boolQuery } from '#proto/http/types.ts';
+import { logBytes } from '../core/logs/reader.ts';
 import { type ListedEngine, listView } from './containers/container-list.ts';
 import type { ImageStoreInfo } from './images/image-facts.ts';
 import { volumeView } from './volumes.ts';
@@ -16,6 +17,8 @@ interface UsageModules {
   /** Default: all local volumes. */
   readonly volumes?: VolumeRecords;
   readonly images?: ImageStoreInfo;
+  /** Default: the size of all kept logs. */
+  readonly keptLogBytes?: number;
 }
 
 /** One object as the API shows it, and the bytes that its removal would free. */
@@ -44,7 +47,7 @@ export async function diskUsage(modules: UsageModules, request: ApiRequest): Pro
 }
 
 async function measure(
-  { engine, images, volumes }: UsageModules,
+  { engine, images, volumes, keptLogBytes }: UsageModules,
   { query, version }: ApiRequest,
 ): Promise<Usages> {
   const types = query.getAll('type');
@@ -53,7 +56,7 @@ async function measure(
   const wants = (type: string): boolean => types.length === 0 || types.includes(type);
   return {
     images: wants('image') ? imageUsage(images, version) : undefined,
-    containers: wants('container') ? usageOf(await containerItems(engine)) : undefined,
+    containers: wants('container') ? await containerUsage(engine, keptLogBytes) : undefined,
     volumes: wants('volume') ? usageOf(await volumeItems(engine, volumes)) : undefined,
     buildCache: wants('build-cache') ? usageOf(await cacheItems(images)) : undefined,
   };
@@ -104,13 +107,21 @@ function imageUsage(images: ImageStoreInfo | undefined, version: ApiVersion): Us
   return { items, bytes: LayersSize };
 }
 
+/** The kept logs of tasks belong to no container, so only the total has them. */
+async function containerUsage(engine: ListedEngine, keptLogBytes = engine.modules.keptLogs.bytes()): Promise<Usage> {
+  const { items, bytes } = usageOf(await containerItems(engine));
+  return { items, bytes: bytes + keptLogBytes };
+}
+
+/** Unlike Docker's, the sizes include the logs: clients add up `SizeRw`, and logs are what most often fills a disk. */
 function containerItems({ containers, modules }: ListedEngine): Promise<Item[]> {
   const nowMs = modules.clock.wallMs();
   return Promise.all(
     containers.all().map(async (container) => {
       const { id, imageId } = container.spec;
-      const SizeRw = await modules.rootfs.changedBytes(id);
-      const SizeRootFs = await modules.rootfs.totalBytes(id, imageId);
+      const logs = await logBytes(modules.rootfs.logPath(id));
+      const SizeRw = logs + (await modules.rootfs.changedBytes(id));
+      const SizeRootFs = logs + (await modules.rootfs.totalBytes(id, imageId));
       const view = { ...listView(container, nowMs), SizeRw, SizeRootFs };
       return { view, isActive: container.isRunning, bytes: SizeRw };
     }),

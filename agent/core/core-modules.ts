@@ -18,6 +18,7 @@ import type { Spawner } from './linux/processes/spawner.ts';
 import type { SeccompFilters } from './linux/security/seccomp.ts';
 import type { UserNamespace } from './linux/security/user-namespace.ts';
 import type { LogForwarder } from './logs/forward/forwarder.ts';
+import type { KeptLogs } from './logs/kept/kept-logs.ts';
 import type { LocalNetworks } from './networks/networks.ts';
 import type { EngineState } from './state.ts';
 import type { VolumeDrivers } from './volume-plugins/volume-drivers.ts';
@@ -31,6 +32,7 @@ export interface CoreModules {
   readonly machine: Machine;
   readonly cdi: CdiRegistry;
   readonly logForwarder: LogForwarder;
+  readonly keptLogs: KeptLogs;
   readonly cgroups: CgroupLayout;
   readonly cgroupMoves: CgroupMoves;
   readonly state: EngineState;

@@ -13,6 +13,7 @@ import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
 import type { IdMaps } from './linux/security/id-map.ts';
+import type { KeptLogLimits } from './logs/kept/limits.ts';
 import { checkLogOptions, LOG_DRIVERS } from './logs/options.ts';
 import { checkBridgeOptions, type DriverOptions } from './networks/network-options.ts';
 import { checkedPool } from './networks/network-pools.ts';
@@ -34,6 +35,8 @@ export interface EngineOpts {
   readonly pluginFolders?: readonly string[];
   /** Folders with the files of the Container Device Interface; by default none. */
   readonly cdiFolders?: readonly string[];
+  /** By default those of `keptLogLimits`. */
+  readonly keptLogs?: KeptLogLimits;
   /** By default that of systemd. */
   readonly journalSocket?: string;
   readonly crun?: string;
@@ -48,6 +51,8 @@ export interface EngineOpts {
 export interface EngineDefaults {
   readonly logDriver?: string;
   readonly logOpts?: Readonly<Record<string, string>>;
+  /** Whether `json-file` logs without `max-size` get `LOG_LIMIT`. The engine sets this for a data root that was created with it. */
+  readonly limitsLogs?: boolean;
   /** Nameservers for containers. */
   readonly dns?: readonly string[];
   /** Resolver options and search domains for containers. */
@@ -226,16 +231,21 @@ export function resolverOf(
   };
 }
 
+/** The limit of Docker's driver `local`. */
+const LOG_LIMIT = { 'max-size': '20m', 'max-file': '5' };
+
 /**
  * Returns the log driver and options of a container. The engine's options apply only if the drivers are the same;
  * the container's own options override them.
  */
 export function logConfigOf(
   requested: HostConfig['LogConfig'],
-  { logDriver = 'json-file', logOpts = {} }: EngineDefaults = {},
+  { logDriver = 'json-file', logOpts = {}, limitsLogs }: EngineDefaults = {},
 ): { Type: string; Config: Record<string, string> } {
   const type = requested?.Type || logDriver;
-  return { Type: type, Config: { ...(type === logDriver ? logOpts : {}), ...requested?.Config } };
+  const given = { ...(type === logDriver ? logOpts : {}), ...requested?.Config };
+  const needsLimit = limitsLogs && type === 'json-file' && given['max-size'] === undefined;
+  return { Type: type, Config: needsLimit ? { ...LOG_LIMIT, ...given } : given };
 }
 
 /** Returns the control group path to store with a container: empty unless the daemon has a configured parent group. */

@@ -45,6 +45,9 @@ import { SeccompFilters } from './linux/security/seccomp.ts';
 import { UserNamespace } from './linux/security/user-namespace.ts';
 import { joinNewSessionKeyring } from './linux/sys.ts';
 import { LogForwarder } from './logs/forward/forwarder.ts';
+import { KeptLogs } from './logs/kept/kept-logs.ts';
+import { keptLogLimits } from './logs/kept/limits.ts';
+import { type PresentTask, presentTaskOf } from './logs/kept/tasks.ts';
 import { LogRotator } from './logs/rotator.ts';
 import { randomId } from './names.ts';
 import { updateLinkedHosts } from './networks/links.ts';
@@ -91,21 +94,14 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   mkdirSync(opts.dataRoot, { recursive: true, mode: 0o711 });
   const describes = ['containers', 'volumes'].map((name) => join(opts.dataRoot, name));
   const state = stack.use(new EngineState({ folder: join(opts.dataRoot, 'engine'), describes }, modules));
-  const newModules = makeModules(opts, modules, state, stack);
+  const newModules = makeModules(withLogLimit(opts, state), modules, state, stack);
   const userNamespace = await maybeOpenUserNamespace(opts, stack);
   const core = userNamespace ? { ...newModules, userNamespace } : newModules;
   const bundles = new BundleWriter(core);
   const starter = stack.use(new Starter(core, { bundles }));
   const execs = new Execs(core, { hostnameOf: ({ spec }) => bundles.hostnameOf(spec) });
   const remover = stack.use(new Remover(core, { execs, starter }));
-  const logs = stack.use(
-    new LogRotator({
-      clock: modules.clock,
-      log: modules.log,
-      pathOf: (id) => core.rootfs.logPath(id),
-      reopen: (id) => void core.runtime.reopenLog(id),
-    }),
-  );
+  const logs = stack.use(new LogRotator(core));
   const onStarted = (container: Container): void => {
     logs.watch(container);
     core.logForwarder.watch(container.spec);
@@ -123,6 +119,7 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   );
   const creator = new Creator(core);
   await recover(core, { creator, starter, exits, remover, onStarted });
+  core.keptLogs.keeper.start();
   watchExits(core, exits, stack);
   stack.defer(() => finishOperations(core));
   const containers = new ContainerEngine(core, { creator, starter, exits, remover, execs, onStarted });
@@ -185,6 +182,7 @@ function makeModules(
     rootfs,
     cdi: new CdiRegistry(opts.cdiFolders ?? []),
     logForwarder: stack.use(openLogForwarder(opts, { clock, random, log, machine, rootfs })),
+    keptLogs: stack.use(openKeptLogs(opts, { clock, log, containers, rootfs })),
     helpers,
     ...openVolumes(opts, { state, containers, events, clock, random, log, helpers }),
     networks: new LocalNetworks({
@@ -231,6 +229,21 @@ function openLogForwarder(
 ): LogForwarder {
   const sender = { hostname: machine.hostname, pid: process.pid, journalSocket };
   return new LogForwarder(sender, { ...modules, pathOf: (id) => rootfs.logPath(id) });
+}
+
+function openKeptLogs(
+  { dataRoot, keptLogs: limits = keptLogLimits() }: EngineOpts,
+  { containers, rootfs, ...modules }: Pick<CoreModules, 'clock' | 'log' | 'containers' | 'rootfs'>,
+): KeptLogs {
+  const presentTasks = (): PresentTask[] =>
+    containers.all().flatMap((container) => presentTaskOf(container, rootfs.logPath(container.id)) ?? []);
+  return new KeptLogs({ folder: join(dataRoot, 'logs'), limits }, { ...modules, presentTasks });
+}
+
+/** A new data root limits the logs of containers by default. One of an earlier release goes on without a limit. */
+function withLogLimit(opts: EngineOpts, { facts }: EngineState): EngineOpts {
+  if (facts.get('id') === undefined) facts.put('limitsLogs', true);
+  return { ...opts, defaults: { ...opts.defaults, limitsLogs: facts.get('limitsLogs') === true } };
 }
 
 async function maybeOpenUserNamespace(

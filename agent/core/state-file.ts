@@ -151,6 +151,10 @@ export function mayBeDiskFullError(error: unknown): boolean {
   return [SQLITE.full, SQLITE.ioError, SQLITE.cannotOpen].includes(resultCode(error) ?? 0);
 }
 
+export function isDamageError(error: unknown): boolean {
+  return [SQLITE.corrupt, SQLITE.notADatabase].includes(resultCode(error) ?? 0);
+}
+
 function storedSerial(database: DatabaseSync): number {
   return Number(database.prepare(`SELECT json FROM facts WHERE id = 'serial'`).get()?.['json'] ?? 0);
 }

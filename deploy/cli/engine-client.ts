@@ -23,7 +23,7 @@ export function isUnknownRoute(error: unknown): boolean {
 }
 
 export interface CallOpts {
-  readonly query?: Readonly<Record<string, string>>;
+  readonly query?: Readonly<Record<string, string>> | URLSearchParams;
   /** Body to send as JSON. */
   readonly body?: unknown;
   /** Body to send unchanged, for example a build context. */

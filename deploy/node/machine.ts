@@ -132,6 +132,7 @@ function engineOptsOf(opts: RemappedOpts & Pick<EngineOpts, 'isShuttingDown'>): 
     defaults: opts,
     pluginFolders: opts.pluginFolders,
     cdiFolders: opts.cdiFolders,
+    keptLogs: opts.keptLogs,
     ...(opts.idMaps && { idMaps: opts.idMaps }),
     isShuttingDown: opts.isShuttingDown ?? false,
     crun: runtimeProgram('crun') ?? '/usr/bin/crun',

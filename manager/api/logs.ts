@@ -1,12 +1,15 @@
-import { invalid } from '#proto/base/errors.ts';
+import { invalid, messageOf } from '#proto/base/errors.ts';
+import { parseUserPattern } from '#proto/base/user-pattern.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, type Reply, streamReply } from '#proto/http/types.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
+import { type LineConditions, parseFieldCondition } from '#proto/types/log-search.ts';
 import { HOSTS } from '#proto/types/settings/http-types.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { findService, findTask } from '../control/lookup.ts';
-import { ACCESS_LOG_TAIL_MAX, type AccessLogQuery } from '../logs/access-logs.ts';
+import type { AccessLogQuery } from '../logs/access-logs.ts';
+import { CLUSTER_TAIL_MAX } from '../logs/cluster-reading.ts';
 import { encodeLogs } from '../logs/frames.ts';
 import type { LogOpts, LogRange, LogSelector } from '../logs/records.ts';
 import type { StoreView } from '../store/view.ts';
@@ -17,6 +20,12 @@ export function logRoutes({ reads }: Handlers): Route[] {
   return [
     route('GET /services/{id}/logs', 'logs', reads(ofService)),
     route('GET /tasks/{id}/logs', 'logs', reads(ofTask)),
+    route(
+      'GET /shoal/logs',
+      'logs',
+      reads(ofCluster),
+      'The output of tasks, also of removed ones, as lines of JSON in order of time. Each `name` selects a service, stack or task; `text`, `regex`, `ignore-case` and each `field` select lines; `follow`, `since`, `until` and `tail` are those of logs.',
+    ),
     route(
       'GET /shoal/access-log',
       'logs',
@@ -40,10 +49,63 @@ function ofTask(view: StoreView, request: ApiRequest, manager: ManagerApiModules
   return answer({ taskId: id }, opts, request, manager, tty);
 }
 
-function ofRoutes(view: StoreView, { query, signal }: ApiRequest, { logs }: ManagerApiModules): Reply {
+function ofCluster(
+  _view: StoreView,
+  { query, caller, signal }: ApiRequest,
+  { logs }: ManagerApiModules,
+): Reply {
+  const range = clusterRangeOf(query);
+  if (range.follow && range.untilNs !== undefined)
+    throw invalid('follow and until exclude each other: leave out one');
+  if (range.untilNs !== undefined && range.untilNs < (range.sinceNs ?? 0n))
+    throw invalid('until is before since: exchange them');
+  const names = valuesOf(query, 'name');
+  return streamReply(
+    'application/x-ndjson',
+    logs.search({ caller, names, ...conditionsOf(query), ...range }, signal),
+  );
+}
+
+const VALUES_MAX = 100;
+const VALUE_CHARS_MAX = 1_000;
+
+function valuesOf(query: URLSearchParams, name: string, countMax = VALUES_MAX): string[] {
+  const values = query.getAll(name);
+  if (values.length > countMax)
+    throw invalid(`${name} is given ${values.length} times: expected at most ${countMax}`);
+  const bad = values.find(({ length }) => length === 0 || length > VALUE_CHARS_MAX);
+  if (bad !== undefined)
+    throw invalid(`${name} has ${bad.length} characters: expected 1 to ${VALUE_CHARS_MAX}`);
+  return values;
+}
+
+/** Throws INVALID_ARGUMENT for conditions that every node would refuse. */
+function conditionsOf(query: URLSearchParams): LineConditions {
+  const [[text], [pattern]] = [valuesOf(query, 'text', 1), valuesOf(query, 'regex', 1)];
+  const fields = valuesOf(query, 'field');
+  for (const field of fields) parseFieldCondition(field);
+  try {
+    parseUserPattern(pattern ?? '');
+  } catch (error) {
+    throw invalid(`invalid regex: ${messageOf(error)}`);
+  }
+  return {
+    ...(text && { text }),
+    ...(pattern && { pattern }),
+    ignoresCase: boolQuery(query, 'ignore-case'),
+    fields,
+  };
+}
+
+function clusterRangeOf(query: URLSearchParams): LogRange {
   const range = rangeOf(query);
-  if ((range.tail ?? 0) > ACCESS_LOG_TAIL_MAX)
-    throw invalid(`invalid tail ${range.tail}: expected at most ${ACCESS_LOG_TAIL_MAX}, or "all"`);
+  if ((range.tail ?? 0) > CLUSTER_TAIL_MAX)
+    throw invalid(`invalid tail ${range.tail}: expected at most ${CLUSTER_TAIL_MAX}, or "all"`);
+  return range;
+}
+
+function ofRoutes(view: StoreView, { query, signal }: ApiRequest, { logs }: ManagerApiModules): Reply {
+  const range = clusterRangeOf(query);
   if (!swarmSettingsOf(view.cluster?.spec).accessLog)
     throw invalid(
       `the nodes keep no access log: remove the label ${SWARM_SETTINGS.accessLog.label} of the swarm`,

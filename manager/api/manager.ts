@@ -24,7 +24,7 @@ export interface ManagerApiModules {
   readonly control: Control;
   /** Returns a `Control` that writes to a copy of the store. */
   readonly controlOf: (copy: StoreCopy, random: Random) => Control;
-  readonly logs: Pick<LogBroker, 'read' | 'readAccessLogs'>;
+  readonly logs: Pick<LogBroker, 'read' | 'readAccessLogs' | 'search'>;
   /** The measured resource usage of tasks; available only on the leader. */
   readonly loads: Pick<MeasuredLoads, 'of'>;
   /** The requests of routes; available only on the leader. */

@@ -27,6 +27,7 @@ import {
   isAssigned,
   networkInfo,
   nodeSelfOf,
+  ownerOf,
   revisionForNodes,
 } from './rows.ts';
 import type { RowKind } from './touched.ts';
@@ -146,7 +147,7 @@ function selfOf(view: StoreView, nodeId: NodeId): NodeSelf | undefined {
 function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | undefined {
   const task = view.tasks.get(id);
   return task?.nodeId === nodeId && isAssigned(task)
-    ? { ...assignedTask(task), ...drainOf(view, task), ...routePortsOf(view, task) }
+    ? { ...assignedTask(task), ...drainOf(view, task), ...routePortsOf(view, task), ...ownerOf(view, task) }
     : undefined;
 }
 

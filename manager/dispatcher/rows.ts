@@ -1,4 +1,5 @@
 import { memoize } from '#proto/base/memoize.ts';
+import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type {
   AssignedSecretOrConfig,
   AssignedTask,
@@ -30,6 +31,7 @@ import {
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
+import { projectOf } from '../access/projects/ownership.ts';
 import { hasRoutes, isPeer } from '../store/row-tables.ts';
 import type { StoreView } from '../store/view.ts';
 import { routeLabelsOf, routeTargetOf } from './ingress/rows.ts';
@@ -57,6 +59,13 @@ export function assignedTask(task: Task): AssignedTask {
     released: task.released ?? false,
     ...(task.leavingVersion === undefined ? {} : { leavingVersion: task.leavingVersion }),
   };
+}
+
+/** Nodes record the project with the task's output, which outlives the service. */
+export function ownerOf(view: StoreView, { serviceId }: Task): Pick<AssignedTask, 'project'> {
+  const service = view.services.get(serviceId);
+  const project = service && projectOf(view, 'service', service);
+  return project === undefined || project === DEFAULT_PROJECT ? {} : { project };
 }
 
 /** Returns how long a stopping task waits for open connections, according to the current labels of its service. */

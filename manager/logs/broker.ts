@@ -9,6 +9,7 @@ import { type AccessLogQuery, readAccessLogs } from './access-logs.ts';
 import { wholeLines, withClosedLines } from './lines.ts';
 import { StreamMerger } from './merge.ts';
 import type { LogOpts, LogRecord, LogSelector } from './records.ts';
+import { type LogSearchQuery, searchLogs } from './search.ts';
 import { type TaskSourceModules, taskRecords } from './task-source.ts';
 
 export interface LogBrokerModules {
@@ -60,6 +61,11 @@ export class LogBroker {
   /** See `readAccessLogs`. */
   readAccessLogs(query: AccessLogQuery, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     return readAccessLogs(query, this.#modules, signal);
+  }
+
+  /** See `searchLogs`. */
+  search(query: LogSearchQuery, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    return searchLogs(query, this.#modules, signal);
   }
 
   #follow(reading: Reading, selector: LogSelector): (() => void) | undefined {

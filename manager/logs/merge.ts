@@ -5,10 +5,14 @@ import { WakeSignal } from '#proto/base/wake.ts';
 export interface TimedRecord {
   readonly atNs: bigint;
   readonly data: Uint8Array;
+  /** The source has more stored records, so the others wait for the next one for `BACKLOG_WAIT_MS`. */
+  readonly isBacklog?: boolean;
 }
 
 /** How long records of other sources wait for the first record of a new source. */
 const FIRST_WAIT_MS = 1_000;
+/** Longer than a node may be silent before it is given up (node-stream.ts). */
+export const BACKLOG_WAIT_MS = 15_000;
 /** How long a record waits for older ones from other sources. */
 const WINDOW_MS = 100;
 /** Bytes buffered per source. Reading pauses at this limit. */
@@ -28,11 +32,12 @@ class Source<T extends TimedRecord> {
   isReading = false;
   hasEnded = false;
   emptySinceMs: number;
-  patienceMs = FIRST_WAIT_MS;
+  patienceMs: number;
   #bytes = 0;
 
-  constructor(iterator: AsyncIterator<T>, nowMs: number) {
+  constructor(iterator: AsyncIterator<T>, nowMs: number, firstWaitMs: number) {
     this.iterator = iterator;
+    this.patienceMs = firstWaitMs;
     this.emptySinceMs = nowMs;
   }
 
@@ -43,7 +48,7 @@ class Source<T extends TimedRecord> {
   push(record: T, arrivedMs: number): void {
     this.held.push({ record, arrivedMs });
     this.#bytes += record.data.length + RECORD_BYTES;
-    this.patienceMs = WINDOW_MS;
+    this.patienceMs = record.isBacklog ? BACKLOG_WAIT_MS : WINDOW_MS;
   }
 
   shift(nowMs: number): T {
@@ -78,8 +83,8 @@ export class StreamMerger<T extends TimedRecord> {
     return this.#sources.size;
   }
 
-  add(records: AsyncIterable<T>): void {
-    const source = new Source(records[Symbol.asyncIterator](), this.#clock.monotonicMs());
+  add(records: AsyncIterable<T>, firstWaitMs = FIRST_WAIT_MS): void {
+    const source = new Source(records[Symbol.asyncIterator](), this.#clock.monotonicMs(), firstWaitMs);
     this.#sources.add(source);
     void this.#read(source);
   }

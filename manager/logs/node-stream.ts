@@ -10,33 +10,41 @@ export const RECONNECT = { firstMs: 200, maxMs: 5_000 };
 /** Time limit for the next record when not following. */
 const SILENCE_MS_MAX = 10_000;
 
-export interface NodeRecord extends LogRecord {
+export interface NodeRecord extends Omit<LogRecord, 'isBacklog'> {
   readonly atNs: bigint;
+  readonly isBacklog?: true;
 }
 
-type WireRange = Pick<LogRequest, 'follow' | 'sinceNs' | 'untilNs' | 'tail'>;
+export type WireRange = Pick<LogRequest, 'follow' | 'sinceNs' | 'untilNs' | 'tail'>;
 
 /** Returns host:port of a node's log services; undefined if the node is down. */
 export function logAddrOf({ status, description }: Node): string | undefined {
   return status.state === 'down' ? undefined : description?.peerAddr;
 }
 
-/** Yields the records of the call that `read` makes. Without `follow`, throws DEADLINE_EXCEEDED if the node is silent. */
+/**
+ * Yields the records of the call that `read` makes. Throws DEADLINE_EXCEEDED if the node is silent without `follow`, or within
+ * the backlog of a log that marks it.
+ */
 export async function* nodeRecords(
   read: (range: WireRange, signal: AbortSignal) => AsyncIterable<LogRecords>,
-  range: LogRange,
+  range: LogRange & { readonly marksBacklog?: boolean },
   clock: Pick<Clock, 'timer'>,
   signal: AbortSignal,
 ): AsyncGenerator<NodeRecord> {
   const silent = new AbortController();
   const iterator = read(toWire(range), AbortSignal.any([signal, silent.signal]))[Symbol.asyncIterator]();
+  let isBacklog = range.marksBacklog ?? false;
   try {
     for (;;) {
-      const cancel = range.follow ? undefined : clock.timer(SILENCE_MS_MAX, () => silent.abort(silence()));
+      const cancel =
+        range.follow && !isBacklog ? undefined : clock.timer(SILENCE_MS_MAX, () => silent.abort(silence()));
       const next = await iterator.next().finally(() => cancel?.());
       if (next.done) return;
-      for (const { stderr, at, data } of next.value.records)
-        yield { stderr, at, atNs: parseTimestampNs(at), data };
+      for (const { stderr, at, data, ...marks } of next.value.records) {
+        isBacklog = marks.isBacklog ?? false;
+        yield { stderr, at, atNs: parseTimestampNs(at), data, ...(isBacklog && { isBacklog }) };
+      }
     }
   } finally {
     void iterator.return?.().catch(() => undefined);
@@ -69,6 +77,12 @@ export class Position {
     this.#repeated = this.#read;
     const { tail: _, ...rest } = range;
     return { ...rest, sinceNs: this.#lastNs };
+  }
+
+  /** Notes that all records before a time were read. */
+  pass(atNs: bigint): void {
+    if (this.#lastNs === undefined || atNs > this.#lastNs)
+      [this.#lastNs, this.#read, this.#repeated] = [atNs, 0, 0];
   }
 
   /** Returns false for a record that was read before. */

@@ -22,3 +22,9 @@ export function parseDuration(text: string): number | undefined {
     [...parts].reduce((sum, [, count, unit]) => sum + Number(count) * (UNIT_MS[unit as string] ?? 0), 0)
   );
 }
+
+/** Like `parseDuration`, and also takes whole days, such as `30d`. */
+export function parseDurationOrDays(text: string): number | undefined {
+  const days = /^(\d{1,5})d$/.exec(text)?.[1];
+  return days === undefined ? parseDuration(text) : Number(days) * 86_400_000;
+}

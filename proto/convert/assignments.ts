@@ -75,6 +75,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   leavingVersion: optional(uint64),
   drainMs: optional(uint32),
   routePorts: optional(optionalList(routePort)),
+  project: optional(text),
   released: flag,
 });
 

@@ -37,6 +37,8 @@ export interface AssignedTask {
   readonly drainMs?: number;
   /** The HTTP routes that send requests to the task; port 0 stands for the image's port. Absent without such routes. */
   readonly routePorts?: readonly RoutePort[];
+  /** The project of the task's service; absent for the default project. */
+  readonly project?: string;
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
 }

@@ -42,5 +42,5 @@ export const measureOwnDiskUsage: Rule = async (scope) => {
     all.map(({ name }) => name),
   );
   const volumes = all.filter(({ name }) => visible.has(name)).map((volume) => ({ ...volume, options: null }));
-  return json(await diskUsage({ engine: { ...engine, containers }, volumes }, request));
+  return json(await diskUsage({ engine: { ...engine, containers }, volumes, keptLogBytes: 0 }, request));
 };

@@ -8,7 +8,7 @@ import type { Starter } from './starter.ts';
 
 type Modules = Pick<
   CoreModules,
-  'containers' | 'events' | 'log' | 'rootfs' | 'state' | 'volumes' | 'volumeDrivers'
+  'containers' | 'events' | 'keptLogs' | 'log' | 'rootfs' | 'state' | 'volumes' | 'volumeDrivers'
 >;
 
 interface RemoverModules {
@@ -42,11 +42,12 @@ export class Remover implements AsyncDisposable {
 
   /** Like `remove`, for callers that hold the container's lock. */
   async removeLocked(container: Container, volumes: boolean): Promise<void> {
-    const { containers, events, rootfs, state } = this.#core;
+    const { containers, events, keptLogs, rootfs, state } = this.#core;
     const { id, mounts } = container.spec;
     container.setRun({ ...container.run, status: 'removing' });
     this.#modules.execs.forget(container);
     await this.#modules.starter.leftCluster(container);
+    keptLogs.keeper.keep(container.spec, rootfs.logPath(id));
     containers.remove(container);
     if (volumes)
       for (const { name, anonymous } of mounts)

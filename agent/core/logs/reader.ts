@@ -61,6 +61,12 @@ export function followLog(
   return followed(path, () => openOldest(path, isRecent), ended, signal);
 }
 
+/** Returns the size of all files of a log. */
+export async function logBytes(path: string): Promise<number> {
+  const files = await Promise.all((await logFiles(path)).map((file) => stat(file).catch(() => undefined)));
+  return files.reduce((sum, file) => sum + (file?.size ?? 0), 0);
+}
+
 /** Returns the existing files of a log, oldest first: `log.2`, `log.1`, `log`. */
 async function logFiles(path: string): Promise<string[]> {
   const name = basename(path);

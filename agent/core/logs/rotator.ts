@@ -1,22 +1,20 @@
-import type { Clock } from '#proto/base/clock.ts';
-import type { Log } from '#proto/base/log.ts';
+import { KeyedMutex } from '#proto/base/mutex.ts';
 import type { Container } from '../containers/container.ts';
+import type { CoreModules } from '../core-modules.ts';
 import { type LogSettings, logOptions } from './options.ts';
-import { rotateIfLarge } from './rotation.ts';
+import { isHalfRotated, rotateIfLarge } from './rotation.ts';
 
 const CHECK_EVERY_MS = 1_000;
 
-interface Modules {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly pathOf: (id: string) => string;
-  readonly reopen: (id: string) => void;
-}
+type Modules = Pick<CoreModules, 'clock' | 'log' | 'rootfs' | 'runtime' | 'keptLogs'>;
 
 /** Rotates the logs of running containers that have a size limit. Its timer runs only while there are any. */
-export class LogRotator implements Disposable {
+export class LogRotator implements AsyncDisposable {
   readonly #modules: Modules;
-  readonly #watched = new Map<string, LogSettings>();
+  readonly #watched = new Map<Container, LogSettings>();
+  readonly #rotations = new KeyedMutex();
+  /** The containers whose periodic check has not ended. */
+  readonly #checking = new Set<Container>();
   #cancel: (() => void) | undefined;
 
   constructor(modules: Modules) {
@@ -24,35 +22,46 @@ export class LogRotator implements Disposable {
   }
 
   watch(container: Container): void {
+    const { rootfs, runtime } = this.#modules;
     const settings = logOptions(container.spec.hostConfig);
     if (settings.bytesMax === undefined) return;
-    this.#watched.set(container.id, settings);
+    if (isHalfRotated(rootfs.logPath(container.id))) runtime.reopenLog(container.id);
+    this.#watched.set(container, settings);
     this.#cancel ??= this.#scheduleCheck();
   }
 
   /** Checks the log a last time after the container has ended. */
-  finish(container: Container): void {
-    const settings = this.#watched.get(container.id);
-    this.#watched.delete(container.id);
-    if (settings) this.#check(container.id, settings);
+  async finish(container: Container): Promise<void> {
+    const settings = this.#watched.get(container);
+    this.#watched.delete(container);
+    if (settings) await this.#check(container, settings);
   }
 
   #scheduleCheck(): () => void {
     return this.#modules.clock.timer(CHECK_EVERY_MS, () => {
-      for (const [id, settings] of this.#watched) this.#check(id, settings);
+      for (const [container, settings] of this.#watched) {
+        if (this.#checking.has(container)) continue;
+        this.#checking.add(container);
+        void this.#check(container, settings).then(() => this.#checking.delete(container));
+      }
       this.#cancel = this.#watched.size > 0 ? this.#scheduleCheck() : undefined;
     });
   }
 
-  #check(id: string, settings: LogSettings): void {
-    try {
-      rotateIfLarge(this.#modules.pathOf(id), settings, () => this.#modules.reopen(id));
-    } catch (error) {
-      this.#modules.log.warn('cannot rotate the log of a container', { container: id, err: error });
-    }
+  async #check({ id, spec }: Container, settings: LogSettings): Promise<void> {
+    const { rootfs, runtime, keptLogs, log } = this.#modules;
+    const path = rootfs.logPath(id);
+    const hooks = {
+      before: () => keptLogs.keeper.keep(spec, path),
+      reopen: () => void runtime.reopenLog(id),
+    };
+    await this.#rotations
+      .run(id, () => rotateIfLarge(path, settings, hooks))
+      .catch((err: unknown) => log.warn('cannot rotate the log of a container', { container: id, err }));
   }
 
-  [Symbol.dispose](): void {
+  async [Symbol.asyncDispose](): Promise<void> {
     this.#cancel?.();
+    await this.#rotations.idle();
   }
 }

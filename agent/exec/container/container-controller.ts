@@ -22,7 +22,7 @@ import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import type { PortWaits } from './port-waits.ts';
 import { isDevice, type ResourceClaims } from './resource-claims.ts';
-import { containerOf, TASK_LABEL } from './spec.ts';
+import { containerOf, originOf, TASK_LABEL } from './spec.ts';
 import type { TaskFiles } from './task-files.ts';
 
 /** Time for the task to answer UDP requests that arrived before its traffic was redirected. */
@@ -73,7 +73,8 @@ export class ContainerController implements TaskController {
         devices: resources.flatMap((each) => ('named' in each && isDevice(each.named) ? [each.named] : [])),
       });
       const routed = this.routes.hasRoutes && { routedService: this.#context.task.serviceId };
-      const create = (): Promise<unknown> => containers.create(name, request, { ...extras, ...routed });
+      const all = { ...extras, ...routed, origin: originOf(this.#context) };
+      const create = (): Promise<unknown> => containers.create(name, request, all);
       await (this.#needsInstances() ? instances.createOn(this.#context.networks, create) : create());
     });
     if (this.routes.hasRoutes) await this.#checkRoutes(signal);

@@ -1,3 +1,4 @@
+import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type { NetworkAttachment } from '#proto/types/objects.ts';
 import type {
   ContainerSpec,
@@ -8,6 +9,7 @@ import type {
   SelinuxContext,
   TaskSpec,
 } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { expandTemplates, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
 import type {
   ContainerConfig,
@@ -59,6 +61,11 @@ export function containerOf(
     },
     extras: { ...extrasOf(context), ...(resources.length === 0 ? {} : { resources }) },
   };
+}
+
+export function originOf({ task, revision }: TaskContext): NonNullable<TaskExtras['origin']> {
+  const stack = revision.serviceLabels?.[STACK_LABEL];
+  return { project: task.project ?? DEFAULT_PROJECT, ...(stack !== undefined && { stack }) };
 }
 
 export function templateFactsOf({ task, revision, node }: TaskContext): TemplateFacts {

@@ -1,25 +1,64 @@
 import { setImmediate } from 'node:timers/promises';
-import { ShoalError } from '#proto/base/errors.ts';
-import type { LogRequest, LogRecord as WireRecord } from '#proto/gen/shoal.ts';
+import type { LogRequest, LogSearchRequest, LogRecord as WireRecord } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 import type { Containers, LogOpts, LogRecord } from '../../core/engine.ts';
+import type { KeptLogs } from '../../core/logs/kept/kept-logs.ts';
+import type { LogQuery } from '../../core/logs/kept/search/search.ts';
 import { TASK_LABEL } from './spec.ts';
 
 const RECORDS_PER_MESSAGE = 64;
 
+interface TaskLogsModules {
+  readonly containers: Pick<Containers, 'withLabel' | 'logs'>;
+  readonly keptLogs: Pick<KeptLogs, 'search' | 'ofRemovedTask'>;
+}
+
 /** Provides the output of this node's tasks to managers (proto/logs.proto). */
-export function taskLogs(containers: Pick<Containers, 'withLabel' | 'logs'>): Implementation<'NodeLogs'> {
+export function taskLogs(
+  hostname: string,
+  { containers, keptLogs }: TaskLogsModules,
+): Implementation<'NodeLogs'> {
   return {
-    async *read(request, call) {
-      const [container] = containers.withLabel(TASK_LABEL, request.taskId);
-      if (container === undefined) {
-        throw new ShoalError('NOT_FOUND', `no container of task ${request.taskId} is on this node`);
-      }
-      const opts = { stdout: request.stdout, stderr: request.stderr, ...rangeOf(request) };
-      yield* inMessages(containers.logs(container.id, opts, call.signal), opts.follow);
+    async *read(request, { signal }) {
+      const { taskId, stdout, stderr } = request;
+      const range = rangeOf(request);
+      const [container] = containers.withLabel(TASK_LABEL, taskId);
+      if (container !== undefined)
+        return yield* inMessages(
+          containers.logs(container.id, { stdout, stderr, ...range }, signal),
+          range.follow,
+        );
+      for await (const found of keptLogs.ofRemovedTask(
+        taskId,
+        { ...range, streams: { stdout, stderr } },
+        signal,
+      ))
+        yield {
+          records: found.flatMap(({ isBacklog: _, ...record }) => (record.data.length > 0 ? [record] : [])),
+        };
+    },
+    async *search(request, { signal }) {
+      for await (const records of keptLogs.search({ ...queryOf(request), node: hostname }, signal))
+        yield { records };
     },
   };
+}
+
+/** Names every field, because a decoded message has its default values on its prototype, where copies lose them. */
+function queryOf(request: LogSearchRequest): LogQuery {
+  const { names, rights, text, pattern, ignoresCase, fields } = request;
+  const query = {
+    names,
+    ...(text && { text }),
+    ...(pattern && { pattern }),
+    ignoresCase,
+    fields,
+    ...rangeOf(request),
+  };
+  if (!rights) return query;
+  const { nodeId, allowedServices, deniedServices, projects } = rights;
+  return { ...query, rights: { nodeId, allowedServices, deniedServices, projects } };
 }
 
 /** Returns the part of a log that a manager asks for. */

@@ -73,7 +73,7 @@ export class AccessLogWriter implements AsyncDisposable {
     if (records.length === 0) return;
     try {
       const path = await accessLogIn(this.#folder);
-      rotateIfLarge(path, FILES, () => undefined);
+      await rotateIfLarge(path, FILES);
       // A failed write may have left half a line.
       await appendFile(path, (this.#isFailing ? '\n' : '') + records.join(''), {
         encoding: 'latin1',

@@ -1,10 +1,14 @@
 import { readFileSync } from 'node:fs';
 import type { ContainerDefaults } from '#agent/core/containers/container-defaults.ts';
 import type { BridgeAddresses, EngineDefaults } from '#agent/core/defaults.ts';
+import { type KeptLogLimits, keptLogLimits } from '#agent/core/logs/kept/limits.ts';
 import { BRIDGE_OPTIONS } from '#agent/core/networks/network-options.ts';
+import { parseDurationOrDays } from '#proto/base/duration.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { decodeText } from '#proto/base/text.ts';
 import { bytesOf } from './sizes.ts';
+
+const KEPT_AGE_MS_MIN = 60_000;
 
 /** Settings by their keys in daemon.json, with the types that `SETTINGS` declares. */
 interface Values {
@@ -23,6 +27,11 @@ interface Values {
   readonly 'host-gateway-ip'?: string;
   readonly 'log-driver'?: string;
   readonly 'log-opts'?: Readonly<Record<string, unknown>>;
+  readonly 'kept-logs'?: {
+    readonly maxAge?: string;
+    readonly maxSize?: string | number;
+    readonly maxServiceSize?: string | number;
+  };
   readonly 'default-ulimits'?: Readonly<Record<string, { readonly Soft: number; readonly Hard: number }>>;
   readonly 'default-shm-size'?: string | number;
   readonly 'default-ipc-mode'?: string;
@@ -85,6 +94,23 @@ export function containerOpts(given: Readonly<Record<string, unknown>>): Contain
       ...(seccomp && seccomp !== 'builtin' && { seccomp: seccompOf(seccomp) }),
     },
   };
+}
+
+/** Throws INVALID_ARGUMENT for a malformed setting. */
+export function keptLogsOf(given: Readonly<Record<string, unknown>>): KeptLogLimits {
+  const { maxAge, maxSize, maxServiceSize } = (given as Values)['kept-logs'] ?? {};
+  const ageMsMax = maxAge === undefined ? undefined : (parseDurationOrDays(maxAge) ?? 0);
+  if (ageMsMax !== undefined && ageMsMax < KEPT_AGE_MS_MIN)
+    throw invalid(
+      `kept-logs.maxAge is ${JSON.stringify(maxAge)}: a time from 1m on, such as 36h or 30d, is expected`,
+    );
+  const bytes = (key: string, size?: string | number): number | undefined =>
+    size === undefined ? undefined : bytesOf(`kept-logs.${key}`, size);
+  return keptLogLimits({
+    ageMsMax,
+    bytesMax: bytes('maxSize', maxSize),
+    serviceBytesMax: bytes('maxServiceSize', maxServiceSize),
+  });
 }
 
 function seccompOf(profile: string): string {

@@ -3,13 +3,14 @@ import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerDefaults } from '#agent/core/containers/container-defaults.ts';
 import type { EngineDefaults } from '#agent/core/defaults.ts';
+import type { KeptLogLimits } from '#agent/core/logs/kept/limits.ts';
 import type { ProxyOpts } from '#agent/core/registry/proxies.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { type BuilderSetting, buildCacheRules } from './build-cache-rules.ts';
 import { type AddressPool, readCommandLine } from './command-line.ts';
 import { readConfigFile } from './config-file.ts';
 import { checkCleanupSetting, type DiskCleanupSetting } from './disk-cleanup.ts';
-import { bridgeSettingsOf, containerOpts } from './engine-opts.ts';
+import { bridgeSettingsOf, containerOpts, keptLogsOf } from './engine-opts.ts';
 import { type HostOpts, parseHost } from './hosts.ts';
 import { IGNORED_SETTINGS } from './ignored-settings.ts';
 import { proxiesOf } from './proxies.ts';
@@ -28,6 +29,7 @@ export interface DaemonOpts extends HostOpts {
   readonly proxies: ProxyOpts;
   readonly builder: BuilderSetting;
   readonly diskCleanup: DiskCleanupSetting;
+  readonly keptLogs: KeptLogLimits;
   readonly prefersClassicBuilder: boolean;
   readonly logLevel: LogLevel;
   /** `key=value` labels of this engine. */
@@ -196,6 +198,7 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
     ),
     builder: builderOf(values),
     diskCleanup: diskCleanupOf(values),
+    keptLogs: keptLogsOf(given),
     prefersClassicBuilder: String(values.features?.['buildkit']) === 'false',
     logLevel: values.debug ? 'debug' : (values['log-level'] ?? 'info'),
     labels: values.labels ?? [],

@@ -104,6 +104,10 @@ const DISK_CLEANUP: SettingType = {
   schema: objectOf({ enabled: { type: 'boolean' }, minFreeSpace: size, targetFreeSpace: size }),
   expected: 'an object, such as {"enabled": true, "minFreeSpace": "15%", "targetFreeSpace": "20%"}',
 };
+const KEPT_LOGS: SettingType = {
+  schema: objectOf({ maxAge: string, maxSize: size, maxServiceSize: size }),
+  expected: 'an object, such as {"maxAge": "30d", "maxSize": "10G", "maxServiceSize": "2G"}',
+};
 const PROXIES: SettingType = {
   schema: objectOf({ 'http-proxy': string, 'https-proxy': string, 'no-proxy': string }),
   expected: 'an object with the texts "http-proxy", "https-proxy" and "no-proxy"',
@@ -254,6 +258,13 @@ const CONTAINERS: readonly Row[] = [
   ],
   ['log-driver', '--log-driver <name>', TEXT, 'default log driver of containers', 'json-file'],
   ['log-opts', '--log-opt <key=value>', PAIRS, 'default log options of containers'],
+  [
+    'kept-logs',
+    '',
+    KEPT_LOGS,
+    'limits of the compressed output of tasks, which outlives them; a maxSize of 0 keeps none',
+    '7 days, 1G, a quarter of that',
+  ],
   ['cgroup-parent', '--cgroup-parent <path>', TEXT, 'cgroup under which containers are'],
   ['default-ulimits', '--default-ulimit <name=soft:hard>', ULIMITS, 'limit of containers that set none'],
   ['default-shm-size', '--default-shm-size <bytes>', SIZE, 'size of /dev/shm', '64M'],

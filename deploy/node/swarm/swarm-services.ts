@@ -159,7 +159,8 @@ function offerLogs(
   { hostname }: DaemonOpts,
   { machine, folder }: SwarmServicesModules,
 ): void {
-  peers.add('NodeLogs', 'manager', taskLogs(machine.engine.containers));
+  const { containers, modules } = machine.engine;
+  peers.add('NodeLogs', 'manager', taskLogs(hostname, { containers, keptLogs: modules.keptLogs }));
   peers.add('AccessLogs', 'manager', accessLogService({ folder: folder.accessLog, hostname }));
 }
 

@@ -1,8 +1,11 @@
 import type { Bench, Sample, Subject } from '../subject.ts';
+import { KEEPING_LOGS, SEARCHING_LOGS } from './observe/logs.ts';
 import type { Part } from './observe/part.ts';
 
 const PARTS: readonly Part[] = [
   // One part a line.
+  KEEPING_LOGS,
+  SEARCHING_LOGS,
 ];
 
 export const bench: Bench = {

@@ -99,6 +99,7 @@ function talking(ended: (taskId: string) => void): Implementation<'NodeLogs'> {
       if (follow) await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
       ended(taskId);
     },
+    search: async function* () {},
   };
 }
 

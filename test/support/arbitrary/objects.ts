@@ -362,6 +362,7 @@ const assignedTask = object<AssignedTask>(
   {
     leavingVersion: count,
     drainMs: uint32,
+    project: text,
     routePorts: shortList(fc.record({ route: text, port: uint32 }, { noNullPrototype: true })),
   },
 );

@@ -88,3 +88,13 @@ for (const [what, defaults, message] of refused)
 test('engine defaults: accepts none at all', (t) => {
   t.notThrows(() => checkDefaults({}));
 });
+
+test('log defaults: a new installation limits json-file logs, unless a size is given', (t) => {
+  const configOf = (Type: string, Config = {}, logOpts = {}) =>
+    logConfigOf({ Type, Config }, { limitsLogs: true, logOpts }).Config;
+  t.deepEqual(configOf(''), { 'max-size': '20m', 'max-file': '5' });
+  t.deepEqual(configOf('json-file', { 'max-file': '2' }), { 'max-size': '20m', 'max-file': '2' });
+  t.deepEqual(configOf('json-file', { 'max-size': '-1' }), { 'max-size': '-1' });
+  t.deepEqual(configOf('', {}, { 'max-size': '1g' }), { 'max-size': '1g' });
+  t.deepEqual(configOf('syslog'), {});
+});

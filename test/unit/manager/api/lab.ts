@@ -109,7 +109,7 @@ export class ApiLab implements AsyncDisposable {
       store,
       consensus,
       dialer: { client: unused },
-      logs: { read: unused, readAccessLogs: unused },
+      logs: { read: unused, readAccessLogs: unused, search: unused },
       loads: { of: () => undefined },
       control: this.control,
       controlOf,

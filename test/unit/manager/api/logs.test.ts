@@ -9,7 +9,10 @@ type Read = Parameters<LogBroker['read']>;
 
 async function setUp(): Promise<{ lab: ApiLab; asked: Read[]; id: string }> {
   const requests: Read[] = [];
-  const logs: Pick<LogBroker, 'read' | 'readAccessLogs'> = {
+  const logs: Pick<LogBroker, 'read' | 'readAccessLogs' | 'search'> = {
+    async *search({ caller, ...query }) {
+      yield Buffer.from(JSON.stringify({ ...query, caller: caller.name }));
+    },
     async *readAccessLogs(query) {
       yield Buffer.from(JSON.stringify({ ...query, sinceNs: query.sinceNs?.toString() }));
     },
@@ -95,4 +98,38 @@ test('access log: a name selects a service or a host, and other input is refused
     t.regex((await ask(`name=${name}`)).text, /expected one service or one host/);
   t.is((await ask('name=wbe')).status, 404);
   t.regex((await ask('tail=100001')).text, /expected at most 100000/);
+});
+
+test('search: names and conditions reach the broker with the caller', async (t) => {
+  const { lab } = await setUp();
+  await using _ = lab;
+  const { text } = await raw(
+    lab,
+    '/shoal/logs?name=a&name=b&text=x&regex=y%2B&ignore-case=1&field=n>=5&tail=3',
+  );
+  t.deepEqual(JSON.parse(text), {
+    ...{ caller: 'administrator', names: ['a', 'b'], follow: false, tail: 3 },
+    ...{ text: 'x', pattern: 'y+', ignoresCase: true, fields: ['n>=5'] },
+  });
+});
+
+test('search: bad input is refused before any node is asked', async (t) => {
+  const { lab } = await setUp();
+  await using _ = lab;
+  const refusals = {
+    'regex=(': /invalid regex: .*Unterminated group/,
+    'regex=a&regex=b': /regex is given 2 times/,
+    'field=level': /expected a condition such as level=error/,
+    'field=n>many': /expected a number after >/,
+    'name=': /name has 0 characters/,
+    [`text=${'x'.repeat(1_001)}`]: /expected 1 to 1000/,
+    'tail=100001': /expected at most 100000/,
+    'since=2&until=1': /until is before since/,
+    'follow=1&until=1': /exclude each other/,
+  };
+  for (const [query, message] of Object.entries(refusals)) {
+    const { status, text } = await raw(lab, `/shoal/logs?${query}`);
+    t.is(status, 400);
+    t.regex(text, message);
+  }
 });

@@ -68,7 +68,7 @@ test('access logs: a node that is down gives a warning, and the others are read'
   await using at = await openTestStoreWith([...NODES, nodeState('n2', 'down')]);
   await using read = reading(at, { n1: [1, 2] }, { follow: false, tail: 1 });
   t.deepEqual(await read.until(2), [
-    '{"warning":"the requests of node n2 are missing: the node is down"}',
+    '{"warning":"the requests of node n2 are missing: the node is down","node":"n2"}',
     '2',
   ]);
 });

@@ -259,7 +259,7 @@ test('server: an inactive service fails with UNAVAILABLE', async (t) => {
   const client = net.dial(worker.identity).client('NodeLogs', net.addr, 'manager');
   const read = async (): Promise<void> => void (await Array.fromAsync(client.read({})));
   await refused(t, read(), 'UNAVAILABLE', /does not offer NodeLogs/);
-  net.server.add('NodeLogs', 'node', { read: async function* () {} });
+  net.server.add('NodeLogs', 'node', { read: async function* () {}, search: async function* () {} });
   await read();
   net.server.remove('NodeLogs');
   await refused(t, read(), 'UNAVAILABLE', /does not offer NodeLogs/);

@@ -145,26 +145,29 @@ test.serial('following: continues through a rotation until the log ends', async 
   t.deepEqual(got, ['one', 'two', 'three', 'four']);
 });
 
-test.serial('rotation: files are renumbered, the oldest is deleted, the writer opens a new file', (t) => {
-  const path = join(folder, 'log');
-  const settings = { driver: 'json-file', bytesMax: 100, filesMax: 3 } as const;
-  let reopened = 0;
-  for (const name of ['first', 'second', 'third', 'fourth']) {
-    writeFileSync(path, name + 'x'.repeat(100));
-    t.true(rotateIfLarge(path, settings, () => (reopened += 1)));
-    writeFileSync(path, '');
-  }
-  t.is(reopened, 4);
-  t.deepEqual(readdirSync(folder).sort(), ['log', 'log.1', 'log.2']);
-  t.true(readFileSync(`${path}.1`, 'utf8').startsWith('fourth'));
-  t.true(readFileSync(`${path}.2`, 'utf8').startsWith('third'));
-  t.false(rotateIfLarge(path, settings, () => t.fail('it is small')));
-});
+test.serial(
+  'rotation: files are renumbered, the oldest is deleted, the writer opens a new file',
+  async (t) => {
+    const path = join(folder, 'log');
+    const settings = { driver: 'json-file', bytesMax: 100, filesMax: 3 } as const;
+    let reopened = 0;
+    for (const name of ['first', 'second', 'third', 'fourth']) {
+      writeFileSync(path, name + 'x'.repeat(100));
+      t.true(await rotateIfLarge(path, settings, { reopen: () => (reopened += 1) }));
+      writeFileSync(path, '');
+    }
+    t.is(reopened, 4);
+    t.deepEqual(readdirSync(folder).sort(), ['log', 'log.1', 'log.2']);
+    t.true(readFileSync(`${path}.1`, 'utf8').startsWith('fourth'));
+    t.true(readFileSync(`${path}.2`, 'utf8').startsWith('third'));
+    t.false(await rotateIfLarge(path, settings, { reopen: () => t.fail('it is small') }));
+  },
+);
 
-test.serial('rotation: a file far above its limit is reduced to its last lines', (t) => {
+test.serial('rotation: a file far above its limit is reduced to its last lines', async (t) => {
   const path = join(folder, 'log');
   writeFileSync(path, Array.from({ length: 1000 }, (_all, index) => `line ${index}\n`).join(''));
-  rotateIfLarge(path, { driver: 'json-file', bytesMax: 100, filesMax: 2 }, () => undefined);
+  await rotateIfLarge(path, { driver: 'json-file', bytesMax: 100, filesMax: 2 });
   const kept = readFileSync(`${path}.1`, 'utf8');
   t.true(kept.length <= 100);
   t.true(kept.startsWith('line ') && kept.endsWith('line 999\n'));
@@ -182,7 +185,7 @@ test.serial('rotation: a file far above its limit takes the room of older files'
         .map((text) => line(1, text))
         .join(''),
     );
-    rotateIfLarge(path, settings, () => undefined);
+    await rotateIfLarge(path, settings);
     return (await read()).trimEnd().split('\n');
   };
   t.deepEqual(await keptAfter(0, 11), texts.slice(0, 11));
@@ -209,21 +212,21 @@ test.serial('log options: sizes and counts are parsed; each driver has its own d
 
 test.serial('follow: a slow reader gets every file that is rotated meanwhile, once', async (t) => {
   const path = join(folder, 'log');
-  const writeAndRotate = (...seconds: number[]): void => {
+  const writeAndRotate = async (...seconds: number[]): Promise<void> => {
     writeFileSync(path, seconds.map((second) => line(second, String(second))).join(''));
-    rotateIfLarge(path, { driver: 'local', bytesMax: 60, filesMax: 9 }, () => undefined);
+    await rotateIfLarge(path, { driver: 'local', bytesMax: 60, filesMax: 9 });
   };
-  writeAndRotate(1, 2);
-  writeAndRotate(3, 4);
+  await writeAndRotate(1, 2);
+  await writeAndRotate(3, 4);
   const seen: number[] = [];
   for await (const { data } of followLog(path, 0, ENDED, new AbortController().signal)) {
     seen.push(Number(data.toString()));
-    if (seen.length === 1) writeAndRotate(5, 6);
+    if (seen.length === 1) await writeAndRotate(5, 6);
     if (seen.length === 3) writeFileSync(path, line(7, '7'));
     // Rotation replaces the open file by a copy of its last line.
     if (seen.length === 7) {
-      writeAndRotate(7, 8, 9);
-      writeAndRotate(10, 11);
+      await writeAndRotate(7, 8, 9);
+      await writeAndRotate(10, 11);
     }
   }
   t.deepEqual(seen, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);

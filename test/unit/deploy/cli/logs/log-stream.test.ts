@@ -1,8 +1,9 @@
 import test from 'ava';
-import { unixSecondsOf } from '#deploy/cli/route/logs.ts';
+import { unixSecondsOf } from '#deploy/cli/logs/log-stream.ts';
 
 test('route logs: a time is a duration before now, a date with a time, or Unix seconds', (t) => {
   t.is(unixSecondsOf('1m30s', 100_500), '10.500');
+  t.is(unixSecondsOf('2d', 172_801_000), '1.000');
   t.is(unixSecondsOf('1h', 100_500), '0.000');
   t.is(unixSecondsOf('1970-01-02T01:00:00+01:00', 0), '86400.000');
   t.is(unixSecondsOf('2026-01-31', 0), unixSecondsOf('2026-01-31T00:00:00', 0));

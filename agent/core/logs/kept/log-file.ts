@@ -1,0 +1,56 @@
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { firstStampIn, STAMP_CHARS, type Stamp, stampOfMs } from './stamps.ts';
+
+/** Files are cut into blocks at multiples of this size, also within a record. A search holds one block for each task. */
+export const BLOCK_BYTES = 256 * 1024;
+
+/** An open file of conmon. Its calls are synchronous. */
+export class LogFile implements Disposable {
+  readonly #fd: number;
+
+  private constructor(fd: number) {
+    this.#fd = fd;
+  }
+
+  /** Returns undefined if the file is missing. */
+  static open(path: string): LogFile | undefined {
+    try {
+      return new LogFile(openSync(path, 'r'));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+      throw error;
+    }
+  }
+
+  get size(): number {
+    return fstatSync(this.#fd).size;
+  }
+
+  /**
+   * Returns the time of the first record, which identifies the file among those of its task wherever it is moved. Undefined
+   * while the file has no record.
+   */
+  name(): Stamp | undefined {
+    const head = this.#read(0, STAMP_CHARS);
+    if (head.length < STAMP_CHARS) return undefined;
+    // After a power loss, a file may begin with zeros.
+    return firstStampIn(head) ?? stampOfMs(fstatSync(this.#fd).birthtimeMs);
+  }
+
+  /** Returns the bytes from an offset to the end of its block. */
+  readFrom(offset: number): Buffer {
+    return this.#read(
+      offset,
+      Math.max(0, Math.min(this.size - offset, BLOCK_BYTES - (offset % BLOCK_BYTES))),
+    );
+  }
+
+  #read(offset: number, length: number): Buffer {
+    const bytes = Buffer.allocUnsafe(length);
+    return bytes.subarray(0, readSync(this.#fd, bytes, 0, length, offset));
+  }
+
+  [Symbol.dispose](): void {
+    closeSync(this.#fd);
+  }
+}

@@ -1,0 +1,84 @@
+import { BLOCK_BYTES } from '../log-file.ts';
+import { copyOf, EARLIEST, STAMP_CHARS, type Stamp } from '../stamps.ts';
+
+/** Follows the time of a record; see ../../format.ts. */
+const MIDDLE = '+00:00 std';
+const STREAM_AT = MIDDLE.length;
+const FLAG_AT = '+00:00 stdout '.length;
+const TEXT_AT = '+00:00 stdout F '.length;
+const [LETTER_E, LETTER_F] = [0x65, 0x46];
+
+/** A longer line is cut into several. It is well below a block, on which `leadInOf` relies. */
+const LINE_BYTES_MAX = BLOCK_BYTES / 2;
+/** conmon's records have at most 8 KiB of text; a power loss may leave any number of zeros. */
+const RECORD_BYTES_MAX = 64 * 1024;
+
+export interface Line {
+  /** The time of the line's last part. */
+  readonly at: Stamp;
+  readonly isStderr: boolean;
+  /** One character for each byte, without the newline. */
+  readonly bytes: string;
+  readonly hasNewline: boolean;
+}
+
+/**
+ * Turns the bytes of a log, cut anywhere, into lines. It works on one string for each block, which is several times faster than
+ * the buffer for each record that `parseRecord` makes.
+ */
+export class LineParser {
+  /** The time of the last record. */
+  last: Stamp = EARLIEST;
+  #rest = '';
+  /** The unfinished lines of stdout and stderr. */
+  readonly #begun: [Line | undefined, Line | undefined] = [undefined, undefined];
+
+  /** Returns the lines that end in these bytes and pass the filter. */
+  push(piece: Buffer, accepts: (line: Line) => boolean): Line[] {
+    const text = piece.toString('latin1');
+    const lines: Line[] = [];
+    let from = 0;
+    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n', from)) {
+      const line = this.#add(from === 0 ? this.#rest + text.slice(0, end) : text.slice(from, end));
+      if (line !== undefined && accepts(line)) lines.push(line);
+      from = end + 1;
+    }
+    this.#rest = (from === 0 ? this.#rest + text : text.slice(from)).slice(-RECORD_BYTES_MAX);
+    this.last = copyOf(this.last);
+    return lines;
+  }
+
+  /** Forgets a record that was cut off. A line may continue in the next file, but a record cannot. */
+  beginFile(): void {
+    this.#rest = '';
+  }
+
+  /** Returns the unfinished lines, and forgets them. */
+  flush(): Line[] {
+    const lines = this.#begun.filter((line) => line !== undefined);
+    this.#begun.fill(undefined);
+    return lines.sort((a, b) => (a.at <= b.at ? -1 : 1));
+  }
+
+  #add(record: string): Line | undefined {
+    const middle = record.indexOf(MIDDLE);
+    if (middle < STAMP_CHARS || record.length < middle + TEXT_AT) return undefined;
+    this.last = record.slice(middle - STAMP_CHARS, middle);
+    const isStderr = record.charCodeAt(middle + STREAM_AT) === LETTER_E;
+    const hasNewline = record.charCodeAt(middle + FLAG_AT) === LETTER_F;
+    const stream = isStderr ? 1 : 0;
+    const bytes = (this.#begun[stream]?.bytes ?? '') + record.slice(middle + TEXT_AT);
+    const line = { at: this.last, isStderr, bytes, hasNewline };
+    const isEnded = hasNewline || bytes.length >= LINE_BYTES_MAX;
+    this.#begun[stream] = isEnded ? undefined : line;
+    return isEnded ? line : undefined;
+  }
+}
+
+const NOT_ASCII = /[\x80-\xff]/;
+
+/** Decodes a line as UTF-8, without the carriage return that a terminal adds. */
+export function textOf({ bytes }: Line): string {
+  const text = NOT_ASCII.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes;
+  return text.endsWith('\r') ? text.slice(0, -1) : text;
+}

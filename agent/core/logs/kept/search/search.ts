@@ -1,0 +1,238 @@
+import type { FoundLine, LineConditions, TaskSelection } from '#proto/types/log-search.ts';
+import { BlockStore, type StoredTask } from '../block-store.ts';
+import { LogQueue } from '../queue.ts';
+import { EARLIEST, LATEST, later, type Stamp, stampOfMs, stampOfNs } from '../stamps.ts';
+import { type LoggedTask, type PresentTask, taskFilter } from '../tasks.ts';
+import { Cursor } from './cursor.ts';
+import { type LineFilter, lineFilter } from './line-filter.ts';
+import { type Line, textOf } from './line-parser.ts';
+import { findTailStart } from './tail.ts';
+import { type LogPlaces, TaskLog } from './task-log.ts';
+
+export interface LogQuery extends TaskSelection, LineConditions {
+  /** The id of the only selected task. It spares the search through all tasks. */
+  readonly taskId?: string;
+  readonly follow: boolean;
+  readonly sinceNs?: bigint;
+  readonly untilNs?: bigint;
+  /** Number of last selected lines, of all tasks together. */
+  readonly tail?: number;
+  /** By default both. */
+  readonly streams?: { readonly stdout: boolean; readonly stderr: boolean };
+  /** If given, the data of a record is a `FoundLine` in JSON with this name of the node. Otherwise it is the line as written. */
+  readonly node?: string;
+}
+
+/** A selected line. Without data, it only tells that all older lines were sent. */
+export interface FoundRecord {
+  /** RFC 3339. */
+  readonly at: string;
+  readonly stderr: boolean;
+  readonly data: Uint8Array;
+  /** Lines from before the search follow. */
+  readonly isBacklog: boolean;
+}
+
+export interface StepFacts {
+  /** The tasks that have a container; at least the selected ones. */
+  readonly present: readonly PresentTask[];
+  readonly nowMs: number;
+  /** The step ends after about this time. */
+  readonly workMs: number;
+}
+
+export interface StepResult {
+  readonly records: readonly FoundRecord[];
+  /** All lines up to a recent time were returned. With `follow`, the next step continues from there. */
+  readonly isAtEnd: boolean;
+}
+
+const STEP_BYTES = 128 * 1024;
+/** Lines that are further ahead were written before the clock was set back, and do not wait for their time. */
+const AHEAD_MS_MAX = 60_000;
+/** How long a line may take from its time to its file. */
+const WRITE_MS_MAX = 5_000;
+const NO_DATA = new Uint8Array();
+const ENCODER = new TextEncoder();
+
+/**
+ * A scan through the logs of tasks, in short synchronous steps. It works in rounds: each merges the lines up to the time at which
+ * it began, so that it ends even if a task writes faster than it reads.
+ */
+export class LogSearch implements Disposable {
+  readonly #folder: string;
+  readonly #query: LogQuery;
+  readonly #isSelected: (task: LoggedTask) => boolean;
+  readonly #matches: LineFilter;
+  readonly #until: Stamp;
+  readonly #places: LogPlaces;
+  #since: Stamp;
+  #store: BlockStore | undefined;
+  #present = new Map<string, PresentTask>();
+  #cursors = new Map<string, Cursor>();
+  #round: Generator<FoundRecord | undefined, void> | undefined;
+  #nowMs = 0;
+  #ahead = LATEST;
+  /** The beginning of the last complete round. */
+  #lastRoundMs: number | undefined;
+  #progress = EARLIEST;
+
+  constructor(folder: string, query: LogQuery) {
+    const { sinceNs, untilNs, streams } = query;
+    const matches = lineFilter(query);
+    this.#folder = folder;
+    this.#query = query;
+    this.#isSelected = taskFilter(query);
+    this.#matches = streams
+      ? (line) => (line.isStderr ? streams.stderr : streams.stdout) && matches(line)
+      : matches;
+    this.#since = sinceNs === undefined ? EARLIEST : stampOfNs(sinceNs);
+    this.#until = untilNs === undefined ? LATEST : stampOfNs(untilNs);
+    this.#places = {
+      present: (id) => this.#present.get(id),
+      queue: new LogQueue(folder),
+      store: () => (this.#store ??= BlockStore.forReading(this.#folder)),
+    };
+  }
+
+  isKept(taskId: string): boolean {
+    const { queue, store } = this.#places;
+    return queue.list().some((key) => key.taskId === taskId) || Boolean(store()?.tasksWithId(taskId).length);
+  }
+
+  step({ present, nowMs, workMs }: StepFacts): StepResult {
+    this.#present = new Map(present.map((one) => [one.task.id, one]));
+    [this.#nowMs, this.#ahead] = [nowMs, stampOfMs(nowMs + AHEAD_MS_MAX)];
+    this.#round ??= this.#runRound();
+    const endMs = performance.now() + workMs;
+    const records: FoundRecord[] = [];
+    for (let bytes = 0; bytes < STEP_BYTES; ) {
+      const { done, value } = this.#round.next();
+      if (done) {
+        this.#round = undefined;
+        return { records, isAtEnd: true };
+      }
+      if (value !== undefined) bytes += value.data.length + value.at.length;
+      if (value !== undefined) records.push(value);
+      else if (performance.now() >= endMs) break;
+    }
+    const isBacklog = this.#lastRoundMs === undefined;
+    return { records: isBacklog ? [...records, markAt(this.#progress, true)] : records, isAtEnd: false };
+  }
+
+  [Symbol.dispose](): void {
+    this.#store?.[Symbol.dispose]();
+  }
+
+  /** Yields the lines of a round, and undefined after each block. */
+  *#runRound(): Generator<FoundRecord | undefined, void> {
+    const beganMs = this.#nowMs;
+    const end = stampOfMs(beganMs + 1);
+    const isLate = (at: Stamp): boolean => at > this.#until || (at >= end && at < this.#ahead);
+    const isBacklog = this.#lastRoundMs === undefined;
+    this.#updateCursors();
+    let skipped = isBacklog ? yield* this.#applyTail(end, isLate) : 0;
+    for (const found of this.#merged(isLate))
+      yield found === undefined || skipped-- > 0
+        ? undefined
+        : this.#recordOf(found.task, found.line, isBacklog);
+    if (isBacklog) yield markAt(end, false);
+    this.#lastRoundMs = beganMs;
+  }
+
+  /** Lists the tasks that may have new lines, in the order of `TaskLog`'s places. */
+  #updateCursors(): void {
+    const { queue } = this.#places;
+    const present = [...this.#present.values()].map(({ task }) => task);
+    const { taskId } = this.#query;
+    const queued = queue
+      .list()
+      .flatMap((key) => ((taskId ?? key.taskId) === key.taskId && queue.taskOf(key)) || []);
+    const stored = this.#storedTasks();
+    const cursorOf = ({ task, first }: StoredTask): [string, Cursor] => [
+      task.id,
+      this.#cursors.get(task.id) ?? new Cursor(task, first, new TaskLog(task.id, this.#places)),
+    ];
+    const unstored = [...queued, ...present].filter(this.#isSelected).map((task) => ({
+      task,
+      first: EARLIEST,
+    }));
+    this.#cursors = new Map([...stored, ...unstored].map(cursorOf));
+  }
+
+  #storedTasks(): StoredTask[] {
+    const { taskId } = this.#query;
+    const store = this.#places.store();
+    if (taskId !== undefined) return store?.tasksWithId(taskId) ?? [];
+    const recent = this.#lastRoundMs === undefined ? EARLIEST : stampOfMs(this.#lastRoundMs - WRITE_MS_MAX);
+    return store?.tasksSince(later(recent, this.#since), this.#isSelected) ?? [];
+  }
+
+  /** Moves the beginning to the last `tail` lines. Returns the number of lines to skip there. */
+  *#applyTail(end: Stamp, isLate: (at: Stamp) => boolean): Generator<undefined, number> {
+    const { tail: count } = this.#query;
+    if (count === 0) this.#since = later(end, this.#since);
+    if (!count) return 0;
+    // With the newest tasks first, one block of each other task shows that it is too old.
+    const logs = [...this.#cursors.values()].reverse().map(({ log }) => log);
+    const flushes = (log: TaskLog): boolean => this.#flushes(log);
+    const start = yield* findTailStart(logs, {
+      count,
+      since: this.#since,
+      isLate,
+      accepts: this.#matches,
+      flushes,
+    });
+    this.#since = start.since;
+    return start.skipped;
+  }
+
+  /** Yields the lines of all cursors by time. A cursor reads when its bound is reached, so tasks that never overlap share memory. */
+  *#merged(isLate: (at: Stamp) => boolean): Generator<{ task: LoggedTask; line: Line } | undefined> {
+    const accepts = (line: Line): boolean => line.at >= this.#since && this.#matches(line);
+    const queue = [...this.#cursors.values()].sort((a, b) => (a.bound > b.bound ? -1 : 1));
+    if (!this.#query.follow) this.#cursors.clear();
+    for (let cursor = queue.pop(); cursor !== undefined; cursor = queue.pop()) {
+      if (isLate(cursor.bound)) continue;
+      if (cursor.bound > this.#progress && cursor.bound < this.#ahead) this.#progress = cursor.bound;
+      const line = cursor.take();
+      const goesOn = line !== undefined || cursor.readMore(this.#since, accepts, this.#flushes(cursor.log));
+      if (goesOn) insertByBound(queue, cursor);
+      yield line && { task: cursor.task, line };
+    }
+  }
+
+  /** Whether a line without a newline is returned at the end of a log, instead of waiting for its rest. */
+  #flushes(log: TaskLog): boolean {
+    return !this.#query.follow || !log.isRunning;
+  }
+
+  #recordOf(task: LoggedTask, line: Line, isBacklog: boolean): FoundRecord {
+    const { node } = this.#query;
+    // Pooled buffers would be copied with their whole pool to the main thread.
+    const data =
+      node === undefined
+        ? new Uint8Array(Buffer.from(line.hasNewline ? `${line.bytes}\n` : line.bytes, 'latin1'))
+        : ENCODER.encode(`${JSON.stringify(foundLine(node, task, line))}\n`);
+    return { at: `${line.at}Z`, stderr: line.isStderr, data, isBacklog };
+  }
+}
+
+function foundLine(node: string, { project, stack, service, name }: LoggedTask, line: Line): FoundLine {
+  return {
+    ...{ time: `${line.at}Z`, node },
+    ...(project !== undefined && { project }),
+    ...(stack !== undefined && { stack }),
+    ...{ service, task: name, stream: line.isStderr ? 'stderr' : 'stdout', text: textOf(line) },
+  };
+}
+
+function markAt(at: Stamp, isBacklog: boolean): FoundRecord {
+  return { at: `${at || stampOfMs(0)}Z`, stderr: false, data: NO_DATA, isBacklog };
+}
+
+/** The queue is sorted with the lowest bound last. A cursor that was just read belongs near that end. */
+function insertByBound(queue: Cursor[], cursor: Cursor): void {
+  const { bound } = cursor;
+  queue.splice(queue.findLastIndex((other) => other.bound >= bound) + 1, 0, cursor);
+}

@@ -1,0 +1,59 @@
+import { pipeline } from 'node:stream/promises';
+import { type Command, InvalidArgumentError } from 'commander';
+import { parseDurationOrDays } from '#proto/base/duration.ts';
+import { printable } from '../printable.ts';
+
+/* What the commands have in common that read a log from all nodes. */
+
+export interface RangeOpts {
+  readonly follow: boolean;
+  readonly since?: string;
+  readonly until?: string;
+  readonly tail: string;
+}
+
+/** `entries` is what the log has, in the plural. */
+export function addRangeOptions(command: Command, entries: string): Command {
+  const moment = (text: string): string => unixSecondsOf(text, Date.now());
+  return command
+    .option('-f, --follow', `continue with new ${entries}`, false)
+    .option('--since <time>', `leave out earlier ${entries}: 10m, 2d, or 2026-01-31T13:00:00Z`, moment)
+    .option('--until <time>', `leave out later ${entries}`, moment)
+    .option('-n, --tail <count>', `begin with this many of the last ${entries}`, 'all');
+}
+
+/** A warning, such as that of a node that cannot be read, gives exit code 1. A reader such as `head` may close the output at any time. */
+export async function printLog<Entry extends object>(
+  entries: AsyncIterable<Entry | { readonly warning: string } | { readonly error: string }>,
+  format: (entry: Entry) => string,
+): Promise<void> {
+  async function* lines(): AsyncGenerator<string> {
+    for await (const entry of entries) {
+      if ('error' in entry) throw new Error(printable(entry.error, process.stderr));
+      if ('warning' in entry) {
+        console.error(`WARNING: ${printable(entry.warning, process.stderr)}`);
+        process.exitCode = 1;
+      } else yield `${format(entry)}\n`;
+    }
+  }
+  await pipeline(lines, process.stdout, { end: false }).catch((error: unknown) => {
+    if ((error as NodeJS.ErrnoException).code !== 'EPIPE') throw error;
+  });
+}
+
+/** Converts a duration before now, a date with an optional time, or Unix seconds, as `docker logs` takes them. */
+export function unixSecondsOf(text: string, nowMs: number): string {
+  if (/^\d+(\.\d{1,9})?$/.test(text)) return text;
+  const agoMs = parseDurationOrDays(text);
+  const atMs = agoMs === undefined ? dateMsOf(text) : Math.max(0, nowMs - agoMs);
+  if (atMs >= 0) return (atMs / 1_000).toFixed(3);
+  throw new InvalidArgumentError(
+    'Expected a duration such as 10m or 2d, or a time such as 2026-01-31T13:00:00Z.',
+  );
+}
+
+/** Returns NaN for other text. A time without a zone is local, and so is a date. */
+function dateMsOf(text: string): number {
+  if (!/^\d{4}-\d\d-\d\d(T.+)?$/.test(text)) return Number.NaN;
+  return Date.parse(text.includes('T') ? text : `${text}T00:00`);
+}

@@ -1,0 +1,74 @@
+import { Command } from 'commander';
+import { asciiJson } from '#proto/base/text.ts';
+import type { FoundLine } from '#proto/types/log-search.ts';
+import { clientFor, collectValues } from '../context.ts';
+import { printable } from '../printable.ts';
+import { addRangeOptions, printLog, type RangeOpts } from './log-stream.ts';
+
+interface LogsOpts extends RangeOpts {
+  readonly grep?: string;
+  readonly regex?: string;
+  readonly ignoreCase?: true;
+  readonly field?: string[];
+  readonly json?: true;
+  readonly quiet?: true;
+}
+
+const EXAMPLES = `
+Examples:
+  shoal logs web -f -n 20
+  shoal logs shop --since 12h --grep timeout -i
+  shoal logs --field level=error --field 'status>=500' --json`;
+
+/** `shoal logs`. */
+export function logsCommand(): Command {
+  const command = new Command('logs')
+    .description('Show and search the output of services and stacks, also of removed ones, from all nodes')
+    .argument('[name...]', 'services, stacks or tasks; all if none is named');
+  return addRangeOptions(command, 'lines')
+    .option('-g, --grep <text>', 'only lines with this text')
+    .option('-e, --regex <pattern>', 'only lines that match this regular expression')
+    .option('-i, --ignore-case', 'for --grep and --regex')
+    .option(
+      '--field <condition>',
+      'only JSON lines with such a field: level=error, user.id!=7, status>=500',
+      collectValues,
+    )
+    .option('--json', 'print a JSON object for each line')
+    .option('-q, --quiet', 'print the lines without time, task and node')
+    .addHelpText('after', EXAMPLES)
+    .action(async (names: string[], opts: LogsOpts) => {
+      const lines = clientFor(command).lines<FoundLine>('GET', '/shoal/logs', {
+        query: queryOf(names, opts),
+      });
+      await printLog(
+        lines,
+        opts.json ? asciiJson : (line) => printable(opts.quiet ? line.text : withOrigin(line)),
+      );
+    });
+}
+
+function queryOf(names: readonly string[], opts: LogsOpts): URLSearchParams {
+  const { follow, since, until, tail, grep, regex, ignoreCase, field } = opts;
+  const values = {
+    name: names,
+    follow,
+    since,
+    until,
+    tail,
+    text: grep,
+    regex,
+    'ignore-case': ignoreCase,
+    field,
+  };
+  return new URLSearchParams(
+    Object.entries(values).flatMap(([key, given = []]) =>
+      [given].flat().map((value): [string, string] => [key, String(value)]),
+    ),
+  );
+}
+
+/** Ids are shortened as by `docker service logs`, and times to milliseconds. */
+function withOrigin({ time, task, node, text }: FoundLine): string {
+  return `${time.replace(/(?<=\.\d{3})\d+/, '')} ${task.replace(/(?<=\.\w{12})\w{13}(?=\.|$)/g, '')}@${node} | ${text}`;
+}

@@ -1,0 +1,67 @@
+import { invalid } from '../base/errors.ts';
+
+/* A search in the output of tasks, as managers and nodes name it. */
+
+/** Selects tasks. */
+export interface TaskSelection {
+  /** Names or ids of services, stacks and tasks, or `SERVICE.SLOT`; empty for all tasks. */
+  readonly names: readonly string[];
+  /** Absent for an administrator. */
+  readonly rights?: LogRights;
+}
+
+/** The output that a caller may read. */
+export interface LogRights {
+  /** The id of the asked node. Tasks that it ran under another id may have belonged to another cluster. */
+  readonly nodeId: string;
+  /** Ids of existing services. Their present project counts, because it can change. */
+  readonly allowedServices: readonly string[];
+  readonly deniedServices: readonly string[];
+  /** For all other services: the projects in which their tasks may have started, or ALL_PROJECTS. */
+  readonly projects: readonly string[];
+}
+
+/** Selects lines: those that meet all conditions. */
+export interface LineConditions {
+  readonly text?: string;
+  readonly pattern?: string;
+  readonly ignoresCase?: boolean;
+  /** See `parseFieldCondition`. */
+  readonly fields?: readonly string[];
+}
+
+/** A line of the response of `GET /shoal/logs`. */
+export interface FoundLine {
+  /** RFC 3339 with nanoseconds. */
+  readonly time: string;
+  readonly node: string;
+  /** Absent if a release before 0.4.0 has started the task. */
+  readonly project?: string;
+  readonly stack?: string;
+  readonly service: string;
+  /** `SERVICE.SLOT.ID`, or `SERVICE.NODE.ID` for a global service. */
+  readonly task: string;
+  readonly stream: 'stdout' | 'stderr';
+  /** Without the newline. Bytes that are not UTF-8 are replaced by U+FFFD. */
+  readonly text: string;
+}
+
+/** A condition on a field of lines that are JSON objects. */
+export interface FieldCondition {
+  /** Dots separate the keys of nested objects. */
+  readonly key: string;
+  readonly operator: '=' | '!=' | '<' | '<=' | '>' | '>=';
+  readonly value: string;
+}
+
+/** Parses `level=error`, `user.id!=7` or `status>=500`. Throws INVALID_ARGUMENT for other text. */
+export function parseFieldCondition(text: string): FieldCondition {
+  const [, key, operator, value = ''] = /^([^=!<>]+)(!=|[<>]=?|=)(.*)$/s.exec(text) ?? [];
+  if (key === undefined)
+    throw invalid(
+      `invalid field ${JSON.stringify(text)}: expected a condition such as level=error or status>=500`,
+    );
+  if (operator !== '=' && operator !== '!=' && !/^-?\d+(\.\d+)?$/.test(value))
+    throw invalid(`invalid field ${JSON.stringify(text)}: expected a number after ${operator}`);
+  return { key, operator: operator as FieldCondition['operator'], value };
+}

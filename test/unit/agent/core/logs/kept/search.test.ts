@@ -1,0 +1,269 @@
+import { appendFileSync } from 'node:fs';
+import test from 'ava';
+import { KeptLogs } from '#agent/core/logs/kept/kept-logs.ts';
+import { keptLogLimits } from '#agent/core/logs/kept/limits.ts';
+import { LineParser } from '#agent/core/logs/kept/search/line-parser.ts';
+import { nullLog } from '#proto/base/log.ts';
+import type { LogRights } from '#proto/types/log-search.ts';
+import fc from '#test/support/fast-check.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
+import { repeatUntil } from '#test/support/wait-for.ts';
+import { LogLab, taskOf } from './lab.ts';
+
+const [WEB, DB] = [taskOf('web'), taskOf('db')];
+const TASKS = [WEB, DB, taskOf('web', 'web2')];
+
+const anyTask = fc.constantFrom(...TASKS);
+const anyWrite = fc.record({
+  kind: fc.constant('write' as const),
+  task: anyTask,
+  stream: fc.constantFrom('stdout', 'stderr'),
+  lines: fc.integer({ min: 1, max: 40 }),
+  width: fc.constantFrom(0, 100, 9_000),
+  endsLine: fc.boolean(),
+});
+const anyStep = fc.oneof(
+  { weight: 5, arbitrary: anyWrite },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant('rotate' as const), task: anyTask }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant('compress' as const) }) },
+);
+const anyHistory = fc.array(anyStep, { minLength: 5, maxLength: 25, size: 'max' });
+type Step = typeof anyStep extends fc.Arbitrary<infer Value> ? Value : never;
+
+/** Plays steps on a lab, and knows the lines that a search must find. */
+class Model {
+  readonly lab: LogLab;
+  readonly lines: { readonly atMs: number; readonly text: string }[] = [];
+  readonly #begun = new Map<string, string>();
+  #serial = 0;
+
+  constructor(lab: LogLab) {
+    this.lab = lab;
+  }
+
+  play(step: Step): void {
+    if (step.kind === 'compress') return void this.lab.compress();
+    if (step.kind === 'rotate') return this.lab.rotate(step.task);
+    const { task, stream, lines, width, endsLine } = step;
+    // See `leadInOf` for the limit that this avoids.
+    if (width > 100)
+      this.play({
+        ...step,
+        stream: stream === 'stdout' ? 'stderr' : 'stdout',
+        lines: 1,
+        width: 0,
+        endsLine: true,
+      });
+    const whole = Array.from({ length: lines }, () => `${'ü'.repeat(width / 2)}<${this.#serial++}>\n`).join(
+      '',
+    );
+    const output = endsLine ? whole : `${whole}begun`;
+    this.lab.write(task, output, stream);
+    const texts = `${this.#begun.get(task.id + stream) ?? ''}${output}`.split('\n');
+    this.#begun.set(task.id + stream, texts.pop() ?? '');
+    this.lines.push(...texts.map((text) => ({ atMs: this.lab.nowMs, text: `${text}\n` })));
+  }
+
+  endLines(): void {
+    for (const task of TASKS)
+      for (const stream of ['stdout', 'stderr'] as const)
+        this.play({ kind: 'write', task, stream, lines: 1, width: 0, endsLine: true });
+  }
+}
+
+/** Keeps the report of a failure short. */
+function short(lines: readonly string[]): string[] {
+  return lines.map((line) => line.replace(/ü+/g, (run) => `ü${run.length}`));
+}
+
+test('search: finds the lines of all tasks in order, by range, text and tail, wherever they are stored', (t) => {
+  const anyQuery = fc.record(
+    { since: fc.nat(30), length: fc.nat(30), tail: fc.nat(100), text: fc.constantFrom('1>', 'ü<2', 'begun') },
+    { requiredKeys: [] },
+  );
+  const property = fc.property(
+    anyHistory,
+    fc.array(anyQuery, { minLength: 4, maxLength: 4 }),
+    (steps, queries) => {
+      using lab = new LogLab();
+      const [model, startMs] = [new Model(lab), lab.nowMs];
+      for (const step of steps) model.play(step);
+      model.endLines();
+      for (const { since = 0, length = 100, ...rest } of [{}, ...queries]) {
+        const [sinceMs, untilMs] = [startMs + since, startMs + since + length];
+        const all = model.lines.filter(
+          ({ atMs, text }) => atMs >= sinceMs && atMs <= untilMs && text.includes(rest.text ?? ''),
+        );
+        const expected = all
+          .slice(Math.max(0, all.length - (rest.tail ?? all.length)))
+          .map(({ text }) => text);
+        const range = { sinceNs: BigInt(sinceMs) * 1_000_000n, untilNs: BigInt(untilMs) * 1_000_000n };
+        t.deepEqual(short(lab.find({ ...range, ...rest })), short(expected));
+      }
+    },
+  );
+  fc.assert(property, { numRuns: 25 });
+});
+
+test('follow: every line comes once, although files are rotated and compressed between any two blocks', (t) => {
+  const property = fc.property(anyHistory, anyHistory, (before, during) => {
+    using lab = new LogLab();
+    const model = new Model(lab);
+    for (const step of before) model.play(step);
+    using search = lab.open({ follow: true });
+    const [found, left] = [[] as string[], [...during]];
+    const playOne = (): void => {
+      for (const step of left.splice(0, 1)) model.play(step);
+    };
+    for (; left.length > 0; playOne()) found.push(...lab.round(search, playOne));
+    model.endLines();
+    found.push(...lab.round(search));
+    t.deepEqual(short(found), short(model.lines.map(({ text }) => text)));
+  });
+  fc.assert(property, { numRuns: 25 });
+});
+
+test('follow: finds a task that came and went between two rounds, and waits for the end of a line', (t) => {
+  using lab = new LogLab();
+  using search = lab.open({ follow: true, tail: 0 });
+  lab.write(WEB, 'old\n');
+  t.deepEqual(lab.round(search), []);
+  lab.write(WEB, 'half');
+  lab.write(DB, 'short life');
+  lab.remove(DB);
+  lab.compress();
+  t.deepEqual(lab.round(search), ['short life']);
+  lab.write(WEB, ' and half\n');
+  t.deepEqual(lab.round(search), ['half and half\n']);
+  t.deepEqual(lab.round(search), []);
+});
+
+test('search: lines from before the clock was set back are found', (t) => {
+  using lab = new LogLab();
+  lab.write(WEB, 'before\n');
+  lab.nowMs -= 3_600_000;
+  lab.write(WEB, 'after\n');
+  t.deepEqual(lab.find(), ['before\n', 'after\n']);
+});
+
+test('search: conditions select by text, pattern and fields of JSON lines', (t) => {
+  using lab = new LogLab();
+  const lines = [
+    '{"level":"error","http":{"status":503}}',
+    '{"level":"info","http.status":"200"}',
+    'ÄRGER error (x)',
+    '{"level',
+  ];
+  lab.write(WEB, `${lines.join('\n')}\n`);
+  const found = (query: object): number[] => lab.find(query).map((line) => lines.indexOf(line.trimEnd()));
+  t.deepEqual(found({ text: 'error' }), [0, 2]);
+  t.deepEqual(found({ text: 'ärger error (', ignoresCase: true }), [2]);
+  t.deepEqual(found({ pattern: '^.RGER|\\d{3}"' }), [1, 2]);
+  t.deepEqual(found({ fields: ['level=error'] }), [0]);
+  t.deepEqual(found({ fields: ['level!=error'] }), [1]);
+  t.deepEqual(found({ fields: ['http.status>=200', 'http.status<503'] }), [1]);
+  t.deepEqual(found({ fields: ['constructor!=x'] }), []);
+});
+
+test('search: binary output gives valid JSON, and an endless line is cut into several', (t) => {
+  using lab = new LogLab();
+  lab.write(WEB, Buffer.of(0xff, 0x1b, 0, 0x0d, 0x0a), 'stderr');
+  t.deepEqual(JSON.parse(lab.find({ node: 'w1' }).join('')), {
+    ...{ time: '2026-01-01T00:00:00.001000000Z', node: 'w1', project: 'default', service: 'web' },
+    ...{ task: 'web.1.web', stream: 'stderr', text: '\ufffd\x1b\0' },
+  });
+  lab.write(DB, 'x'.repeat(300_000));
+  t.deepEqual(
+    lab.find({ names: ['db'] }).map(({ length }) => length),
+    [131_072, 131_072, 37_856],
+  );
+});
+
+test('search: zeros and cut records from a power loss hide no other line', (t) => {
+  using lab = new LogLab();
+  appendFileSync(lab.pathOf(WEB), Buffer.alloc(600_000));
+  lab.write(WEB, 'one\n');
+  appendFileSync(lab.pathOf(WEB), '2026-01-01T0');
+  lab.write(WEB, 'two\n');
+  t.deepEqual(lab.find(), ['one\n', 'two\n']);
+});
+
+test('parser: any bytes give the same lines wherever they are cut', (t) => {
+  const anyPart = fc.oneof(
+    fc.string({ unit: 'binary-ascii' }),
+    fc.constantFrom(
+      '\n',
+      ...['out F ', 'err P ', 'out P ', 'o'].map((end) => `2026-01-01T00:00:00.000000000+00:00 std${end}`),
+    ),
+  );
+  const property = fc.property(fc.array(anyPart, { size: 'medium' }), fc.nat(), (parts, cut) => {
+    const bytes = Buffer.from(parts.join(''));
+    const parse = (...pieces: Buffer[]): object[] => {
+      const parser = new LineParser();
+      return [...pieces.flatMap((piece) => parser.push(piece, () => true)), ...parser.flush()];
+    };
+    const at = cut % (bytes.length + 1);
+    t.deepEqual(parse(bytes.subarray(0, at), bytes.subarray(at)), parse(bytes));
+  });
+  fc.assert(property);
+});
+
+test('selection: names are those of services, stacks, slots and tasks', (t) => {
+  using lab = new LogLab();
+  const id = 'abcdefghijklmnopqrstuvwxy';
+  lab.write(taskOf('shop_web', id, { stack: 'shop' }), 'shop\n');
+  lab.write(WEB, 'web\n');
+  for (const name of [
+    'shop',
+    'shop_web',
+    'shop_webid',
+    'shop_web.1',
+    'shop_web.1.abcdefghijkl',
+    id,
+    id.slice(0, 12),
+  ])
+    t.deepEqual(lab.find({ names: [name] }), ['shop\n'], name);
+  for (const name of ['sho', 'abc', 'shop_web.2']) t.deepEqual(lab.find({ names: [name] }), [], name);
+});
+
+test('selection: a later service of the same name in another project does not expose kept lines', (t) => {
+  using lab = new LogLab();
+  const { project: _, ...unrecorded } = taskOf('web', 'unrecorded', { serviceId: 's0' });
+  const tasks = [
+    unrecorded,
+    taskOf('web', 'earlier', { serviceId: 's1', project: 'bank' }),
+    taskOf('web', 'foreign', { serviceId: 's2', project: 'shop', nodeId: 'n0' }),
+    taskOf('web', 'later', { serviceId: 's3', project: 'shop' }),
+  ];
+  for (const task of tasks) {
+    lab.write(task, task.id);
+    lab.remove(task);
+  }
+  lab.compress();
+  const found = (rights: Partial<LogRights>): string[] =>
+    lab.find({
+      names: ['web'],
+      rights: { nodeId: 'n1', allowedServices: [], deniedServices: [], projects: [], ...rights },
+    });
+  t.deepEqual(found({ projects: ['shop'], allowedServices: ['s3'] }), ['later']);
+  t.deepEqual(found({ projects: ['bank', 'default'] }), ['earlier']);
+  t.deepEqual(found({ projects: ['*'] }), ['unrecorded', 'earlier', 'later']);
+  t.deepEqual(found({ projects: ['shop'], deniedServices: ['s3'], allowedServices: ['s1'] }), ['earlier']);
+});
+
+test('thread: a pattern that would run for ever is ended and refused', async (t) => {
+  using lab = new LogLab();
+  lab.write(WEB, `${'a'.repeat(100)}\n`);
+  const clock = new VirtualClock();
+  const modules = { clock, log: nullLog, presentTasks: () => lab.present };
+  await using logs = new KeptLogs({ folder: lab.folder, limits: keptLogLimits() }, modules);
+  let failure: unknown;
+  const search = logs.search({ names: [], follow: false, pattern: '(a+)+b' }, new AbortController().signal);
+  void Array.fromAsync(search).catch((error: unknown) => (failure = error));
+  await repeatUntil(
+    () => failure !== undefined,
+    () => clock.advance(1_000),
+  );
+  t.like(failure, { code: 'INVALID_ARGUMENT' });
+  t.regex(String(failure), /\(a\+\)\+b takes more than 6 s/);
+});
