@@ -108,7 +108,10 @@ function imageUsage(images: ImageStoreInfo | undefined, version: ApiVersion): Us
 }
 
 /** The kept logs of tasks belong to no container, so only the total has them. */
-async function containerUsage(engine: ListedEngine, keptLogBytes = engine.modules.keptLogs.bytes()): Promise<Usage> {
+async function containerUsage(
+  engine: ListedEngine,
+  keptLogBytes = engine.modules.keptLogs.bytes(),
+): Promise<Usage> {
   const { items, bytes } = usageOf(await containerItems(engine));
   return { items, bytes: bytes + keptLogBytes };
 }

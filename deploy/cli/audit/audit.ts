@@ -4,8 +4,8 @@ import { asciiJson } from '#proto/base/text.ts';
 import { AUDIT_RESULTS } from '#proto/types/access/audit.ts';
 import { clientFor } from '../context.ts';
 import { isUnknownRoute } from '../engine-client.ts';
+import { unixSecondsOf } from '../logs/log-stream.ts';
 import { printTable } from '../output.ts';
-import { unixSecondsOf } from '../route/logs.ts';
 import { harmless } from '../stack/terminal.ts';
 
 const HEADINGS = ['TIME', 'NODE', 'USER', 'ADDRESS', 'ACTION', 'OBJECT', 'PROJECT', 'RESULT'];
