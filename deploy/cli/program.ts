@@ -8,6 +8,7 @@ import { doctorCommand } from './doctor/doctor.ts';
 import { importDockerCommand } from './import-docker/import-docker.ts';
 import { importSwarmCommand } from './import-swarm/import-swarm.ts';
 import { localCommands } from './local.ts';
+import { logsCommand } from './logs/logs.ts';
 import { machineCommands } from './machine.ts';
 import { networkCommand } from './network/network.ts';
 import { nodeCommand } from './node.ts';
@@ -43,6 +44,7 @@ export function clientCommand(): Command {
     nodeCommand(),
     serviceCommand(),
     runCommand(),
+    logsCommand(),
     stackCommand(),
     whatIfCommand(),
     routeCommand(),
