@@ -2,7 +2,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import { isDamageError, mayBeDiskFullError } from '../../state-file.ts';
 import { BlockStore } from './block-store.ts';
 import { fairShareBytes, type KeptLogLimits, waitingBytesMax } from './limits.ts';
-import { BLOCK_BYTES, LogFile } from './log-file.ts';
+import { BLOCK_BYTES, LogFile, release } from './log-file.ts';
 import { type FileKey, LogQueue } from './queue.ts';
 import { type Stamp, stampOfMs } from './stamps.ts';
 import { type LoggedTask, shareOf } from './tasks.ts';
@@ -151,6 +151,7 @@ function storePart(
     const bytes = file.readFrom(offset);
     store.add(task, key.name, offset, bytes);
     offset += bytes.length;
+    release(bytes);
   }
   store.setHandled(key, offset, now);
   return { bytes: offset - start, isDone: offset >= file.size };

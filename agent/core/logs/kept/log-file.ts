@@ -4,6 +4,14 @@ import { firstStampIn, STAMP_CHARS, type Stamp, stampOfMs } from './stamps.ts';
 /** Files are cut into blocks at multiples of this size, also within a record. A search holds one block for each task. */
 export const BLOCK_BYTES = 256 * 1024;
 
+/**
+ * Frees the memory of a block that `readFrom` has returned. The garbage collector would first let about 64 MiB of them gather in
+ * each thread.
+ */
+export function release({ buffer }: Uint8Array): void {
+  (buffer as ArrayBuffer).transfer(0);
+}
+
 /** An open file of conmon. Its calls are synchronous. */
 export class LogFile implements Disposable {
   readonly #fd: number;
@@ -46,7 +54,7 @@ export class LogFile implements Disposable {
   }
 
   #read(offset: number, length: number): Buffer {
-    const bytes = Buffer.allocUnsafe(length);
+    const bytes = Buffer.allocUnsafeSlow(length);
     return bytes.subarray(0, readSync(this.#fd, bytes, 0, length, offset));
   }
 

@@ -1,3 +1,4 @@
+import { release } from '../log-file.ts';
 import { EARLIEST, type Stamp } from '../stamps.ts';
 import type { LoggedTask } from '../tasks.ts';
 import type { LineFilter } from './line-filter.ts';
@@ -33,9 +34,13 @@ export class Cursor {
   /** Reads the next block. Returns false at the end of the log, where it also reads unfinished lines if `flushes`. */
   readMore(since: Stamp, accepts: LineFilter, flushes: boolean): boolean {
     const bytes = this.#nextBytes(since);
-    if (bytes !== undefined) this.#lines = this.#parser.push(bytes, accepts).reverse();
-    else if (flushes) this.#lines = this.#parser.flush().filter(accepts).reverse();
-    return bytes !== undefined || this.#lines.length > 0;
+    if (bytes === undefined) {
+      if (flushes) this.#lines = this.#parser.flush().filter(accepts).reverse();
+      return this.#lines.length > 0;
+    }
+    this.#lines = this.#parser.push(bytes, accepts).reverse();
+    release(bytes);
+    return true;
   }
 
   #nextBytes(since: Stamp): Buffer | undefined {

@@ -12,6 +12,8 @@ const [LETTER_E, LETTER_F] = [0x65, 0x46];
 const LINE_BYTES_MAX = BLOCK_BYTES / 2;
 /** conmon's records have at most 8 KiB of text; a power loss may leave any number of zeros. */
 const RECORD_BYTES_MAX = 64 * 1024;
+/** V8 maps fresh memory for each string above 128 KiB. */
+const STRING_BYTES = 32 * 1024;
 
 export interface Line {
   /** The time of the line's last part. */
@@ -23,7 +25,7 @@ export interface Line {
 }
 
 /**
- * Turns the bytes of a log, cut anywhere, into lines. It works on one string for each block, which is several times faster than
+ * Turns the bytes of a log, cut anywhere, into lines. It works on slices of long strings, which is several times faster than
  * the buffer for each record that `parseRecord` makes.
  */
 export class LineParser {
@@ -34,16 +36,10 @@ export class LineParser {
   readonly #begun: [Line | undefined, Line | undefined] = [undefined, undefined];
 
   /** Returns the lines that end in these bytes and pass the filter. */
-  push(piece: Buffer, accepts: (line: Line) => boolean): Line[] {
-    const text = piece.toString('latin1');
+  push(bytes: Buffer, accepts: (line: Line) => boolean): Line[] {
     const lines: Line[] = [];
-    let from = 0;
-    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n', from)) {
-      const line = this.#add(from === 0 ? this.#rest + text.slice(0, end) : text.slice(from, end));
-      if (line !== undefined && accepts(line)) lines.push(line);
-      from = end + 1;
-    }
-    this.#rest = (from === 0 ? this.#rest + text : text.slice(from)).slice(-RECORD_BYTES_MAX);
+    for (let at = 0; at < bytes.length; at += STRING_BYTES)
+      this.#parse(bytes.toString('latin1', at, at + STRING_BYTES), accepts, lines);
     this.last = copyOf(this.last);
     return lines;
   }
@@ -58,6 +54,16 @@ export class LineParser {
     const lines = this.#begun.filter((line) => line !== undefined);
     this.#begun.fill(undefined);
     return lines.sort((a, b) => (a.at <= b.at ? -1 : 1));
+  }
+
+  #parse(text: string, accepts: (line: Line) => boolean, lines: Line[]): void {
+    let from = 0;
+    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n', from)) {
+      const line = this.#add(from === 0 ? this.#rest + text.slice(0, end) : text.slice(from, end));
+      if (line !== undefined && accepts(line)) lines.push(line);
+      from = end + 1;
+    }
+    this.#rest = (from === 0 ? this.#rest + text : text.slice(from)).slice(-RECORD_BYTES_MAX);
   }
 
   #add(record: string): Line | undefined {

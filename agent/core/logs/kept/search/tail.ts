@@ -1,3 +1,4 @@
+import { release } from '../log-file.ts';
 import { copyOf, firstStampIn, type Stamp } from '../stamps.ts';
 import type { LineFilter } from './line-filter.ts';
 import { type Line, LineParser } from './line-parser.ts';
@@ -56,6 +57,7 @@ function* scanWindow(
     if (position.offset === 0) parser.beginFile();
     newest.add(parser.push(bytes, index < start ? () => false : isSelected));
     if (index >= start) first ??= firstStampIn(bytes);
+    release(bytes);
     yield;
   }
   if (end === blocks.length && flushes(log)) newest.add(parser.flush().filter(isSelected));
