@@ -89,6 +89,7 @@ deployer:
   - POST /session
   - GET /shoal/access-log
   - POST /shoal/certificates/{name}/renew
+  - GET /shoal/logs
   - POST /shoal/plan
   - POST /shoal/services/{id}/promote
   - POST /shoal/services/{id}/rebalance
