@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { clientOf } from '#deploy/local/cluster.ts';
 import type { FoundLine } from '#proto/types/log-search.ts';
+import { enableAccess } from '#test/support/e2e/access.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
@@ -18,6 +19,7 @@ test('logs: outlive rotation, a killed daemon and their service, and are searche
     await followsNewTasks(t, cluster);
     await outlivesContainer(t, cluster);
     await outlivesService(t, cluster);
+    await staysInItsProject(t, cluster);
     await cluster.kill('w1');
     const { code, out, err } = await cluster.tryShoal('m1', ['logs', '-q', '--grep', 'hello']);
     t.deepEqual([code, out], [1, 'hello\n']);
@@ -65,6 +67,7 @@ async function outlivesContainer(t: ExecutionContext, cluster: E2eCluster): Prom
 }
 
 async function outlivesService(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
+  await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
   const limits = ['--log-driver', 'json-file', '--log-opt', 'max-size=100k', '--log-opt', 'max-file=1'];
   await create(cluster, 'shop_count', 'w1', COUNT, '--label', 'com.docker.stack.namespace=shop', ...limits);
   const exists = (name: string): boolean => existsSync(join(cluster.node('w1').dataRoot, 'logs', name));
@@ -88,9 +91,31 @@ async function outlivesService(t: ExecutionContext, cluster: E2eCluster): Promis
     '--regex',
     '^\\d+$',
   ]);
-  t.true(numbers === Array.from({ length: LINES }, (_, at) => at + 1).join('\n'), 'each line is there once');
+  const lines = numbers.split('\n');
+  const jumps = lines.flatMap((line, at) =>
+    Number(line) === Number(lines[at - 1] ?? 0) + 1 ? [] : [`${lines[at - 1]} ${line}`],
+  );
+  t.deepEqual([lines.length, jumps.slice(0, 10)], [LINES, []], 'each line is there once');
   t.like(JSON.parse(await cluster.shoal('m1', ['logs', '-n', '1', '--json'])), {
     stack: 'shop',
     stream: 'stderr',
   });
+}
+
+async function staysInItsProject(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
+  using access = await enableAccess(cluster);
+  await create(cluster, 'shop_count', 'm1', 'echo later error');
+  const found = async (
+    name: string,
+    roles: Record<string, 'deployer' | 'viewer'>,
+  ): Promise<() => Promise<string>> => {
+    const user = await access.user(name, roles);
+    return () => user.shoal(['logs', 'shop_count', '-q', '--grep', 'error']);
+  };
+  const ofDefault = await found('ann', { default: 'deployer', shop: 'viewer' });
+  t.is(
+    await waitFor('the later service has written', async () => (await ofDefault()) || undefined),
+    'later error',
+  );
+  t.is(await (await found('bob', { shop: 'deployer' }))(), '{"level":"error","msg":"disk full"}');
 }

@@ -3,8 +3,8 @@ import { statSync, truncateSync, writeFileSync } from 'node:fs';
 import test from 'ava';
 import { BlockStore, databaseFiles } from '#agent/core/logs/kept/block-store.ts';
 import { fairShareBytes, keptLogLimits } from '#agent/core/logs/kept/limits.ts';
+import { LogLab, taskOf } from '#test/support/engine/log-lab.ts';
 import fc from '#test/support/fast-check.ts';
-import { LogLab, taskOf } from './lab.ts';
 
 const [WEB, DB] = [taskOf('web'), taskOf('db')];
 const MIB = 1024 * 1024;

@@ -5,10 +5,10 @@ import { keptLogLimits } from '#agent/core/logs/kept/limits.ts';
 import { LineParser } from '#agent/core/logs/kept/search/line-parser.ts';
 import { nullLog } from '#proto/base/log.ts';
 import type { LogRights } from '#proto/types/log-search.ts';
+import { LogLab, taskOf } from '#test/support/engine/log-lab.ts';
 import fc from '#test/support/fast-check.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { repeatUntil } from '#test/support/wait-for.ts';
-import { LogLab, taskOf } from './lab.ts';
 
 const [WEB, DB] = [taskOf('web'), taskOf('db')];
 const TASKS = [WEB, DB, taskOf('web', 'web2')];

@@ -1,0 +1,46 @@
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { existsSync, renameSync } from 'node:fs';
+import test from 'ava';
+import { EngineLab } from '#test/support/engine/engine-lab.ts';
+import { LogLab, taskOf } from '#test/support/engine/log-lab.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+test('log limit: a new data root has it also after a restart, and one of an earlier release does not get it', async (t) => {
+  await using lab = await EngineLab.open('limit');
+  const configAfterRestart = async (): Promise<unknown> => {
+    await lab.engine[Symbol.asyncDispose]();
+    const { containers } = await lab.openEngine();
+    return containers.find(await lab.create({ Cmd: ['true'] })).spec.hostConfig.LogConfig?.Config;
+  };
+  t.deepEqual(await configAfterRestart(), { 'max-size': '20m', 'max-file': '5' });
+  lab.engine.modules.state.facts.delete('limitsLogs');
+  t.deepEqual(await configAfterRestart(), {});
+});
+
+test('rotation: one that a killed daemon has left half done is completed', async (t) => {
+  await using lab = await EngineLab.open('half');
+  const id = await lab.run({ Cmd: ['sh', '-c', 'echo before; sleep 1000'] });
+  await lab.untilSaid(id, 'before');
+  const path = lab.engine.modules.rootfs.logPath(id);
+  await lab.engine[Symbol.asyncDispose]();
+  renameSync(path, `${path}.1`);
+  await lab.openEngine();
+  await waitFor('conmon has opened the next file', () => existsSync(path));
+  t.is((await lab.said(id)).out, 'before\n');
+});
+
+test('full disk: waiting files are given up, and the stored lines stay', (t) => {
+  using lab = new LogLab();
+  using stack = new DisposableStack();
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=3m', 'shoal-test-logs', lab.folder]);
+  stack.defer(() => void execFileSync('umount', [lab.folder]));
+  const losses = [Buffer.from('stored\n'), randomBytes(1_800_000)].flatMap((output, index) => {
+    const task = taskOf('web', `t${index}`);
+    lab.write(task, output);
+    lab.remove(task);
+    return lab.compress().losses;
+  });
+  t.regex(losses.join(), /^1 log files: .*full/);
+  t.deepEqual([lab.queue.list(), lab.find()], [[], ['stored\n']]);
+});
