@@ -10,5 +10,8 @@ try {
   console.error(errorText(error));
   process.exitCode = 1;
 }
+// A slow reader of a pipe would lose the output that is still queued.
+for (const stream of [process.stdout, process.stderr])
+  if (stream.writableLength > 0) await new Promise((written) => stream.write('', written));
 // Without this, an answer that was not read to its end would keep the process waiting.
 process.exit();
