@@ -251,7 +251,7 @@ class LogLab implements AsyncDisposable {
     }
   }
 
-  /** Of all daemons. Linux counts in ticks of 10 ms. */
+  /** Returns the processor time of all daemons. Linux counts in ticks of 10 ms. */
   cpuMs(): number {
     return 10 * (this.#sum('stat', /\) (?:\S+ ){11}(\d+)/) + this.#sum('stat', /\) (?:\S+ ){12}(\d+)/));
   }
