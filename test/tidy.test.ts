@@ -90,13 +90,7 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'manager/dispatcher/rows.ts': {
-    sees: [
-      'manager/access/projects/ownership.ts',
-      'manager/dispatcher/ingress',
-      'manager/store',
-      'proto/types',
-      'proto/base',
-    ],
+    sees: ['manager/dispatcher/ingress', 'manager/store', 'proto/types', 'proto/base'],
     packages: [],
     pure: true,
   },
@@ -168,7 +162,6 @@ const MODULES: Readonly<Record<string, Module>> = {
     sees: [
       'manager/status/problems',
       'manager/status/task-counts.ts',
-      'manager/access/projects/ownership.ts',
       'manager/api/volumes/state.ts',
       'manager/certificates/plan',
       'manager/certificates/status.ts',

@@ -1,4 +1,5 @@
 import { memoize } from '#proto/base/memoize.ts';
+import { projectOf } from '#proto/types/access/owners.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type {
   AssignedSecretOrConfig,
@@ -31,7 +32,6 @@ import {
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
-import { projectOf } from '../access/projects/ownership.ts';
 import { hasRoutes, isPeer } from '../store/row-tables.ts';
 import type { StoreView } from '../store/view.ts';
 import { routeLabelsOf, routeTargetOf } from './ingress/rows.ts';

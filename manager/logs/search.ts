@@ -1,9 +1,9 @@
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { projectOf } from '#proto/types/access/owners.ts';
 import type { LineConditions, LogRights } from '#proto/types/log-search.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { projectOf } from '../access/projects/ownership.ts';
 import type { StoreView } from '../store/view.ts';
 import {
   ClusterReading,

@@ -1,7 +1,7 @@
+import { projectOf } from '#proto/types/access/owners.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
-import { projectOf } from '../access/projects/ownership.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { stackOf } from '../orchestrator/deployments/stack.ts';
 import type { StoreView } from '../store/view.ts';

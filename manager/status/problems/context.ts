@@ -1,8 +1,8 @@
+import { projectOf } from '#proto/types/access/owners.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { RequestCounts } from '#proto/types/ingress/measured-requests.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ProblemSubject } from '#proto/types/problem.ts';
-import { projectOf } from '../../access/projects/ownership.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
 import type { StoreView } from '../../store/view.ts';
 

@@ -1,8 +1,8 @@
+import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { compareAge } from '#scheduler/slots.ts';
-import { projectOfName } from '../../access/projects/ownership.ts';
 import { isBeingDeployed, servicesOfStack } from '../../orchestrator/deployments/stack.ts';
 import { currentUpdateOf, isPaused } from '../../orchestrator/service-state.ts';
 import { endedByItself } from '../../orchestrator/slots.ts';

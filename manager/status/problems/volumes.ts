@@ -1,6 +1,6 @@
+import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { projectOfName } from '../../access/projects/ownership.ts';
 import { stateOf } from '../../api/volumes/state.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { nextBackupAtMs } from '../../orchestrator/volumes/operations/backup-schedule.ts';
