@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module';
+import { printable } from './printable.ts';
 
 const NO_BORDERS = Object.fromEntries(
   [
@@ -7,7 +8,7 @@ const NO_BORDERS = Object.fromEntries(
   ].map((part) => [part, '']),
 );
 
-/** Prints a table in Docker's format: headings, columns separated by three spaces, no borders. */
+/** Prints a table in Docker's format: headings, columns separated by three spaces, no borders. Cells are `printable`. */
 export function printTable(headings: readonly string[], rows: readonly (readonly string[])[]): void {
   // Loaded on demand: most commands print no table.
   const Table = createRequire(import.meta.url)('cli-table3') as typeof import('cli-table3');
@@ -16,7 +17,7 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
     chars: { ...NO_BORDERS, middle: '   ' },
     style: { 'padding-left': 0, 'padding-right': 0, head: [], border: [] },
   });
-  table.push(...rows.map((row) => [...row]));
+  table.push(...rows.map((row) => row.map((cell) => printable(cell))));
   const lines = table.toString().split('\n');
   console.log(lines.map((line) => line.trimEnd()).join('\n'));
 }

@@ -1,0 +1,32 @@
+import { Command } from 'commander';
+import { printJson, printTable } from './output.ts';
+import { printable } from './printable.ts';
+
+export interface ListOpts {
+  readonly json?: boolean;
+  readonly quiet?: boolean;
+}
+
+/** How the items of a list are shown. */
+export interface ListForm<Item> {
+  readonly headings: readonly string[];
+  readonly row: (item: Item) => readonly string[];
+  /** Returns the name or id by which other commands take the item. */
+  readonly key: (item: Item) => string;
+  /** What `--json` prints. Default: the items. */
+  readonly json?: unknown;
+}
+
+/** Returns a command with the options of `printList`. `keys` names what `-q` prints, such as `names`. */
+export function listCommand(name: string, keys: string): Command {
+  return new Command(name)
+    .option('--json', 'print JSON', false)
+    .option('-q, --quiet', `print only the ${keys}`, false);
+}
+
+/** Prints items as a table, as JSON, or each key once on a line of its own. */
+export function printList<Item>(opts: ListOpts, items: readonly Item[], form: ListForm<Item>): void {
+  if (opts.json) printJson(form.json ?? items);
+  else if (opts.quiet) for (const key of new Set(items.map(form.key))) console.log(printable(key));
+  else printTable(form.headings, items.map(form.row));
+}
