@@ -19,9 +19,16 @@ export interface ListForm<Item> {
 
 /** Returns a command with the options of `printList`. `keys` names what `-q` prints, such as `names`. */
 export function listCommand(name: string, keys: string): Command {
-  return new Command(name)
-    .option('--json', 'print JSON', false)
-    .option('-q, --quiet', `print only the ${keys}`, false);
+  return withListOptions(new Command(name), keys);
+}
+
+/** Adds a `listCommand` to a group, and returns it. `usage` is its name with its arguments. */
+export function addList(parent: Command, usage: string, keys: string): Command {
+  return withListOptions(parent.command(usage), keys);
+}
+
+function withListOptions(command: Command, keys: string): Command {
+  return command.option('--json', 'print JSON', false).option('-q, --quiet', `print only the ${keys}`, false);
 }
 
 /** Prints items as a table, as JSON, or each key once on a line of its own. */

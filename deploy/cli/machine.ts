@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { clientFor } from './context.ts';
-import { humanAge, humanSize, printJson, printTable } from './output.ts';
+import { type ListOpts, listCommand, printList } from './list.ts';
+import { humanAge, humanSize, printJson } from './output.ts';
 
 interface ApiContainer {
   readonly Id: string;
@@ -23,8 +24,8 @@ export function machineCommands(): Command[] {
   return [
     psCommand(),
     imagesCommand(),
-    jsonCommand('info', 'What this node is'),
-    jsonCommand('version', 'Versions'),
+    jsonCommand('info', 'Show the settings and the state of this node as JSON'),
+    jsonCommand('version', 'Show the versions of the daemon as JSON'),
   ];
 }
 
@@ -35,37 +36,45 @@ function jsonCommand(name: string, description: string): Command {
 }
 
 function psCommand(): Command {
-  return new Command('ps')
+  return listCommand('ps', 'ids')
     .description('List containers of this machine')
     .option('-a, --all', 'include stopped containers', false)
-    .action(async (opts: { all: boolean }, command: Command) => {
+    .action(async (opts: ListOpts & { all: boolean }, command: Command) => {
       const query = { all: String(opts.all) };
       const containers = await clientFor(command).call<ApiContainer[]>('GET', '/containers/json', { query });
-      const rows = containers.map(({ Id, Names, Image, Command: program, Created, Status }) => [
-        Id.slice(0, 12),
-        Image,
-        JSON.stringify(program.slice(0, 20)),
-        `${humanAge(Created * 1_000, Date.now())} ago`,
-        Status,
-        Names.map((name) => name.slice(1)).join(','),
-      ]);
-      printTable(['CONTAINER ID', 'IMAGE', 'COMMAND', 'CREATED', 'STATUS', 'NAMES'], rows);
+      printList(opts, containers, {
+        headings: ['CONTAINER ID', 'IMAGE', 'COMMAND', 'CREATED', 'STATUS', 'NAMES'],
+        row: ({ Id, Names, Image, Command: program, Created, Status }) => [
+          Id.slice(0, 12),
+          Image,
+          JSON.stringify(program.slice(0, 20)),
+          `${humanAge(Created * 1_000, Date.now())} ago`,
+          Status,
+          Names.map((name) => name.slice(1)).join(','),
+        ],
+        key: ({ Id }) => Id,
+      });
     });
 }
 
 function imagesCommand(): Command {
-  return new Command('images')
+  return listCommand('images', 'ids')
     .description('List images of this machine')
-    .action(async (_opts: object, command: Command) => {
+    .action(async (opts: ListOpts, command: Command) => {
       const images = await clientFor(command).call<ApiImage[]>('GET', '/images/json');
-      const rows = images.flatMap(({ Id, RepoTags, Created, Size }) =>
-        (RepoTags?.length ? RepoTags : ['<none>:<none>']).map((tag) => [
+      const tagged = images.flatMap((image) =>
+        (image.RepoTags?.length ? image.RepoTags : ['<none>:<none>']).map((tag) => ({ ...image, tag })),
+      );
+      printList(opts, tagged, {
+        headings: ['IMAGE', 'ID', 'CREATED', 'SIZE'],
+        row: ({ tag, Id, Created, Size }) => [
           tag,
           Id.replace('sha256:', '').slice(0, 12),
           `${humanAge(Created * 1_000, Date.now())} ago`,
           humanSize(Size),
-        ]),
-      );
-      printTable(['IMAGE', 'ID', 'CREATED', 'SIZE'], rows);
+        ],
+        key: ({ Id }) => Id,
+        json: images,
+      });
     });
 }

@@ -3,8 +3,9 @@ import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/co
 import { labelWarnings } from '#proto/types/settings/check.ts';
 import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
+import { addList, type ListOpts, printList } from './list.ts';
 import { availabilityOption } from './option-values.ts';
-import { printJson, printTable } from './output.ts';
+import { printJson } from './output.ts';
 import { printTasks } from './tasks.ts';
 import { followDrain, volumesOn } from './volume/drain.ts';
 
@@ -27,26 +28,21 @@ interface ApiNode {
 /** `shoal node …`. */
 export function nodeCommand(): Command {
   const node = new Command('node').description('Manage nodes');
-  node
-    .command('ls')
-    .description('List nodes')
-    .option('-q, --quiet', 'only ids', false)
-    .action(async (opts: { quiet: boolean }, command: Command) => listNodes(command, opts.quiet));
+  addList(node, 'ls', 'ids').description('List nodes').action(listNodes);
   node
     .command('inspect <node...>')
     .description('Show nodes as JSON')
     .action(async (names: string[], _opts: object, command: Command) => {
       printJson(await Promise.all(names.map((name) => find(clientFor(command), name))));
     });
-  node
-    .command('ps [node...]')
+  addList(node, 'ps [node...]', 'ids')
     .description('List tasks of nodes, by default of this one')
-    .action(async (names: string[], _opts: object, command: Command) => {
+    .action(async (names: string[], opts: ListOpts, command: Command) => {
       const client = clientFor(command);
       const nodes = await Promise.all(
         (names.length > 0 ? names : ['self']).map((name) => find(client, name)),
       );
-      await printTasks(client, { node: nodes.map(({ ID }) => ID) });
+      await printTasks(client, { node: nodes.map(({ ID }) => ID) }, opts);
     });
   addChanges(node);
   return node;
@@ -127,17 +123,17 @@ async function selfOf(client: EngineClient): Promise<string> {
   return Swarm.NodeID;
 }
 
-async function listNodes(command: Command, quiet: boolean): Promise<void> {
+async function listNodes(opts: ListOpts, command: Command): Promise<void> {
   const client = clientFor(command);
   const nodes = await client.call<ApiNode[]>('GET', '/nodes');
   const self = await selfOf(client);
   nodes.sort((a, b) => a.Description.Hostname.localeCompare(b.Description.Hostname, 'en', { numeric: true }));
-  if (quiet) return console.log(nodes.map(({ ID }) => ID).join('\n'));
-  const headings = ['ID', 'HOSTNAME', 'STATUS', 'AVAILABILITY', 'MANAGER STATUS', 'ENGINE VERSION'];
-  printTable(
-    headings,
-    nodes.map((node) => rowOf(node, self)),
-  );
+  printList(opts, nodes, {
+    headings: ['ID', 'HOSTNAME', 'STATUS', 'AVAILABILITY', 'MANAGER STATUS', 'ENGINE VERSION'],
+    row: (node) => rowOf(node, self),
+    key: ({ ID }) => ID,
+  });
+  if (opts.quiet) return;
   for (const node of nodes)
     for (const condition of conditionsOf(node))
       console.error(`WARNING: ${node.Description.Hostname} has ${conditionText(condition)}`);

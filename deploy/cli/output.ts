@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { printable } from './printable.ts';
+import { printable, printableJson } from './printable.ts';
 
 const NO_BORDERS = Object.fromEntries(
   [
@@ -23,7 +23,7 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
 }
 
 export function printJson(value: unknown): void {
-  console.log(JSON.stringify(value, null, 4));
+  console.log(printableJson(JSON.stringify(value, null, 4)));
 }
 
 const UNITS: readonly (readonly [string, number])[] = [

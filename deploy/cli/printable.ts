@@ -9,6 +9,13 @@ export function printable(text: string, output: { readonly isTTY?: boolean } = p
   return output.isTTY ? text.replace(UNPRINTABLE, escaped) : text;
 }
 
+/** Returns JSON with the same value that cannot control a terminal. `JSON.stringify` escapes only the characters below 0x20. */
+export function printableJson(json: string, output: { readonly isTTY?: boolean } = process.stdout): string {
+  const escapedInJson = (char: string): string =>
+    char === '\n' ? char : `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return output.isTTY ? json.replace(UNPRINTABLE, escapedInJson) : json;
+}
+
 function escaped(char: string): string {
   const hex = char.charCodeAt(0).toString(16);
   return hex.length > 2 ? `\\u${hex}` : `\\x${hex.padStart(2, '0')}`;

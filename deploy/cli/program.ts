@@ -5,6 +5,7 @@ import { auditCommand } from './audit/audit.ts';
 import { certificateCommand } from './certificate/certificate.ts';
 import { completionCommand } from './completion/completion.ts';
 import { doctorCommand } from './doctor/doctor.ts';
+import { examplesHelp } from './help/examples.ts';
 import { importDockerCommand } from './import-docker/import-docker.ts';
 import { importSwarmCommand } from './import-swarm/import-swarm.ts';
 import { localCommands } from './local.ts';
@@ -31,45 +32,41 @@ import { volumeCommand } from './volume/volume.ts';
 export function clientCommand(): Command {
   const program = new Command('shoal')
     .description(
-      'Controls a Shoal cluster through its Engine API. For containers, services and nodes, `docker` works too.',
+      'Deploys and operates applications on a Shoal cluster. `docker` works with the same daemon, for containers, images, builds and the commands of Docker Swarm.',
     )
     .version(SHOAL_VERSION, '-v, --version')
     .option('-H, --host <url>', 'address of the daemon: unix:///path, tcp://host:port or ssh://user@host')
-    .enablePositionalOptions();
-  for (const command of [
-    deployCommand(),
-    statusCommand(),
-    ...localCommands(),
-    swarmCommand(),
-    nodeCommand(),
-    serviceCommand(),
-    runCommand(),
-    logsCommand(),
-    stackCommand(),
-    whatIfCommand(),
-    routeCommand(),
-    networkCommand(),
-    certificateCommand(),
-    volumeCommand(),
-    secretOrConfigCommand('secret'),
-    secretOrConfigCommand('config'),
-    ...accessCommands(),
-    projectCommand(),
-    auditCommand(),
-    ssoCommand(),
-    trustCommand(),
-    raftCommand(),
-    ...machineCommands(),
-    doctorCommand(),
-    upgradeCommand(),
-    importSwarmCommand(),
-    importDockerCommand(),
-    completionCommand(),
-  ]) {
-    for (const inner of command.commands) addAlias(inner);
-    program.addCommand(command);
+    .enablePositionalOptions()
+    .addHelpText('afterAll', ({ command }) => examplesHelp(command));
+  for (const [heading, commands] of Object.entries(commandGroups())) {
+    program.commandsGroup(`${heading}:`);
+    for (const command of commands) {
+      for (const inner of command.commands) addAlias(inner);
+      program.addCommand(command);
+    }
   }
-  return program;
+  // Otherwise `help` would get a heading of its own.
+  return program.helpCommand(true);
+}
+
+/** Returns the commands by their headings in the help. */
+function commandGroups(): Readonly<Record<string, readonly Command[]>> {
+  return {
+    Applications: [deployCommand(), stackCommand(), serviceCommand(), runCommand()],
+    Monitoring: [statusCommand(), logsCommand(), doctorCommand()],
+    'Traffic and data': [
+      routeCommand(),
+      certificateCommand(),
+      networkCommand(),
+      volumeCommand(),
+      secretOrConfigCommand('secret'),
+      secretOrConfigCommand('config'),
+    ],
+    Cluster: [swarmCommand(), nodeCommand(), whatIfCommand(), upgradeCommand(), raftCommand()],
+    Access: [...accessCommands(), projectCommand(), ssoCommand(), trustCommand(), auditCommand()],
+    'This machine': [...machineCommands(), ...localCommands()],
+    'Getting started': [importSwarmCommand(), importDockerCommand(), completionCommand()],
+  };
 }
 
 /** Other names of commands in docker's client. */

@@ -3,7 +3,8 @@ import { buffer } from 'node:stream/consumers';
 import { Command } from 'commander';
 import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
-import { humanAge, printJson, printTable } from './output.ts';
+import { addList, type ListOpts, printList } from './list.ts';
+import { humanAge, printJson } from './output.ts';
 import { followProgress } from './progress.ts';
 
 interface ApiSecretOrConfig {
@@ -19,10 +20,9 @@ type Kind = 'secret' | 'config';
 export function secretOrConfigCommand(kind: Kind): Command {
   const command = new Command(kind).description(`Manage ${kind}s`);
   addChanges(command, kind);
-  command
-    .command('ls')
+  addList(command, 'ls', 'ids')
     .description(`List ${kind}s`)
-    .action(async (_opts: object, own: Command) => list(clientFor(own), kind));
+    .action(async (opts: ListOpts, own: Command) => list(clientFor(own), kind, opts));
   command
     .command(`inspect <${kind}...>`)
     .description(`Show ${kind}s as JSON`)
@@ -68,12 +68,13 @@ async function dataOf(file: string): Promise<string> {
   return data.toString('base64');
 }
 
-async function list(client: EngineClient, kind: Kind): Promise<void> {
+async function list(client: EngineClient, kind: Kind, opts: ListOpts): Promise<void> {
   const objects = await client.call<ApiSecretOrConfig[]>('GET', `/${kind}s`);
   objects.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
   const ago = (time: string): string => `${humanAge(Date.parse(time), Date.now())} ago`;
-  printTable(
-    ['ID', 'NAME', 'CREATED', 'UPDATED'],
-    objects.map(({ ID, Spec, CreatedAt, UpdatedAt }) => [ID, Spec.Name, ago(CreatedAt), ago(UpdatedAt)]),
-  );
+  printList(opts, objects, {
+    headings: ['ID', 'NAME', 'CREATED', 'UPDATED'],
+    row: ({ ID, Spec, CreatedAt, UpdatedAt }) => [ID, Spec.Name, ago(CreatedAt), ago(UpdatedAt)],
+    key: ({ ID }) => ID,
+  });
 }

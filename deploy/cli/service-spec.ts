@@ -10,6 +10,8 @@ export interface ApiService {
   };
   /** Present while the service is scaled to zero because it gets no requests. */
   readonly Asleep?: true;
+  /** In a list with status: why it is right that no task runs. */
+  readonly Idle?: 'completed' | 'scheduled';
   readonly UpdateStatus?: { readonly State: string; readonly Message: string; readonly StartedAt?: string };
 }
 

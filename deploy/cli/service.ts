@@ -1,7 +1,8 @@
 import { Command } from 'commander';
 import { clientFor, pathOf, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
-import { printJson, printTable } from './output.ts';
+import { addList, type ListOpts, printList } from './list.ts';
+import { printJson } from './output.ts';
 import { addServicePlan } from './plan/plan.ts';
 import { followProgress } from './progress.ts';
 import { addRevisions, rollBack } from './revisions/service-revisions.ts';
@@ -31,20 +32,19 @@ export function serviceCommand(): Command {
 }
 
 function addReads(service: Command): void {
-  service
-    .command('ls')
+  addList(service, 'ls', 'ids')
     .description('List services')
-    .action(async (_opts: object, command: Command) => listServices(clientFor(command)));
-  service
-    .command('ps <service...>')
+    .action(async (opts: ListOpts, command: Command) => listServices(clientFor(command), opts));
+  addList(service, 'ps <service...>', 'ids')
     .description('List the tasks of services')
-    .action(async (names: string[], _opts: object, command: Command) => {
+    .action(async (names: string[], opts: ListOpts, command: Command) => {
       const client = clientFor(command);
       // Check that the services exist: for an unknown service the task list is just empty.
       const services = await Promise.all(
         names.map((name) => client.call<ApiService>('GET', pathOf('services', name))),
       );
-      await printTasks(client, { service: names });
+      await printTasks(client, { service: names }, opts);
+      if (opts.quiet) return;
       for (const line of await volumeStatusOf(client, services)) console.error(line);
     });
   service
@@ -57,18 +57,26 @@ function addReads(service: Command): void {
     });
 }
 
-async function listServices(client: EngineClient): Promise<void> {
+async function listServices(client: EngineClient, opts: ListOpts): Promise<void> {
   const services = await client.call<ApiService[]>('GET', '/services', { query: { status: 'true' } });
   services.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
-  const rows = services.map(({ ID, Spec, ServiceStatus, Endpoint, Asleep }) => [
+  printList(opts, services, {
+    headings: ['ID', 'NAME', 'MODE', 'REPLICAS', 'IMAGE', 'PORTS'],
+    row: rowOf,
+    key: ({ ID }) => ID,
+  });
+}
+
+function rowOf({ ID, Spec, ServiceStatus, Endpoint, Asleep, Idle }: ApiService): string[] {
+  const note = Asleep ? 'asleep' : Idle;
+  return [
     ID.slice(0, 12),
     Spec.Name,
     modeText(Spec.Mode),
-    `${ServiceStatus?.RunningTasks ?? 0}/${ServiceStatus?.DesiredTasks ?? 0}${Asleep ? ' (asleep)' : ''}`,
+    `${ServiceStatus?.RunningTasks ?? 0}/${ServiceStatus?.DesiredTasks ?? 0}${note ? ` (${note})` : ''}`,
     Spec.TaskTemplate.ContainerSpec.Image.split('@')[0] ?? '',
     (Endpoint?.Ports ?? []).map(portText).join(', '),
-  ]);
-  printTable(['ID', 'NAME', 'MODE', 'REPLICAS', 'IMAGE', 'PORTS'], rows);
+  ];
 }
 
 function modeText({ Global, ReplicatedJob, GlobalJob }: ApiServiceSpec['Mode']): string {

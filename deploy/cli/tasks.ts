@@ -1,5 +1,6 @@
 import type { EngineClient } from './engine-client.ts';
-import { humanAge, printTable } from './output.ts';
+import { type ListOpts, printList } from './list.ts';
+import { humanAge } from './output.ts';
 
 export interface ApiTask {
   readonly ID: string;
@@ -20,6 +21,7 @@ interface Named {
 export async function printTasks(
   client: EngineClient,
   filters: Readonly<Record<string, readonly string[]>>,
+  opts: ListOpts,
 ): Promise<void> {
   const [tasks, services, nodes] = await Promise.all([
     client.call<ApiTask[]>('GET', '/tasks', { query: { filters: JSON.stringify(filters) } }),
@@ -29,11 +31,11 @@ export async function printTasks(
   const serviceNames = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name]));
   const hostnames = new Map(nodes.map(({ ID, Description }) => [ID, Description.Hostname]));
   tasks.sort(bySlotThenNewest);
-  const headings = ['ID', 'NAME', 'IMAGE', 'NODE', 'DESIRED STATE', 'CURRENT STATE', 'ERROR'];
-  printTable(
-    headings,
-    tasks.map((task) => rowOf(task, serviceNames, hostnames)),
-  );
+  printList(opts, tasks, {
+    headings: ['ID', 'NAME', 'IMAGE', 'NODE', 'DESIRED STATE', 'CURRENT STATE', 'ERROR'],
+    row: (task) => rowOf(task, serviceNames, hostnames),
+    key: ({ ID }) => ID,
+  });
 }
 
 function bySlotThenNewest(a: ApiTask, b: ApiTask): number {

@@ -4,6 +4,7 @@ import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { findService } from '../control/lookup.ts';
+import { idlenessOf } from '../status/service-health.ts';
 import { taskCounts } from '../status/task-counts.ts';
 import type { StoreView } from '../store/view.ts';
 import { type ServiceViewOpts, serviceView } from './convert/service-view.ts';
@@ -25,7 +26,8 @@ export async function listServices(view: StoreView, { query, version }: ApiReque
   const nodes = new Map(withCounts ? [...view.nodes.all()].map((node) => [node.id, node]) : []);
   let counted = 0;
   for (const service of chosen) {
-    views.push(viewOf(view, service, withCounts ? { counts: taskCounts(view, nodes, service) } : {}));
+    const counts = withCounts ? taskCounts(view, nodes, service) : undefined;
+    views.push(viewOf(view, service, counts ? { counts, idleness: idlenessOf(view, service, counts) } : {}));
     counted += withCounts ? view.tasks.serviceTaskCount(service.id) : 0;
     if (counted < SLICE_TASKS) continue;
     counted = 0;

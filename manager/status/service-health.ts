@@ -2,6 +2,7 @@ import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { isJob } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { resultOfRun } from '../orchestrator/jobs.ts';
 import { currentUpdateOf, ServiceState } from '../orchestrator/service-state.ts';
 import { hasSucceeded, newestOf } from '../orchestrator/slots.ts';
@@ -38,6 +39,20 @@ export function healthOf(
   const { slots } = state;
   if (slots.length > 0 && slots.every((slot) => hasSucceeded(service, newestOf(slot)))) return 'completed';
   return desired === 0 ? 'stopped' : 'starting';
+}
+
+/** Why it is right that no task of a service runs, although its spec asks for some. */
+export type Idleness = Extract<ServiceHealth, 'completed' | 'scheduled'>;
+
+/** Decodes tasks only of a service that may be idle, so that long lists can ask for each. */
+export function idlenessOf(view: StoreView, service: Service, counts: TaskCounts): Idleness | undefined {
+  if (counts.running > 0) return undefined;
+  const hasCompleteTask = [...view.tasks.lazyByService(service.id)].some(
+    ({ state }) => state === TaskState.Complete,
+  );
+  if (!hasCompleteTask && !isJob(service.spec.mode)) return undefined;
+  const health = healthOf(view, service, counts, []);
+  return health === 'completed' || health === 'scheduled' ? health : undefined;
 }
 
 function jobHealthOf(state: ServiceState, running: number): ServiceHealth {

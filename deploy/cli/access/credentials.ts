@@ -1,7 +1,8 @@
 import { Command } from 'commander';
 import type { CodeView, CredentialView } from '#manager/access/login/views.ts';
 import { clientFor, runForEachName } from '../context.ts';
-import { minuteOf, printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
+import { minuteOf } from '../output.ts';
 import { expiresOption, type RoleOpts, rightsOf, rolesText, withRoleOptions } from './roles.ts';
 
 const CREDENTIALS = '/shoal/access/credentials';
@@ -24,7 +25,7 @@ export function tokenCommand(): Command {
         `The token is shown only now, and is valid until ${minuteOf(ExpiresAt)}. A job puts it into SHOAL_TOKEN and runs "shoal login ${Address}".`,
       );
     });
-  addList(token, 'List your tokens; for an administrator, all', ({ Kind }) => Kind === 'token');
+  addListing(token, 'List your tokens; for an administrator, all', ({ Kind }) => Kind === 'token');
   addRemoval(token, 'rm <name...>', 'Revoke tokens, and the logins that were made with them');
   return token;
 }
@@ -32,20 +33,21 @@ export function tokenCommand(): Command {
 /** `shoal credential …`. */
 export function credentialCommand(): Command {
   const credential = new Command('credential').description('Manage logins, tokens and invitations');
-  addList(credential, 'List your credentials; for an administrator, all', () => true);
+  addListing(credential, 'List your credentials; for an administrator, all', () => true);
   addRemoval(credential, 'rm <id...>', 'Revoke credentials, such as the login of a lost laptop');
   return credential;
 }
 
-function addList(parent: Command, description: string, isShown: (row: CredentialView) => boolean): void {
-  parent
-    .command('ls')
+function addListing(parent: Command, description: string, isShown: (row: CredentialView) => boolean): void {
+  addList(parent, 'ls', 'ids')
     .description(description)
-    .option('--json', 'print JSON', false)
-    .action(async ({ json }: { json: boolean }) => {
+    .action(async (opts: ListOpts) => {
       const rows = (await clientFor(parent).call<CredentialView[]>('GET', CREDENTIALS)).filter(isShown);
-      if (json) printJson(rows);
-      else printTable(['ID', 'KIND', 'NAME', 'ROLES', 'ORIGIN', 'CREATED', 'EXPIRES'], rows.map(rowOf));
+      printList(opts, rows, {
+        headings: ['ID', 'KIND', 'NAME', 'ROLES', 'ORIGIN', 'CREATED', 'EXPIRES'],
+        row: rowOf,
+        key: ({ ID }) => ID,
+      });
     });
 }
 

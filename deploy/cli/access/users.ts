@@ -1,7 +1,8 @@
 import { Command } from 'commander';
 import type { CodeView, UserView } from '#manager/access/login/views.ts';
 import { clientFor, runForEachName } from '../context.ts';
-import { minuteOf, printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
+import { minuteOf } from '../output.ts';
 import {
   addRoleCommands,
   expiresOption,
@@ -27,15 +28,16 @@ export function userCommand(): Command {
   addRoleCommands(user, 'user', (name, body) =>
     clientFor(user).call<UserView>('POST', `${userPath(name)}/roles`, { body }),
   );
-  user
-    .command('ls')
+  addList(user, 'ls', 'names')
     .description('List the users with their roles')
-    .option('--json', 'print JSON', false)
-    .action(async ({ json }: { json: boolean }) => {
+    .action(async (opts: ListOpts) => {
       const users = await clientFor(user).call<UserView[]>('GET', USERS);
       users.sort((a, b) => a.Name.localeCompare(b.Name));
-      if (json) printJson(users);
-      else printTable(['NAME', 'ROLES', 'PASSWORD', 'CREATED'], users.map(rowOf));
+      printList(opts, users, {
+        headings: ['NAME', 'ROLES', 'PASSWORD', 'CREATED'],
+        row: rowOf,
+        key: ({ Name }) => Name,
+      });
     });
   user
     .command('rm <name...>')

@@ -2,19 +2,21 @@ import { Command } from 'commander';
 import type { RootView } from '#manager/api/certificates/routes.ts';
 import type { CertificateView } from '#manager/api/certificates/view.ts';
 import { clientFor, runForEachName } from '../context.ts';
-import { minuteOf, printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
+import { minuteOf } from '../output.ts';
 
 /** `shoal certificate …`. */
 export function certificateCommand(): Command {
   const certificate = new Command('certificate').description('Manage the certificates of routes');
-  certificate
-    .command('ls')
+  addList(certificate, 'ls', 'hosts')
     .description('List the hosts of routes with their certificates, and why one is missing')
-    .option('--json', 'print JSON', false)
-    .action(async ({ json }: { json: boolean }, command: Command) => {
+    .action(async (opts: ListOpts, command: Command) => {
       const views = await clientFor(command).call<CertificateView[]>('GET', '/shoal/certificates');
-      if (json) printJson(views);
-      else printTable(['HOST', 'SOURCE', 'STATE', 'EXPIRES', 'NEXT ATTEMPT', 'MESSAGE'], views.map(rowOf));
+      printList(opts, views, {
+        headings: ['HOST', 'SOURCE', 'STATE', 'EXPIRES', 'NEXT ATTEMPT', 'MESSAGE'],
+        row: rowOf,
+        key: ({ Host }) => Host,
+      });
     });
   certificate
     .command('root')

@@ -10,6 +10,7 @@ export interface Example {
 
 /** Pairs of lines: `# purpose`, then the example. They are data, so that only help pays for reading them. */
 const FILE = join(import.meta.dirname, 'examples.txt');
+const GROUP_EXAMPLES_MAX = 3;
 
 export function allExamples(): Example[] {
   const pairs = readFileSync(FILE, 'utf8').matchAll(/^# (.+)\n(.+)$/gm);
@@ -21,10 +22,18 @@ export function fullName(command: Command): string {
   return command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`;
 }
 
-/** Returns the examples whose last call of `shoal` runs the command or one of its subcommands. */
+/** Returns the examples that run the command or one of its subcommands, at the start of the line or after a pipe. */
 export function examplesOf(command: Command): Example[] {
-  const start = `${fullName(command)} `;
-  return allExamples().filter(({ line }) => `${line} `.startsWith(start, line.lastIndexOf('shoal ')));
+  return allExamples().filter(({ line }) => `| ${line} `.includes(`| ${fullName(command)} `));
+}
+
+/** Returns the end of a command's help. A group shows the first example of its first few commands. */
+export function examplesHelp(command: Command): string {
+  const firsts = command.commands
+    .slice(0, GROUP_EXAMPLES_MAX)
+    .flatMap((each) => examplesOf(each).slice(0, 1));
+  const lines = exampleLines(firsts.length > 0 ? firsts : examplesOf(command));
+  return ['\nExamples:', ...lines].join('\n  ');
 }
 
 /** Returns examples as the lines of a shell script. */

@@ -14,12 +14,6 @@ interface LogsOpts extends RangeOpts {
   readonly quiet?: true;
 }
 
-const EXAMPLES = `
-Examples:
-  shoal logs web -f -n 20
-  shoal logs shop --since 12h --grep timeout -i
-  shoal logs --field level=error --field 'status>=500' --json`;
-
 /** `shoal logs`. */
 export function logsCommand(): Command {
   const command = new Command('logs')
@@ -36,7 +30,6 @@ export function logsCommand(): Command {
     )
     .option('--json', 'print a JSON object for each line')
     .option('-q, --quiet', 'print the lines without time, task and node')
-    .addHelpText('after', EXAMPLES)
     .action(async (names: string[], opts: LogsOpts) => {
       const lines = clientFor(command).lines<FoundLine>('GET', '/shoal/logs', {
         query: queryOf(names, opts),

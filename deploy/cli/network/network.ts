@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from '../context.ts';
-import { printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
+import { printJson } from '../output.ts';
 import { printPaths } from './paths.ts';
 
 interface ApiNetwork {
@@ -32,14 +33,16 @@ export function networkCommand(): Command {
       };
       console.log((await clientFor(command).call<{ Id: string }>('POST', '/networks/create', { body })).Id);
     });
-  network
-    .command('ls')
+  addList(network, 'ls', 'ids')
     .description('List networks')
-    .action(async (_opts: object, command: Command) => {
+    .action(async (opts: ListOpts, command: Command) => {
       const networks = await clientFor(command).call<ApiNetwork[]>('GET', '/networks');
       networks.sort((a, b) => a.Name.localeCompare(b.Name));
-      const rows = networks.map(({ Id, Name, Driver, Scope }) => [Id.slice(0, 12), Name, Driver, Scope]);
-      printTable(['NETWORK ID', 'NAME', 'DRIVER', 'SCOPE'], rows);
+      printList(opts, networks, {
+        headings: ['NETWORK ID', 'NAME', 'DRIVER', 'SCOPE'],
+        row: ({ Id, Name, Driver, Scope }) => [Id.slice(0, 12), Name, Driver, Scope],
+        key: ({ Id }) => Id,
+      });
     });
   network
     .command('inspect [network...]')

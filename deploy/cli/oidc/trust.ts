@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import type { ClaimView, RuleView } from '#manager/access/oidc/views.ts';
 import { type RoleOpts, rightsOf, rolesText, withRoleOptions } from '../access/roles.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
-import { printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
 import { authorityOption } from './authority-option.ts';
 import { type ClaimOpts, ruleClaims } from './rule-claims.ts';
 
@@ -17,14 +17,15 @@ interface AddOpts extends ClaimOpts, RoleOpts {
 export function trustCommand(): Command {
   const trust = new Command('trust').description('Manage the rules by which CI jobs log in without a secret');
   addCreation(trust);
-  trust
-    .command('ls')
+  addList(trust, 'ls', 'names')
     .description('List the rules')
-    .option('--json', 'print JSON', false)
-    .action(async ({ json }: { json: boolean }) => {
+    .action(async (opts: ListOpts) => {
       const rules = await clientFor(trust).call<RuleView[]>('GET', PATH);
-      if (json) printJson(rules);
-      else printTable(['NAME', 'ISSUER', 'AUDIENCE', 'CLAIMS', 'ROLES'], rules.map(rowOf));
+      printList(opts, rules, {
+        headings: ['NAME', 'ISSUER', 'AUDIENCE', 'CLAIMS', 'ROLES'],
+        row: rowOf,
+        key: ({ Name }) => Name,
+      });
     });
   trust
     .command('rm <name...>')

@@ -1,8 +1,9 @@
 import { Command, Option } from 'commander';
 import type { AmountsView, ChangedProjectView, ProjectView } from '#manager/access/projects/view.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
 import { parseBytes, parseCpus, parseWhole } from '../option-values.ts';
-import { printJson, printTable } from '../output.ts';
+import { printJson } from '../output.ts';
 
 type Lists = 'stack' | 'service' | 'network' | 'secret' | 'config' | 'volume' | 'domain' | 'port' | 'allow';
 
@@ -19,14 +20,15 @@ export function projectCommand(): Command {
   withOptions(project.command('create <name>'), changeOptions())
     .description('Create a project. With --stack, its deployers may deploy no other stacks')
     .action((name: string, _opts: object, command: Command) => change(command, name, '/shoal/projects'));
-  project
-    .command('ls')
+  addList(project, 'ls', 'names')
     .description('List your projects, with what they use of their quotas')
-    .option('--json', 'print JSON', false)
-    .action(async ({ json }: { json: boolean }, command: Command) => {
+    .action(async (opts: ListOpts, command: Command) => {
       const views = await clientFor(command).call<ProjectView[]>('GET', '/shoal/projects');
-      if (json) printJson(views);
-      else printTable(['NAME', 'STACKS', 'SERVICES', 'REPLICAS', 'CPUS', 'MEMORY (MiB)'], views.map(rowOf));
+      printList(opts, views, {
+        headings: ['NAME', 'STACKS', 'SERVICES', 'REPLICAS', 'CPUS', 'MEMORY (MiB)'],
+        row: rowOf,
+        key: ({ Name }) => Name,
+      });
     });
   project
     .command('inspect <name...>')

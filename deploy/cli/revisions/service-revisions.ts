@@ -3,26 +3,25 @@ import type { RestoredView, RevisionView } from '#manager/api/revisions/revision
 import { specDifference } from '#manager/api/revisions/spec-difference.ts';
 import { clientFor, pathOf } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
 import { parseWhole } from '../option-values.ts';
-import { humanAge, printJson, printTable } from '../output.ts';
+import { humanAge } from '../output.ts';
 import { followProgress } from '../progress.ts';
 import { harmless } from '../stack/terminal.ts';
 import { differenceLines, differenceSummary } from './spec-difference.ts';
 
 /** `shoal service history`, `diff` and `promote`. */
 export function addRevisions(service: Command): void {
-  service
-    .command('history <service>')
+  addList(service, 'history <service>', 'numbers')
     .description('List the specs that a service had, with who changed what, and how the update went')
-    .option('--json', 'print the reply of the API', false)
-    .action(async (name: string, opts: { json: boolean }, command: Command) => {
+    .action(async (name: string, opts: ListOpts, command: Command) => {
       const revisions = await revisionsOf(clientFor(command), name);
-      if (opts.json) printJson(revisions);
-      else
-        printTable(
-          ['REVISION', 'CREATED', 'AUTHOR', 'CHANGED', 'UPDATE'],
-          historyRows(revisions, Date.now()),
-        );
+      printList(opts, historyRows(revisions, Date.now()), {
+        headings: ['REVISION', 'CREATED', 'AUTHOR', 'CHANGED', 'UPDATE'],
+        row: (row) => row,
+        key: ([number = '']) => number,
+        json: revisions,
+      });
     });
   service
     .command('diff <service> <revision> [other]')

@@ -2,16 +2,16 @@ import { Command } from 'commander';
 import type { RouteView } from '#manager/api/ingress/json.ts';
 import { clientFor } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
-import { printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
+import { printJson } from '../output.ts';
+import { printable } from '../printable.ts';
 import { chosenRoutes } from './choose.ts';
 import { addLogs } from './logs.ts';
 import { detailLines, HEADINGS, problemLines, rowsOf } from './text.ts';
 
-interface ListOpts {
+interface RouteOpts extends ListOpts {
   readonly service?: string;
   readonly stack?: string;
-  readonly quiet: boolean;
-  readonly json: boolean;
 }
 
 /** `shoal route …`. */
@@ -19,13 +19,10 @@ export function routeCommand(): Command {
   const route = new Command('route').description(
     'Show the HTTP routes that the labels shoal.http.* of services describe',
   );
-  route
-    .command('ls')
+  addList(route, 'ls', 'addresses')
     .description('List routes with their tasks, certificates and problems')
     .option('--service <name>', 'only the routes of this service')
     .option('--stack <name>', 'only the routes of this stack')
-    .option('-q, --quiet', 'print only the addresses', false)
-    .option('--json', 'print JSON', false)
     .action(list);
   route
     .command('inspect <route...>')
@@ -36,17 +33,19 @@ export function routeCommand(): Command {
   return route;
 }
 
-async function list({ service, stack, quiet, json }: ListOpts, command: Command): Promise<void> {
+async function list({ service, stack, ...opts }: RouteOpts, command: Command): Promise<void> {
   const routes = await fetchRoutes(clientFor(command), {
     ...(service && { service }),
     ...(stack && { stack }),
   });
-  if (json) return printJson(routes);
-  const rows = rowsOf(routes, Date.now());
-  if (!quiet) printTable(HEADINGS, rows);
-  const problems = problemLines(routes);
-  const lines = quiet ? rows.map(([address]) => address) : problems.length > 0 ? ['', ...problems] : [];
-  for (const line of lines) console.log(line);
+  printList(opts, rowsOf(routes, Date.now()), {
+    headings: HEADINGS,
+    row: (row) => row,
+    key: ([address = '']) => address,
+    json: routes,
+  });
+  const problems = opts.json || opts.quiet ? [] : problemLines(routes);
+  if (problems.length > 0) console.log(['', ...problems.map((line) => printable(line))].join('\n'));
 }
 
 async function inspect(

@@ -2,28 +2,31 @@ import type { Command } from 'commander';
 import type { ServiceLoadView, TaskLoadView } from '#manager/api/load.ts';
 import type { ScalingView } from '#manager/orchestrator/autoscale/view.ts';
 import { clientFor } from '../context.ts';
-import { humanSize, printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
+import { humanSize } from '../output.ts';
 
 const HEADINGS = ['NAME', 'NODE', 'CPU', 'MEMORY', 'CONNECTIONS/S'];
 
 /** `shoal service load`. */
 export function addLoad(service: Command): void {
-  service
-    .command('load <service>')
-    .description('Show what the running tasks of a service use, measured every 10 seconds')
-    .option('--json', 'print the reply of the API', false)
-    .action(async (name: string, opts: { json: boolean }, command: Command) => {
+  addList(service, 'load <service>', 'ids of the tasks')
+    .description(
+      'Show what the running tasks of a service use, measured every 10 seconds; CPU 100% is one core',
+    )
+    .action(async (name: string, opts: ListOpts, command: Command) => {
       const path = `/shoal/services/${encodeURIComponent(name)}/load`;
       const load = await clientFor(command).call<ServiceLoadView>('GET', path);
-      if (opts.json) return printJson(load);
       const hasRequests = load.Tasks.some(({ RequestsPerSecond }) => RequestsPerSecond !== undefined);
-      printTable(
-        hasRequests ? [...HEADINGS, 'REQUESTS/S'] : HEADINGS,
-        load.Tasks.map((task) => [
+      printList(opts, load.Tasks, {
+        headings: hasRequests ? [...HEADINGS, 'REQUESTS/S'] : HEADINGS,
+        row: (task) => [
           ...loadRow(load.Name, task),
           ...(hasRequests ? [task.RequestsPerSecond?.toFixed(1) ?? '-'] : []),
-        ]),
-      );
+        ],
+        key: ({ ID }) => ID,
+        json: load,
+      });
+      if (opts.json || opts.quiet) return;
       if (load.Scaling) console.log(`\n${scalingLines(load.Name, load.Scaling).join('\n')}`);
       if (load.Sleep !== undefined) console.log(`\n${load.Sleep}`);
     });

@@ -3,6 +3,7 @@ import type { AbortedView, DeploymentStatusView, StackView } from '#manager/api/
 import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
 import { clientFor, errorText } from '../context.ts';
 import { isUnknownRoute } from '../engine-client.ts';
+import { type ListOpts, printList } from '../list.ts';
 import { humanAge, printJson, printTable } from '../output.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
@@ -19,36 +20,44 @@ interface Opts {
   readonly detach?: boolean;
 }
 
-export async function listStacks({ json }: Opts, command: Command): Promise<void> {
+export async function listStacks(opts: ListOpts, command: Command): Promise<void> {
   const stacks = await clientFor(command)
     .call<readonly StackView[]>('GET', '/shoal/stacks')
     .catch((error: unknown) => {
       throw isUnknownRoute(error) ? tooOld() : error;
     });
-  if (json) return printJson(stacks);
-  const rows = stacks.map((stack) => [
+  printList(opts, stacks, {
+    headings: ['NAME', 'SERVICES', 'TASKS', 'DEPLOYMENT', 'RESULT', 'UPDATED'],
+    row: stackRow,
+    key: ({ Name }) => Name,
+  });
+}
+
+function stackRow(stack: StackView): string[] {
+  const completed = stack.CompletedServices ? ` (${stack.CompletedServices} completed)` : '';
+  return [
     harmless(stack.Name),
-    String(stack.Services),
+    `${stack.Services}${completed}`,
     `${stack.RunningTasks}/${stack.DesiredTasks}`,
     String(stack.Deployment ?? ''),
     stack.Result ?? stack.Stage ?? '',
     ago(stack.UpdatedAt),
-  ]);
-  printTable(['NAME', 'SERVICES', 'TASKS', 'DEPLOYMENT', 'RESULT', 'UPDATED'], rows);
+  ];
 }
 
 function ago(time: string): string {
   return `${humanAge(Date.parse(time), Date.now())} ago`;
 }
 
-export async function showHistory(name: string, { json }: Opts, command: Command): Promise<void> {
+export async function showHistory(name: string, opts: ListOpts, command: Command): Promise<void> {
   const stack = new StackClient(name, clientFor(command));
   const deployments = await stack.call<readonly DeploymentView[]>('GET', 'deployments');
-  if (json) return printJson(deployments);
-  printTable(
-    ['DEPLOYMENT', 'ENDED', 'AUTHOR', 'RESULT', 'NOTE', 'CHANGED'],
-    deployments.map(historyRow).reverse(),
-  );
+  printList(opts, deployments.toReversed(), {
+    headings: ['DEPLOYMENT', 'ENDED', 'AUTHOR', 'RESULT', 'NOTE', 'CHANGED'],
+    row: historyRow,
+    key: ({ Deployment }) => String(Deployment),
+    json: deployments,
+  });
 }
 
 function historyRow(view: DeploymentView): string[] {

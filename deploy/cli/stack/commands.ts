@@ -1,6 +1,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
 import { collectValues } from '../context.ts';
+import { addList, type ListOpts } from '../list.ts';
 import { parseWhole } from '../option-values.ts';
 import { planStackDeploy } from '../plan/plan.ts';
 import { parseNanoseconds } from '../service/options/values.ts';
@@ -48,19 +49,16 @@ function withFileOptions(command: Command): Command {
 export function stackCommand(): Command {
   const stack = new Command('stack').description('Plan, follow and undo the deployments of stacks');
   const actions = (): Promise<typeof import('./actions.ts')> => import('./actions.ts');
-  const json = ['--json', 'print the reply of the API', false] as const;
   const number = ['[deployment]', 'its number; by default the newest', parseWhole] as const;
-  stack
-    .command('ls')
+  addList(stack, 'ls', 'names')
     .description('List the stacks with their tasks and newest deployments')
-    .option(...json)
-    .action(async (opts: { json: boolean }, command: Command) => (await actions()).listStacks(opts, command));
+    .action(async (opts: ListOpts, command: Command) => (await actions()).listStacks(opts, command));
   addPlan(stack);
   stack
     .command('status <stack>')
     .description('Show how far a deployment is, or how it has ended')
     .argument(...number)
-    .option(...json)
+    .option('--json', 'print the reply of the API', false)
     .action(async (...args: StackArguments) => (await actions()).showStatus(...args));
   stack
     .command('wait <stack>')
@@ -75,11 +73,9 @@ export function stackCommand(): Command {
     .argument('[deployment]', 'only the one with this number', parseWhole)
     .option('-d, --detach', 'do not wait until the services have gone back', false)
     .action(async (...args: StackArguments) => (await actions()).abortDeployments(...args));
-  stack
-    .command('history <stack>')
+  addList(stack, 'history <stack>', 'numbers')
     .description('List the deployments of a stack with their results')
-    .option(...json)
-    .action(async (name: string, opts: { json: boolean }, command: Command) =>
+    .action(async (name: string, opts: ListOpts, command: Command) =>
       (await actions()).showHistory(name, opts, command),
     );
   stack

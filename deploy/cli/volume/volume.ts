@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander';
 import { clientFor, runForEachName } from '../context.ts';
-import { printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
+import { printJson } from '../output.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
 import { type RestoreOpts, restore, restoreLost } from './restore.ts';
@@ -22,11 +23,9 @@ export function volumeCommand(): Command {
 }
 
 function addReads(volume: Command): void {
-  volume
-    .command('ls')
+  addList(volume, 'ls', 'names')
     .description('List volumes, with their node, users, last backup and other copies')
-    .option('-q, --quiet', 'only names', false)
-    .action((opts: { quiet: boolean }, command: Command) => listVolumes(clientFor(command), opts.quiet));
+    .action((opts: ListOpts, command: Command) => listVolumes(clientFor(command), opts));
   volume
     .command('inspect <volume...>')
     .description('Show volumes as JSON')
@@ -61,13 +60,9 @@ function addBackups(volume: Command): void {
     .action((name: string, opts: { detach: boolean }, command: Command) =>
       backUp(clientFor(command), name, opts),
     );
-  volume
-    .command('backups <volume>')
+  addList(volume, 'backups <volume>', 'ids')
     .description('List the backups of a volume, the oldest first')
-    .option('--json', 'print the reply of the API', false)
-    .action((name: string, opts: { json: boolean }, command: Command) =>
-      listBackups(clientFor(command), name, opts.json),
-    );
+    .action((name: string, opts: ListOpts, command: Command) => listBackups(clientFor(command), name, opts));
 }
 
 function addRestore(volume: Command): void {
@@ -137,25 +132,27 @@ function nodeOption(): Option {
   );
 }
 
-async function listVolumes(client: Client, quiet: boolean): Promise<void> {
+async function listVolumes(client: Client, opts: ListOpts): Promise<void> {
   const volumes = (await readVolumes(client)).filter((volume) => !isGone(volume));
-  if (quiet) return void process.stdout.write(volumes.map(({ Name }) => `${Name}\n`).join(''));
-  printTable(
-    VOLUME_HEADINGS,
-    volumes.map((volume) => volumeRow(volume, Date.now())),
-  );
+  printList(opts, volumes, {
+    headings: VOLUME_HEADINGS,
+    row: (volume) => volumeRow(volume, Date.now()),
+    key: ({ Name }) => Name,
+  });
+  if (opts.quiet) return;
   for (const volume of volumes.filter(isLost)) console.error(`WARNING: ${statusText(volume)}`);
 }
 
-async function listBackups(client: Client, name: string, json: boolean): Promise<void> {
-  const backups = await readBackups(client, name);
-  if (json) return printJson(backups);
-  const rows = backups.map(({ ID, At, Generation, Origin }) => [
-    ID,
-    At.replace(/\.\d+/, ''),
-    ageOf(At, Date.now()),
-    String(Generation),
-    Origin,
-  ]);
-  printTable(['ID', 'CREATED', 'AGE', 'GENERATION', 'OF'], rows);
+async function listBackups(client: Client, name: string, opts: ListOpts): Promise<void> {
+  printList(opts, await readBackups(client, name), {
+    headings: ['ID', 'CREATED', 'AGE', 'GENERATION', 'OF'],
+    row: ({ ID, At, Generation, Origin }) => [
+      ID,
+      At.replace(/\.\d+/, ''),
+      ageOf(At, Date.now()),
+      String(Generation),
+      Origin,
+    ],
+    key: ({ ID }) => ID,
+  });
 }

@@ -1,10 +1,17 @@
 import type { Command } from 'commander';
 import { DEFAULT_HOST } from '../../cli/context.ts';
+import { exampleLines, examplesOf, fullName } from '../../cli/help/examples.ts';
 import { clientCommand } from '../../cli/program.ts';
 import { code, table } from './configuration.ts';
 import { leafCommands } from './man-pages.ts';
 
 const EMPTY_DEFAULT = / \(default: (\[\]|false)\)$/;
+
+const CONVENTIONS = `- Every list prints JSON with \`--json\`, and only names or ids with \`-q\`. On a terminal, tables show control characters as text, such as \`\\x1b\`.
+- A command that waits for more than a second shows its progress on standard error: a terminal redraws it, and a log gets a line for each change.
+- 100% of processor is one core, as in \`docker stats\`. Only [autoscaling targets](services.md#services-that-follow-their-load) are shares of a
+  task's reservation or limit, and say so.
+`;
 
 /** Returns docs/cli.md: every command of `shoal` with its options. */
 export function cliPage(): string {
@@ -17,7 +24,11 @@ export function cliPage(): string {
     `Without \`--host\`, the daemon is at \`SHOAL_HOST\`, else at \`DOCKER_HOST\`, else that of the current Docker context if \`shoal login\` wrote it, else at \`${DEFAULT_HOST}\`.`,
     'The flags of the daemon `shoald` are in [configuration.md](configuration.md).\n',
     ...optionTable(client),
-    ...table(['command', 'effect'], commands.map(contentsRow)),
+    CONVENTIONS,
+    ...[...Map.groupBy(client.commands, (command) => command.helpGroup())].flatMap(([heading, group]) => [
+      `**${heading}**\n`,
+      ...table(['command', 'effect'], group.flatMap(leafCommands).map(contentsRow)),
+    ]),
     ...commands.flatMap(commandSection),
   ]
     .join('\n')
@@ -25,21 +36,20 @@ export function cliPage(): string {
     .concat('\n');
 }
 
-function nameOf(command: Command): string {
-  return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`;
-}
-
 function contentsRow(command: Command): string[] {
-  const name = nameOf(command);
+  const name = fullName(command);
   return [`[${name}](#${name.replaceAll(' ', '-')})`, escaped(command.description())];
 }
 
 function commandSection(command: Command): string[] {
   return [
-    `## ${nameOf(command)}\n`,
+    `## ${fullName(command)}\n`,
     `${escaped(command.description())}\n`,
     `    ${command.createHelp().commandUsage(command)}\n`,
     ...optionTable(command),
+    '```sh',
+    ...exampleLines(examplesOf(command)),
+    '```\n',
   ];
 }
 

@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { DEFAULT_HOST } from '../../cli/context.ts';
+import { exampleLines, examplesOf } from '../../cli/help/examples.ts';
 import { clientCommand } from '../../cli/program.ts';
 import { CONFIG_FILE, daemonCommand } from '../../node/config/command-line.ts';
 import { IGNORED_SETTINGS } from '../../node/config/ignored-settings.ts';
 import { SETTING_GROUPS, type Setting } from '../../node/config/settings.ts';
-import { heading, item, plain, subheading, titleLine } from './roff.ts';
+import { example, heading, item, plain, subheading, titleLine } from './roff.ts';
 
 /** Returns the manual pages by their file names, such as `shoal.1`. */
 export function manPages(): Readonly<Record<string, string>> {
@@ -93,7 +94,12 @@ export function leafCommands(command: Command): readonly Command[] {
 function commandSection(command: Command): string[] {
   const usage = command.createHelp().commandUsage(command);
   const options = optionItems(command).filter((text) => !text.includes('\\-\\-help'));
-  return [subheading(usage), plain(command.description()), ...options];
+  return [
+    subheading(usage),
+    plain(command.description()),
+    ...options,
+    example(exampleLines(examplesOf(command))),
+  ];
 }
 
 function seeAlso(...pages: readonly string[]): string {

@@ -26,6 +26,11 @@ export function item(term: string, description: string): string {
   return `.TP\n\\fB${plain(term)}\\fR\n${lines === '' ? '\\&' : lines}`;
 }
 
+/** Returns lines for a shell, unfilled. roff would print a plain apostrophe as a typographic one. */
+export function example(lines: readonly string[]): string {
+  return ['.PP', '.EX', ...lines.map((line) => plain(line).replaceAll("'", '\\(aq')), '.EE'].join('\n');
+}
+
 function quoted(text: string): string {
   return `"${plain(text).replaceAll('"', '\\(dq')}"`;
 }

@@ -3,6 +3,7 @@ import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
 import { awaitedIteration } from '../../orchestrator/schedules/iteration.ts';
 import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
+import type { Idleness } from '../../status/service-health.ts';
 import type { TaskCounts } from '../../status/task-counts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withDefaults } from './defaults.ts';
@@ -16,6 +17,7 @@ export interface ServiceViewOpts {
   /** Fills in the default values of the spec. */
   readonly insertDefaults?: boolean;
   readonly counts?: TaskCounts;
+  readonly idleness?: Idleness | undefined;
   /** When the current run of a job was started. */
   readonly runStartedAtMs?: number;
 }
@@ -37,6 +39,7 @@ export function serviceView(
     Endpoint: endpointView(service, view),
     ...(update && { UpdateStatus: updateView(update) }),
     ...(service.asleep && { Asleep: true }),
+    ...(opts.idleness && { Idle: opts.idleness }),
     ...(opts.counts && { ServiceStatus: countsView(opts.counts) }),
     ...(isJob(service.spec.mode) && { JobStatus: jobView(service, opts.runStartedAtMs) }),
   };

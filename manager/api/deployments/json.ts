@@ -129,6 +129,8 @@ export interface FailureView {
 export interface StackView {
   readonly Name: string;
   readonly Services: number;
+  /** Those of the services whose tasks have all ended with success; absent if there are none. */
+  readonly CompletedServices?: number;
   readonly RunningTasks: number;
   readonly DesiredTasks: number;
   /** The newest deployment. */

@@ -6,6 +6,7 @@ import { nextDeploymentNumber } from '../../control/revisions.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { hasSucceeded, newestOf } from '../../orchestrator/slots.ts';
+import { idlenessOf } from '../../status/service-health.ts';
 import { taskCounts } from '../../status/task-counts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
@@ -34,12 +35,14 @@ function stackView(
   name: string,
   services: readonly Service[],
 ): StackView {
-  const counts = services
-    .filter(({ spec }) => !isJob(spec.mode))
-    .map((service) => {
-      const { running, desired } = taskCounts(view, nodes, service);
-      return { running, desired: running < desired ? desired - succeededSlots(view, service) : desired };
-    });
+  const counted = services.map((service) => ({ service, ...taskCounts(view, nodes, service) }));
+  const completed = counted.filter((each) => idlenessOf(view, each.service, each) === 'completed').length;
+  const counts = counted
+    .filter(({ service }) => !isJob(service.spec.mode))
+    .map(({ service, running, desired }) => ({
+      running,
+      desired: running < desired ? desired - succeededSlots(view, service) : desired,
+    }));
   const number = nextDeploymentNumber(view, name) - 1;
   // The newest deployment has no row if `docker stack deploy` has made it.
   const newest = view.deployments.byStack(name).find((each) => each.number === number);
@@ -47,6 +50,7 @@ function stackView(
   return {
     Name: name,
     Services: services.length,
+    ...(completed > 0 && { CompletedServices: completed }),
     RunningTasks: counts.reduce((sum, { running }) => sum + running, 0),
     DesiredTasks: counts.reduce((sum, { desired }) => sum + desired, 0),
     ...(number > 0 && { Deployment: number }),

@@ -1,5 +1,8 @@
 import test from 'ava';
+import type { Command } from 'commander';
+import { allExamples, examplesOf, fullName } from '#deploy/cli/help/examples.ts';
 import { clientCommand } from '#deploy/cli/program.ts';
+import { leafCommands } from '#deploy/package/manual/man-pages.ts';
 
 test('shoal: commands have the same other names as in docker’s client', (t) => {
   const groups = clientCommand().commands;
@@ -11,4 +14,73 @@ test('shoal: commands have the same other names as in docker’s client', (t) =>
     t.true(found.length >= 5);
     t.true(found.every((command) => command.aliases().includes(alias)));
   }
+});
+
+const LIST_NAMES = ['ls', 'ps', 'history'];
+
+test('shoal: every list has --json and -q', (t) => {
+  const lists = leafCommands(clientCommand()).filter(
+    (command) => LIST_NAMES.includes(command.name()) || command.description().startsWith('List '),
+  );
+  const isComplete = ({ options }: Command): boolean =>
+    ['--json', '-q, --quiet'].every((wanted) => options.some(({ flags }) => flags === wanted));
+  t.true(lists.length >= 20);
+  t.deepEqual(lists.filter((list) => !isComplete(list)).map(fullName), [], 'use deploy/cli/list.ts');
+});
+
+test('shoal: every command has an example', (t) => {
+  const without = leafCommands(clientCommand()).filter((command) => examplesOf(command).length === 0);
+  t.deepEqual(without.map(fullName), [], 'add one to deploy/cli/help/examples.txt');
+});
+
+/** Parses the call of `shoal` in a line for a shell, and returns the command that it would run. Throws if it is refused. */
+function commandOf(line: string): Command | undefined {
+  const call = /(?:^|\| )shoal (.*?)(?: [|<>] |$)/.exec(line)?.[1] ?? '';
+  const words = [...call.matchAll(/'([^']*)'|"([^"]*)"|\S+/g)].map(
+    ([all, single, double]) => single ?? double ?? all,
+  );
+  const program = clientCommand();
+  let chosen: Command | undefined;
+  const disarm = (command: Command): void => {
+    command.exitOverride().configureOutput({ writeErr: () => undefined });
+    command.commands.forEach(disarm);
+    if (command.commands.length > 0) return;
+    command.action(() => {
+      chosen = command;
+    });
+  };
+  disarm(program);
+  program.parse(words, { from: 'user' });
+  return chosen;
+}
+
+test('shoal: every example is accepted by the command whose help shows it', (t) => {
+  for (const { line } of allExamples()) {
+    t.notThrows(() => {
+      const command = commandOf(line);
+      t.true(command && examplesOf(command).some((example) => example.line === line), line);
+    }, line);
+  }
+  for (const wrong of ['shoal node ls --wide', 'shoal node rm', 'shoal nodes', 'shoal logs --since noon'])
+    t.throws(() => commandOf(wrong), undefined, wrong);
+});
+
+function helpOf(...names: readonly string[]): string {
+  const command = names.reduce(
+    (parent, name) => parent.commands.find((each) => each.name() === name) as Command,
+    clientCommand(),
+  );
+  let text = '';
+  command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
+  return text;
+}
+
+test('shoal: the help has groups of commands, and ends with examples at each level', (t) => {
+  t.regex(
+    helpOf(),
+    /\nApplications:\n {2}deploy .*\nMonitoring:\n {2}status .*\nExamples:\n.* {2}shoal deploy\n/s,
+  );
+  t.notRegex(helpOf(), /Commands:/);
+  t.regex(helpOf('node'), /\nExamples:\n {2}# .*\n {2}shoal node ls\n/);
+  t.regex(helpOf('swarm', 'join'), /\nExamples:\n {2}# .*\n {2}shoal swarm join --token .*\n$/);
 });
