@@ -46,13 +46,14 @@ export function stabilised(
   return { replicas: Math.min(highest.replicas, current), reason: highest.reason };
 }
 
-/** Returns the average of the measured tasks and the target, such as `cpu 91%, target 70%`. */
+/** Returns the average of the measured tasks and the target, such as `cpu 91% of the limit, target 70%`. */
 export function describeLoad(target: Target, loads: readonly TaskLoad[]): string {
-  const { name, value, unit, perTask } = target;
+  const { name, value, unit, perTask, base } = target;
   const values = valuesOf(target, loads);
   const average = (total(values) / values.length / perTask) * value;
-  const text = values.length === 0 ? 'not measured' : `${Number(average.toPrecision(3))}${unit}`;
-  return `${name} ${text}, target ${value}${unit}`;
+  const ofBase = base === undefined ? '' : ` of the ${base}`;
+  if (values.length === 0) return `${name} not measured, target ${value}${unit}${ofBase}`;
+  return `${name} ${Number(average.toPrecision(3))}${unit}${ofBase}, target ${value}${unit}`;
 }
 
 /** Returns `current` if no task is measured. */

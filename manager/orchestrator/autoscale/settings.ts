@@ -8,6 +8,8 @@ export interface Target {
   /** The value of the label without its unit. */
   readonly value: number;
   readonly unit: '%' | '/s';
+  /** What a percentage is of. */
+  readonly base?: 'reservation' | 'limit';
   /** The target in the unit of the measurement. 0 for a percentage of a resource that has neither reservation nor limit. */
   readonly perTask: number;
   readonly measurement: 'nanoCpus' | 'memoryBytes' | 'connectionsPerSecond' | 'requestsPerSecond';
@@ -52,10 +54,13 @@ export function getsRequests(spec: ServiceSpec): boolean {
 
 export function targetsOf(spec: ServiceSpec): Target[] {
   const { reservations, limits } = spec.task.resources ?? {};
-  return TARGETS.flatMap((target) => {
+  return TARGETS.flatMap((target): Target[] => {
     const { name, unit, measurement } = target;
     const value = settingsOf(spec)[`${name}Target`];
-    const one = unit === '%' ? (reservations?.[measurement] || limits?.[measurement] || 0) / 100 : 1;
-    return value === undefined ? [] : [{ ...target, value, perTask: value * one }];
+    if (value === undefined) return [];
+    if (unit !== '%') return [{ ...target, value, perTask: value }];
+    const reserved = reservations?.[measurement];
+    const one = (reserved || limits?.[measurement] || 0) / 100;
+    return [{ ...target, value, perTask: value * one, base: reserved ? 'reservation' : 'limit' }];
   });
 }

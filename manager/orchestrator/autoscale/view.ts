@@ -15,7 +15,7 @@ export interface ScalingView {
     readonly To: number;
     readonly Reason: string;
   };
-  /** The average of the measured tasks and the target, such as `cpu 91%, target 70%`. Only the leader knows it. */
+  /** The average of the measured tasks and the target, such as `cpu 91% of the limit, target 70%`. Only the leader knows it. */
   readonly Targets?: readonly string[];
 }
 

@@ -29,7 +29,7 @@ async function createLoaded(cluster: E2eCluster): Promise<void> {
 async function hasFollowedItsLoad(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
   const load = (): Promise<string> => cluster.shoal('m1', ['service', 'load', 'loaded']);
   await waitFor('the service has scaled itself', async () =>
-    /scaled from 1 to 2 at .*: memory [\d.]+%, target 5%/.test(await load()),
+    /scaled from 1 to 2 at .*: memory [\d.]+% of the \w+, target 5%/.test(await load()),
   );
   t.regex(await load(), /^NAME +NODE +CPU +MEMORY +CONNECTIONS\/S\nloaded\.1 +\w1 +[\d.]+% +[\d.]+MB +0\.0/);
 }

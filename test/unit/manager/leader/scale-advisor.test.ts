@@ -125,7 +125,7 @@ test('autoscaling: a rollback keeps the number of tasks, and says why it was cho
   web.pass(10 * MINUTE_MS);
   const { replicas } = web;
   const { scaling, specVersion } = web.sim.get(web.web);
-  t.regex(scaling?.reason ?? '', /^cpu \d+(\.\d)?%, target 70%$/);
+  t.regex(scaling?.reason ?? '', /^cpu \d+(\.\d)?% of the reservation, target 70%$/);
   t.is(scaling?.to, replicas);
   web.sim.commit([{ kind: 'rollBackService', serviceId: web.web }]);
   t.is(web.replicas, replicas);

@@ -27,7 +27,7 @@ function loads(...cpus: number[]): TaskLoad[] {
 test('recommend: as many tasks as bring the average load to the target', (t) => {
   t.deepEqual(recommend(settings(), 4, loads(0.9, 0.9, 0.9, 0.9)), {
     replicas: 8,
-    reason: 'cpu 90%, target 50%',
+    reason: 'cpu 90% of the limit, target 50%',
   });
   t.is(recommend(settings(), 4, loads(0.25, 0.25, 0.25, 0.25)).replicas, 2);
   t.is(recommend(settings(), 10, loads(...Array<number>(10).fill(0.35))).replicas, 7);
@@ -46,7 +46,10 @@ test('recommend: tasks without measurement neither enlarge nor shrink the servic
   // Two idle tasks; the other two may use what they should.
   t.is(recommend(settings(), 4, loads(0, 0)).replicas, 2);
   t.is(recommend(settings(), 10, loads(0, 0)).replicas, 8);
-  t.deepEqual(recommend(settings(), 4, []), { replicas: 4, reason: 'cpu not measured, target 50%' });
+  t.deepEqual(recommend(settings(), 4, []), {
+    replicas: 4,
+    reason: 'cpu not measured, target 50% of the limit',
+  });
 });
 
 test('recommend: the target that needs most tasks decides', (t) => {
