@@ -1,9 +1,13 @@
+import { assert } from '#proto/base/assert.ts';
 import { conditionsOf, conditionText } from '#proto/types/conditions.ts';
-import type { NodeId } from '#proto/types/ids.ts';
-import type { Node, Service, Task } from '#proto/types/objects.ts';
-import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { Node, Task } from '#proto/types/objects.ts';
+import { isAskedToStop, isTerminal, taskStateName } from '#proto/types/states.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
-import { isLost, isUnconfirmed } from '../orchestrator/slots.ts';
+import { findProblems } from '../status/problems/find.ts';
+import type { ProblemView, ServiceStatusView } from '../status/replies.ts';
+import type { ServiceHealth } from '../status/service-health.ts';
+import { statusView } from '../status/view.ts';
 import type { StoreView } from '../store/view.ts';
 
 /** Tasks shown individually on each node; for the rest only their number is sent. */
@@ -16,8 +20,10 @@ export interface ClusterSummary {
   readonly leader: string;
   readonly nodes: readonly NodeSummary[];
   readonly services: readonly ServiceSummary[];
-  /** Tasks that have no node yet, with the scheduler's reason. */
-  readonly waiting: readonly { readonly name: string; readonly reason: string }[];
+  /** The most urgent problems, as in `shoal status`. */
+  readonly problems: readonly ProblemView[];
+  /** Number of problems that are not in `problems`. */
+  readonly moreProblems: number;
   /** Counters of a load generator that reports to this manager; undefined without one. */
   readonly load?: LoadSummary;
 }
@@ -51,6 +57,7 @@ export interface ServiceSummary {
   readonly id: string;
   readonly name: string;
   readonly image: string;
+  readonly health: ServiceHealth;
   readonly wanted: number;
   readonly running: number;
   readonly ports: readonly string[];
@@ -63,19 +70,25 @@ export interface LoadSummary {
   readonly versions: Readonly<Record<string, number>>;
 }
 
-const WAITING_SHOWN = 20;
+const PROBLEMS_SHOWN = 20;
 
 /** Returns the state that the dashboard shows. */
-export function summarize(view: StoreView, leader: NodeId | undefined, load?: LoadSummary): ClusterSummary {
-  const services = [...view.services.all()];
-  const names = new Map(services.map(({ id, spec }) => [id, spec.name]));
+export function summarize(
+  view: StoreView,
+  leader: NodeId | undefined,
+  nowMs: number,
+  load?: LoadSummary,
+): ClusterSummary {
+  const { Problems, Services } = statusView(view, findProblems({ view, nowMs }));
+  const names = new Map([...view.services.all()].map(({ id, spec }) => [id, spec.name]));
   const nodes = [...view.nodes.all()].map((node) => nodePicture(node, view, names, leader));
   return {
     version: view.version,
     leader: leader === undefined ? '' : nodeName(view.nodes.get(leader)),
     nodes: nodes.sort(byName),
-    services: services.map((service) => servicePicture(service, view)).sort(byName),
-    waiting: services.flatMap((service) => waitingOf(service, view)).slice(0, WAITING_SHOWN),
+    services: Services.map((status) => servicePicture(status, view)),
+    problems: Problems.slice(0, PROBLEMS_SHOWN),
+    moreProblems: Math.max(0, Problems.length - PROBLEMS_SHOWN),
     ...(load === undefined ? {} : { load }),
   };
 }
@@ -122,38 +135,20 @@ function taskPicture(task: Task, view: StoreView, names: ReadonlyMap<string, str
   };
 }
 
-function servicePicture(service: Service, view: StoreView): ServiceSummary {
-  const tasks = view.tasks.byService(service.id);
-  const running = tasks.filter(
-    (task) =>
-      task.status.state === TaskState.Running && !isAskedToStop(task) && !isUnconfirmed(task, view.nodes),
-  );
+function servicePicture(status: ServiceStatusView, view: StoreView): ServiceSummary {
+  const service = view.services.get(status.ID as ServiceId);
+  assert(service !== undefined, 'the status is of the same view');
   const update = currentUpdateOf(service);
   return {
     id: service.id,
     name: service.spec.name,
     image: service.spec.task.container.image.split('@')[0] ?? '',
-    wanted: wantedReplicas(service, tasks, view),
-    running: running.length,
+    health: status.Health,
+    wanted: status.DesiredTasks,
+    running: status.RunningTasks,
     ports: (service.endpoint?.ports ?? []).map(
       ({ publishedPort, targetPort, protocol }) => `${publishedPort}→${targetPort}/${protocol}`,
     ),
     ...(update && { update: { state: update.state, message: update.message } }),
   };
-}
-
-function wantedReplicas(service: Service, tasks: readonly Task[], { nodes }: StoreView): number {
-  if (service.spec.mode.kind === 'replicated') return service.asleep ? 0 : service.spec.mode.replicas;
-  const wanted = tasks.filter((task) => !isAskedToStop(task) && !isLost(task, nodes));
-  return new Set(wanted.map(({ nodeId }) => nodeId)).size;
-}
-
-function waitingOf(service: Service, view: StoreView): { name: string; reason: string }[] {
-  return view.tasks
-    .byService(service.id)
-    .filter((task) => task.status.state < TaskState.Assigned && !isAskedToStop(task))
-    .map(({ slot, status }) => ({
-      name: `${service.spec.name}.${slot}`,
-      reason: status.error ?? status.message,
-    }));
 }

@@ -10,6 +10,8 @@ import { pathsOf } from './store-paths.ts';
 
 /** Minimum time between two updates. */
 const SEND_EVERY_MS = 100;
+/** Problems also begin and end with time alone, so viewers get an update at least this often. */
+const REFRESH_MS = 5_000;
 /** Skips updates for a viewer with more unsent data than this. */
 const UNSENT_BYTES_MAX = 1024 * 1024;
 const VIEWERS_MAX = 100;
@@ -36,6 +38,7 @@ export class Feed implements Disposable {
   readonly #sockets = new WebSocketServer({ noServer: true, maxPayload: 1024 });
   readonly #unsubscribe: () => void;
   #cancelTimer: (() => void) | undefined;
+  #cancelRefresh: (() => void) | undefined;
   #load: { readonly picture: LoadSummary; readonly atMs: number } | undefined;
 
   constructor(modules: FeedModules) {
@@ -49,6 +52,7 @@ export class Feed implements Disposable {
     this.#sockets.handleUpgrade(request, socket, head, (viewer) => {
       viewer.on('error', () => viewer.terminate());
       viewer.send(this.#text());
+      this.#refreshLater();
     });
   }
 
@@ -70,6 +74,7 @@ export class Feed implements Disposable {
   [Symbol.dispose](): void {
     this.#unsubscribe();
     this.#cancelTimer?.();
+    this.#cancelRefresh?.();
     for (const viewer of this.#sockets.clients) viewer.terminate();
     this.#sockets.close();
   }
@@ -82,7 +87,13 @@ export class Feed implements Disposable {
     });
   }
 
+  #refreshLater(): void {
+    this.#cancelRefresh?.();
+    this.#cancelRefresh = this.#modules.clock.timer(REFRESH_MS, () => this.#soon());
+  }
+
   #send(): void {
+    this.#refreshLater();
     const text = this.#text();
     for (const viewer of this.#sockets.clients) {
       if (canTake(viewer)) viewer.send(text);
@@ -93,7 +104,9 @@ export class Feed implements Disposable {
   #text(): string {
     const { store, leader, clock } = this.#modules;
     const shown = this.#load !== undefined && clock.monotonicMs() - this.#load.atMs < LOAD_SHOWN_MS;
-    return JSON.stringify(summarize(store.view(), leader(), shown ? this.#load?.picture : undefined));
+    return JSON.stringify(
+      summarize(store.view(), leader(), clock.wallMs(), shown ? this.#load?.picture : undefined),
+    );
   }
 }
 

@@ -1,6 +1,7 @@
 import htm from 'htm';
 import { type ComponentChildren, h, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import type { ProblemView } from '../../status/replies.ts';
 import type {
   ClusterSummary,
   LoadSummary,
@@ -15,6 +16,7 @@ type Html = (strings: TemplateStringsArray, ...values: unknown[]) => ComponentCh
 const html = (htm as unknown as { bind(create: typeof h): Html }).bind(h);
 const RECONNECT_MS = 1_000;
 const PATHS_EVERY_MS = 1_000;
+const EFFECTS_SHOWN = 4;
 
 /** Returns the latest cluster state and whether the connection is open. */
 function useFeed(): { picture: ClusterSummary | undefined; live: boolean } {
@@ -74,11 +76,25 @@ function App(): ComponentChildren {
       <span class=${live ? 'live' : 'stale'}>${live ? 'live' : 'connection lost, trying again'}</span>
       <span class="quiet">leader ${picture.leader || 'none'} · version ${picture.version}</span>
     </header>
+    ${picture.problems.map((problem) => html`<${Problem} key=${problem.Key} ...${problem} />`)}
+    ${picture.moreProblems > 0 && html`<p class="bad">and ${picture.moreProblems} more problems: <code>shoal status --all</code></p>`}
     ${picture.load && html`<${Load} load=${picture.load} />`}
     <section class="services">${picture.services.map((service) => html`<${Service} key=${service.id} choose=${choose(service.id)} ...${service} />`)}</section>
     ${chosen && html`<${Paths} key=${chosen} serviceId=${chosen} />`}
     <section class="nodes">${picture.nodes.map((node) => html`<${Node} key=${node.id} ...${node} />`)}</section>
-    ${picture.waiting.map(({ name, reason }) => html`<p class="waiting" key=${name}><b>${name}</b> waits: ${reason}</p>`)}
+  `;
+}
+
+function Problem({ Level, Summary, Cause, Effects, Next }: ProblemView): ComponentChildren {
+  const more = Effects.length - EFFECTS_SHOWN;
+  return html`
+    <article class=${`problem ${Level}`}>
+      <h2>${Level}: ${Summary}</h2>
+      <p>cause: ${Cause}</p>
+      ${Effects.slice(0, EFFECTS_SHOWN).map((effect) => html`<p key=${effect.Key}>effect: ${effect.Summary}</p>`)}
+      ${more > 0 && html`<p class="quiet">and ${more} more effects</p>`}
+      <p>next: <code>${Next}</code></p>
+    </article>
   `;
 }
 
@@ -94,12 +110,13 @@ function Load({ load }: { load: LoadSummary }): ComponentChildren {
 }
 
 function Service({ choose, ...service }: ServiceSummary & { choose: () => void }): ComponentChildren {
-  const share = service.wanted === 0 ? 1 : Math.min(1, service.running / service.wanted);
+  const isIdle = service.health === 'completed' || service.health === 'scheduled';
+  const share = isIdle || service.wanted === 0 ? 1 : Math.min(1, service.running / service.wanted);
   return html`
     <article class="service">
       <h2><button title="show the way of its requests" onClick=${choose}>${service.name}</button> <span class="quiet">${service.image} ${service.ports.join(' ')}</span></h2>
       <div class="bar"><i style=${{ width: `${share * 100}%` }}></i></div>
-      <p><b>${service.running}</b> of ${service.wanted} running ${service.update && html`<${Update} ...${service.update} />`}</p>
+      <p><b class=${service.health}>${service.health}</b> ${!isIdle && `· ${service.running} of ${service.wanted} tasks`} ${service.update && html`<${Update} ...${service.update} />`}</p>
     </article>
   `;
 }

@@ -10,8 +10,10 @@ import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
 import { recordingCheck } from '#test/support/routes.ts';
+import { taskStatusIs } from '#test/support/store-changes.ts';
 
 const NODE = 'node1' as NodeId;
 const SERVICE = 'service1' as ServiceId;
@@ -82,7 +84,7 @@ test('dashboard: a viewer gets the state of the cluster at once, then every chan
   const socket = new WebSocket(`${dashboard.url.replace('http', 'ws')}/feed`);
   const first = await pictureWith(socket, () => true);
   t.deepEqual(first.services, [
-    { id: SERVICE, name: 'web', image: 'web:1', wanted: 2, running: 0, ports: [] },
+    { id: SERVICE, name: 'web', image: 'web:1', health: 'starting', wanted: 2, running: 0, ports: [] },
   ]);
   t.true(first.nodes[0]?.leader);
   const seen = pictureWith(socket, ({ nodes }) => (nodes[0]?.tasks.length ?? 0) > 0);
@@ -93,6 +95,40 @@ test('dashboard: a viewer gets the state of the cluster at once, then every chan
   t.is(task?.name, 'web.1');
   t.true(task?.current);
   socket.close();
+});
+
+test('dashboard: shows a completed job as completed, and the problems of the status', async (t) => {
+  await using dashboard = await open();
+  const { store } = dashboard;
+  const job = 'job1' as ServiceId;
+  const mode = { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 } as const;
+  const spec = { name: 'migrate', task: { container: { image: 'web:1' } }, mode };
+  await store.update({ changes: [{ kind: 'putService', service: { id: job, spec } }] });
+  await store.update({
+    changes: [{ kind: 'createTask', serviceId: job, slot: 1, nodeId: NODE, desired: TaskState.Complete }],
+  });
+  const [task] = store.view().tasks.byService(job);
+  await store.update({
+    changes: [
+      taskStatusIs(task!.id, TaskState.Complete),
+      {
+        kind: 'putNode',
+        node: {
+          id: 'lost' as NodeId,
+          spec: { role: 'worker', availability: 'active' },
+          role: 'worker',
+          status: { state: 'down' },
+        },
+      },
+    ],
+  });
+  const socket = new WebSocket(`${dashboard.url.replace('http', 'ws')}/feed`);
+  t.teardown(() => socket.close());
+  t.like(await pictureWith(socket, () => true), {
+    services: [{ name: 'migrate', health: 'completed' }],
+    problems: [{ Kind: 'node-down' }],
+    moreProblems: 0,
+  });
 });
 
 test('dashboard: a viewer can ask how requests reach a service', async (t) => {
