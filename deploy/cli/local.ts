@@ -1,4 +1,6 @@
 import { Command, InvalidArgumentError } from 'commander';
+import { ProgressDisplay } from './progress/display.ts';
+import { withProgress } from './progress/waiting.ts';
 
 const loadClusters = (): Promise<typeof import('../local/cluster.ts')> => import('../local/cluster.ts');
 
@@ -11,7 +13,10 @@ export function localCommands(): Command[] {
     .option('--name <name>', 'of the cluster', 'local')
     .action(async (opts: { managers: number; workers: number; name: string }) => {
       const { startLocalCluster } = await loadClusters();
-      const cluster = await startLocalCluster({ ...opts, progress: (step) => console.log(step) });
+      using display = new ProgressDisplay();
+      display.show(['starting the daemons']);
+      const cluster = await startLocalCluster({ ...opts, progress: (step) => display.show([step]) });
+      display.show([]);
       for (const { name, address, socket } of cluster.nodes)
         console.log(`${name}  ${address}  unix://${socket}`);
       console.log(`\nTry it:  DOCKER_HOST=unix://${cluster.nodes[0]?.socket} docker node ls`);
@@ -22,7 +27,7 @@ export function localCommands(): Command[] {
     .action(async ({ name }: { name: string }) => {
       const { findLocalCluster, removeLocalCluster } = await loadClusters();
       if ((await findLocalCluster(name)) === undefined) throw new Error(await notUp(name));
-      await removeLocalCluster(name);
+      await withProgress(`removing the cluster ${name}`, removeLocalCluster(name));
     });
   return [upCommand, downCommand];
 }

@@ -5,7 +5,7 @@ import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from
 import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
 import { humanAge, printJson } from './output.ts';
-import { followProgress } from './progress.ts';
+import { followProgress } from './progress/service.ts';
 
 interface ApiSecretOrConfig {
   readonly ID: string;

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { ServiceExplanation } from '#manager/orchestrator/explain/service.ts';
 import { clientFor } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
+import { ProgressDisplay } from './progress/display.ts';
 
 const POLL_MS = 500;
 
@@ -17,15 +18,17 @@ export function addRebalance(service: Command): void {
       const before = await explanationOf(client, name);
       await client.call('POST', `/shoal/services/${before.ID}/rebalance`);
       if (opts.detach) console.log(name);
-      else console.log(movesBetween(before, await rebalanced(client, before.ID)).join('\n'));
+      else console.log(movesBetween(before, await rebalanced(client, before)).join('\n'));
     });
 }
 
 /** Waits until the rebalancing has ended. The leader rebalances an unhealthy service only after it has recovered. */
-async function rebalanced(client: EngineClient, id: string): Promise<ServiceExplanation> {
+async function rebalanced(client: EngineClient, before: ServiceExplanation): Promise<ServiceExplanation> {
+  using display = new ProgressDisplay();
   for (;;) {
-    const now = await explanationOf(client, id);
+    const now = await explanationOf(client, before.ID);
     if (!now.Rebalancing) return now;
+    display.show([`service ${now.Name}: rebalancing, ${moveLines(before, now).length} tasks have moved`]);
     await sleep(POLL_MS);
   }
 }
@@ -34,11 +37,15 @@ async function explanationOf(client: EngineClient, name: string): Promise<Servic
   return await client.call<ServiceExplanation>('GET', `/shoal/services/${encodeURIComponent(name)}/explain`);
 }
 
-/** Returns a line for each task that has another node now. */
 function movesBetween(before: ServiceExplanation, after: ServiceExplanation): string[] {
+  const lines = moveLines(before, after);
+  return lines.length > 0 ? lines : [`The tasks of ${after.Name} are spread as evenly as the nodes permit.`];
+}
+
+/** Returns a line for each task that has another node now. */
+function moveLines(before: ServiceExplanation, after: ServiceExplanation): string[] {
   const nodes = new Map(before.Tasks.map((task) => [task.Name, task.Node]));
   const moved = after.Tasks.filter(({ Name, Node }) => nodes.has(Name) && nodes.get(Name) !== Node);
-  if (moved.length === 0) return [`The tasks of ${after.Name} are spread as evenly as the nodes permit.`];
   return moved.map(
     ({ Name, Node }) => `${Name} moved from ${nodes.get(Name) ?? 'no node'} to ${Node ?? 'no node'}`,
   );

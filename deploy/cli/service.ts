@@ -4,7 +4,7 @@ import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
 import { printJson } from './output.ts';
 import { addServicePlan } from './plan/plan.ts';
-import { followProgress } from './progress.ts';
+import { followProgress } from './progress/service.ts';
 import { addRevisions, rollBack } from './revisions/service-revisions.ts';
 import { addCreate } from './service/create.ts';
 import { addExplain } from './service/explain.ts';

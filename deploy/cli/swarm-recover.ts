@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { askToConfirm } from './confirm.ts';
 import { clientFor } from './context.ts';
+import { withProgress } from './progress/waiting.ts';
 
 interface RecoveryPlan {
   readonly Refusals: readonly string[];
@@ -33,7 +34,10 @@ Afterwards, let new managers join or promote workers until there are three.`,
 
 async function recover(opts: RecoverOpts, command: Command): Promise<void> {
   const client = clientFor(command);
-  const plan = await client.call<RecoveryPlan>('POST', '/shoal/recover', { body: { DryRun: true } });
+  const plan = await withProgress(
+    'asking the other managers',
+    client.call<RecoveryPlan>('POST', '/shoal/recover', { body: { DryRun: true } }),
+  );
   for (const refusal of plan.Refusals) console.log(`! ${refusal}`);
   for (const step of plan.Steps) console.log(`- ${step}`);
   if (opts.dryRun) return;
@@ -41,9 +45,12 @@ async function recover(opts: RecoverOpts, command: Command): Promise<void> {
     throw new Error('not recovered, for the reasons above: use --force to recover anyway');
   }
   if (!(await askToConfirm('Recover?', opts.yes))) throw new Error('not recovered');
-  const { NodeID } = await client.call<{ NodeID: string }>('POST', '/shoal/recover', {
-    body: { Force: opts.force },
-  });
+  const { NodeID } = await withProgress(
+    'recovering the cluster',
+    client.call<{ NodeID: string }>('POST', '/shoal/recover', {
+      body: { Force: opts.force },
+    }),
+  );
   console.log(`\nThe cluster continues: node ${NodeID} is its only manager.`);
   console.log('Add managers: "shoal swarm join-token manager" on this node, or "shoal node promote".');
 }

@@ -3,6 +3,7 @@ import type { LatencyView, MemberView, RaftView } from '#manager/api/convert/raf
 import type { ManagersBackupView } from '#manager/api/volumes/backup-replies.ts';
 import { clientFor } from './context.ts';
 import { humanAge, humanSize, printJson, printTable } from './output.ts';
+import { withProgress } from './progress/waiting.ts';
 
 /** `shoal swarm status`: shows the managers' Raft group. Works without a quorum. */
 export function addStatus(swarm: Command): void {
@@ -18,7 +19,10 @@ LAG is how many entries a manager has yet to commit of what the furthest one has
 writes of its log took in the last minute, half of them and all but one in a hundred.`,
     )
     .action(async (opts: { json: boolean }, command: Command) => {
-      const status = await clientFor(command).call<RaftView>('GET', '/shoal/raft');
+      const status = await withProgress(
+        'asking the managers',
+        clientFor(command).call<RaftView>('GET', '/shoal/raft'),
+      );
       if (opts.json) return printJson(status);
       for (const line of headlines(status, Date.now())) console.log(line);
       printMembers(status);

@@ -3,6 +3,7 @@ import { labelWarnings } from '#proto/types/settings/check.ts';
 import { INHERITED_SETTINGS, SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { clientFor, collectValues, parseKeyValues, pathOf } from './context.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
+import { withProgress } from './progress/waiting.ts';
 import { addBackup, addRestore } from './swarm-backup.ts';
 import { addRecover } from './swarm-recover.ts';
 import { addStatus } from './swarm-status.ts';
@@ -38,7 +39,10 @@ export function swarmCommand(): Command {
     .command('rotate-key')
     .description('Encrypt the Raft state of this manager with a new key, while it runs')
     .action(async (_opts: object, command: Command) => {
-      const { NodeID } = await clientFor(command).call<{ NodeID: string }>('POST', '/shoal/rotate-key');
+      const { NodeID } = await withProgress(
+        'encrypting the state with a new key',
+        clientFor(command).call<{ NodeID: string }>('POST', '/shoal/rotate-key'),
+      );
       console.log(`Everything that manager ${NodeID} has on disk is encrypted with a new key.`);
     });
   swarm
@@ -46,7 +50,10 @@ export function swarmCommand(): Command {
     .description('Leave the cluster')
     .option('-f, --force', 'even if this is a manager', false)
     .action(async (opts: { force: boolean }, command: Command) => {
-      await clientFor(command).call('POST', '/swarm/leave', { query: { force: String(opts.force) } });
+      await withProgress(
+        'leaving the cluster',
+        clientFor(command).call('POST', '/swarm/leave', { query: { force: String(opts.force) } }),
+      );
       console.log('Node left the swarm.');
     });
   return swarm;
@@ -81,7 +88,10 @@ function addInit(swarm: Command): void {
         ForceNewCluster: opts.forceNewCluster,
         Spec: {},
       };
-      const nodeId = await client.call<string>('POST', '/swarm/init', { body });
+      const nodeId = await withProgress(
+        'creating the cluster',
+        client.call<string>('POST', '/swarm/init', { body }),
+      );
       console.log(`Swarm initialized: current node (${nodeId}) is now a manager.\n`);
       console.log(await joinHint(command, 'worker'));
     });
@@ -114,7 +124,10 @@ function addJoin(swarm: Command): void {
         ListenAddr: opts.listenAddr,
         Availability: opts.availability,
       };
-      await clientFor(command).call('POST', '/swarm/join', { body });
+      await withProgress(
+        `joining the cluster at ${remotes.join(', ')}`,
+        clientFor(command).call('POST', '/swarm/join', { body }),
+      );
       console.log('This node joined the swarm.');
     });
 }

@@ -6,6 +6,7 @@ import { clientFor, collectValues } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { parseWhole } from '../option-values.ts';
 import { printJson, printTable } from '../output.ts';
+import { withProgress } from '../progress/waiting.ts';
 import { invitationText } from './users.ts';
 
 const PATH = '/shoal/access/port';
@@ -70,11 +71,14 @@ async function enable(client: EngineClient, opts: EnableOpts): Promise<void> {
   const body = { Hosts: host, Port: port, Source: source, Secret: certificateSecret, User: user };
   const { Invitation } = await client.call<{ Invitation?: CodeView }>('POST', `${PATH}/enable`, { body });
   try {
-    const status = await settledStatus(client).catch((cause: unknown) => {
-      const message =
-        'the port is set, but its state cannot be read here: run "shoal access status" on a manager';
-      throw new Error(message, { cause });
-    });
+    const status = await withProgress(
+      'waiting for the managers to listen',
+      settledStatus(client).catch((cause: unknown) => {
+        const message =
+          'the port is set, but its state cannot be read here: run "shoal access status" on a manager';
+        throw new Error(message, { cause });
+      }),
+    );
     printStatus(status);
     const failed = status.Managers.filter(({ State }) => State !== 'listening').map(
       ({ Hostname }) => Hostname,

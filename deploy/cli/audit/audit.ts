@@ -6,6 +6,7 @@ import { clientFor } from '../context.ts';
 import { isUnknownRoute } from '../engine-client.ts';
 import { unixSecondsOf } from '../logs/log-stream.ts';
 import { printTable } from '../output.ts';
+import { withProgress } from '../progress/waiting.ts';
 import { harmless } from '../stack/terminal.ts';
 
 const HEADINGS = ['TIME', 'NODE', 'USER', 'ADDRESS', 'ACTION', 'OBJECT', 'PROJECT', 'RESULT'];
@@ -25,7 +26,10 @@ export function auditCommand(): Command {
     .option('-n, --limit <count>', 'show this many of the newest records, at most 10000', '100')
     .option('--json', 'print a line of JSON for each record, with its credential', false)
     .action(async ({ json, ...query }: { json: boolean }, command: Command) => {
-      const view = await clientFor(command).call<AuditView>('GET', '/shoal/audit', { query }).catch(explain);
+      const view = await withProgress(
+        'asking the managers',
+        clientFor(command).call<AuditView>('GET', '/shoal/audit', { query }).catch(explain),
+      );
       if (json) for (const record of view.Records) console.log(asciiJson(record));
       else printTable(HEADINGS, view.Records.map(rowOf));
       for (const line of remarksOf(view)) console.error(harmless(line));

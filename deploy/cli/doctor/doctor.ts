@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
+import { withProgress } from '../progress/waiting.ts';
 import { findConditions } from './conditions.ts';
 import type { Finding } from './finding.ts';
 import { findClusterProblems } from './problems.ts';
@@ -14,26 +15,30 @@ export function doctorCommand(): Command {
     .option('--data-root <folder>', "the daemon's data root", '/var/lib/shoal')
     .option('--json', 'print the findings as JSON', false)
     .action(async (opts: { dataRoot: string; json: boolean }, command: Command) => {
-      const { readClusterFacts, readMachineFacts } = await import('./facts.ts');
-      const { diagnose } = await import('./checks.ts');
-      const { findVolumeProblems } = await import('./volumes.ts');
-      const { findIngressProblems } = await import('./ingress.ts');
-      const cluster = await readClusterFacts(clientFor(command));
-      const facts = {
-        ...(await readMachineFacts(opts.dataRoot)),
-        ...(cluster === undefined ? {} : { cluster }),
-      };
-      const findings = [
-        ...diagnose(facts),
-        ...(await findIngressProblems(clientFor(command))),
-        ...(await findConditions(clientFor(command))),
-        ...(await findClusterProblems(clientFor(command))),
-        ...(await findVolumeProblems(clientFor(command))),
-      ];
+      const findings = await withProgress('checking', findAll(opts.dataRoot, command));
       if (opts.json) printJson(findings);
       else for (const finding of findings) console.log(lineOf(finding));
       if (findings.some(({ level }) => level === 'error')) process.exitCode = 1;
     });
+}
+
+async function findAll(dataRoot: string, command: Command): Promise<Finding[]> {
+  const { readClusterFacts, readMachineFacts } = await import('./facts.ts');
+  const { diagnose } = await import('./checks.ts');
+  const { findVolumeProblems } = await import('./volumes.ts');
+  const { findIngressProblems } = await import('./ingress.ts');
+  const cluster = await readClusterFacts(clientFor(command));
+  const facts = {
+    ...(await readMachineFacts(dataRoot)),
+    ...(cluster === undefined ? {} : { cluster }),
+  };
+  return [
+    ...diagnose(facts),
+    ...(await findIngressProblems(clientFor(command))),
+    ...(await findConditions(clientFor(command))),
+    ...(await findClusterProblems(clientFor(command))),
+    ...(await findVolumeProblems(clientFor(command))),
+  ];
 }
 
 function lineOf({ level, what, advice }: Finding): string {

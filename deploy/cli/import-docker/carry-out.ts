@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { messageOf } from '#proto/base/errors.ts';
 import type { EngineClient } from '../engine-client.ts';
+import { withProgress } from '../progress/waiting.ts';
 import { copyFiles, copyOnce, unpack } from './copy-volume.ts';
 import type { ApiContainer, ApiVolume } from './docker-objects.ts';
 import type { ImportPlan } from './plan.ts';
@@ -24,7 +25,7 @@ export async function carryOut(
   const failures: string[] = [];
   const step = async (what: string, work: () => Promise<unknown>): Promise<void> => {
     try {
-      if ((await work()) !== false) say(what);
+      if ((await withProgress(`importing: ${what}`, work())) !== false) say(what);
     } catch (error) {
       failures.push(`${what}: ${messageOf(error)}`);
     }

@@ -3,6 +3,7 @@ import { askToConfirm } from '../confirm.ts';
 import { clientFor } from '../context.ts';
 import { type SourceOpts, sourceClient, sourceOptions } from '../docker-source.ts';
 import { humanSize } from '../output.ts';
+import { withProgress } from '../progress/waiting.ts';
 import type { ImportPlan } from './plan.ts';
 
 interface ImportOpts extends SourceOpts {
@@ -28,7 +29,10 @@ async function importDocker(opts: ImportOpts, command: Command): Promise<void> {
   const { planImport } = await import('./plan.ts');
   const { carryOut } = await import('./carry-out.ts');
   const daemons = { docker: await sourceClient(opts), shoal: clientFor(command) };
-  const [docker, shoal] = await Promise.all([readDocker(daemons.docker), readDocker(daemons.shoal)]);
+  const [docker, shoal] = await withProgress(
+    'reading both daemons',
+    Promise.all([readDocker(daemons.docker), readDocker(daemons.shoal)]),
+  );
   if (docker.daemonId === shoal.daemonId)
     throw new Error(`${from} is the daemon to which to import: name Shoal's address with --host`);
   const plan = planImport(docker, shoal);

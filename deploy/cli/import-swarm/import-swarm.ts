@@ -3,6 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Command } from 'commander';
 import { type SourceOpts, sourceClient, sourceOptions } from '../docker-source.ts';
+import { withProgress } from '../progress/waiting.ts';
 import { shellLine } from './shell-words.ts';
 import type { ImportedStack } from './stack-files.ts';
 import { readSwarm } from './swarm-objects.ts';
@@ -24,7 +25,10 @@ export function importSwarmCommand(): Command {
     .addHelpText('after', '\nNothing in the Docker Swarm changes. See docs/from-docker.md.')
     .action(async (folder: string, opts: ImportOpts) => {
       const { stackFilesOf } = await import('./stack-files.ts');
-      const stacks = stackFilesOf(await readSwarm(await sourceClient(opts)), opts);
+      const stacks = stackFilesOf(
+        await withProgress('reading the swarm', readSwarm(await sourceClient(opts))),
+        opts,
+      );
       if (stacks.length === 0) throw new Error(`${opts.from}: the swarm has no services`);
       await writeFiles(
         folder,

@@ -33,17 +33,7 @@ export function networkCommand(): Command {
       };
       console.log((await clientFor(command).call<{ Id: string }>('POST', '/networks/create', { body })).Id);
     });
-  addList(network, 'ls', 'ids')
-    .description('List networks')
-    .action(async (opts: ListOpts, command: Command) => {
-      const networks = await clientFor(command).call<ApiNetwork[]>('GET', '/networks');
-      networks.sort((a, b) => a.Name.localeCompare(b.Name));
-      printList(opts, networks, {
-        headings: ['NETWORK ID', 'NAME', 'DRIVER', 'SCOPE'],
-        row: ({ Id, Name, Driver, Scope }) => [Id.slice(0, 12), Name, Driver, Scope],
-        key: ({ Id }) => Id,
-      });
-    });
+  addList(network, 'ls', 'ids').description('List networks').action(list);
   network
     .command('inspect [network...]')
     .description('Show networks as JSON, or how requests reach a service')
@@ -72,6 +62,16 @@ export function networkCommand(): Command {
       await runForEachName(names, (name) => clientFor(command).call('DELETE', pathOf('networks', name)));
     });
   return network;
+}
+
+async function list(opts: ListOpts, command: Command): Promise<void> {
+  const networks = await clientFor(command).call<ApiNetwork[]>('GET', '/networks');
+  networks.sort((a, b) => a.Name.localeCompare(b.Name));
+  printList(opts, networks, {
+    headings: ['NETWORK ID', 'NAME', 'DRIVER', 'SCOPE'],
+    row: ({ Id, Name, Driver, Scope }) => [Id.slice(0, 12), Name, Driver, Scope],
+    key: ({ Id }) => Id,
+  });
 }
 
 interface InspectOpts {

@@ -5,6 +5,7 @@ import type { LoginView } from '#manager/access/login/views.ts';
 import type { CodeFlowView } from '#manager/access/oidc/views.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { isLoopbackUri } from '#proto/types/access/oidc.ts';
+import { withProgress } from '../progress/waiting.ts';
 import type { LoginCall } from './login-call.ts';
 
 const WAIT_MINUTES_MAX = 5;
@@ -22,7 +23,7 @@ export async function browserLogin(call: LoginCall): Promise<LoginView> {
     );
     maybeOpenBrowser(href);
     return await call<LoginView>('sso/code', {
-      Query: await redirectedQuery(server, flow),
+      Query: await withProgress('waiting for the browser', redirectedQuery(server, flow)),
       Checks: flow.Checks,
     });
   } finally {

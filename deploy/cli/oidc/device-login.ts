@@ -1,6 +1,7 @@
 import type { LoginView } from '#manager/access/login/views.ts';
 import type { DeviceFlowView, WaitingView } from '#manager/access/oidc/views.ts';
 import type { Clock } from '#proto/base/clock.ts';
+import { ProgressDisplay } from '../progress/display.ts';
 import type { LoginCall } from './login-call.ts';
 
 const WAIT_SECONDS_MAX = 900;
@@ -16,6 +17,8 @@ export async function deviceLogin(
   console.error(
     `Open this address on any device, and confirm the code ${flow.UserCode}:\n\n    ${flow.Url}\n`,
   );
+  using display = new ProgressDisplay();
+  display.show(['waiting for the confirmation']);
   const untilMs = clock.monotonicMs() + Math.min(flow.ExpiresInSeconds, WAIT_SECONDS_MAX) * 1_000;
   let intervalSeconds = Math.max(1, flow.IntervalSeconds);
   while (clock.monotonicMs() + intervalSeconds * 1_000 < untilMs) {

@@ -6,7 +6,7 @@ import type { EngineClient } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { parseWhole } from '../option-values.ts';
 import { humanAge } from '../output.ts';
-import { followProgress } from '../progress.ts';
+import { followProgress } from '../progress/service.ts';
 import { harmless } from '../stack/terminal.ts';
 import { differenceLines, differenceSummary } from './spec-difference.ts';
 

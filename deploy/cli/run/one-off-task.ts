@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, pathOf } from '../context.ts';
 import { ApiError, type EngineClient } from '../engine-client.ts';
+import { ProgressDisplay } from '../progress/display.ts';
 import { unlessNotFound } from '../volume/requests.ts';
 import { framesOf } from './frames.ts';
 
@@ -13,6 +14,8 @@ const POLL = { firstMs: 25, maxMs: 500 };
 /** Managers answer with this status while they elect a leader. */
 const UNAVAILABLE = 503;
 const UNAVAILABLE_MS_MAX = 60_000;
+/** Scripts may read the command's standard error, so they get progress only when the wait is unusual. */
+const SILENT_MS = { terminal: 2_000, log: 10_000 };
 
 interface ApiTask {
   readonly ID: string;
@@ -40,9 +43,11 @@ export class OneOffTask {
 
   /** Copies the command's output to this process's, and returns its exit status. Throws if either is not known in full. */
   async follow(): Promise<number> {
+    using display = openDisplay();
+    display.show(['shoal: waiting for a task']);
     const { ID } = await this.#until(() => true);
     this.#taskId = ID;
-    const [{ Status }] = await Promise.all([this.#end(), this.#copyOutput(ID)]);
+    const [{ Status }] = await Promise.all([this.#end(display), this.#copyOutput(ID)]);
     return exitStatusOf(Status);
   }
 
@@ -51,6 +56,8 @@ export class OneOffTask {
     await unlessNotFound(this.#client.call('DELETE', pathOf('services', this.#jobId)));
     this.#pauseMs = POLL.firstMs;
     if (this.#taskId === undefined) return;
+    using display = openDisplay();
+    display.show(['shoal: waiting for the command to stop']);
     for (;;) {
       const task = await unlessNotFound(this.#client.call<ApiTask>('GET', `/tasks/${this.#taskId}`));
       // A task with a note, such as one on a node that is down, may not stop for a long time.
@@ -59,8 +66,10 @@ export class OneOffTask {
     }
   }
 
-  #end(): Promise<ApiTask> {
+  #end(display: ProgressDisplay): Promise<ApiTask> {
     return this.#until((task) => {
+      const { State } = task.Status;
+      display.show(State === 'running' || hasEnded(task) ? [] : [`shoal: the task is ${State}`]);
       if (hasEnded(task) || task.DesiredState === 'shutdown') return true;
       const reason = task.Status.Err;
       if (reason !== undefined && reason !== this.#reason) console.error(`shoal: ${reason}`);
@@ -109,6 +118,13 @@ export class OneOffTask {
     // The output ends with the command, so its status is about to arrive.
     this.#pauseMs = POLL.firstMs;
   }
+}
+
+function openDisplay(): ProgressDisplay {
+  return new ProgressDisplay({
+    silentMs: SILENT_MS[process.stderr.isTTY ? 'terminal' : 'log'],
+    mayRedraw: false,
+  });
 }
 
 function hasEnded({ Status }: ApiTask): boolean {

@@ -1,4 +1,4 @@
-import { followProgress } from '../progress.ts';
+import { followProgress } from '../progress/service.ts';
 import type { ApiService } from '../service-spec.ts';
 import { CONTAINER, type EditContext, type Json, valueAt } from './options/edits.ts';
 import { switchFlag } from './options/flags.ts';

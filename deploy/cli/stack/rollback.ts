@@ -4,7 +4,7 @@ import type { RollbackPlanView, StackRollbackView } from '#manager/api/revisions
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import { clientFor } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
-import { followProgress } from '../progress.ts';
+import { followProgress } from '../progress/service.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { printStackPlan } from './plan-text.ts';
 import { StackClient, tooOld } from './stack-client.ts';

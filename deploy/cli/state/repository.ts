@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { ManagersBackupView, RestoredView } from '#manager/api/volumes/backup-replies.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ApiError, type EngineClient } from '../engine-client.ts';
+import { withProgress } from '../progress/waiting.ts';
 
 /* The managers' backups in a repository. */
 
@@ -11,8 +12,13 @@ const POLL_MS = 300;
 /** Has the leader write the managers' state to the swarm's repository, and waits for the result. */
 export async function backupToRepository(client: EngineClient): Promise<void> {
   // A backup that is running already may lack the latest changes.
-  while (!(await start(client))) await untilEnded(client);
-  const { Repository, LastID, Warning, Error: error } = await untilEnded(client);
+  while (!(await start(client))) await withProgress('waiting for an earlier backup', untilEnded(client));
+  const {
+    Repository,
+    LastID,
+    Warning,
+    Error: error,
+  } = await withProgress('backing up the managers', untilEnded(client));
   if (error !== undefined) throw new Error(`the managers were not backed up: ${error}`);
   console.log(`Backup ${LastID} of the managers is in ${Repository}.`);
   if (Warning !== undefined) console.error(`Warning: ${Warning}`);
@@ -61,5 +67,8 @@ export function restoreFromRepository(
     BackupID: backup,
     DryRun: dryRun,
   };
-  return client.call<RestoredView>('POST', `${PATH}/restore`, { query, body });
+  return withProgress(
+    dryRun ? 'reading the backup' : 'restoring the cluster',
+    client.call<RestoredView>('POST', `${PATH}/restore`, { query, body }),
+  );
 }

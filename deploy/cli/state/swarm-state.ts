@@ -7,6 +7,7 @@ import { systemRandom } from '#proto/base/random.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { humanAge, humanSize } from '../output.ts';
+import { withProgress } from '../progress/waiting.ts';
 import { checkNewFile, readBackupFile, writeBackupFile } from './backup-file.ts';
 import { backupToRepository, type RepositoryOpts, restoreFromRepository } from './repository.ts';
 
@@ -34,8 +35,11 @@ async function backupToFile(file: string, opts: BackupOpts, command: Command): P
   checkNewFile(path);
   const query = { stale: String(opts.stale), secrets: String(passphrase !== undefined) };
   const response = await clientFor(command).open('GET', '/shoal/backup', { query });
-  const bytes = await writeBackupFile(path, response, { passphrase, random: systemRandom });
-  const header = await checkedHeader(path, passphrase);
+  const bytes = await withProgress(
+    `writing ${path}`,
+    writeBackupFile(path, response, { passphrase, random: systemRandom }),
+  );
+  const header = await withProgress(`checking ${path}`, checkedHeader(path, passphrase));
   console.log(`${path}: ${humanSize(bytes)}, ${describeBackup(header)}.`);
   if (passphrase === undefined) {
     console.log(
@@ -95,13 +99,16 @@ async function restoreFile(
 ): Promise<string | undefined> {
   const path = resolve(file);
   const passphrase = passphraseIn(opts.passphraseFile);
-  const header = await checkedHeader(path, passphrase);
+  const header = await withProgress(`checking ${path}`, checkedHeader(path, passphrase));
   console.log(`${path}: ${describeBackup(header)}.`);
   if (opts.dryRun) return undefined;
-  const { NodeID } = await client.call<{ NodeID: string }>('POST', '/shoal/restore', {
-    query: restoreQueryOf(opts),
-    content: { type: BACKUP_TYPE, data: readBackupFile(path, passphrase) },
-  });
+  const { NodeID } = await withProgress(
+    'restoring the cluster',
+    client.call<{ NodeID: string }>('POST', '/shoal/restore', {
+      query: restoreQueryOf(opts),
+      content: { type: BACKUP_TYPE, data: readBackupFile(path, passphrase) },
+    }),
+  );
   return NodeID;
 }
 

@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import type { StatusView } from '#manager/status/replies.ts';
 import { clientFor, errorText } from '../context.ts';
 import { printJson } from '../output.ts';
+import { printable } from '../printable.ts';
 import { statusLines } from './text.ts';
 
 /** The exit statuses of the Monitoring Plugins, which Nagios, Icinga and others expect. */
@@ -23,7 +24,12 @@ export function statusCommand(): Command {
         const status = await clientFor(command).call<StatusView>('GET', '/shoal/status');
         process.exitCode = EXIT_STATUS[status.Level];
         if (opts.json) printJson(status);
-        else if (!opts.quiet) console.log(statusLines(status, Date.now(), opts.all).join('\n'));
+        else if (!opts.quiet)
+          console.log(
+            statusLines(status, Date.now(), opts.all)
+              .map((line) => printable(line))
+              .join('\n'),
+          );
       } catch (error) {
         console.error(errorText(error));
         process.exitCode = EXIT_STATUS.unknown;

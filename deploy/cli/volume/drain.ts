@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { ProgressDisplay } from '../progress/display.ts';
 import type { ApiTask } from '../tasks.ts';
 import { POLL_MS } from './follow.ts';
 import { type Client, readKnownVolumes, withRetries } from './requests.ts';
-import { openStatusDisplay } from './status-display.ts';
 import { followTasks } from './tasks.ts';
 import { isLost, statusText } from './text.ts';
 
@@ -56,14 +56,15 @@ async function whyInUse(client: Client, { Users, NodeID = '' }: VolumeView): Pro
 }
 
 async function waitForMoves(client: Client, drain: DrainWatch): Promise<VolumeView[]> {
-  using display = await openStatusDisplay();
+  using display = new ProgressDisplay();
   for (let idlePolls = 0; ; await sleep(POLL_MS)) {
     const volumes = (await readKnownVolumes(client)).filter((volume) => drain.concerns(volume));
     const awaited = volumes.filter((volume) => drain.isAwaited(volume));
     const active = awaited.filter(({ Operation }) => Operation !== undefined);
     idlePolls = active.length > 0 ? 0 : idlePolls + 1;
     if (awaited.length === 0 || idlePolls > IDLE_POLLS_MAX) return volumes;
-    display.show(active.flatMap((volume) => statusText(volume) ?? []));
+    const lines = active.flatMap((volume) => statusText(volume) ?? []);
+    display.show(lines.length > 0 ? lines : ['waiting for the volumes to begin their moves']);
   }
 }
 

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StartedView, VolumeView } from '#manager/api/volumes/replies.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
+import { ProgressDisplay } from '../progress/display.ts';
 import { type Client, readVolume, unlessNotFound, withRetries } from './requests.ts';
-import { openStatusDisplay, type StatusDisplay } from './status-display.ts';
 import { statusText } from './text.ts';
 
 export const POLL_MS = 200;
@@ -13,8 +13,7 @@ export async function followOperation(
   kind: OperationKind,
   started: StartedView,
 ): Promise<VolumeView> {
-  using display = await openStatusDisplay();
-  const volume = await waitForEnd(client, started, display);
+  const volume = await waitForEnd(client, started);
   if (volume === undefined) throw new Error(`volume ${started.Volume} was removed during its ${kind}`);
   requireSuccess(volume, kind, started);
   return volume;
@@ -28,21 +27,18 @@ export async function followRemoval(client: Client, started: StartedView): Promi
 }
 
 /**
- * Returns the volume once it no longer has this operation; undefined if the volume is gone. Meanwhile, a display shows its
+ * Returns the volume once it no longer has this operation; undefined if the volume is gone. Meanwhile, it shows its
  * progress, and that of the volumes that take part.
  */
-export async function waitForEnd(
-  client: Client,
-  started: StartedView,
-  display?: StatusDisplay,
-): Promise<VolumeView | undefined> {
+export async function waitForEnd(client: Client, started: StartedView): Promise<VolumeView | undefined> {
   const read = (name: string): Promise<VolumeView | undefined> =>
     unlessNotFound(readVolume(withRetries(client), name));
+  using display = new ProgressDisplay();
   for (;;) {
     const volumes = await Promise.all([started.Volume, ...started.Together].map(read));
     const [volume] = volumes;
     if (volume?.Operation === undefined || volume.Operation.ID !== started.OperationID) return volume;
-    display?.show(volumes.flatMap((each) => (each && statusText(each)) ?? []));
+    display.show(volumes.flatMap((each) => (each && statusText(each)) ?? []));
     await sleep(POLL_MS);
   }
 }

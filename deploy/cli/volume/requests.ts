@@ -4,6 +4,7 @@ import type { StartedView, VolumeView } from '#manager/api/volumes/replies.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { errorText, pathOf } from '../context.ts';
 import { ApiError, type EngineClient } from '../engine-client.ts';
+import { withProgress } from '../progress/waiting.ts';
 
 export type Client = Pick<EngineClient, 'call'>;
 
@@ -26,7 +27,10 @@ export function readVolume(client: Client, name: string): Promise<VolumeView> {
 
 /** Returns the backups of a volume, the oldest first. */
 export function readBackups(client: Client, name: string): Promise<BackupView[]> {
-  return client.call('GET', `${volumePath(name)}/backups`);
+  return withProgress(
+    `volume ${name}: reading its repository`,
+    client.call('GET', `${volumePath(name)}/backups`),
+  );
 }
 
 /** Starts an operation, or cancels the current one. Options that are undefined are left out. */

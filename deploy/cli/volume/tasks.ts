@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { ProgressDisplay } from '../progress/display.ts';
 import type { ApiService } from '../service-spec.ts';
 import type { ApiTask } from '../tasks.ts';
 import { POLL_MS } from './follow.ts';
 import { type Client, unlessNotFound, withRetries } from './requests.ts';
 import { StartWatch } from './start-watch.ts';
-import { openStatusDisplay } from './status-display.ts';
 
 /** Waits until the tasks that are bound to these volumes run on their nodes. Throws the cause if one fails or does not start. */
 export async function followTasks(client: Client, volumes: readonly VolumeView[]): Promise<void> {
@@ -35,7 +35,7 @@ async function waitForStart(
   watch: StartWatch,
 ): Promise<string | undefined> {
   const query = { filters: JSON.stringify({ service: [ID] }) };
-  using display = await openStatusDisplay();
+  using display = new ProgressDisplay();
   for (;;) {
     const start = watch.next(await client.call<ApiTask[]>('GET', '/tasks', { query }), performance.now());
     switch (start.state) {

@@ -159,7 +159,7 @@ async function checkRollback(t: ExecutionContext, { cluster, shoal }: Project): 
     history,
     /\n4 .*succeeded +rollback to 1.*\n3 .*rolled-back.*\n2 .*succeeded.*\n1 .*succeeded .*first/,
   );
-  t.regex(succeeded(t, await shoal('stack', 'ls')), /\nshop +2 +2\/2 +4 +succeeded/);
+  t.regex(succeeded(t, await shoal('stack', 'ls')), /\nshop +2 \(1 completed\) +2\/2 +4 +succeeded/);
   t.regex(succeeded(t, await shoal('stack', 'status', 'shop', '3')), /\| schema bad\n/);
 }
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { followProgress } from '#deploy/cli/progress.ts';
+import { followProgress } from '#deploy/cli/progress/service.ts';
 import type { ApiService } from '#deploy/cli/service-spec.ts';
 
 const IDLE = {

@@ -350,6 +350,29 @@ test('service status: a global service wants no tasks on nodes that are down', a
   t.deepEqual(service?.['ServiceStatus'], { RunningTasks: 1, DesiredTasks: 1, CompletedTasks: 0 });
 });
 
+test('service status: says when no task runs because all have completed', async (t) => {
+  await using lab = await ApiLab.open();
+  await lab.write(node('up'));
+  const job = { Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } } };
+  const once = { TaskTemplate: { ContainerSpec: { Image: 'web' }, RestartPolicy: { Condition: 'none' } } };
+  for (const [Name, fields, state] of [
+    ['done', job, TaskState.Complete],
+    ['failed', job, TaskState.Failed],
+    ['once', once, TaskState.Complete],
+    ['restarts', {}, TaskState.Complete],
+  ] as const) {
+    const service = await lab.create(web({ Name, Mode: { Replicated: { Replicas: 1 } }, ...fields }));
+    await lab.write(taskStatusIs(await placeTask(lab.opened, { service, slot: 1, node: 'up' }), state));
+  }
+  const services = (await lab.get('/services?status=true')).body as { Spec: Json; Idle?: string }[];
+  t.deepEqual(Object.fromEntries(services.map(({ Spec, Idle }) => [Spec['Name'], Idle])), {
+    done: 'completed',
+    failed: undefined,
+    once: 'completed',
+    restarts: undefined,
+  });
+});
+
 test('endpoint: empty for a service without ports and addresses, as in Docker', async (t) => {
   await using lab = await ApiLab.open();
   const id = (await lab.create(web({ EndpointSpec: { Mode: 'vip' } }))) as ServiceId;

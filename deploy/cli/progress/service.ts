@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { EngineClient } from './engine-client.ts';
-import type { ApiService } from './service-spec.ts';
-import { volumeStatusOf } from './volume/service-status.ts';
-import { openLogDisplay } from './volume/status-display.ts';
+import type { EngineClient } from '../engine-client.ts';
+import type { ApiService } from '../service-spec.ts';
+import { volumeStatusOf } from '../volume/service-status.ts';
+import { ProgressDisplay } from './display.ts';
 
 const POLL_MS = 100;
 /** Volumes are read once in this many polls, because the reply lists those of all services. */
 const VOLUME_POLLS = 5;
-const BAR_CHARS = 40;
 /** The message of the Engine API for a rollback that a user has requested. */
 const REQUESTED_ROLLBACK = 'manually requested rollback';
+const ACTIVITIES: Readonly<Record<string, string>> = { updating: 'updating', rollback_started: 'going back' };
 
 type Client = Pick<EngineClient, 'call'>;
 
@@ -30,23 +30,18 @@ export async function followProgress(
   serviceId: string,
   { before = 'an earlier spec', earlier, isQuiet }: ProgressOpts = {},
 ): Promise<void> {
-  const { createLogUpdate } = await import('log-update');
-  const draw =
-    process.stdout.isTTY && !isQuiet ? createLogUpdate(process.stdout, { showCursor: true }) : undefined;
   let service = await statusOf(client, serviceId);
   const first = earlier ?? service;
-  using log = openLogDisplay();
+  using display = isQuiet ? undefined : new ProgressDisplay();
   let volumes: string[] = [];
   for (let poll = 1; ; poll++) {
     if (poll % VOLUME_POLLS === 0) volumes = await volumeStatusOf(client, [service]);
-    if (draw) draw([lineOf(service), ...volumes].join('\n'));
-    else if (!isQuiet) log.show(volumes);
+    display?.show([progressLine(service), ...volumes]);
     if (isConverged(service) && (await isUpToDate(client, service))) break;
     await sleep(POLL_MS);
     service = await statusOf(client, serviceId);
   }
-  draw?.(lineOf(service));
-  draw?.done();
+  display?.show([]);
   const { Spec, UpdateStatus } = service;
   if (UpdateStatus?.State === 'rollback_completed' && !isOtherRollback(first, service))
     throw new Error(
@@ -92,12 +87,13 @@ function isConverged({ ServiceStatus, UpdateStatus, Spec: { Mode } }: ApiService
   return idle && RunningTasks === DesiredTasks;
 }
 
-function lineOf({ ServiceStatus, UpdateStatus }: ApiService): string {
-  const { RunningTasks: running, DesiredTasks: wanted } = ServiceStatus ?? {
-    RunningTasks: 0,
-    DesiredTasks: 0,
-  };
-  const filled = wanted === 0 ? BAR_CHARS : Math.round((Math.min(running, wanted) / wanted) * BAR_CHARS);
-  const bar = '█'.repeat(filled) + '░'.repeat(BAR_CHARS - filled);
-  return `${bar} ${running} of ${wanted} ${UpdateStatus?.State ?? ''}`;
+/** For example `service web: updating, 2 of 3 tasks run`. */
+function progressLine({ ServiceStatus, UpdateStatus, Spec: { Name, Mode } }: ApiService): string {
+  const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
+  if (Mode.ReplicatedJob || Mode.GlobalJob) {
+    const total = Mode.ReplicatedJob?.TotalCompletions ?? CompletedTasks + DesiredTasks;
+    return `job ${Name}: waiting for its end, ${CompletedTasks} of ${total} tasks have completed, ${RunningTasks} run`;
+  }
+  const activity = ACTIVITIES[UpdateStatus?.State ?? ''] ?? 'waiting for its tasks';
+  return `service ${Name}: ${activity}, ${RunningTasks} of ${DesiredTasks} tasks run`;
 }
